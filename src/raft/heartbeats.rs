@@ -59,6 +59,7 @@ impl Raft {
         } else {
             Index::ZERO
         };
+        self.observe_disk(commit);
         let capabilities = self.capabilities();
         // Not deferred until a write is durable: a slow disk must not cause an election.
         self.send_in_group(

@@ -96,6 +96,7 @@ mod admin_requests;
 mod clock;
 mod commit;
 mod compaction;
+mod disk_stall;
 mod election;
 mod heartbeats;
 mod leases;

@@ -59,6 +59,7 @@ pub(crate) struct Raft {
     pub(super) has_refused_candidate: bool,
     pub(super) peers: Peers,
     pub(super) outbox: Outbox,
+    pub(super) disk_stall: Option<DiskStall>,
     /// The node neither sends nor accepts messages until this write is durable: the first write of
     /// a life, or the write that founds a group. `u64::MAX` once the node is out of service.
     pub(super) muted_until_write: u64,
@@ -105,6 +106,16 @@ pub(crate) enum Notice {
     PeerStarted { peer: Peer },
 }
 
+/// A period in which the disk has confirmed no write, although one is pending.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DiskStall {
+    /// The number of the last durable write.
+    pub(super) confirmed: u64,
+    pub(super) since: u64,
+    /// The commit index in the last heartbeat.
+    pub(super) leader_commit: Index,
+}
+
 impl Raft {
     pub(super) fn with_state(config: Config, peer: Peer, hard: HardState, log: Log) -> Self {
         // A fresh random number for each start, although the node may keep its incarnation.
@@ -136,6 +147,7 @@ impl Raft {
             has_refused_candidate: false,
             peers: Peers::default(),
             outbox: Outbox::new(me.life),
+            disk_stall: None,
             muted_until_write: 1,
             catch_up_index: None,
             rng,
