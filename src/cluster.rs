@@ -345,6 +345,7 @@ impl Cluster {
     ) -> Result<NodeId, ConfigError> {
         let id = NodeId::new(self.last_node + 1);
         let mut config = Config::new(id, Incarnation::new(id.get()), bootstrap);
+        config.newest_version = Config::LATEST_VERSION;
         configure(&mut config);
         config.id = id;
         let node = Some(Node::new(config.clone())?);

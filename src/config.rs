@@ -135,10 +135,14 @@ pub struct Config {
     /// The minimum number of voters that remain after a demotion by `demote_after` or a removal by
     /// `remove_after`. Default 3.
     pub min_voters: u64,
-    /// The latest format version that this node supports. The group switches to a version once all
-    /// members support it. Default 1, the only version so far.
+    /// The latest format version that this node accepts. The group switches to a version once all
+    /// members accept it, and never switches back.
     ///
-    /// Higher values use the same format under another number, to test rolling upgrades.
+    /// [`Config::new`] sets 1, so that the outputs of an embedded node stay the same. Set it to
+    /// [`Config::LATEST_VERSION`], as `hamok-tokio` and [`Cluster`](crate::Cluster) do.
+    ///
+    /// Numbers above that one are only for tests of rolling upgrades. Do not keep their data: a later
+    /// release gives them another meaning.
     pub newest_version: u8,
     /// The version of the types that your program stores in collections. Default 0.
     ///
@@ -239,6 +243,14 @@ pub enum Priority {
 }
 
 impl Config {
+    /// The latest format version of this library, for [`newest_version`](Config::newest_version).
+    ///
+    /// | version | rules |
+    /// |---|---|
+    /// | 1 | those of the first release |
+    /// | 2 | [`Schedule::every`](crate::Schedule::every) keeps the rhythm of the transaction that it replaces |
+    pub const LATEST_VERSION: u8 = 2;
+
     /// Creates a configuration with default values.
     #[must_use]
     pub fn new(id: NodeId, incarnation: Incarnation, bootstrap: Bootstrap) -> Self {

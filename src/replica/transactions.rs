@@ -80,9 +80,16 @@ impl Executor<'_> {
         let scheduled =
             ScheduledTransaction { period, shapes: self.shapes_of(&transaction), transaction };
         let entry = KeyValue::new(key, &scheduled.encode());
+        let keeps_rhythm = self.store.members.version() >= KEEPS_RHYTHM_FROM_VERSION;
         self.edit(name, CollectionKind::Schedule, |schedule| {
-            let is_repeated = period > 0 && schedule.as_ref().entry(key) == Some(&entry);
-            flag(is_repeated || schedule.write(entry, expiry).is_some())
+            let regular = schedule.as_ref().entry(key).filter(|_| period > 0);
+            if regular == Some(&entry) {
+                return flag(true);
+            }
+            let replaced = regular.and_then(|it| ScheduledTransaction::decode(it.value()));
+            let continues = keeps_rhythm && replaced.is_some_and(|it| it.period == period);
+            let expiry = if continues { Expiry::Unchanged } else { expiry };
+            flag(schedule.write(entry, expiry).is_some())
         })
     }
 
@@ -168,6 +175,8 @@ impl Executor<'_> {
     }
 }
 
+/// In earlier format versions, a regular transaction that replaces another one starts the period again.
+const KEEPS_RHYTHM_FROM_VERSION: u8 = 2;
 /// The most transactions of one schedule. It is part of the meaning of a command, so changing it
 /// requires a new format version.
 const MAX_SCHEDULED: u64 = 65_536;

@@ -186,3 +186,50 @@ fn a_repeated_transaction_keeps_its_rhythm_until_it_cancels_itself() -> Result {
     assert!(cluster.node(1).schedule(&LATER).is_empty());
     Ok(())
 }
+
+/// Schedules a regular transaction, and replaces it by `next` after 60 of its 100 ticks. Returns whether
+/// the new one has run 60 ticks later.
+fn runs_in_the_former_rhythm(cluster: &mut Cluster, next: hamok::Call<bool>) -> bool {
+    cluster.call(LATER.cancel("report")).unwrap();
+    cluster.call(SEATS.clear()).unwrap();
+    cluster.call(LATER.every("report", Ticks::new(100), set(1, "old"))).unwrap();
+    cluster.advance(Ticks::new(60));
+    assert_eq!(cluster.call_on(2, next), Ok(true));
+    cluster.advance(Ticks::new(25));
+    assert_eq!(cluster.call(SEATS.read(1)), Ok(None), "too early");
+    cluster.advance(Ticks::new(35));
+    let seat = cluster.call(SEATS.read(1)).unwrap();
+    assert!(cluster.nodes().all(|node| node.map(&SEATS).get(1).unwrap() == seat));
+    assert_ne!(seat.as_deref(), Some("old"));
+    seat.is_some()
+}
+
+#[test]
+fn a_regular_transaction_keeps_the_rhythm_of_one_with_the_same_period() -> Result {
+    let cluster = &mut Cluster::new(3)?;
+    let every = |period| LATER.every("report", Ticks::new(period), set(1, "new"));
+    assert!(runs_in_the_former_rhythm(cluster, every(100)));
+    assert!(!runs_in_the_former_rhythm(cluster, every(101)));
+    assert!(!runs_in_the_former_rhythm(
+        cluster,
+        LATER.after("report", Ticks::new(100), set(1, "new"))
+    ));
+    Ok(())
+}
+
+#[test]
+fn the_rhythm_is_only_kept_once_all_members_have_that_rule() -> Result {
+    let cluster = &mut Cluster::with_config(3, |config| config.newest_version = 1)?;
+    let every = || LATER.every("report", Ticks::new(100), set(1, "new"));
+    for node in 1..=3 {
+        assert!(!runs_in_the_former_rhythm(cluster, every()));
+        cluster.restart_with_config(node, |config| config.newest_version = 2)?;
+    }
+    assert!(runs_in_the_former_rhythm(cluster, every()));
+
+    // A node that applies its log again uses the rule that was valid for each entry.
+    cluster.restart(1);
+    cluster.call(LATER.cancel("report"))?;
+    assert_eq!(cluster.node(1).status().digest, cluster.node(2).status().digest);
+    Ok(())
+}

@@ -96,7 +96,8 @@ impl Builder {
     /// Stores the data of the node in a folder, which is created if it does not exist.
     ///
     /// A change whose call succeeded is then on the disks of a majority. Only one process can use
-    /// the folder.
+    /// the folder. The path is resolved once, when the node starts, so later changes of the working
+    /// folder or of symbolic links have no effect.
     pub fn data_dir(mut self, folder: impl Into<PathBuf>) -> Self {
         self.storage = Some(Place::Folder(folder.into()));
         self
@@ -181,7 +182,10 @@ impl Builder {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn start(self) -> Result<Node, StartError> {
+    pub async fn start(mut self) -> Result<Node, StartError> {
+        if let Some(Place::Folder(path)) = &mut self.storage {
+            *path = Folder::absolute(path)?;
+        }
         let listener = self.bind().await?;
         let Self {
             address,
@@ -241,7 +245,8 @@ impl Builder {
     }
 
     /// Checks the addresses, and listens for connections.
-    async fn bind(&self) -> Result<TcpListener, StartError> {
+    // The builder is not `Sync`, so a shared reference would make the future of `start` not `Send`.
+    async fn bind(&mut self) -> Result<TcpListener, StartError> {
         if self.address.len() > MAX_ADDRESS_BYTES {
             return Err(StartError::AddressTooLong { bytes: self.address.len() });
         }
@@ -276,6 +281,7 @@ fn config(
     let incarnation = random_incarnation()?;
     let bootstrap = bootstrap((id, address), seeds, &BTreeMap::new());
     let mut config = Config::new(id, incarnation, bootstrap.clone());
+    config.newest_version = Config::LATEST_VERSION;
     configure(&mut config);
     (config.id, config.incarnation, config.bootstrap) = (id, incarnation, bootstrap);
     config.metadata = address.as_bytes().into();

@@ -119,9 +119,12 @@ impl<K, C: Codec<K>> Schedule<K, C> {
     /// Lets the group execute a transaction after each `period`, until it is cancelled. Otherwise like
     /// [`after`](Schedule::after).
     ///
-    /// If the same transaction is already scheduled under this key with this period, the call changes
-    /// nothing. So all servers can make it when they start. If the group had no majority, it executes the
-    /// transaction once afterwards, and not once for each period. A transaction can cancel itself.
+    /// If the key already has a transaction with this period, the new one replaces it and keeps its
+    /// rhythm. So all servers can make the call when they start. Another period starts from now. While
+    /// the group uses [format version](crate::Config::newest_version) 1, so does another transaction.
+    ///
+    /// If the group had no majority, it executes the transaction once afterwards, and not once for each
+    /// period. A transaction can cancel itself.
     ///
     /// ```
     /// use hamok::{Cluster, Jobs, Schedule, Ticks, Transaction};

@@ -38,7 +38,9 @@ impl Folder {
         on_damage: OnDamage,
     ) -> Result<Opened, StartError> {
         fs::create_dir_all(path).map_err(file_error(path))?;
-        let folder = Self { path: path.to_owned(), _lock: lock(path)? };
+        // A symbolic link such as `current` may later lead to a folder that this process has not locked.
+        let resolved = fs::canonicalize(path).map_err(file_error(path))?;
+        let folder = Self { path: resolved, _lock: lock(path)? };
         let log = path.join(Log::NAME);
         let (stored, damage) = match fs::read(&log) {
             Ok(bytes) => match Stored::decode(&bytes) {
@@ -54,6 +56,11 @@ impl Folder {
         let stored_id = stored.as_ref().and_then(Stored::peer).map(|peer| peer.id);
         let id = folder.load_id(stored_id.unwrap_or(new_id))?;
         Ok(Opened { folder, id, stored })
+    }
+
+    /// Returns the path of a folder in a form that does not depend on the working folder.
+    pub(crate) fn absolute(path: &Path) -> Result<PathBuf, StartError> {
+        std::path::absolute(Path::new(".").join(path)).map_err(file_error(path))
     }
 
     /// Whether a folder contains a node, so that [`open`](Folder::open) needs no id for a new one.
