@@ -119,9 +119,11 @@ mod workers;
 pub use hamok;
 #[doc(no_inline)]
 pub use hamok::{
-    Call, Cbor, Emitter, EmitterEvent, Failure, Fence, Jobs, JobsEvent, Lease, LeaseEvent, Leases,
-    Lock, LockEvent, Map, MapEvent, Queue, QueueEvent, Record, RecordEvent, RemoteMap,
-    RemoteMapEvent, RunningNode, Schedule, ScheduleEvent, Status, Transaction, ViewError,
+    Call, Cbor, Codec, Emitter, EmitterEvent, EncodeError, Failure, Fence, Field, Fields, JobClaim,
+    JobId, JobReceipt, Jobs, JobsEvent, Lease, LeaseEvent, Leases, Lock, LockEvent, LockRequest,
+    Map, MapEvent, MemberChange, MemberRole, NodeId, NotExecuted, Queue, QueueEvent, Record,
+    RecordEvent, Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent, Status,
+    Ticks, Transaction, Unknown, ValueError, ViewError,
 };
 
 pub use crate::builder::{Builder, OnDamage};

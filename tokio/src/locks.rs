@@ -23,8 +23,8 @@ use crate::node::Node;
 pub struct LockGuard {
     node: Node,
     lock: Lock<()>,
-    /// `None` once it is released.
-    request: Option<LockRequest>,
+    request: LockRequest,
+    is_released: bool,
     runtime: Handle,
 }
 
@@ -63,8 +63,8 @@ async fn request(
     acquire: Call<LockRequest>,
 ) -> Result<LockGuard, Failure> {
     completed(async move {
-        let request = Some(node.retry(acquire).await?);
-        Ok(LockGuard { node, lock, request, runtime: Handle::current() })
+        let request = node.retry(acquire).await?;
+        Ok(LockGuard { node, lock, request, is_released: false, runtime: Handle::current() })
     })
     .await
 }
@@ -75,14 +75,20 @@ impl LockGuard {
     /// Send the fence with each access to a resource that can [check](Fence::check) it.
     #[must_use]
     pub fn fence(&self) -> Option<Fence> {
-        self.node.fence(&self.lock, self.request?).map(|(fence, _)| fence)
+        self.node.fence(&self.lock, self.request).map(|(fence, _)| fence)
+    }
+
+    /// Returns the request by which this process holds the lock.
+    ///
+    /// With [`Lock::is_held_by`], a [transaction](hamok::Transaction) only runs while the lock is held.
+    #[must_use]
+    pub fn request(&self) -> LockRequest {
+        self.request
     }
 
     /// Waits until another process may have the lock. Cancel-safe.
     pub async fn lost(&self) {
-        while let Some((_, until)) =
-            self.request.and_then(|request| self.node.fence(&self.lock, request))
-        {
+        while let Some((_, until)) = self.node.fence(&self.lock, self.request) {
             sleep_until(until).await;
         }
     }
@@ -92,26 +98,26 @@ impl LockGuard {
     /// # Errors
     /// If the node has stopped. The group then releases the lock after a timeout.
     pub async fn release(mut self) -> Result<(), Failure> {
-        match self.start_release() {
-            Some(release) => release.await.unwrap_or(Err(Failure::Unknown(Unknown::Stopped))),
-            None => Ok(()),
-        }
+        self.start_release().await.unwrap_or(Err(Failure::Unknown(Unknown::Stopped)))
     }
 
     fn exists(&self) -> bool {
-        let contains = |request| self.node.read(|view| view.lock(&self.lock).contains(request));
-        self.request.is_some_and(contains) && !self.node.is_removed()
+        self.node.read(|view| view.lock(&self.lock).contains(self.request))
+            && !self.node.is_removed()
     }
 
-    fn start_release(&mut self) -> Option<JoinHandle<Result<(), Failure>>> {
-        let release = self.lock.release(self.request.take()?);
+    fn start_release(&mut self) -> JoinHandle<Result<(), Failure>> {
+        self.is_released = true;
+        let release = self.lock.release(self.request);
         let node = self.node.clone();
-        Some(self.runtime.spawn(async move { node.retry(release).await.map(drop) }))
+        self.runtime.spawn(async move { node.retry(release).await.map(drop) })
     }
 }
 
 impl Drop for LockGuard {
     fn drop(&mut self) {
-        drop(self.start_release());
+        if !self.is_released {
+            drop(self.start_release());
+        }
     }
 }

@@ -238,13 +238,13 @@ impl Node {
     ///
     /// # Errors
     /// If the node is not a member or has stopped, or if the name belongs to another collection.
-    pub async fn lock<T, C: Codec<T>>(
+    pub fn lock<T, C: Codec<T>>(
         &self,
         lock: &Lock<T, C>,
         value: impl EncodeAs<T, C>,
-    ) -> Result<LockGuard, Failure> {
+    ) -> impl Future<Output = Result<LockGuard, Failure>> + '_ {
         let untyped = Lock::named(lock.name().to_owned()).expect("the name has the right length");
-        locks::lock(self, untyped, lock.acquire(value)).await
+        locks::lock(self, untyped, lock.acquire(value))
     }
 
     /// Executes jobs, one after the other, until the node stops. For more at the same time, call this
@@ -277,21 +277,16 @@ impl Node {
     ///
     /// # Errors
     /// If the node is not a member, or if the name belongs to another collection.
-    pub async fn work<T, C: Codec<T>, F, E: Display>(
-        &self,
+    // Not an `async fn`, whose future would borrow `jobs`: `&CONSTANT` is a temporary, which `select!` drops.
+    pub fn work<'a, T: 'a, C: Codec<T> + 'a, F, E: Display + 'a>(
+        &'a self,
         jobs: &Jobs<T, C>,
-        execute: impl FnMut(Job<T>) -> F,
-    ) -> Result<(), Failure>
+        execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> impl Future<Output = Result<(), Failure>> + 'a
     where
-        F: Future<Output = Result<(), E>>,
+        F: Future<Output = Result<(), E>> + 'a,
     {
-        match workers::work(self, jobs, execute).await {
-            Err(
-                Failure::NotExecuted(NotExecuted::Stopped) | Failure::Unknown(Unknown::Stopped),
-            ) => Ok(()),
-            Err(failure) => Err(failure),
-            Ok(never) => match never {},
-        }
+        workers::work(self, jobs.clone(), execute)
     }
 
     /// Returns the changes of a collection from now on.

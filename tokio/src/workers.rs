@@ -47,8 +47,24 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The most characters of an error that the group stores.
 const MAX_REASON: usize = 1000;
 
-/// Executes jobs until a call fails. See [`Node::work`].
+/// Executes jobs until the node stops. See [`Node::work`].
 pub(crate) async fn work<T, C: Codec<T>, F, E: Display>(
+    node: &Node,
+    jobs: Jobs<T, C>,
+    execute: impl FnMut(Job<T>) -> F,
+) -> Result<(), Failure>
+where
+    F: Future<Output = Result<(), E>>,
+{
+    match work_until_failure(node, &jobs, execute).await {
+        Err(Failure::NotExecuted(NotExecuted::Stopped) | Failure::Unknown(Unknown::Stopped)) => {
+            Ok(())
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
+async fn work_until_failure<T, C: Codec<T>, F, E: Display>(
     node: &Node,
     jobs: &Jobs<T, C>,
     mut execute: impl FnMut(Job<T>) -> F,

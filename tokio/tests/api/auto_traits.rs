@@ -1,0 +1,58 @@
+//! Which public types and futures are `Send`, `Sync` and `Unpin`. The compiler checks it.
+
+use std::rc::Rc;
+
+use hamok_tokio::*;
+
+const SCORES: Map<String, u64> = Map::new("scores");
+const CHAT: Emitter<String> = Emitter::new("chat");
+const MAILS: Jobs<String> = Jobs::new("mails");
+const REPORT: Lock<String> = Lock::new("report");
+
+macro_rules! are_send_sync_and_unpin {
+    ($($type:ty),* $(,)?) => { $(is_send_sync_and_unpin::<$type>();)* };
+}
+
+fn is_send_sync_and_unpin<T: Send + Sync + Unpin>() {}
+fn is_send_and_unpin<T: Send + Unpin>() {}
+fn is_send(_: impl Future + Send) {}
+
+#[test]
+fn all_types_are_send_and_unpin_and_nearly_all_are_sync() {
+    is_send_and_unpin::<Builder>();
+    is_send_and_unpin::<hamok::Cluster>();
+    are_send_sync_and_unpin! {
+        Node, Member, LockGuard, Job<String>, Tls, OnDamage, RedisStore, PostgresStore,
+        Changes<Map<String, u64>>, EmittedEvents<Emitter<String>>, Events,
+        Missed, StartError, StopError, TlsError, Failure, ViewError, EncodeError, ValueError,
+        Fence, JobClaim, JobReceipt, Lease, LockRequest, MemberChange, NodeId, Status, Ticks, Transaction,
+        hamok::Node, hamok::Input, hamok::Output, hamok::Config, hamok::Stored,
+    }
+    // Handles and calls contain no values, so the types of their contents do not matter.
+    type Local = Rc<u8>;
+    are_send_sync_and_unpin! {
+        Map<Local, Local>, Queue<Local>, Jobs<Local>, Record<Local>, Field<Local>, Emitter<Local>,
+        RemoteMap<Local, Local>, Lock<Local>, Leases<Local>, Schedule<Local>, Call<Local>,
+    }
+}
+
+/// Like those of all async functions, the futures are not `Unpin`.
+#[test]
+fn all_futures_are_send() {
+    let _ = |builder: Builder, node: Node, guard: LockGuard| {
+        is_send(builder.start());
+        is_send(node.ready());
+        is_send(node.call(SCORES.set("ada", 7)));
+        is_send(node.retry(SCORES.set("ada", 7)));
+        is_send(node.lock(&REPORT, "server 1"));
+        is_send(node.work(&MAILS, async |_| Ok::<_, String>(())));
+        is_send(node.changes(&SCORES).next());
+        is_send(node.emitted(&CHAT).next());
+        is_send(node.events().next());
+        is_send(guard.lost());
+        is_send(guard.release());
+        is_send(node.stopped());
+        is_send(node.shutdown());
+        is_send(node.leave());
+    };
+}
