@@ -222,6 +222,7 @@ impl Driver {
         let Work { inputs, outputs, .. } = &mut self.work;
         let mut replica = self.shared.lock();
         let Replica { node, locks_until, subscribers } = &mut *replica;
+        self.network.context().links.before_step(node);
         node.step_all(inputs.drain(..), outputs);
         *locks_until = self.clock.after(node.locks_confirmed_for());
         // While the lock is held, so that readers know which changes the state contains.

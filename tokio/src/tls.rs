@@ -126,6 +126,11 @@ impl Tls {
     }
 }
 
+/// Returns why a TLS handshake has failed.
+pub(crate) fn explain(error: &io::Error) -> String {
+    error.to_string()
+}
+
 /// Returns the host of an address. An IPv6 address is in brackets.
 fn host(address: &str) -> &str {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);

@@ -17,6 +17,8 @@ pub(super) struct Connection {
     framed: Framed<Box<dyn Duplex>, LengthDelimitedCodec>,
     /// Frames that are written together.
     buffer: BytesMut,
+    /// The features of the transport that the other side supports. The handshake sets them.
+    pub(super) features: u64,
 }
 
 /// TCP, with or without TLS.
@@ -37,7 +39,7 @@ impl Connection {
     pub(super) fn new(stream: impl Duplex + 'static) -> Self {
         let codec =
             LengthDelimitedCodec::builder().max_frame_length(MAX_HANDSHAKE_BYTES).new_codec();
-        Self { framed: Framed::new(Box::new(stream), codec), buffer: BytesMut::new() }
+        Self { framed: Framed::new(Box::new(stream), codec), buffer: BytesMut::new(), features: 0 }
     }
 
     /// Allows frames that are large enough for envelopes.

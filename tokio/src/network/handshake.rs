@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Context;
 use super::connection::Connection;
+use super::link::FEATURES;
 use crate::error::MAX_ADDRESS_BYTES;
 
 /// The version of the handshake and of the frames after it.
@@ -80,7 +81,7 @@ pub(super) async fn introduce(
 ) -> Result<Welcome, HandshakeError> {
     let (cluster, address) = (context.cluster.clone(), context.address.clone());
     send(connection, &Hello { cluster, id: context.id, address, purpose }).await?;
-    let reply: Result<Welcome, Refusal> = decode(&connection.receive().await?)?;
+    let reply: Result<Welcome, Refusal> = receive(connection).await?;
     let welcome = reply.map_err(HandshakeError::Refused)?;
     if welcome.address.len() > MAX_ADDRESS_BYTES {
         return Err(HandshakeError::NotHamok);
@@ -99,7 +100,7 @@ pub(super) async fn welcome(
     connection: &mut Connection,
     context: &Context,
 ) -> Result<Hello, HandshakeError> {
-    let hello = decode(&connection.receive().await?);
+    let hello = receive(connection).await;
     if let Err(HandshakeError::OtherVersion { .. }) = hello {
         // The start of each handshake contains the version.
         send(connection, &()).await?;
@@ -133,17 +134,24 @@ async fn send<T: Serialize>(
     message: &T,
 ) -> Result<(), HandshakeError> {
     let start = [MAGIC, &[VERSION]].concat();
-    let bytes = postcard::to_extend(message, start).map_err(|_| HandshakeError::NotHamok)?;
+    // Nodes ignore the bytes after those that they can decode.
+    let message = (message, FEATURES);
+    let bytes = postcard::to_extend(&message, start).map_err(|_| HandshakeError::NotHamok)?;
     Ok(connection.send([bytes]).await?)
 }
 
-fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<T, HandshakeError> {
+async fn receive<T: for<'a> Deserialize<'a>>(
+    connection: &mut Connection,
+) -> Result<T, HandshakeError> {
+    let bytes = connection.receive().await?;
     let (found, body) =
         bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(HandshakeError::NotHamok)?;
     if *found != VERSION {
         return Err(HandshakeError::OtherVersion { found: *found });
     }
-    postcard::from_bytes(body).map_err(|_| HandshakeError::NotHamok)
+    let (message, rest) = postcard::take_from_bytes(body).map_err(|_| HandshakeError::NotHamok)?;
+    connection.features = postcard::from_bytes(rest).unwrap_or(0);
+    Ok(message)
 }
 
 impl HandshakeError {
@@ -155,6 +163,10 @@ impl HandshakeError {
 
 impl From<io::Error> for HandshakeError {
     fn from(error: io::Error) -> Self {
+        // In TLS 1.3, a client reads the refusal of its certificate in place of the first frame.
+        if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) {
+            return Self::Tls(error);
+        }
         // Not a frame of the handshake.
         if error.kind() == ErrorKind::InvalidData { Self::NotHamok } else { Self::Io(error) }
     }
@@ -164,7 +176,7 @@ impl fmt::Display for HandshakeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Io(error) => error.fmt(f),
-            Self::Tls(error) => write!(f, "TLS: {error}"),
+            Self::Tls(error) => write!(f, "TLS: {}", crate::tls::explain(error)),
             Self::NotHamok => f.write_str("it does not speak this protocol, or uses TLS"),
             Self::OtherVersion { found } => {
                 write!(f, "it uses version {found} of the protocol, expected {VERSION}")

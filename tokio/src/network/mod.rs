@@ -1,7 +1,8 @@
 //! Connections between nodes.
 //!
 //! A node opens one connection to each node to which it sends messages, and only receives messages
-//! on the connections that others open. So messages from one node to another arrive in order.
+//! on the connections that others open. So messages from one node to another arrive in order,
+//! except for those that [may overtake](link) on a slow link.
 //!
 //! | file | content |
 //! |---|---|
@@ -10,6 +11,7 @@
 //! | `connection.rs` | frames on a TCP connection |
 //! | `handshake.rs` | the first two frames of a connection |
 //! | `incoming.rs` | accepts connections and receives messages |
+//! | `link/` | keeps messages flowing on slow and failing networks |
 //! | `outgoing.rs` | one task per peer, which connects and sends messages |
 //! | `seeds.rs` | finds the group of a node that has none |
 
@@ -18,6 +20,7 @@ mod backoff;
 mod connection;
 mod handshake;
 mod incoming;
+mod link;
 mod outgoing;
 mod seeds;
 
@@ -58,6 +61,7 @@ pub(crate) struct Context {
     incoming: Arc<Semaphore>,
     /// Notifies tasks that wait to reconnect that another node has connected.
     arrival: Notify,
+    pub(crate) links: link::Links,
     /// Ends all tasks.
     ended: CancellationToken,
 }
@@ -101,7 +105,7 @@ impl Network {
         let to = envelope.to();
         self.connect(to);
         if let Some(peer) = self.peers.get(&to) {
-            peer.send(envelope.encode());
+            peer.send(envelope);
         }
     }
 
@@ -150,6 +154,7 @@ impl Context {
             addresses: Mutex::default(),
             incoming: Arc::new(Semaphore::new(incoming::MAX_WAITING_KIB as usize)),
             arrival: Notify::new(),
+            links: link::Links::default(),
             ended: CancellationToken::new(),
         }
     }

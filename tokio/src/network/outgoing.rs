@@ -55,7 +55,8 @@ impl Peer {
         !self.frames.is_closed()
     }
 
-    pub(super) fn send(&self, frame: Vec<u8>) {
+    pub(super) fn send(&self, envelope: &hamok::Envelope) {
+        let frame = envelope.encode();
         let bytes = frame.len();
         let before = self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
         let is_full = before > 0 && before + bytes > MAX_QUEUED_BYTES;
