@@ -101,6 +101,10 @@ pub enum NotExecuted {
         /// [`Config::max_entry_bytes`](crate::Config::max_entry_bytes).
         limit: u64,
     },
+    /// The disk of this node has confirmed no write for
+    /// [`Config::request_timeout`](crate::Config::request_timeout), so the node has fallen behind.
+    /// Use another node, or retry when the disk responds.
+    DiskStalled,
 }
 
 /// Why the result of a command is unknown.
@@ -162,6 +166,9 @@ impl fmt::Display for NotExecuted {
             Self::TimedOut => f.write_str("timed out"),
             Self::Busy => f.write_str("busy"),
             Self::Halted => f.write_str("this node has halted; use another one"),
+            Self::DiskStalled => {
+                f.write_str("the disk of this node does not respond; use another node")
+            }
             Self::Declined(reason) => write!(f, "declined: {reason}"),
             Self::Closed => f.write_str("the collection is closed on this node"),
             Self::Stopped => f.write_str("this node was stopped"),

@@ -185,6 +185,7 @@ fn next<R>(node: &Node, result: Result<R, Failure>, may_have_run: &mut bool) -> 
             | NotExecuted::NoLeader
             | NotExecuted::TimedOut
             | NotExecuted::Busy
+            | NotExecuted::DiskStalled
             | NotExecuted::StoreUnavailable,
         )) if !node.is_removed() => Next::Retry,
         // Later attempts will not be executed, but an earlier one may have been.
