@@ -2,7 +2,6 @@
 
 use alloc::string::String;
 use alloc::sync::Arc;
-use core::fmt;
 
 use super::reasons::{DropReason, VoteRefusal};
 use crate::commands::{Change, RemoteRefusal};
@@ -14,7 +13,7 @@ use crate::wire::JoinRefusal;
 
 /// Something that happened on a node.
 ///
-/// Events take the place of a text log. [`Display`](fmt::Display) formats each as one line.
+/// Events take the place of a text log. [`Display`](core::fmt::Display) formats each as one line.
 ///
 /// *Verbose* events are emitted only if [`Config::verbose`](crate::Config::verbose) is set.
 #[derive(Clone, Debug, PartialEq, Hash)]
@@ -311,6 +310,18 @@ pub enum Event {
     /// [`Input::PersistFailed`](crate::Input::PersistFailed) was ignored because no such write is
     /// pending.
     ConfirmationIgnored,
+    /// A call on this node writes a [`Field`](crate::Field) that the struct of its record does not have.
+    ///
+    /// That is allowed. But if serde has renamed the field, the struct does not see the value. A node
+    /// emits this event once for each name.
+    FieldOutsideStruct {
+        /// The name of the struct.
+        type_name: &'static str,
+        /// The name of the written field.
+        field: &'static str,
+        /// The names under which the struct stores its fields.
+        fields: &'static [&'static str],
+    },
 }
 
 /// An event that a member published with an [`Emitter`](crate::Emitter).
@@ -347,147 +358,4 @@ impl Emission {
     pub fn from(&self) -> Identity {
         self.from
     }
-}
-
-impl fmt::Display for Role {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Follower => "follower",
-            Self::PreCandidate => "pre-candidate",
-            Self::Candidate => "candidate",
-            Self::Leader => "leader",
-        })
-    }
-}
-
-impl fmt::Display for Emission {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { emitter, event, payload, from } = self;
-        write!(f, "emitter {emitter:?}: {event} {payload} from {from}")
-    }
-}
-
-impl fmt::Display for Event {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::RoleChanged { term, role } => write!(f, "{role} in {term}"),
-            Self::LeaderChanged { term, leader, .. } => fmt_leader(f, *term, *leader),
-            Self::GroupFounded { group } => write!(f, "founded {group}"),
-            Self::GroupJoined { group } => write!(f, "joined {group}"),
-            Self::GroupExists { peer, group } => write!(f, "{peer} already belongs to {group}"),
-            Self::MembersChanged { configuration } => write!(f, "members {configuration}"),
-            Self::Removed { index, rejoins } => fmt_removed(f, *index, *rejoins),
-            Self::JoinRequested { identity, .. } => write!(f, "{identity} requests to join"),
-            Self::JoinRefused { leader, reason } => fmt_join_refused(f, *leader, *reason),
-            Self::TransferStarted { to } => write!(f, "transferring leadership to {to}"),
-            Self::TransferFailed { to } => write!(f, "leadership transfer to {to} timed out"),
-            Self::SnapshotTaken { last, bytes } => {
-                write!(f, "snapshot {last} of {bytes} bytes taken")
-            }
-            Self::SnapshotSent { to, last, resumed_at } => fmt_sending(f, *last, *to, *resumed_at),
-            Self::SnapshotInstalled { last } => write!(f, "snapshot {last} installed"),
-            Self::SnapshotRefused { last } => write!(f, "snapshot {last} refused"),
-            Self::SnapshotLoaded { last } => write!(f, "snapshot {last} loaded"),
-            Self::Restored { index, collection } => write!(f, "{collection:?} restored at {index}"),
-            Self::Difference(change) => write!(f, "difference: {change}"),
-            Self::Message { index, payload } => write!(f, "message {index} {payload}"),
-            Self::Emitted(emission) => write!(f, "{emission}"),
-            Self::Closed { collection } => write!(f, "{collection:?} closed"),
-            Self::LocksUncertain => f.write_str("locks uncertain"),
-            Self::LocksConfirmed => f.write_str("locks confirmed"),
-            Self::Stopped => f.write_str("stopped"),
-            Self::RemoteRefused { collection, operation, reason } => {
-                fmt_refused(f, collection, *operation, *reason)
-            }
-            Self::RemoteResultIgnored { call } => write!(f, "result of {call} ignored"),
-            Self::StorageFailed { write } => {
-                write!(f, "write {write} failed: out of service until restored")
-            }
-            Self::StorageLost { acknowledged } => fmt_lost(f, *acknowledged),
-            Self::StorageOutdated { life } => fmt_outdated(f, *life),
-            Self::Heartbeat { leader } => write!(f, "heartbeat from {leader}"),
-            Self::PeerUnresponsive { peer } => write!(f, "{peer} does not respond"),
-            Self::PeerStarted { identity } => write!(f, "first message from {identity}"),
-            Self::Committed { index } => write!(f, "committed {index}"),
-            Self::Applied { entry, .. } => write!(f, "applied {entry}"),
-            Self::Changed(change) => write!(f, "{change}"),
-            Self::SessionExpired { session } => write!(f, "session {session} expired"),
-            Self::CommandUnreadable { index } => write!(f, "command {index} could not be decoded"),
-            Self::VersionUnsupported { index, version } => fmt_unsupported(f, *index, *version),
-            Self::VoteRefused { candidate, term, pre_vote, reason } => {
-                fmt_vote_refused(f, *candidate, *term, *pre_vote, *reason)
-            }
-            Self::AppendRefused { leader, previous, hint } => {
-                write!(f, "entries from {leader} refused: {previous} missing, resume after {hint}")
-            }
-            Self::LogTruncated { kept } => write!(f, "log truncated after {kept}"),
-            Self::EnvelopeDropped { from, reason } => {
-                write!(f, "dropped envelope from {from}: {reason}")
-            }
-            Self::RequestIdInUse { id } => write!(f, "request ignored: id {id} is in use"),
-            Self::ConfirmationIgnored => f.write_str("confirmation of an unknown write ignored"),
-        }
-    }
-}
-
-fn fmt_removed(f: &mut fmt::Formatter<'_>, index: Index, rejoins: bool) -> fmt::Result {
-    write!(f, "removed from the group at index {index}")?;
-    if rejoins { f.write_str(" for not responding; joins again") } else { Ok(()) }
-}
-
-fn fmt_leader(f: &mut fmt::Formatter<'_>, term: Term, leader: Option<NodeId>) -> fmt::Result {
-    match leader {
-        Some(leader) => write!(f, "leader of {term} is {leader}"),
-        None => write!(f, "no leader in {term}"),
-    }
-}
-
-fn fmt_join_refused(f: &mut fmt::Formatter<'_>, by: Peer, reason: JoinRefusal) -> fmt::Result {
-    write!(f, "request to join refused by {by}: {reason}")
-}
-
-fn fmt_sending(
-    f: &mut fmt::Formatter<'_>,
-    last: EntryId,
-    to: NodeId,
-    resumed_at: u64,
-) -> fmt::Result {
-    write!(f, "sending snapshot {last} to {to}")?;
-    if resumed_at > 0 { write!(f, ", resuming at chunk {resumed_at}") } else { Ok(()) }
-}
-
-fn fmt_refused(
-    f: &mut fmt::Formatter<'_>,
-    collection: &str,
-    operation: Option<Index>,
-    reason: RemoteRefusal,
-) -> fmt::Result {
-    match operation {
-        Some(operation) => write!(f, "operation {operation} on")?,
-        None => f.write_str("read of")?,
-    }
-    write!(f, " {collection:?} not allowed: {reason}")
-}
-
-fn fmt_lost(f: &mut fmt::Formatter<'_>, index: Index) -> fmt::Result {
-    write!(f, "disk lost acknowledged entry {index}: restart as a new incarnation")
-}
-
-fn fmt_outdated(f: &mut fmt::Formatter<'_>, life: Life) -> fmt::Result {
-    write!(f, "disk is older than life {life}: restart as a new incarnation")
-}
-
-fn fmt_vote_refused(
-    f: &mut fmt::Formatter<'_>,
-    candidate: NodeId,
-    term: Term,
-    pre_vote: bool,
-    reason: VoteRefusal,
-) -> fmt::Result {
-    let pre = if pre_vote { "pre-" } else { "" };
-    write!(f, "{pre}vote for {candidate} in {term} refused: {reason}")
-}
-
-fn fmt_unsupported(f: &mut fmt::Formatter<'_>, index: Index, version: GroupVersion) -> fmt::Result {
-    write!(f, "{version} at index {index} is not supported: halted until upgraded")
 }

@@ -2,6 +2,7 @@
 //! outcomes, events, and the status of a node. Begin with `io.rs`.
 
 mod event;
+mod event_text;
 mod io;
 mod outcome;
 mod reasons;

@@ -51,6 +51,7 @@ impl Report {
             | Event::StorageOutdated { .. }
             | Event::VersionUnsupported { .. }
             | Event::CommandUnreadable { .. }
+            | Event::FieldOutsideStruct { .. }
             | Event::RemoteRefused { .. } => {
                 let warning = event.to_string();
                 // Most of them are repeated until an administrator reacts.
