@@ -47,6 +47,8 @@ struct SendWindow<R> {
     /// answer while nothing is sent to it.
     waiting_since: u64,
     retry_at: u64,
+    /// The latest time at which the lowest event may have been sent.
+    sent_at: u64,
     contact: Contact,
     /// Above the highest number that was acknowledged.
     acknowledged_below: Sequence,
@@ -92,6 +94,20 @@ impl<R: Copy> SendWindows<R> {
         window.unacknowledged.insert(sequence, (request, event));
         self.due.insert(to);
         sequence
+    }
+
+    /// Postpones the expired timers of subscribers whose lowest event waits for a slow link.
+    /// `is_delayed` returns that for a subscriber and the time at which an event was sent.
+    pub(crate) fn postpone(&mut self, now: u64, is_delayed: impl Fn(Peer, u64) -> bool) {
+        for (&peer, window) in &mut self.windows {
+            let is_due = window.retry_at.min(window.silent_at(self.silence)) <= now;
+            if is_due && is_delayed(peer, window.sent_at) {
+                window.waiting_since = now;
+                window.retry_at = now.saturating_add(self.retry);
+            } else if window.retry_at <= now {
+                window.sent_at = now;
+            }
+        }
     }
 
     /// Schedules the retries. Returns the requests with an event for a subscriber that has just
@@ -247,6 +263,7 @@ impl<R> SendWindow<R> {
             repeat_lowest: false,
             waiting_since: now,
             retry_at,
+            sent_at: now,
             contact: Contact::Answering,
             acknowledged_below: first,
         }
@@ -261,6 +278,7 @@ impl<R> SendWindow<R> {
     /// Returns whether the answer was late, so that events may be lost.
     fn on_answer(&mut self, now: u64, retry: u64) -> bool {
         self.waiting_since = now;
+        self.sent_at = now;
         self.retry_at = now.saturating_add(retry);
         core::mem::replace(&mut self.contact, Contact::Answering) != Contact::Answering
     }

@@ -22,7 +22,7 @@ use crate::remote::RemoteExecutor;
 use crate::replica::{Applied, StateMachine};
 use crate::requests::Requests;
 use crate::tables::CollectionRef;
-use crate::types::{Peer, Ticks};
+use crate::types::{NodeId, Peer, Ticks};
 
 /// A member of a group that replicates collections.
 ///
@@ -211,6 +211,24 @@ impl Node {
         if self.remaining_ticks > 0 { Ticks::ZERO } else { Ticks::new(self.ticks_to_next()) }
     }
 
+    /// Returns the number of ticks that the node has processed since it was created or restored.
+    #[must_use]
+    pub fn uptime(&self) -> Ticks {
+        Ticks::new(self.now)
+    }
+
+    /// Reports that envelopes for the node `to` wait for a slow link, and will arrive.
+    ///
+    /// `since` is the [`uptime`](Node::uptime) before the step that returned the oldest of them. For
+    /// one election timeout, the node does not repeat the entries, commands and events that it has
+    /// sent from then on. Report the backlog before each step, as long as the link makes progress.
+    ///
+    /// Optional, but a transport in which envelopes [overtake](crate::Envelope::may_overtake) others
+    /// sends large values many times without it. A wrong report only delays repetitions.
+    pub fn report_backlog(&mut self, to: NodeId, since: Ticks) {
+        self.raft.on_backlog(to, since.get());
+    }
+
     /// Returns the node's role, progress, load and counters.
     #[must_use]
     pub fn status(&self) -> Status {
@@ -304,6 +322,14 @@ impl Node {
     #[must_use]
     pub fn locks_confirmed_for(&self) -> Ticks {
         Ticks::new(self.raft.confirmed_for(self.lock_timeout()))
+    }
+
+    /// Stops reporting the [locks](Lock) of this process as held, until the group confirms them again.
+    ///
+    /// This is [`Input::Resumed`] without a step; the next step emits its events. Adapters call it
+    /// before a read if more time has passed than [`locks_confirmed_for`](Node::locks_confirmed_for).
+    pub fn suspend_locks(&mut self) {
+        self.raft.on_resumed();
     }
 
     /// Returns a view of an emitter's subscriptions in the state that this node has applied.

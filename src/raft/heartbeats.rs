@@ -90,7 +90,13 @@ impl Raft {
         progress.capabilities = Some(capabilities);
         let lost = progress.heartbeat_reply_shows_loss(round, matched);
         let acknowledged = progress.acknowledged();
-        progress.on_heartbeat_reply(round, matched);
+        if self.backlogs.contain(from.peer.id, progress.last_sent_at, self.now) {
+            // The heartbeat may have overtaken entries, so the reply does not show their loss. If
+            // some are lost, the window fills, the backlog ends, and a later reply shows it.
+            progress.acked_round = progress.acked_round.max(round);
+        } else {
+            progress.on_heartbeat_reply(round, matched);
+        }
         if progress.on_matched(durable) {
             self.advance_commit();
         }

@@ -31,7 +31,7 @@
 //! | steps | `start`, `receive`, `terms`, `timers`, `send` |
 //! | persistence | `persistence`, `outbox` |
 //! | leader election | `election`, `heartbeats`, `transfer` |
-//! | log replication | `proposals`, `replication`, `commit` |
+//! | log replication | `proposals`, `replication`, `commit`, `backlogs` |
 //! | snapshots | `compaction`, `snapshot_transfer` |
 //! | linearizable reads | `reads`, `read_queue` |
 //! | committed time | `clock` |
@@ -93,6 +93,7 @@
 //! - Witnesses, which vote without a copy of the state. Three voters store three copies.
 
 mod admin_requests;
+mod backlogs;
 mod clock;
 mod commit;
 mod compaction;

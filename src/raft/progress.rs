@@ -40,6 +40,8 @@ pub(super) struct Progress {
     /// The highest index that this incarnation has acknowledged to this leader, in any life.
     acknowledged: Index,
     pub(super) last_reply_at: u64,
+    /// When entries or chunks of a snapshot were last sent.
+    pub(super) last_sent_at: u64,
     /// When the last command of this member arrived.
     pub(super) last_proposal_at: u64,
     /// `None` until the first reply to a heartbeat.
@@ -118,6 +120,7 @@ impl Progress {
             continues_snapshot: false,
             acknowledged: Index::ZERO,
             last_reply_at: now,
+            last_sent_at: now,
             last_proposal_at: now,
             capabilities: None,
         }

@@ -65,6 +65,7 @@ impl Raft {
             };
             progress.on_sent(run.last().index, run.size(), leader.round);
             progress.sent_commit = self.commit_index;
+            progress.last_sent_at = self.now;
             let (term, commit) = (self.hard.term, self.commit_index);
             self.send_in_group(to, Message::AppendEntries { term, entries: run, commit });
         }

@@ -26,6 +26,7 @@ impl Raft {
         let mut chunks = Vec::new();
         while let Some(chunk) = progress.next_chunk(round, limits.0, limits.1) {
             chunks.push(chunk);
+            progress.last_sent_at = self.now;
         }
         let term = self.hard.term;
         for (snapshot, chunk, bytes) in chunks {

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
+use super::backlogs::Backlogs;
 use super::outbox::Outbox;
 use super::ownership::Confirmation;
 use super::peers::Peers;
@@ -58,6 +59,7 @@ pub(crate) struct Raft {
     /// A candidate whose log is behind has requested this node's vote since there was a leader.
     pub(super) has_refused_candidate: bool,
     pub(super) peers: Peers,
+    pub(super) backlogs: Backlogs,
     pub(super) outbox: Outbox,
     pub(super) disk_stall: Option<DiskStall>,
     /// The node neither sends nor accepts messages until this write is durable: the first write of
@@ -146,6 +148,7 @@ impl Raft {
             discovery: None,
             has_refused_candidate: false,
             peers: Peers::default(),
+            backlogs: Backlogs::default(),
             outbox: Outbox::new(me.life),
             disk_stall: None,
             muted_until_write: 1,

@@ -62,7 +62,14 @@ impl Requests {
     pub(crate) fn on_tick(&mut self, now: u64, raft: &Raft) {
         let (ended, retried) = self.take_due(now);
         ended.into_iter().for_each(|key| self.time_out(key, raft));
-        self.due.extend(retried);
+        for key in retried {
+            let is_delayed = self.proposals_mut(key).is_some_and(|proposals| {
+                matches!(proposals.last, Some(Proposed::Sent { .. }))
+                    && raft.is_delayed_to_leader(proposals.sent_at)
+            });
+            if is_delayed { self.retry_later(key, now) } else { self.due.push(key) }
+        }
+        self.send_windows.postpone(now, |to, sent_at| raft.is_delayed(to.id, sent_at));
         for key in self.send_windows.on_tick(now) {
             self.answer_publish(key);
         }
@@ -112,6 +119,9 @@ impl Requests {
             Forwarding::Accepted(id) => self.on_appended(key, id, raft, now),
             Forwarding::Sent => {
                 self.add_proposal(key, Proposed::Sent { number });
+                if let Some(proposals) = self.proposals_mut(key) {
+                    proposals.sent_at = now;
+                }
                 self.retry_later(key, now);
             }
             Forwarding::NoLeader => {} // `forward_again` runs when there is a leader.

@@ -67,6 +67,8 @@ pub(super) struct Proposals {
     pub(super) last: Option<Proposed>,
     /// Whether earlier ones may be committed, too.
     pub(super) has_earlier: bool,
+    /// When one was last sent to a leader.
+    pub(super) sent_at: u64,
 }
 
 /// The last proposal of a command.
@@ -160,7 +162,7 @@ impl RequestKey {
 
 impl Proposals {
     pub(super) fn is_empty(self) -> bool {
-        self == Self::default()
+        self.last.is_none() && !self.has_earlier
     }
 }
 

@@ -9,6 +9,7 @@
 use alloc::vec::Vec;
 use core::fmt;
 
+use super::event_message::EventMessage;
 use super::message::{AppendOutcome, Message};
 use crate::types::{
     EntryId, GroupId, Identity, Incarnation, Index, Life, MAX_ENTRY_BYTES, Malformed, NodeId, Peer,
@@ -196,6 +197,36 @@ impl Envelope {
         }
         let Message::InstallSnapshot { snapshot, chunk, .. } = &self.message else { return None };
         Some(LogPart::SnapshotChunk { last: snapshot.last, number: *chunk })
+    }
+
+    /// Returns whether a transport should let this envelope overtake others that wait for a slow link.
+    ///
+    /// These are heartbeats, votes, reads and acknowledgements. Any order is safe, but the other
+    /// envelopes are dropped or repeated if they arrive out of order. Report those that wait with
+    /// [`Node::report_backlog`](crate::Node::report_backlog).
+    #[must_use]
+    pub fn may_overtake(&self) -> bool {
+        if let Message::Event(message) = &self.message {
+            return matches!(**message, EventMessage::PublishReply { .. });
+        }
+        matches!(
+            self.message,
+            Message::Hello { .. }
+                | Message::HelloReply { .. }
+                | Message::PreVote { .. }
+                | Message::PreVoteGranted { .. }
+                | Message::PreVoteRefused { .. }
+                | Message::RequestVote { .. }
+                | Message::RequestVoteReply { .. }
+                | Message::AppendEntriesReply { .. }
+                | Message::Heartbeat { .. }
+                | Message::HeartbeatReply { .. }
+                | Message::TermPassed { .. }
+                | Message::ProposeReply { .. }
+                | Message::ReadIndex { .. }
+                | Message::ReadIndexReply { .. }
+                | Message::InstallSnapshotReply { .. }
+        )
     }
 
     /// Encodes the envelope in at most [`MAX_ENVELOPE_BYTES`].

@@ -3,14 +3,17 @@
 use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore, ServerConfig};
+use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 /// The certificates of a node. Pass them to [`Builder::tls`](crate::Builder::tls).
@@ -56,7 +59,8 @@ impl Tls {
     ///
     /// - `authority` contains the certificate of the authority that signs those of all nodes.
     /// - `certificates` contains the certificate of this node, followed by intermediate ones. It
-    ///   must be valid for the host in the node's address.
+    ///   must be valid for the host in the node's address. If it lists extended key usages, it needs
+    ///   both `serverAuth` and `clientAuth`.
     /// - `key` contains the private key of this node.
     ///
     /// # Errors
@@ -114,7 +118,7 @@ impl Tls {
         stream: TcpStream,
     ) -> io::Result<tokio_rustls::client::TlsStream<TcpStream>> {
         let name = ServerName::try_from(host(address).to_owned()).map_err(io::Error::other)?;
-        self.endpoints().connector.connect(name, stream).await
+        or_close(self.endpoints().connector.connect(name, stream).into_fallible().await).await
     }
 
     /// Encrypts a connection from another node.
@@ -122,14 +126,78 @@ impl Tls {
         &self,
         stream: TcpStream,
     ) -> io::Result<tokio_rustls::server::TlsStream<TcpStream>> {
-        self.endpoints().acceptor.accept(stream).await
+        or_close(self.endpoints().acceptor.accept(stream).into_fallible().await).await
     }
 }
 
-/// Returns why a TLS handshake has failed.
-pub(crate) fn explain(error: &io::Error) -> String {
-    error.to_string()
+/// After a failed handshake, lets the other side read the reason. Closing a connection with unread
+/// bytes would reset it.
+async fn or_close<T>(result: Result<T, (io::Error, TcpStream)>) -> io::Result<T> {
+    let (error, mut stream) = match result {
+        Ok(encrypted) => return Ok(encrypted),
+        Err(failed) => failed,
+    };
+    let close = async {
+        stream.shutdown().await?;
+        tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
+    };
+    // The first error is the reason.
+    let _ = timeout(CLOSE_TIMEOUT, close).await;
+    Err(error)
 }
+
+/// Returns why a TLS handshake has failed, and what to do. Repeated attempts give the same text.
+pub(crate) fn explain(error: &io::Error) -> String {
+    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(reason)) => match fault_of(reason) {
+            Some(fault) => format!("its certificate {fault}"),
+            None => format!("its certificate is not valid: {reason}"),
+        },
+        Some(rustls::Error::AlertReceived(alert)) => {
+            match ALERTS.iter().find(|(known, _)| known == alert) {
+                Some((_, fault)) => format!("it reports that the certificate of this node {fault}"),
+                None => format!("{error}; the log of the other node has the reason"),
+            }
+        }
+        Some(rustls::Error::InvalidMessage(_)) => format!("{error}; {NO_TLS}"),
+        None if error.kind() == io::ErrorKind::UnexpectedEof => format!("{error}; {NO_TLS}"),
+        Some(_) | None => error.to_string(),
+    }
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "rustls explains the other reasons")]
+fn fault_of(reason: &CertificateError) -> Option<&'static str> {
+    use CertificateError as Reason;
+    Some(match reason {
+        Reason::Expired | Reason::ExpiredContext { .. } => "has expired; renew it",
+        Reason::NotValidYet | Reason::NotValidYetContext { .. } => {
+            "is not valid yet; check the clocks"
+        }
+        Reason::InvalidPurpose | Reason::InvalidPurposeContext { .. } => WRONG_PURPOSE,
+        Reason::UnknownIssuer | Reason::BadSignature => OTHER_AUTHORITY,
+        _ => return None,
+    })
+}
+
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
+const NO_TLS: &str = "check that it uses TLS, too";
+const WRONG_PURPOSE: &str = "does not allow both server and client authentication; issue it with \
+    the extended key usages `serverAuth` and `clientAuth`";
+const OTHER_AUTHORITY: &str = "is not signed by a trusted authority; use the same one on all nodes";
+/// What the alerts of the other side mean for the certificate of this node.
+const ALERTS: [(AlertDescription, &str); 5] = [
+    (
+        AlertDescription::CertificateExpired,
+        "has expired or is not valid yet; renew it, or check the clocks",
+    ),
+    (AlertDescription::UnsupportedCertificate, WRONG_PURPOSE),
+    (AlertDescription::UnknownCA, OTHER_AUTHORITY),
+    (AlertDescription::DecryptError, OTHER_AUTHORITY),
+    (
+        AlertDescription::BadCertificate,
+        "is not valid for the name or IP address that it has dialed",
+    ),
+];
 
 /// Returns the host of an address. An IPv6 address is in brackets.
 fn host(address: &str) -> &str {

@@ -1,18 +1,23 @@
 //! Accepts connections and receives messages.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use bytes::BytesMut;
 use hamok::{Envelope, NodeId};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::AbortHandle;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Context;
-use super::connection::Connection;
+use super::connection::{Connection, MAX_STALL};
 use super::handshake::{HandshakeError, Purpose, welcome};
+use super::link::receiver::{Receiver, Stream};
+use super::link::{STREAMS, plain};
 use crate::driver::Message;
 
 /// The most connections without a completed handshake. Beyond it, the oldest one is closed.
@@ -20,9 +25,8 @@ const MAX_HANDSHAKES: usize = 128;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most connections that have completed the handshake.
 const MAX_CONNECTIONS: usize = 256;
-/// A connection is closed if it delivers no message for this time. It exceeds the time after which
-/// the sender closes an unused one.
-const MAX_SILENCE: Duration = Duration::from_secs(180);
+/// The time after which the same refusal is logged as a warning again.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// The most KiB of received messages that wait for the driver. Beyond it, connections wait.
 pub(super) const MAX_WAITING_KIB: u32 = 64 << 10;
 /// The time before the next attempt if a connection cannot be accepted, for example because there
@@ -32,8 +36,22 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The nodes that are connected, and the strangers that were refused.
 #[derive(Debug, Default)]
 struct Visitors {
-    connected: Mutex<BTreeMap<NodeId, AbortHandle>>,
-    refused: Mutex<BTreeSet<IpAddr>>,
+    connected: Mutex<BTreeMap<NodeId, Visitor>>,
+    /// When each reason to refuse a host was logged as a warning.
+    refused: Mutex<BTreeMap<(IpAddr, String), Instant>>,
+}
+
+#[derive(Debug)]
+struct Visitor {
+    task: AbortHandle,
+    /// The task holds the lock until it ends.
+    stream: Arc<tokio::sync::Mutex<Stream>>,
+}
+
+/// A connection on which messages arrive.
+enum Source {
+    Stream(Receiver),
+    Plain(Connection),
 }
 
 pub(super) async fn accept(context: Arc<Context>, listener: TcpListener) {
@@ -87,50 +105,77 @@ async fn visit(
             Err(error) => return visitors.report(&error, from),
         };
     context.arrival.notify_waiters();
-    if hello.purpose == Purpose::Search {
+    if hello.purpose != Purpose::Messages {
         return;
     }
-    tracing::debug!(peer = hello.address, "accepted a connection");
     connection.allow_envelopes();
-    let mut connected = visitors.connected.lock().unwrap_or_else(PoisonError::into_inner);
-    connected.retain(|_, task| !task.is_finished());
-    if connected.len() < MAX_CONNECTIONS || connected.contains_key(&hello.id) {
-        let task = context.spawn(receive(Arc::clone(&context), connection, hello.address));
-        // The node has reconnected, so its former connection is not used any longer.
-        if let Some(former) = connected.insert(hello.id, task) {
-            former.abort();
-        }
-    }
+    let source = if connection.supports(STREAMS) {
+        let Ok(receiver) = Receiver::start(connection).await else { return };
+        Source::Stream(receiver)
+    } else {
+        Source::Plain(connection)
+    };
+    tracing::debug!(peer = hello.address, "accepted a connection");
+    visitors.admit(&context, (hello.id, hello.address), source);
 }
 
 /// Receives messages until the connection ends.
-async fn receive(context: Arc<Context>, mut connection: Connection, peer: String) {
-    loop {
-        let frame = match timeout(MAX_SILENCE, connection.receive()).await {
-            Ok(Ok(frame)) => frame,
-            Ok(Err(error)) => return tracing::debug!(peer, %error, "a connection ended"),
-            Err(_) => return tracing::debug!(peer, "a connection was silent"),
-        };
-        let envelope = match Envelope::decode(&frame) {
-            Ok(envelope) => envelope,
-            Err(error) => return tracing::warn!(peer, %error, "closed a connection"),
-        };
-        let size = u32::try_from(frame.len() / 1024 + 1).unwrap_or(u32::MAX).min(MAX_WAITING_KIB);
-        let Ok(permit) = Arc::clone(&context.incoming).acquire_many_owned(size).await else {
-            return;
-        };
-        if context.driver.send(Message::Receive(envelope, permit)).await.is_err() {
-            return;
-        }
+async fn receive(context: &Context, source: Source, stream: &mut Stream) -> io::Result<()> {
+    match source {
+        Source::Stream(receiver) => receiver.run(stream, |bytes| deliver(context, bytes)).await,
+        Source::Plain(mut connection) => loop {
+            let bytes = plain::receive(&mut connection, &context.links.reconnected).await?;
+            deliver(context, bytes).await?;
+        },
     }
 }
 
+/// Passes a message to the driver.
+async fn deliver(context: &Context, bytes: BytesMut) -> io::Result<()> {
+    let envelope =
+        Envelope::decode(&bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
+    let size = u32::try_from(bytes.len() / 1024 + 1).unwrap_or(u32::MAX).min(MAX_WAITING_KIB);
+    let permit = Arc::clone(&context.incoming).acquire_many_owned(size).await;
+    let message = Message::Receive(envelope, permit.map_err(io::Error::other)?);
+    context.driver.send(message).await.map_err(|_| io::Error::other("the node has stopped"))
+}
+
 impl Visitors {
-    /// Logs the first refusal of each host as a warning, and the others only for debugging.
+    /// Starts a task that receives the messages of a node, in place of the former one.
+    fn admit(&self, context: &Arc<Context>, (id, peer): (NodeId, String), source: Source) {
+        let mut connected = self.connected.lock().unwrap_or_else(PoisonError::into_inner);
+        let former = connected.remove(&id).inspect(|former| former.task.abort());
+        connected.retain(|_, visitor| !visitor.task.is_finished());
+        if connected.len() >= MAX_CONNECTIONS {
+            return;
+        }
+        let stream = former.map(|former| former.stream).unwrap_or_default();
+        let shared = (Arc::clone(context), Arc::clone(&stream));
+        let task = context.spawn(async move {
+            let (context, stream) = shared;
+            let mut stream = stream.lock().await;
+            let Err(error) = receive(&context, source, &mut stream).await else { return };
+            if error.kind() == ErrorKind::InvalidData {
+                tracing::warn!(peer, %error, "closed a connection");
+            } else {
+                tracing::debug!(peer, %error, "a connection ended");
+                // The node may have closed it for a replacement, which continues the stream.
+                sleep(MAX_STALL).await;
+            }
+            *stream = Stream::default();
+        });
+        connected.insert(id, Visitor { task, stream });
+    }
+
+    /// Logs each reason to refuse a host once as a warning, and then only for debugging.
     fn report(&self, error: &HandshakeError, from: SocketAddr) {
         let mut refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_lost = matches!(error, HandshakeError::Io(_));
-        if !is_lost && refused.len() < MAX_CONNECTIONS && refused.insert(from.ip()) {
+        refused.retain(|_, logged| logged.elapsed() < WARNING_INTERVAL);
+        if !matches!(error, HandshakeError::Io(_))
+            && refused.len() < MAX_CONNECTIONS
+            && let Entry::Vacant(entry) = refused.entry((from.ip(), error.to_string()))
+        {
+            entry.insert(Instant::now());
             tracing::warn!(%from, "refused a connection: {error}");
         } else {
             tracing::debug!(%from, "refused a connection: {error}");

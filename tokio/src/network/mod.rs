@@ -9,6 +9,7 @@
 //! | `addresses.rs` | where the other nodes are |
 //! | `backoff.rs` | when to retry |
 //! | `connection.rs` | frames on a TCP connection |
+//! | `dialing.rs` | opens connections |
 //! | `handshake.rs` | the first two frames of a connection |
 //! | `incoming.rs` | accepts connections and receives messages |
 //! | `link/` | keeps messages flowing on slow and failing networks |
@@ -18,6 +19,7 @@
 mod addresses;
 mod backoff;
 mod connection;
+mod dialing;
 mod handshake;
 mod incoming;
 mod link;

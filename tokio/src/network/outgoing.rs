@@ -1,186 +1,146 @@
-//! Connects to other nodes and sends messages to them.
+//! Keeps a connection to each node for which there are messages.
 
-use std::io::{self, ErrorKind};
-use std::mem;
+use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use hamok::NodeId;
-use tokio::net::TcpStream;
-use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, timeout};
+use hamok::{Envelope, NodeId};
+use tokio::time::{Instant, sleep};
 
 use super::Context;
 use super::backoff::Backoff;
 use super::connection::Connection;
-use super::handshake::{HandshakeError, Purpose, Welcome, introduce};
+use super::dialing::{address_of, connect, redial};
+pub(super) use super::dialing::{dial, dial_at};
+use super::handshake::HandshakeError;
+use super::link::queue::{Inlet, MAX_IDLE, Queue};
+use super::link::sender::Sender;
+use super::link::{STREAMS, plain};
 use crate::driver::Message;
-use crate::measure;
 
 /// The queue of a task that connects to a node and sends messages.
 #[derive(Debug)]
-pub(super) struct Peer {
-    frames: mpsc::UnboundedSender<Vec<u8>>,
-    queued_bytes: Arc<AtomicUsize>,
-}
+pub(super) struct Peer(Inlet);
 
-/// The other end of the queue.
-struct Queue {
-    frames: mpsc::UnboundedReceiver<Vec<u8>>,
-    queued_bytes: Arc<AtomicUsize>,
-}
-
-/// The most bytes that wait for a slow node. Further messages are dropped. A single larger message
-/// is sent by itself.
-const MAX_QUEUED_BYTES: usize = 16 << 20;
-/// The most messages that are written together.
-const MAX_BATCH: usize = 64;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_DELAY: Duration = Duration::from_secs(2);
-/// The time after which an unused connection is closed.
-const MAX_IDLE: Duration = Duration::from_secs(60);
+/// Two nodes that refuse each other must not wake each other without a pause.
+const MIN_DELAY: Duration = Duration::from_millis(20);
+/// The longest pause after a connection that has ended soon.
+const MAX_PAUSE: Duration = Duration::from_millis(400);
 
 impl Peer {
     pub(super) fn start(context: &Arc<Context>, id: NodeId) -> Self {
-        let (sender, frames) = mpsc::unbounded_channel();
-        let queued_bytes = Arc::new(AtomicUsize::new(0));
-        let queue = Queue { frames, queued_bytes: Arc::clone(&queued_bytes) };
+        let (inlet, queue) = Queue::new(id, Arc::clone(&context.links.backlogs));
         context.spawn(run(Arc::clone(context), id, queue));
-        Self { frames: sender, queued_bytes }
+        Self(inlet)
     }
 
     /// Whether the task still sends messages. It ends when it has had none for a while.
     pub(super) fn is_running(&self) -> bool {
-        !self.frames.is_closed()
+        self.0.is_open()
     }
 
-    pub(super) fn send(&self, envelope: &hamok::Envelope) {
-        let frame = envelope.encode();
-        let bytes = frame.len();
-        let before = self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let is_full = before > 0 && before + bytes > MAX_QUEUED_BYTES;
-        if is_full || self.frames.send(frame).is_err() {
-            self.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
-            measure::dropped_message();
-        }
-    }
-}
-
-impl Queue {
-    /// Waits for messages and moves them to `batch`. Returns `false` if the node has ended.
-    async fn receive(&mut self, batch: &mut Vec<Vec<u8>>) -> bool {
-        let count = self.frames.recv_many(batch, MAX_BATCH).await;
-        let bytes = batch.iter().map(Vec::len).sum();
-        self.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        count > 0
-    }
-
-    /// Drops the messages that wait. Returns whether there were any.
-    fn clear(&mut self) -> bool {
-        let mut had_messages = false;
-        while let Ok(frame) = self.frames.try_recv() {
-            self.queued_bytes.fetch_sub(frame.len(), Ordering::Relaxed);
-            had_messages = true;
-        }
-        had_messages
+    pub(super) fn send(&self, envelope: &Envelope) {
+        self.0.send(envelope.encode(), envelope.may_overtake());
     }
 }
 
 /// Keeps a connection to a node while there are messages for it.
 async fn run(context: Arc<Context>, id: NodeId, mut queue: Queue) {
+    let mut backoff = Backoff::new(MAX_PAUSE);
+    let mut was_connected = false;
+    while let Some(connection) = open(&context, id, &mut queue, was_connected).await {
+        let connected = Instant::now();
+        was_connected = true;
+        match deliver(&context, id, connection, &mut queue).await {
+            Ok(()) => return,
+            Err(error) => tracing::debug!(%id, %error, "a connection ended"),
+        }
+        if connected.elapsed() > MAX_DELAY {
+            // No pause: if the process has ended, all nodes should detect it at the same time.
+            backoff.reset();
+        } else {
+            sleep(backoff.next()).await;
+        }
+    }
+}
+
+/// Returns a connection, or `None` once there were no messages for a while.
+async fn open(
+    context: &Context,
+    id: NodeId,
+    queue: &mut Queue,
+    was_connected: bool,
+) -> Option<Connection> {
+    let delay = context.links.routes.known(&address_of(context, id)).attempt_delay();
+    let eagerly = async {
+        sleep(delay).await;
+        redial(context, id).await
+    };
+    let connection = tokio::select! {
+        biased;
+        connection = open_patiently(context, id, queue, was_connected) => connection?,
+        connection = eagerly => connection,
+    };
+    // Messages from the time of an outage would only delay later ones. The handshakes of TCP, TLS and
+    // the nodes need three round trips.
+    queue.drop_older_than(2 * delay + 3 * connection.round_trip);
+    Some(connection)
+}
+
+/// Makes one attempt at a time, and reports why it has failed.
+async fn open_patiently(
+    context: &Context,
+    id: NodeId,
+    queue: &mut Queue,
+    mut was_connected: bool,
+) -> Option<Connection> {
     let mut backoff = Backoff::new(MAX_DELAY);
     let mut last_problem = String::new();
     let mut last_used = Instant::now();
-    let mut was_connected = false;
     while last_used.elapsed() < MAX_IDLE {
-        match connect(&context, id).await {
-            Ok(mut connection) => {
-                let connected = Instant::now();
-                last_problem.clear();
-                was_connected = true;
-                match deliver(&mut connection, &mut queue).await {
-                    Ok(()) => return,
-                    Err(error) => tracing::debug!(%id, %error, "a connection ended"),
-                }
-                last_used = Instant::now();
-                if connected.elapsed() > MAX_DELAY {
-                    backoff.reset();
-                    // If the process has ended, all nodes should detect it at the same time.
-                    continue;
-                }
-            }
-            Err((address, error)) => {
-                let problem = error.to_string();
-                if !matches!(error, HandshakeError::Io(_)) && problem != last_problem {
-                    tracing::warn!("cannot connect to {address}: {problem}");
-                } else {
-                    tracing::debug!("cannot connect to {address}: {problem}");
-                }
-                last_problem = problem;
-                if error.is_from_ended_process() && mem::take(&mut was_connected) {
-                    // If the driver has ended, this task does, too.
-                    let _ = context.driver.send(Message::PeerEnded(id)).await;
-                }
-            }
+        let address = address_of(context, id);
+        let error = match connect(context, id, &address).await {
+            Ok(connection) => return Some(connection),
+            Err(error) => error,
+        };
+        let problem = error.to_string();
+        if !matches!(error, HandshakeError::Io(_)) && problem != last_problem {
+            tracing::warn!("cannot connect to {address}: {problem}");
+        } else {
+            tracing::debug!("cannot connect to {address}: {problem}");
         }
-        // Messages for a node that cannot be reached would only delay later ones.
+        last_problem = problem;
+        if error.is_from_ended_process() && std::mem::take(&mut was_connected) {
+            // If the driver has ended, this task does, too.
+            let _ = context.driver.send(Message::PeerEnded(id)).await;
+        }
         if queue.clear() {
             last_used = Instant::now();
         }
         tokio::select! {
             () = sleep(backoff.next()) => {}
-            () = context.arrival.notified() => {}
+            _ = async { tokio::join!(context.arrival.notified(), sleep(MIN_DELAY)) } => {}
         }
     }
+    None
 }
 
 /// Sends messages until there are none for a while, or the connection fails.
-async fn deliver(connection: &mut Connection, queue: &mut Queue) -> io::Result<()> {
-    let mut batch = Vec::new();
-    loop {
-        tokio::select! {
-            has_messages = queue.receive(&mut batch) => if !has_messages { return Ok(()) },
-            // The other side sends nothing after the handshake, so the connection has ended.
-            ended = connection.receive() => {
-                return Err(ended.err().unwrap_or_else(|| ErrorKind::InvalidData.into()));
-            }
-            () = sleep(MAX_IDLE) => return Ok(()),
-        }
-        connection.send(batch.drain(..)).await?;
-    }
-}
-
-async fn connect(context: &Context, id: NodeId) -> Result<Connection, (String, HandshakeError)> {
-    let address = context.addresses().get(id).unwrap_or_default().to_owned();
-    match dial(context, &address, Purpose::Messages).await {
-        Ok((connection, welcome)) if welcome.id == id => Ok(connection),
-        Ok((_, welcome)) => {
-            Err((address, HandshakeError::OtherNode { expected: id, found: welcome.id }))
-        }
-        Err(error) => Err((address, error)),
-    }
-}
-
-/// Connects to the node at an address and introduces this one.
-pub(super) async fn dial(
+async fn deliver(
     context: &Context,
-    address: &str,
-    purpose: Purpose,
-) -> Result<(Connection, Welcome), HandshakeError> {
-    let handshake = async {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        let mut connection = match &context.tls {
-            Some(tls) => {
-                Connection::new(tls.connect(address, stream).await.map_err(HandshakeError::Tls)?)
-            }
-            None => Connection::new(stream),
-        };
-        let welcome = introduce(&mut connection, context, purpose).await?;
-        connection.allow_envelopes();
-        Ok((connection, welcome))
+    id: NodeId,
+    connection: Connection,
+    queue: &mut Queue,
+) -> io::Result<()> {
+    if !connection.supports(STREAMS) {
+        context.links.reconnected.notify_waiters();
+        return plain::send(connection, queue).await;
+    }
+    let replace = || async {
+        tracing::debug!(%id, "a connection is silent");
+        let connection = Some(redial(context, id).await).filter(|it| it.supports(STREAMS));
+        connection.ok_or_else(|| io::Error::other("the node has restarted with an older version"))
     };
-    let result = timeout(CONNECT_TIMEOUT, handshake).await;
-    result.unwrap_or_else(|late| Err(HandshakeError::Io(late.into())))
+    Sender::new(connection, queue)?.run(replace).await
 }

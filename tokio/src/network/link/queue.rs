@@ -1,0 +1,121 @@
+//! The messages that wait for a peer.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use hamok::{NodeId, Ticks};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::time::Instant;
+
+use crate::measure;
+
+/// The driver's end of a queue.
+#[derive(Debug)]
+pub(crate) struct Inlet {
+    messages: mpsc::UnboundedSender<Queued>,
+    /// The free bytes for messages in order, and for those that may overtake.
+    room: [Arc<Semaphore>; 2],
+    backlogs: Arc<Backlogs>,
+}
+
+/// The connection's end of a queue.
+pub(crate) struct Queue {
+    to: NodeId,
+    messages: mpsc::UnboundedReceiver<Queued>,
+    /// Messages that were queued before this time are dropped.
+    oldest: Instant,
+    backlogs: Arc<Backlogs>,
+}
+
+/// An encoded envelope.
+#[derive(Debug)]
+pub(super) struct Queued {
+    pub(super) bytes: Vec<u8>,
+    pub(super) may_overtake: bool,
+    /// The uptime of the core node before it sent the envelope.
+    uptime: Ticks,
+    queued_at: Instant,
+    _room: OwnedSemaphorePermit,
+}
+
+/// The oldest message for each peer that has waited for its link since the last step of the core.
+#[derive(Debug, Default)]
+pub(crate) struct Backlogs {
+    since: Mutex<BTreeMap<NodeId, Ticks>>,
+    /// The uptime of the core node before its last step.
+    uptime: AtomicU64,
+}
+
+/// The time after which an unused connection is closed.
+pub(crate) const MAX_IDLE: Duration = Duration::from_secs(60);
+/// The most bytes in order that wait for a slow node. Further messages are dropped. A single larger
+/// message is sent by itself.
+const MAX_BYTES: u32 = 16 << 20;
+const MAX_OVERTAKING_BYTES: u32 = 2 << 20;
+/// The most messages that are written together.
+const MAX_BATCH: usize = 64;
+
+impl Inlet {
+    pub(crate) fn is_open(&self) -> bool {
+        !self.messages.is_closed()
+    }
+
+    /// Queues a message, or drops it if the queue is full.
+    pub(crate) fn send(&self, bytes: Vec<u8>, may_overtake: bool) {
+        let size = u32::try_from(bytes.len()).unwrap_or(u32::MAX).min(MAX_BYTES);
+        let room = Arc::clone(&self.room[usize::from(may_overtake)]);
+        let Ok(_room) = room.try_acquire_many_owned(size) else {
+            return measure::dropped_message();
+        };
+        let uptime = Ticks::new(self.backlogs.uptime.load(Ordering::Relaxed));
+        let message = Queued { bytes, may_overtake, uptime, queued_at: Instant::now(), _room };
+        if self.messages.send(message).is_err() {
+            measure::dropped_message();
+        }
+    }
+}
+
+impl Queue {
+    pub(crate) fn new(to: NodeId, backlogs: Arc<Backlogs>) -> (Inlet, Self) {
+        let (sender, messages) = mpsc::unbounded_channel();
+        let room =
+            [MAX_BYTES, MAX_OVERTAKING_BYTES].map(|it| Arc::new(Semaphore::new(it as usize)));
+        let inlet = Inlet { messages: sender, room, backlogs: Arc::clone(&backlogs) };
+        (inlet, Self { to, messages, oldest: Instant::now(), backlogs })
+    }
+
+    /// Waits for messages and moves them to `batch`. Returns `false` if the node has ended.
+    /// Cancel-safe.
+    pub(super) async fn receive(&mut self, batch: &mut Vec<Queued>) -> bool {
+        let count = self.messages.recv_many(batch, MAX_BATCH).await;
+        batch.retain(|message| message.queued_at >= self.oldest);
+        count > 0
+    }
+
+    /// Drops the messages that wait. Returns whether there were any.
+    pub(crate) fn clear(&mut self) -> bool {
+        std::iter::from_fn(|| self.messages.try_recv().ok()).count() > 0
+    }
+
+    /// Drops the messages that have waited for longer than this.
+    pub(crate) fn drop_older_than(&mut self, age: Duration) {
+        self.oldest = Instant::now().checked_sub(age).unwrap_or(self.oldest);
+    }
+
+    /// Records that this message and later ones wait for the link.
+    pub(super) fn report_backlog(&self, oldest: &Queued) {
+        let mut since = self.backlogs.since.lock().unwrap_or_else(PoisonError::into_inner);
+        since.entry(self.to).or_insert(oldest.uptime);
+    }
+}
+
+impl Backlogs {
+    pub(super) fn report_to(&self, node: &mut hamok::Node) {
+        self.uptime.store(node.uptime().get(), Ordering::Relaxed);
+        let since = mem::take(&mut *self.since.lock().unwrap_or_else(PoisonError::into_inner));
+        since.into_iter().for_each(|(to, since)| node.report_backlog(to, since));
+    }
+}
