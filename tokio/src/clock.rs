@@ -1,9 +1,10 @@
-//! Converts time to ticks.
+//! Converts time to ticks. The time includes the sleep of the machine, during which the other nodes
+//! continue.
 
 use std::time::Duration;
 
 use hamok::Ticks;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 /// Counts the ticks that a node has received.
 #[derive(Debug)]
@@ -19,19 +20,20 @@ pub(crate) struct Clock {
 
 impl Clock {
     pub(crate) fn new(tick: Duration, max_delay: Ticks) -> Self {
-        Self { tick, max_delay: max_delay.get(), last: Instant::now(), planned: 0 }
+        Self { tick, max_delay: max_delay.get(), last: now(), planned: 0 }
     }
 
     /// Returns the time after which the node continues, or earlier.
     pub(crate) fn plan(&mut self, idle: Ticks) -> Instant {
         let day = DAY.as_nanos() / self.tick.as_nanos();
         self.planned = idle.get().min(u64::try_from(day).unwrap_or(u64::MAX));
-        self.last + self.duration(self.planned)
+        let wait = (self.last + self.duration(self.planned)).saturating_duration_since(now());
+        Instant::now() + wait
     }
 
     /// Returns the time at which the node will have received this number of further ticks.
-    pub(crate) fn after(&self, ticks: Ticks) -> Instant {
-        self.last + self.duration(ticks.get())
+    pub(crate) fn after(&self, ticks: Ticks) -> Deadline {
+        Deadline(self.last + self.duration(ticks.get()))
     }
 
     /// Returns the number of ticks since the last call, or `None` if the process was paused.
@@ -39,7 +41,7 @@ impl Clock {
     /// The node must not receive the ticks of a pause: it would start an election before it receives
     /// the messages that its leader has sent in the meantime.
     pub(crate) fn elapsed(&mut self) -> Option<Ticks> {
-        let now = Instant::now();
+        let now = now();
         let passed = now.saturating_duration_since(self.last).as_nanos() / self.tick.as_nanos();
         let passed = u64::try_from(passed).unwrap_or(u64::MAX);
         if passed > self.planned + self.max_delay {
@@ -55,13 +57,109 @@ impl Clock {
     }
 }
 
+/// A time that also passes while the machine sleeps.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Deadline(Instant);
+
+impl Deadline {
+    pub(crate) fn now() -> Self {
+        Self(now())
+    }
+
+    pub(crate) fn has_passed(self) -> bool {
+        self.0 <= now()
+    }
+
+    /// Waits until the deadline has passed.
+    pub(crate) async fn passed(self) {
+        while !self.has_passed() {
+            sleep(self.0.saturating_duration_since(now()).min(WAKE_INTERVAL)).await;
+        }
+    }
+}
+
+/// Returns the time of the runtime, plus the sleep that it does not count.
+fn now() -> Instant {
+    let slept = slept();
+    #[cfg(test)]
+    let slept = slept + tests::SLEPT.get();
+    Instant::now() + slept
+}
+
+/// Returns how long the machine has slept since the first call.
+#[cfg(any(target_os = "linux", target_os = "android", target_vendor = "apple"))]
+fn slept() -> Duration {
+    use std::sync::LazyLock;
+
+    use rustix::time::{ClockId, clock_gettime};
+
+    #[cfg(target_vendor = "apple")]
+    const COUNTS_SLEEP: ClockId = ClockId::Monotonic;
+    #[cfg(not(target_vendor = "apple"))]
+    const COUNTS_SLEEP: ClockId = ClockId::Boottime;
+
+    fn since_boot() -> Duration {
+        clock_gettime(COUNTS_SLEEP).try_into().unwrap_or_default()
+    }
+
+    // In this order, a delay between two readings never looks like sleep.
+    static FIRST: LazyLock<(std::time::Instant, Duration)> =
+        LazyLock::new(|| (std::time::Instant::now(), since_boot()));
+    let (awake, total) = *FIRST;
+    since_boot().saturating_sub(total).saturating_sub(awake.elapsed())
+}
+
+/// Other systems have only the clock of the runtime.
+#[cfg(not(any(target_os = "linux", target_os = "android", target_vendor = "apple")))]
+fn slept() -> Duration {
+    Duration::ZERO
+}
+
+/// Timers stand still during sleep, so a task that waits for a deadline checks it this often.
+const WAKE_INTERVAL: Duration = Duration::from_millis(50);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+    use std::pin::pin;
+
+    use tokio::time::timeout;
+
     use super::*;
+    use crate::{Lock, Node};
+
+    thread_local! {
+        /// Sleep that a test adds to that of the machine.
+        pub(super) static SLEPT: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    }
 
     const TICK: Duration = Duration::from_millis(10);
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lock_is_not_reported_after_the_machine_has_slept() {
+        const LOCK: Lock<()> = Lock::new("lock");
+        let node = Node::builder("127.0.0.1:0").in_memory().start().await.expect("it starts");
+        node.ready().await.expect("it runs");
+        let guard = node.lock(&LOCK, ()).await.expect("it is free");
+        let is_confirmed = || node.read(|view| view.locks_confirmed_for() > Ticks::ZERO);
+        assert!(guard.fence().is_some() && is_confirmed());
+        // The driver does not run before the checks.
+        SLEPT.set(DAY);
+        assert_eq!(guard.fence(), None);
+        assert!(!is_confirmed());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn sleep_is_a_pause_and_ends_the_wait_for_a_deadline() {
+        let mut clock = Clock::new(TICK, Ticks::new(5));
+        let mut passed = pin!(clock.after(Ticks::new(250)).passed());
+        assert!(timeout(TICK, &mut passed).await.is_err());
+        SLEPT.set(DAY);
+        assert_eq!(clock.elapsed(), None);
+        assert_eq!(clock.plan(Ticks::new(3)) - Instant::now(), 3 * TICK);
+        assert!(timeout(WAKE_INTERVAL, passed).await.is_ok());
+    }
 
     #[tokio::test(start_paused = true)]
     async fn time_counts_only_while_the_process_runs() {

@@ -15,10 +15,10 @@ use hamok::{
     RemoteResult, Reply, Request, RequestId, Role, Stored, Ticks, WriteId,
 };
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::Clock;
+use crate::clock::{Clock, Deadline};
 use crate::error::StopError;
 use crate::network::Network;
 use crate::replica::{Replica, Shared};
@@ -126,7 +126,7 @@ impl Driver {
         let mut replica = self.shared.lock();
         // The outputs are no longer carried out.
         drop(replica.node.step(Input::Resumed));
-        replica.locks_until = Instant::now();
+        replica.locks_until = Deadline::now();
     }
 
     async fn run_until_stopped(&mut self) -> Result<(), StopError> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hamok::{Call, Failure, Fence, Lock, LockRequest, Unknown};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, sleep_until};
+use tokio::time::sleep;
 
 use crate::calls::completed;
 use crate::node::Node;
@@ -14,8 +14,8 @@ use crate::node::Node;
 ///
 /// It needs no renewal. But the process loses it if it cannot reach the group for too long. So check
 /// [`fence`](LockGuard::fence) before each action, or stop when [`lost`](LockGuard::lost) returns.
-/// Some systems do not count the time in which the whole machine sleeps. Then only the fence protects
-/// a resource.
+/// On Linux and macOS, this counts the time in which the machine sleeps. The clocks of a paused
+/// virtual machine may stand still. Then only the fence protects a resource.
 ///
 /// When the guard is dropped, the lock is released in the background. The node runs at least until
 /// then, unless it is [shut down](Node::shutdown).
@@ -89,7 +89,7 @@ impl LockGuard {
     /// Waits until another process may have the lock. Cancel-safe.
     pub async fn lost(&self) {
         while let Some((_, until)) = self.node.fence(&self.lock, self.request) {
-            sleep_until(until).await;
+            until.passed().await;
         }
     }
 

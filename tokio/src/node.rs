@@ -11,12 +11,13 @@ use hamok::{
     ready, transfer_leadership,
 };
 use tokio::sync::{oneshot, watch};
-use tokio::time::{sleep, sleep_until};
+use tokio::time::sleep;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::builder::Builder;
 use crate::calls::Retries;
 use crate::changes::{Changes, EmittedEvents, Events, Observe};
+use crate::clock::Deadline;
 use crate::driver::{Ending, Message};
 use crate::error::StopError;
 use crate::locks::{self, LockGuard};
@@ -212,7 +213,7 @@ impl Node {
     /// # }
     /// ```
     pub fn read<R>(&self, read: impl FnOnce(&hamok::Node) -> R) -> R {
-        read(&self.0.shared.lock().node)
+        read(self.0.shared.lock().view())
     }
 
     /// Requests a lock, and waits until this process holds it.
@@ -319,25 +320,21 @@ impl Node {
     /// Returns the fence of a lock if this process holds it by this request, and until when it is
     /// valid without further messages. Unlike a view of the core node, this counts the time that has
     /// passed since its last step.
-    pub(crate) fn fence(
-        &self,
-        lock: &Lock<()>,
-        request: LockRequest,
-    ) -> Option<(Fence, tokio::time::Instant)> {
+    pub(crate) fn fence(&self, lock: &Lock<()>, request: LockRequest) -> Option<(Fence, Deadline)> {
         let replica = self.0.shared.lock();
         let until = replica.locks_until;
         let fence = replica.node.lock(lock).fence(request)?;
-        (tokio::time::Instant::now() < until).then_some((fence, until))
+        (!until.has_passed()).then_some((fence, until))
     }
 
     /// Waits until the group may have given what this process owns to others.
     pub(crate) async fn ownership_lost(&self) {
         loop {
             let until = self.0.shared.lock().locks_until;
-            if until <= tokio::time::Instant::now() {
+            if until.has_passed() {
                 return;
             }
-            sleep_until(until).await;
+            until.passed().await;
         }
     }
 

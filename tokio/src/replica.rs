@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hamok::{Change, Emission, Event};
-use tokio::time::Instant;
 
+use crate::clock::Deadline;
 use crate::feed::Feed;
 
 /// The core node and its subscribers behind one lock. So a reader of the state knows exactly which
@@ -17,7 +17,7 @@ pub(crate) struct Shared(Mutex<Replica>);
 pub(crate) struct Replica {
     pub(crate) node: hamok::Node,
     /// The time until which this process can use its locks.
-    pub(crate) locks_until: Instant,
+    pub(crate) locks_until: Deadline,
     pub(crate) subscribers: Subscribers,
 }
 
@@ -32,9 +32,19 @@ pub(crate) struct Subscribers {
 /// The feeds by the name of their collection.
 type Topics<T> = BTreeMap<String, Vec<Arc<Feed<T>>>>;
 
+impl Replica {
+    /// Returns the node for a read. It reports no lock that has expired since its last step.
+    pub(crate) fn view(&mut self) -> &hamok::Node {
+        if self.locks_until.has_passed() && self.node.locks_confirmed_for() > hamok::Ticks::ZERO {
+            self.node.suspend_locks();
+        }
+        &self.node
+    }
+}
+
 impl Shared {
     pub(crate) fn new(node: hamok::Node) -> Arc<Self> {
-        let (locks_until, subscribers) = (Instant::now(), Subscribers::default());
+        let (locks_until, subscribers) = (Deadline::now(), Subscribers::default());
         Arc::new(Self(Mutex::new(Replica { node, locks_until, subscribers })))
     }
 
