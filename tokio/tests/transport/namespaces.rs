@@ -1,0 +1,117 @@
+//! Networks of namespaces. They have no names, so they end with this process.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::os::fd::{AsFd, AsRawFd};
+use std::process::{self, Command, Stdio};
+use std::sync::LazyLock;
+use std::{env, thread};
+
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+
+/// Three hosts and a router. Host *n* has the address `10.0.n.2`, and is at the router's device
+/// `host`*n*.
+pub(crate) struct Network {
+    pub(crate) router: Namespace,
+    pub(crate) hosts: Vec<Namespace>,
+}
+
+pub(crate) struct Namespace(File);
+
+/// Returns whether this process can use namespaces. If not, prints one line.
+pub(crate) fn are_available() -> bool {
+    static PROBE: LazyLock<io::Result<()>> = LazyLock::new(|| {
+        let result = Network::new().and_then(|network| {
+            network.filter("numgen random mod 2 0 meta l4proto tcp reject with tcp reset")?;
+            network.limit_rate(1_000)?;
+            network.router.run("unshare --mount mount --bind /etc/hosts /etc/hosts")
+        });
+        result.inspect_err(|_| {
+            let line = "skipped: tests in network namespaces; install nftables and iproute2, \
+                and run them as root";
+            let _ = writeln!(io::stderr(), "{line}");
+        })
+    });
+    assert!(PROBE.is_ok() || env::var_os("HAMOK_REQUIRE_ALL").is_none(), "{:?}", *PROBE);
+    PROBE.is_ok()
+}
+
+impl Network {
+    pub(crate) fn new() -> io::Result<Self> {
+        let router = Namespace::new()?;
+        router.run(
+            "echo 1 > /proc/sys/net/ipv4/ip_forward
+            nft 'add table ip test; add chain ip test faults { type filter hook forward priority 0; }'",
+        )?;
+        let host = |n| {
+            let host = Namespace::new()?;
+            let path = format!("/proc/{}/fd/{}", process::id(), host.0.as_raw_fd());
+            router.run(&format!(
+                "ip link add name host{n} up type veth peer name wire netns {path}
+                ip address add 10.0.{n}.1/24 dev host{n}"
+            ))?;
+            host.run(&format!(
+                "ip link set lo up; ip link set wire up; ip address add 10.0.{n}.2/24 dev wire
+                ip route add default via 10.0.{n}.1"
+            ))?;
+            Ok(host)
+        };
+        Ok(Self { hosts: (0..3).map(host).collect::<io::Result<_>>()?, router })
+    }
+
+    /// Replaces the rules of the router, one per line, in a single step.
+    pub(crate) fn filter(&self, rules: &str) -> io::Result<()> {
+        let rules: Vec<_> =
+            rules.lines().map(|it| format!("add rule ip test faults {it}")).collect();
+        self.router.run(&format!("nft 'flush chain ip test faults; {}'", rules.join("; ")))
+    }
+
+    /// Limits the bytes per second to each host. The router buffers packets for seconds.
+    pub(crate) fn limit_rate(&self, bytes: u64) -> io::Result<()> {
+        let limit = format!("root tbf rate {bytes}bps burst 8k latency 5s");
+        self.router.run(&format!("for n in 0 1 2; do tc qdisc add dev host$n {limit}; done"))
+    }
+
+    /// Returns how many bytes all hosts have sent.
+    pub(crate) fn sent_bytes(&self) -> usize {
+        let devices = self.router.enter(|| fs::read_to_string("/proc/thread-self/net/dev"));
+        let devices = devices.expect("the router has devices");
+        let bytes = |line: &str| line.split_whitespace().nth(1)?.parse::<usize>().ok();
+        devices.lines().filter_map(bytes).sum()
+    }
+}
+
+impl Namespace {
+    pub(crate) fn new() -> io::Result<Self> {
+        let mut command = Command::new("unshare");
+        command.args(["--net", "sh", "-c", "echo; read line"]).stderr(Stdio::null());
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        // The process prints a line once it is in the new namespace.
+        let entered = child.stdout.take().expect("it is piped").read_exact(&mut [0]);
+        let file = entered.and_then(|()| File::open(format!("/proc/{}/ns/net", child.id())));
+        child.wait()?;
+        file.map(Self)
+    }
+
+    /// Runs a function in the namespace. The threads and processes that it starts remain there.
+    pub(crate) fn enter<T: Send>(
+        &self,
+        run: impl FnOnce() -> io::Result<T> + Send,
+    ) -> io::Result<T> {
+        let entered = || {
+            move_into_link_name_space(self.0.as_fd(), Some(LinkNameSpaceType::Network))?;
+            run()
+        };
+        thread::scope(|scope| scope.spawn(entered).join().expect("it does not panic"))
+    }
+
+    pub(crate) fn run(&self, script: &str) -> io::Result<()> {
+        self.run_command(Command::new("sh").args(["-ec", script]))
+    }
+
+    pub(crate) fn run_command(&self, command: &mut Command) -> io::Result<()> {
+        let output = self.enter(|| command.output())?;
+        let failed = || io::Error::other(format!("{command:?}: {output:?}"));
+        output.status.success().then_some(()).ok_or_else(failed)
+    }
+}

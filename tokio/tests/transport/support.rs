@@ -1,0 +1,100 @@
+//! Nodes that each have a thread, and their logs.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use std::net::TcpListener;
+use std::sync::{Mutex, mpsc};
+use std::thread::{self, ThreadId};
+use std::time::{Duration, Instant};
+
+use hamok_tokio::{Builder, Map, Node};
+use tokio::runtime::{self, Handle};
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+
+const VALUES: Map<u8, String> = Map::new("values");
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A node that runs until this is dropped.
+pub(crate) struct Server {
+    pub(crate) node: Node,
+    pub(crate) runtime: Handle,
+    thread: ThreadId,
+    _end: oneshot::Sender<()>,
+}
+
+impl Server {
+    /// Starts a node in the network namespace of this thread.
+    pub(crate) fn start(builder: Builder) -> Self {
+        // Another test may have done this before.
+        let _ = tracing_subscriber::fmt().with_ansi(false).with_writer(|| Log).try_init();
+        let (started, server) = mpsc::channel();
+        let run = async move {
+            let node = builder.in_memory().start().await.expect("it starts");
+            let (_end, ended) = oneshot::channel();
+            let (runtime, thread) = (Handle::current(), thread::current().id());
+            started.send(Self { node, runtime, thread, _end }).expect("the test waits");
+            let _ = ended.await;
+        };
+        let runtime = runtime::Builder::new_current_thread().enable_all().build();
+        thread::spawn(move || runtime.expect("a runtime").block_on(run));
+        server.recv().expect("it has started")
+    }
+
+    pub(crate) fn wait_until_ready(&self) {
+        self.within("it is ready", self.node.ready()).expect("it runs");
+    }
+
+    /// Writes a value of this size, and retries until that succeeds.
+    pub(crate) fn write(&self, bytes: usize) {
+        self.within("a write succeeds", write(&self.node, bytes));
+    }
+
+    pub(crate) fn wait_for_warning(&self, text: &str) {
+        let begun = Instant::now();
+        while !self.log().lines().any(|line| line.contains("WARN") && line.contains(text)) {
+            assert!(begun.elapsed() < PATIENCE, "no warning {text:?} in:\n{}", self.log());
+            thread::sleep(Duration::from_millis(10));
+        }
+    }
+
+    pub(crate) fn within<T>(&self, what: &str, future: impl Future<Output = T>) -> T {
+        let result = self.runtime.block_on(async { timeout(PATIENCE, future).await });
+        result.unwrap_or_else(|_| panic!("timed out waiting until {what}:\n{}", self.log()))
+    }
+
+    fn log(&self) -> String {
+        let logs = LOGS.lock().expect("no thread panicked");
+        logs.get(&format!("{:?}", self.thread)).cloned().unwrap_or_default()
+    }
+}
+
+pub(crate) async fn write(node: &Node, bytes: usize) {
+    while node.call(VALUES.set(1, "x".repeat(bytes))).await.is_err() {
+        sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// Returns local addresses that were free a moment ago.
+pub(crate) fn free_addresses<const N: usize>() -> [String; N] {
+    let listeners = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port is free"));
+    listeners.map(|listener| listener.local_addr().expect("it is bound").to_string())
+}
+
+/// The log of each thread.
+static LOGS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
+
+struct Log;
+
+impl Write for Log {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let mut logs = LOGS.lock().expect("no thread panicked");
+        let log = logs.entry(format!("{:?}", thread::current().id())).or_default();
+        log.push_str(&String::from_utf8_lossy(bytes));
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
