@@ -42,8 +42,8 @@ pub use crate::config::{
 };
 pub use crate::interface::{
     CollectionStatus, Counters, DropCounts, DropReason, Emission, Event, Input, Load, Membership,
-    NotExecuted, Outcome, Output, ProtocolViolation, Reply, Request, Role, Status, Unknown,
-    VoteRefusal,
+    NotExecuted, Outcome, Output, Problem, ProblemKind, ProtocolViolation, Reply, Request, Role,
+    Status, Unknown, VoteRefusal,
 };
 pub use crate::log::{Entry, RestoreError, SnapshotHead, Stored, Write};
 pub use crate::node::Node;

@@ -12,7 +12,7 @@ use core::marker::PhantomData;
 
 use super::codec::{EncodeError, ValueError};
 use crate::commands::{Answer, AnswerData, Refusal, RemoteOutcome, StoreError};
-use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Reply, Request, Unknown};
+use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown};
 use crate::types::{Bytes, HandleTypes, Sequence, SessionId, Ticks};
 
 /// A request to the group with a result of type `R`.
@@ -66,6 +66,9 @@ pub enum Failure {
     },
     /// The reply belongs to another request than the ticket.
     WrongReply,
+    /// The node cannot become ready until an administrator acts. Returned by `ready` of
+    /// `hamok-tokio`.
+    Problem(Box<Problem>),
 }
 
 /// The result of a call that may have been executed in part.
@@ -269,6 +272,7 @@ impl fmt::Display for Failure {
                 write!(f, "executed for the first {next} items, then stopped: {reason}")
             }
             Self::WrongReply => f.write_str("the reply belongs to another request"),
+            Self::Problem(problem) => problem.fmt(f),
         }
     }
 }

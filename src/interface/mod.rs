@@ -5,6 +5,7 @@ mod event;
 mod event_text;
 mod io;
 mod outcome;
+mod problem;
 mod reasons;
 mod request;
 mod status;
@@ -16,6 +17,7 @@ pub(crate) use self::request::{
 pub use self::event::{Emission, Event, Role};
 pub use self::io::{Input, Output};
 pub use self::outcome::{NotExecuted, Outcome, Reply, Unknown};
+pub use self::problem::{Problem, ProblemKind};
 pub use self::reasons::{DropReason, ProtocolViolation, VoteRefusal};
 pub use self::request::Request;
 pub use self::status::{CollectionStatus, Counters, DropCounts, Load, Membership, Status};

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use core::fmt;
 
+use super::problem::REMOVED;
 use crate::commands::{Answer, Refusal};
 use crate::types::{Index, RequestId};
 use crate::wire::AdminRefusal;
@@ -105,6 +106,8 @@ pub enum NotExecuted {
     /// [`Config::request_timeout`](crate::Config::request_timeout), so the node has fallen behind.
     /// Use another node, or retry when the disk responds.
     DiskStalled,
+    /// This node was removed from its group. `hamok-tokio` returns this in place of `NoLeader`.
+    Removed,
 }
 
 /// Why the result of a command is unknown.
@@ -169,6 +172,7 @@ impl fmt::Display for NotExecuted {
             Self::DiskStalled => {
                 f.write_str("the disk of this node does not respond; use another node")
             }
+            Self::Removed => f.write_str(REMOVED),
             Self::Declined(reason) => write!(f, "declined: {reason}"),
             Self::Closed => f.write_str("the collection is closed on this node"),
             Self::Stopped => f.write_str("this node was stopped"),

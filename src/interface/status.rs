@@ -3,6 +3,7 @@
 use alloc::sync::Arc;
 
 use super::event::Role;
+use super::problem::Problem;
 use super::reasons::DropReason;
 use crate::commands::CollectionKind;
 use crate::types::{Configuration, EntryId, Fence, GroupId, Identity, Index, NodeId, Term, Ticks};
@@ -70,6 +71,8 @@ pub struct Status {
     pub load: Load,
     /// Counts of events since the start of this node.
     pub counters: Counters,
+    /// What is wrong with this node or its deployment, and what to do.
+    pub problem: Option<Problem>,
 }
 
 /// The relation of a node to its group.

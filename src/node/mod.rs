@@ -1,6 +1,7 @@
 //! The node: combines consensus, the replicated state and pending requests in one state machine.
 
 mod apply;
+mod deployment;
 mod locks;
 mod status;
 mod step;

@@ -37,6 +37,7 @@ impl Node {
             idle_ticks: self.idle_ticks(),
             load: self.load(),
             counters: self.counters(),
+            problem: raft.problem(),
         }
     }
 

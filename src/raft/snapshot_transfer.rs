@@ -7,7 +7,9 @@ use alloc::vec::Vec;
 use super::outbox::DeferredAcknowledgement;
 use super::state::{Notice, Raft, Role};
 use crate::interface::{DropReason, Event};
-use crate::log::{ChunkOutcome, IncomingSnapshot, OutgoingSnapshot, Snapshot, SnapshotId};
+use crate::log::{
+    ChunkOutcome, IncomingSnapshot, OutgoingSnapshot, Snapshot, SnapshotHead, SnapshotId,
+};
 use crate::types::{Bytes, Identity, Index};
 use crate::wire::Message;
 
@@ -102,6 +104,8 @@ impl Raft {
         let incoming = IncomingSnapshot::begin(id, chunk, limit).filter(|incoming| {
             Some(incoming.head().group) == self.hard.group && id.last.term <= term
         });
+        let oversized = SnapshotHead::decode(chunk).filter(|head| head.bytes > limit);
+        self.oversized_snapshot = oversized.map(|head| (head.last.index, head.bytes));
         if incoming.is_none() {
             return ChunkOutcome::Corrupt;
         }

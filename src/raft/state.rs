@@ -18,6 +18,7 @@ use crate::interface::{Counters, Output, Role as RoleName};
 use crate::log::{Entry, HardState, IncomingSnapshot, Log, Snapshot};
 use crate::raft::membership::discovery::Discovery;
 use crate::raft::membership::history::ConfigurationHistory;
+use crate::raft::membership::replaceable::Seats;
 use crate::types::{Identity, Index, Life, NodeId, Peer, Ticks};
 use crate::wire::{AdminOutcome, EventMessage, ProposeOutcome};
 
@@ -34,6 +35,8 @@ pub(crate) struct Raft {
     /// The snapshot that is being received. It is kept when the leader changes, since the next
     /// leader may have the same one.
     pub(super) incoming: Option<IncomingSnapshot>,
+    /// The last index and the size of the last snapshot that was refused for its size.
+    pub(super) oversized_snapshot: Option<(Index, u64)>,
     /// A snapshot that replaced the log and that the replicated state has not loaded yet.
     pub(super) installed: Option<Arc<Snapshot>>,
     /// The log can be compacted up to here. Each step discards a bounded number of entries.
@@ -60,6 +63,7 @@ pub(crate) struct Raft {
     pub(super) has_refused_candidate: bool,
     pub(super) peers: Peers,
     pub(super) backlogs: Backlogs,
+    pub(super) seats: Seats,
     pub(super) outbox: Outbox,
     pub(super) disk_stall: Option<DiskStall>,
     /// The node neither sends nor accepts messages until this write is durable: the first write of
@@ -134,6 +138,7 @@ impl Raft {
             log,
             snapshot: None,
             incoming: None,
+            oversized_snapshot: None,
             installed: None,
             compact_to: Index::ZERO,
             discarded: VecDeque::new(),
@@ -149,6 +154,7 @@ impl Raft {
             has_refused_candidate: false,
             peers: Peers::default(),
             backlogs: Backlogs::default(),
+            seats: Seats::default(),
             outbox: Outbox::new(me.life),
             disk_stall: None,
             muted_until_write: 1,

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::progress::Progress;
 use super::state::{Notice, Raft, Role};
-use crate::interface::{Counters, Membership, Output, Role as RoleName};
+use crate::interface::{Counters, Membership, Output, Problem, Role as RoleName};
 use crate::log::AutomaticReturn;
 use crate::types::{Configuration, EntryId, Fence, GroupId, Identity, Index, NodeId, Term};
 
@@ -103,6 +103,15 @@ impl Raft {
         } else {
             Membership::NotInConfiguration
         }
+    }
+
+    pub(crate) fn problem(&self) -> Option<Problem> {
+        if self.membership() == Membership::Removed {
+            return Some(Problem::removed());
+        }
+        // Another leader may still have had the entries.
+        let (_, bytes) = self.oversized_snapshot.filter(|(last, _)| *last > self.commit_index)?;
+        Some(Problem::snapshot_too_large(bytes, self.config.max_snapshot_bytes))
     }
 
     /// Returns the last entry that the latest snapshot covers.

@@ -250,14 +250,19 @@ impl Configuration {
             target.members.remove(&silent);
             target.absent.insert(AbsentPeer { peer: silent, voter: promote, replaces });
         } else {
-            // An absent peer with this id is a later incarnation: a new member replaces absent ones.
-            let is_replaced =
-                self.incarnations(silent.id).count() > 1 || self.absent.contains_id(silent.id);
-            let next = if is_replaced { NextRole::Removed } else { NextRole::Absent };
-            target.reassign(|peer| peer == silent, next);
+            target.remove_silent_voter(silent);
         }
         target.validate()?;
         Ok(target)
+    }
+
+    /// Makes an unresponsive voter an outgoing one.
+    pub(crate) fn remove_silent_voter(&mut self, silent: Peer) {
+        // An absent peer with this id is a later incarnation: a new member replaces absent ones.
+        let is_replaced =
+            self.incarnations(silent.id).count() > 1 || self.absent.contains_id(silent.id);
+        let next = if is_replaced { NextRole::Removed } else { NextRole::Absent };
+        self.reassign(|peer| peer == silent, next);
     }
 
     /// Replaces all members by `voters`, but keeps the metadata of known ones.

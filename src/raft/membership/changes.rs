@@ -96,6 +96,7 @@ impl Raft {
     /// Handles that another configuration is in force.
     pub(crate) fn on_members_changed(&mut self) {
         self.peers.retain_members(self.configurations.configuration());
+        self.seats.changed_at = self.elapsed;
         self.record_admission_of_voter();
         self.update_followers();
         let configuration = Arc::clone(self.configurations.configuration());
@@ -160,6 +161,7 @@ impl Raft {
             return None;
         }
         let promoted = configuration.promoted(&ready).ok()?;
+        let promoted = self.take_free_seats(promoted, &ready)?;
         self.counters.promotions += ready.len() as u64;
         Some(promoted)
     }

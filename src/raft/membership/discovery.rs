@@ -39,6 +39,14 @@ impl Discovery {
         Self { join_as: Some(role), ..Self::of_peers(me, contacts) }
     }
 
+    /// Continues with other nodes, from time `now`. The numbers of the rounds continue, so that late
+    /// replies are not taken for recent ones.
+    pub(super) fn redirect(&mut self, nodes: &[NodeId], join_as: Option<JoinRole>, now: u64) {
+        let reply = |id| self.replies.get(id).copied().flatten();
+        self.replies = nodes.iter().map(|id| (*id, reply(id))).collect();
+        (self.join_as, self.next_round_at) = (join_as, now);
+    }
+
     pub(crate) fn next_round_at(&self) -> u64 {
         self.next_round_at
     }

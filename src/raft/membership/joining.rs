@@ -8,7 +8,7 @@ use crate::config::Bootstrap;
 use crate::interface::{DropReason, Event};
 use crate::log::AutomaticReturn;
 use crate::raft::state::Raft;
-use crate::types::{Identity, NodeId};
+use crate::types::{Identity, MAX_MEMBERS, NodeId};
 use crate::wire::{JoinRefusal, JoinRole, Message};
 
 impl Raft {
@@ -85,6 +85,29 @@ impl Raft {
         let unknown: Vec<NodeId> = self.contacts().iter().copied().filter(is_unknown).collect();
         for id in unknown {
             self.send_hello(id, 0);
+        }
+    }
+
+    /// See [`Node::set_contacts`](crate::Node::set_contacts).
+    pub(crate) fn set_contacts(&mut self, contacts: &[NodeId], may_found: bool) {
+        let is_other = |id: &NodeId| *id != self.me.peer.id;
+        let mut nodes: Vec<NodeId> =
+            contacts.iter().copied().filter(is_other).take(MAX_MEMBERS - 1).collect();
+        let voter = !matches!(self.config.bootstrap, Bootstrap::Join { voter: false, .. });
+        let may_found = may_found && self.hard.group.is_none();
+        let bootstrap = if may_found {
+            Bootstrap::Discover { peers: nodes.clone() }
+        } else {
+            Bootstrap::Join { contacts: nodes.clone(), voter }
+        };
+        if bootstrap == self.config.bootstrap {
+            return;
+        }
+        self.config.bootstrap = bootstrap;
+        nodes.extend(self.configurations.others().iter().map(|peer| peer.id).filter(is_other));
+        if let Some(discovery) = &mut self.discovery {
+            let role = discovery.join_as().unwrap_or(JoinRole::Voter);
+            discovery.redirect(&nodes, (!may_found).then_some(role), self.now);
         }
     }
 

@@ -4,6 +4,7 @@
 //! - [`joining`] and [`admission`]: how a node joins a group, on its own side and on the leader's
 //! - [`changes`]: how a leader changes the configuration (Raft §6)
 //! - [`silence`]: how a leader demotes and removes silent members
+//! - [`seats`]: how a new voter replaces a member that is not expected to return
 //! - [`removal`]: how a removed node learns of its removal
 //! - [`own_status`]: whether this node is a member
 
@@ -15,4 +16,6 @@ pub(super) mod history;
 mod joining;
 mod own_status;
 mod removal;
+pub(super) mod replaceable;
+mod seats;
 mod silence;

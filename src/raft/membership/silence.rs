@@ -1,6 +1,6 @@
 //! Silent members: how a leader demotes and removes them.
 //!
-//! A dead voter counts towards the majority, and a dead member towards the limit of 63. So a leader
+//! A dead voter raises the number of votes needed, and a group has at most 63 members. So a leader
 //! can [demote](crate::Config::demote_after) silent voters and [remove](crate::Config::remove_after)
 //! silent members. The group remembers those that it removed, as *absent*, since the leader cannot
 //! distinguish a dead member from one that is cut off:
@@ -46,12 +46,12 @@ impl Raft {
     /// Returns the configuration without a member that has been silent for too long: a learner, or
     /// a voter if enough voters remain.
     fn silent_removal(&self) -> Option<Configuration> {
-        let limit = self.config.remove_after?.get();
+        let limit = |peer| self.config.remove_after.into_iter().chain(self.seat_expiry(peer)).min();
         let configuration = self.configurations.configuration();
         let may_remove = |peer: &Peer| !configuration.is_voter(*peer) || self.has_spare_voters();
         configuration
             .peers()
-            .filter(|&peer| self.is_silent(peer, limit))
+            .filter(|&peer| limit(peer).is_some_and(|limit| self.is_silent(peer, limit.get())))
             .filter(may_remove)
             .filter_map(|peer| configuration.without_silent(peer).ok())
             .find(|target| self.has_responsive_majority(target))

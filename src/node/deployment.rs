@@ -1,0 +1,31 @@
+//! What an embedder detects about other nodes while this one runs.
+
+use super::Node;
+use crate::types::{NodeId, Peer, Ticks};
+
+impl Node {
+    /// Replaces the nodes that [`Config::bootstrap`](crate::Config::bootstrap) lists, for embedders
+    /// that discover them after the start.
+    ///
+    /// With `may_found`, a node without a group continues as with
+    /// [`Bootstrap::Discover`](crate::Bootstrap::Discover). Otherwise it only joins the group of a
+    /// contact, and waits while there is none. A node with a group asks the contacts for that group
+    /// when it has no leader. Only the first 62 contacts are used.
+    ///
+    /// Call [`idle_ticks`](Node::idle_ticks) again afterwards.
+    pub fn set_contacts(&mut self, contacts: &[NodeId], may_found: bool) {
+        self.raft.set_contacts(contacts, may_found);
+    }
+
+    /// Sets the members that are not expected to return once they stop responding, for example
+    /// because they have no disk. The list is used while this node leads, and is not stored.
+    ///
+    /// A learner that becomes a voter replaces one such voter that has been silent for an election
+    /// timeout, in the same joint change. Without a successor, a member is removed after the given
+    /// time of silence, as with [`Config::remove_after`](crate::Config::remove_after).
+    ///
+    /// A mistake is safe: a member that was removed in either way joins again when it returns.
+    pub fn set_replaceable(&mut self, members: impl IntoIterator<Item = (Peer, Ticks)>) {
+        self.raft.set_replaceable(members.into_iter());
+    }
+}

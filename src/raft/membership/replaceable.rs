@@ -1,0 +1,13 @@
+//! The state for the rules in [`seats`](super::seats).
+
+use alloc::collections::BTreeMap;
+
+use crate::types::{Peer, Ticks};
+
+#[derive(Debug, Default)]
+pub(in crate::raft) struct Seats {
+    /// The replaceable members, and the silence after which each is removed without a successor.
+    pub(super) replaceable: BTreeMap<Peer, Ticks>,
+    /// The time of the last change of the members.
+    pub(super) changed_at: u64,
+}

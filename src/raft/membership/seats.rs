@@ -1,0 +1,70 @@
+//! Free seats: how a leader replaces members that are not expected to return.
+//!
+//! The embedder marks members as [replaceable](crate::Node::set_replaceable). The seat of such a
+//! member is *free* while it does not respond. The joint change that promotes a learner also removes
+//! one voter with a free seat, so the majority does not grow with each replaced node.
+//!
+//! The removed member becomes [absent](super::silence). If it was only cut off, it joins again.
+
+use alloc::vec::Vec;
+
+use crate::raft::state::{Raft, Role};
+use crate::types::{Configuration, MemberRole, Peer, Ticks};
+
+impl Raft {
+    pub(crate) fn set_replaceable(&mut self, members: impl Iterator<Item = (Peer, Ticks)>) {
+        self.seats.replaceable = members.filter(|(peer, _)| *peer != self.me.peer).collect();
+    }
+
+    /// Adds to the promotion of `learners` that each takes a free seat, if there is one. Returns
+    /// `None` if the promotion must wait, since it is not known yet whether a seat is free.
+    pub(super) fn take_free_seats(
+        &self,
+        mut promoted: Configuration,
+        learners: &[Peer],
+    ) -> Option<Configuration> {
+        let current = self.configurations.configuration();
+        let metadata = |peer| current.member(peer).map(|member| &member.metadata);
+        for &learner in learners.iter().filter(|&&learner| !has_predecessor(current, learner)) {
+            let may_be_free = |voter: &Peer| {
+                self.seats.replaceable.contains_key(voter)
+                    && current.is_voter(*voter)
+                    && !self.has_replied_since_change(*voter)
+            };
+            let voters: Vec<Peer> = promoted.new_voters().filter(may_be_free).collect();
+            // Equal metadata, such as an address, indicates whom the learner succeeds.
+            let rank =
+                |voter: &Peer| (metadata(*voter) != metadata(learner), self.is_responsive(*voter));
+            match voters.into_iter().min_by_key(rank) {
+                Some(voter) if self.is_responsive(voter) => return None,
+                Some(voter) => promoted.remove_silent_voter(voter),
+                None => break,
+            }
+        }
+        Some(promoted)
+    }
+
+    /// Returns the silence after which a member is removed although no node takes its seat.
+    pub(super) fn seat_expiry(&self, peer: Peer) -> Option<Ticks> {
+        self.seats.replaceable.get(&peer).map(|ticks| self.config.election_timeout.max(*ticks))
+    }
+
+    /// Whether a member responds, and has done so since the last learner was admitted. Its successor
+    /// may arrive within an election timeout of its end.
+    fn has_replied_since_change(&self, peer: Peer) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        let has_replied = leader.progress.get(&peer).is_some_and(|progress| {
+            // Until the first reply, `last_reply_at` is the time of the election.
+            progress.match_index() >= self.configurations.index()
+                || progress.capabilities.is_some() && progress.last_reply_at > self.seats.changed_at
+        });
+        has_replied && self.is_responsive(peer)
+    }
+}
+
+/// Whether the promotion of a learner removes another member anyway.
+fn has_predecessor(configuration: &Configuration, learner: Peer) -> bool {
+    let role = configuration.member(learner).map(|member| member.role);
+    matches!(role, Some(MemberRole::Learner { replaces: Some(_), .. }))
+        || configuration.incarnations(learner.id).count() > 1
+}
