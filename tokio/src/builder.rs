@@ -1,43 +1,35 @@
-//! How a node is configured and started.
+//! How a node is configured. `start.rs` starts it.
 
-use std::collections::BTreeMap;
 use std::fmt;
+use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Bootstrap, Config, NodeId, Ticks};
-use tokio::net::TcpListener;
-use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
+use hamok::{Config, GroupId};
 
-use crate::clock::Clock;
-use crate::driver::{self, Driver, MAX_MESSAGES, Search, Work};
-use crate::error::{MAX_ADDRESS_BYTES, StartError};
-use crate::identity::{id_at, random_incarnation};
-use crate::network::{Context, Network, bootstrap, new_id};
-use crate::node::Node;
-use crate::replica::Shared;
-use crate::report::Report;
-use crate::storage::{Folder, Opened, Storage};
+use crate::network::Seeds;
 use crate::stores::{AnyStore, RemoteStore};
 use crate::tls::Tls;
+#[cfg(doc)]
+use crate::{Node, StartError};
 
 /// Configures and starts a [`Node`]. Created by [`Node::builder`].
 #[must_use = "the node starts with `start`"]
 pub struct Builder {
-    address: String,
-    listen: Option<String>,
-    seeds: Vec<String>,
-    cluster: String,
-    storage: Option<Place>,
-    on_damage: OnDamage,
-    remote_store: Option<AnyStore>,
-    tls: Option<Tls>,
-    allow_unencrypted: bool,
-    tick: Duration,
-    configure: Box<dyn FnOnce(&mut Config) + Send>,
+    pub(crate) address: String,
+    pub(crate) listen: Option<String>,
+    pub(crate) seeds: Seeds,
+    pub(crate) cluster: String,
+    pub(crate) storage: Option<Place>,
+    pub(crate) on_damage: OnDamage,
+    pub(crate) remote_store: Option<AnyStore>,
+    pub(crate) tls: Option<Tls>,
+    pub(crate) allow_unencrypted: bool,
+    pub(crate) tick: Duration,
+    pub(crate) configure: Option<Configure>,
+    pub(crate) recover: Option<GroupId>,
 }
 
 /// What a node does at its start if its stored data is damaged.
@@ -51,13 +43,15 @@ pub enum OnDamage {
     /// receives the data from the other members.
     ///
     /// The group must have a majority without this node. If the data of a majority is damaged,
-    /// recover the group with [`hamok::Node::recover`] instead. Without other
+    /// recover the group with [`Builder::recover`] instead. Without other
     /// [seeds](Builder::seeds) than the node itself, this is the same as `Fail`, because the node
     /// could not find its group.
     Rejoin,
 }
 
-enum Place {
+type Configure = Box<dyn FnOnce(&mut Config) + Send>;
+
+pub(crate) enum Place {
     Folder(PathBuf),
     Memory,
 }
@@ -67,7 +61,7 @@ impl Builder {
         Self {
             address,
             listen: None,
-            seeds: Vec::new(),
+            seeds: Seeds::default(),
             cluster: "hamok".into(),
             storage: None,
             on_damage: OnDamage::Fail,
@@ -75,7 +69,8 @@ impl Builder {
             tls: None,
             allow_unencrypted: false,
             tick: Duration::from_millis(50),
-            configure: Box::new(|_| {}),
+            configure: None,
+            recover: None,
         }
     }
 
@@ -88,8 +83,46 @@ impl Builder {
     /// Without seeds, or as its only seed, a node creates a new, empty group whenever it starts
     /// without data. Nodes that restart without data later join that group. So list at least two
     /// nodes, unless the group has only one.
+    ///
+    /// A seed may also be a name that leads to any or to several nodes, such as a Kubernetes service.
+    /// A new group then needs [`max_servers`](Builder::max_servers).
     pub fn seeds(mut self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        self.seeds = addresses.into_iter().map(Into::into).collect();
+        self.seeds.addresses = addresses.into_iter().map(Into::into).collect();
+        self
+    }
+
+    /// Sets how many servers can run at a time, including the additional ones of a rolling update.
+    ///
+    /// It is needed to found a group if a [seed](Builder::seeds) leads to any or to several servers.
+    /// More than half of this number then found the group together, so that the rest cannot found a
+    /// second one. For three servers, and one more during updates, pass 4. The number does not limit
+    /// how many servers join later. 0 counts as 1.
+    pub fn max_servers(mut self, count: usize) -> Self {
+        self.seeds.max_servers = Some(count.max(1));
+        self
+    }
+
+    /// Looks up the names of [seeds](Builder::seeds) with this function instead of the system's
+    /// resolver, for example in a service registry.
+    ///
+    /// It receives a seed with its port, is called repeatedly while the node runs, and may block.
+    pub fn resolve_seeds(
+        mut self,
+        resolve: impl Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
+    ) -> Self {
+        self.seeds.resolver = Some(Arc::new(resolve));
+        self
+    }
+
+    /// Founds a new group with the data of this node, if that belongs to the group `lost`.
+    ///
+    /// Use it on one server, when `lost` has permanently lost its majority. Stop all other servers
+    /// first, and start them with empty folders afterwards. **Changes that this server has not
+    /// received are lost**; see [`hamok::Node::recover`].
+    ///
+    /// The new group has another id, so this setting has no effect on later starts.
+    pub fn recover(mut self, lost: GroupId) -> Self {
+        self.recover = Some(lost);
         self
     }
 
@@ -108,6 +141,9 @@ impl Builder {
     /// A node that restarts receives its data from the group, as long as a majority keeps running
     /// and the node has other [seeds](Builder::seeds) than itself. Restart nodes one at a time, and
     /// wait for [`Node::ready`] in between. If all nodes stop, the data is lost.
+    ///
+    /// A node may restart with another address, if one of its seeds leads to a running member. It then
+    /// takes the [seat](crate::identity) of the node that has ended.
     pub fn in_memory(mut self) -> Self {
         self.storage = Some(Place::Memory);
         self
@@ -116,7 +152,7 @@ impl Builder {
     /// Sets the name of the cluster. Default `hamok`.
     ///
     /// Nodes refuse connections from other clusters. The name protects from mistakes, not from
-    /// attacks.
+    /// attacks. Give each deployment its own name if addresses are reused, as in most clouds.
     pub fn cluster(mut self, name: impl Into<String>) -> Self {
         self.cluster = name.into();
         self
@@ -174,145 +210,9 @@ impl Builder {
     ///
     /// The builder sets `id`, `incarnation`, `bootstrap` and `metadata` itself.
     pub fn configure(mut self, configure: impl FnOnce(&mut Config) + Send + 'static) -> Self {
-        self.configure = Box::new(configure);
+        self.configure = Some(Box::new(configure));
         self
     }
-
-    /// Starts the node. Await [`Node::ready`] before you use its data.
-    ///
-    /// # Errors
-    /// See [`StartError`].
-    pub async fn start(mut self) -> Result<Node, StartError> {
-        if let Some(Place::Folder(path)) = &mut self.storage {
-            *path = Folder::absolute(path)?;
-        }
-        let listener = self.bind().await?;
-        let Self {
-            address,
-            remote_store,
-            seeds,
-            cluster,
-            storage,
-            on_damage,
-            tls,
-            tick,
-            configure,
-            ..
-        } = self;
-        let (sender, messages) = mpsc::channel(MAX_MESSAGES);
-        let mut context = Context::new((id_at(&address), address), cluster, tls, sender.clone());
-        let storage = storage.ok_or(StartError::NoStorage)?;
-        let is_new = match &storage {
-            Place::Folder(path) => !Folder::has_node(path),
-            Place::Memory => true,
-        };
-        if is_new {
-            context.id = new_id(&context, &seeds).await?;
-        }
-        let has_seeds = seeds.iter().any(|seed| *seed != context.address);
-        let on_damage = if has_seeds { on_damage } else { OnDamage::Fail };
-        let opened = match storage {
-            Place::Memory => None,
-            Place::Folder(path) => Some(open(path, context.id, on_damage).await?),
-        };
-        context.id = opened.as_ref().map_or(context.id, |opened| opened.id);
-        let config = config(&context, &seeds, configure)?;
-
-        let (node, folder, search) = create(&config, opened, on_damage)?;
-        let storage = match folder {
-            Some(folder) => Storage::start(folder, sender),
-            None => Storage::Memory,
-        };
-        let context = Arc::new(context);
-        let mut network = Network::start(Arc::clone(&context), listener, seeds);
-        network.restore(&node.status());
-        let shared = Shared::new(node);
-        let stop = CancellationToken::new();
-        let clock = Clock::new(tick, Ticks::new(config.election_timeout.get() / 2));
-        let ending = driver::start(Driver {
-            shared: Arc::clone(&shared),
-            messages,
-            storage,
-            remote_store,
-            network,
-            clock,
-            stop: stop.clone(),
-            search,
-            report: Report::default(),
-            work: Work::default(),
-        });
-        Ok(Node::new(shared, context, tick, stop, ending))
-    }
-
-    /// Checks the addresses, and listens for connections.
-    // The builder is not `Sync`, so a shared reference would make the future of `start` not `Send`.
-    async fn bind(&mut self) -> Result<TcpListener, StartError> {
-        if self.address.len() > MAX_ADDRESS_BYTES {
-            return Err(StartError::AddressTooLong { bytes: self.address.len() });
-        }
-        let address = self.listen.as_ref().unwrap_or(&self.address);
-        let failed = |error| StartError::Listen { address: address.clone(), error };
-        let addresses = tokio::net::lookup_host(address).await.map_err(failed)?;
-        let addresses: Vec<SocketAddr> = addresses.collect();
-        let is_open = |address: &&SocketAddr| !address.ip().is_loopback();
-        if self.tls.is_none()
-            && !self.allow_unencrypted
-            && let Some(address) = addresses.iter().find(is_open)
-        {
-            return Err(StartError::Unencrypted { address: *address });
-        }
-        TcpListener::bind(&*addresses).await.map_err(failed)
-    }
-}
-
-/// Opens a data folder on a thread that may block.
-async fn open(path: PathBuf, new_id: NodeId, on_damage: OnDamage) -> Result<Opened, StartError> {
-    let opened = tokio::task::spawn_blocking(move || Folder::open(&path, new_id, on_damage));
-    opened.await.expect("opening a folder does not panic")
-}
-
-/// Returns the configuration of the core node.
-fn config(
-    context: &Context,
-    seeds: &[String],
-    configure: impl FnOnce(&mut Config),
-) -> Result<Config, StartError> {
-    let (id, address) = (context.id, context.address.as_str());
-    let incarnation = random_incarnation()?;
-    let bootstrap = bootstrap((id, address), seeds, &BTreeMap::new());
-    let mut config = Config::new(id, incarnation, bootstrap.clone());
-    config.newest_version = Config::LATEST_VERSION;
-    configure(&mut config);
-    (config.id, config.incarnation, config.bootstrap) = (id, incarnation, bootstrap);
-    config.metadata = address.as_bytes().into();
-    Ok(config)
-}
-
-/// Creates the core node from its stored data, or a new one.
-///
-/// A node without a group also needs a [`Search`], unless it founds its own.
-fn create(
-    config: &Config,
-    opened: Option<Opened>,
-    on_damage: OnDamage,
-) -> Result<(hamok::Node, Option<Folder>, Option<Search>), StartError> {
-    let (folder, stored) =
-        opened.map_or((None, None), |opened| (Some(opened.folder), opened.stored));
-    let has_group = stored.as_ref().is_some_and(|stored| stored.group().is_some());
-    // Without a group, the stored state is small.
-    let mut search = Search { config: config.clone(), stored: None };
-    search.stored = stored.clone().filter(|_| !has_group);
-    let restored = match (&folder, stored) {
-        (Some(folder), Some(stored)) => folder.restore(config, stored, on_damage)?,
-        (_, None) | (None, _) => None,
-    };
-    if let Some(node) = restored {
-        let searches = !has_group && config.bootstrap != Bootstrap::Found;
-        return Ok((node, folder, searches.then_some(search)));
-    }
-    search.stored = None;
-    let node = hamok::Node::new(config.clone()).map_err(StartError::Config)?;
-    Ok((node, folder, (config.bootstrap != Bootstrap::Found).then_some(search)))
 }
 
 impl fmt::Debug for Builder {
@@ -320,7 +220,7 @@ impl fmt::Debug for Builder {
         f.debug_struct("Builder")
             .field("address", &self.address)
             .field("cluster", &self.cluster)
-            .field("seeds", &self.seeds)
+            .field("seeds", &self.seeds.addresses)
             .finish_non_exhaustive()
     }
 }

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use hamok::{
-    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, NotExecuted, Output, RemoteCallId,
-    RemoteResult, Reply, Request, RequestId, Role, Stored, Ticks, WriteId,
+    Envelope, Event, Input, NodeId, NotExecuted, Output, RemoteCallId, RemoteResult, Reply,
+    Request, RequestId, Role, Ticks, WriteId,
 };
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::time::sleep_until;
@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::clock::{Clock, Deadline};
 use crate::error::StopError;
+use crate::identity::seats::Vacancies;
 use crate::network::Network;
 use crate::replica::{Replica, Shared};
 use crate::report::Report;
@@ -42,10 +43,9 @@ pub(crate) enum Message {
     Remote(RemoteCallId, RemoteResult),
     /// The process of another node has ended.
     PeerEnded(NodeId),
-    /// The seeds have replied. `members` are nodes that must learn the address of this one.
-    GroupFound {
-        bootstrap: Bootstrap,
-        members: Vec<NodeId>,
+    /// A survey has ended. `contacts` are nodes that must learn the address of this one.
+    Surveyed {
+        contacts: Vec<NodeId>,
     },
 }
 
@@ -63,18 +63,12 @@ pub(crate) struct Driver {
     pub(crate) network: Network,
     pub(crate) clock: Clock,
     pub(crate) stop: CancellationToken,
-    pub(crate) search: Option<Search>,
+    pub(crate) vacancies: Vacancies,
+    /// Whether the program expects silent members to return. Replaced ones rarely do, and their
+    /// addresses belong to others, so a leader does not contact them.
+    pub(crate) greets_absent: bool,
     pub(crate) report: Report,
     pub(crate) work: Work,
-}
-
-/// A new node does not communicate until the seeds have told their ids. Until then, its core can be
-/// replaced by one with another configuration.
-#[derive(Debug)]
-pub(crate) struct Search {
-    pub(crate) config: Config,
-    /// What the disk contains, if an earlier run did not find a group either.
-    pub(crate) stored: Option<Stored>,
 }
 
 /// The requests without a reply, and reused buffers.
@@ -82,6 +76,8 @@ pub(crate) struct Search {
 pub(crate) struct Work {
     waiting: BTreeMap<RequestId, ReplyTo>,
     last_request: u64,
+    /// The former members that this leader does not greet.
+    replaced: Vec<NodeId>,
     inputs: Vec<Input>,
     outputs: Vec<Output>,
 }
@@ -195,11 +191,7 @@ impl Driver {
                 work.waiting.insert(id, reply);
                 work.inputs.push(Input::Request(id, request));
             }
-            Message::Receive(envelope, _permit) => {
-                if self.search.is_none() {
-                    work.inputs.push(Input::Receive(envelope));
-                }
-            }
+            Message::Receive(envelope, _permit) => work.inputs.push(Input::Receive(envelope)),
             Message::Persisted(id) => {
                 self.storage.restart_timeout(Some(id));
                 work.inputs.push(Input::Persisted(id));
@@ -208,10 +200,14 @@ impl Driver {
             Message::StorageFailed { path, error } => {
                 return Err(StopError::Storage { path, error: Arc::new(error) });
             }
-            Message::PeerEnded(id) => work.inputs.push(Input::PeerEnded(id)),
-            Message::GroupFound { bootstrap, members } => {
-                self.end_search(bootstrap);
-                members.into_iter().for_each(|id| self.network.connect(id));
+            Message::PeerEnded(id) => {
+                work.inputs.push(Input::PeerEnded(id));
+                self.vacancies.on_peer_ended(id, &self.shared.lock().node.status().configuration);
+                self.update_seats();
+            }
+            Message::Surveyed { contacts } => {
+                contacts.into_iter().for_each(|id| self.network.connect(id));
+                self.update_seats();
             }
         }
         Ok(())
@@ -243,7 +239,8 @@ impl Driver {
                     self.work.inputs.extend(durable.map(Input::Persisted));
                 }
                 Output::Send(envelope) => {
-                    if self.search.is_none() {
+                    if envelope.receiver().is_some() || !self.work.replaced.contains(&envelope.to())
+                    {
                         self.network.send(&envelope);
                     }
                 }
@@ -271,46 +268,39 @@ impl Driver {
     fn on_event(&mut self, event: &Event) -> Result<(), StopError> {
         let context = self.network.context();
         self.report.on_event(event, context);
-        if let Event::GroupFounded { .. } | Event::GroupJoined { .. } = event {
-            context.has_group.store(true, Ordering::Relaxed);
+        if let Event::GroupFounded { group } | Event::GroupJoined { group } = event {
+            context.own().profile.group = Some(*group);
         } else if let Event::LeaderChanged { leader, .. } = event {
-            context.has_leader.store(leader.is_some(), Ordering::Relaxed);
+            context.own().on_leader_changed(leader.is_some());
+            self.update_seats();
         } else if let Event::MembersChanged { configuration } = event {
-            self.network.members_changed(configuration);
+            context.addresses().members_changed(configuration);
+            self.update_seats();
         } else if let Event::StorageLost { .. } | Event::StorageOutdated { .. } = event {
             return Err(StopError::DataLost);
         }
         Ok(())
     }
 
-    /// Starts to communicate, since the ids of the seeds are known.
-    fn end_search(&mut self, bootstrap: Bootstrap) {
-        let Some(Search { mut config, stored }) = self.search.take() else { return };
-        if config.bootstrap == bootstrap {
-            return;
-        }
-        let mut replica = self.shared.lock();
-        if replica.node.status().load.unconfirmed_writes > 0 {
-            // Their confirmations must not reach the new core. The seeds will be asked again.
-            self.search = Some(Search { config, stored });
-            return;
-        }
-        config.bootstrap = bootstrap;
-        let node = match &stored {
-            Some(stored) => Node::restore(config.clone(), stored.clone()).ok(),
-            None => Node::new(config.clone()).ok(),
-        };
-        match node {
-            Some(node) => {
-                replica.node = node;
-                // The requests that the former core has, or would have received.
-                self.work.inputs.clear();
-                self.work.inputs.push(Input::Tick(Ticks::ZERO));
-                for (_, caller) in mem::take(&mut self.work.waiting) {
-                    let _ = caller.send(Err(NotExecuted::NoGroup));
-                }
-            }
-            None => self.search = Some(Search { config, stored }),
+    /// Marks the members whose seats are free when they are silent: those without a disk, and those
+    /// whose address belongs to another member.
+    fn update_seats(&mut self) {
+        let (context, status) = (self.network.context(), self.shared.lock().node.status());
+        let (members, voters) = (&status.configuration, status.configuration.voters().count());
+        // Servers of the first release do not report it. All usually run the same program.
+        let usual = context.own().profile.has_disk;
+        let replaceable = members.peers().filter_map(|peer| {
+            let addresses = context.addresses();
+            let has_disk = addresses.has_disk(peer.id).unwrap_or(usual);
+            let expiry = self.vacancies.expiry(peer, has_disk, voters);
+            (!has_disk || addresses.is_displaced(peer.id)).then_some((peer, expiry))
+        });
+        let replaceable: Vec<_> = replaceable.collect();
+        self.shared.lock().node.set_replaceable(replaceable);
+        self.work.replaced.clear();
+        if status.role == Role::Leader && !self.greets_absent {
+            let is_gone = |id: &NodeId| members.incarnations(*id).next().is_none();
+            self.work.replaced.extend(members.absent().map(|peer| peer.id).filter(is_gone));
         }
     }
 }

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use hamok::{ConfigError, RestoreError};
+use hamok::{ConfigError, Problem, RestoreError};
 
 /// Why a node could not be started. Returned by [`Builder::start`](crate::Builder::start).
 #[derive(Debug)]
@@ -66,6 +66,17 @@ pub enum StartError {
     Config(ConfigError),
     /// The operating system returned no random numbers.
     Random(getrandom::Error),
+    /// A seed or the advertised address does not consist of a host and a port.
+    InvalidAddress {
+        /// The address, as it was given to the builder.
+        address: String,
+    },
+    /// [`max_servers`](crate::Builder::max_servers) allows several servers, but there are no
+    /// [seeds](crate::Builder::seeds).
+    NoSeeds,
+    /// Another process has the address of this node, or runs from a copy of its data. See
+    /// [`identity`](crate::identity).
+    Conflict(Problem),
 }
 
 /// Why a node ended without a request. Returned by [`Node::stopped`](crate::Node::stopped).
@@ -98,6 +109,14 @@ impl fmt::Display for StartError {
         match self {
             Self::NoStorage => f.write_str("call `data_dir` or `in_memory` before `start`"),
             Self::Listen { address, error } => write!(f, "cannot listen on {address}: {error}"),
+            Self::Unencrypted { address } if address.ip().is_unspecified() => write!(
+                f,
+                "refusing to listen on {address} without TLS; write 127.0.0.1:{} if all servers run on \
+                 this machine; otherwise pass an address of this machine to `Node::builder` and \
+                 {address} to `listen`, and call `tls`, or `allow_unencrypted` if only members can \
+                 connect",
+                address.port()
+            ),
             Self::Unencrypted { address } => write!(
                 f,
                 "refusing to listen on {address} without TLS; call `tls`, or `allow_unencrypted` if \
@@ -118,6 +137,13 @@ impl fmt::Display for StartError {
             Self::Restore { path, error } => write!(f, "{}: {error}", path.display()),
             Self::Config(error) => error.fmt(f),
             Self::Random(error) => write!(f, "no random numbers: {error}"),
+            Self::InvalidAddress { address } => {
+                let is_host = !address.is_empty() && !address.contains([':', '/', ',', ' ']);
+                let host = if is_host { address } else { "server1" };
+                write!(f, "invalid address {address:?}; write a host and a port: \"{host}:7401\"")
+            }
+            Self::NoSeeds => f.write_str("`max_servers` is more than 1, so call `seeds` as well"),
+            Self::Conflict(problem) => problem.fmt(f),
         }
     }
 }

@@ -65,10 +65,14 @@
 //! | renew certificates | Call [`Tls::replace`]. |
 //! | move a server | Move its data folder, and start the program with the new address. |
 //! | replace a lost disk | Start the program with the same address and an empty folder. |
+//! | use a service name as the seed | Set [`Builder::max_servers`]. |
+//! | continue after most disks are lost | Start one server with [`Builder::recover`]. |
+//! | find out why a server is not ready | Read its log, or [`Status::problem`]. |
 //! | make another server the leader | Call [`transfer_leadership`]. |
 //!
 //! A node without data finds its group through the [seeds](Builder::seeds). If it has none except
-//! itself, it creates a new group instead. So list at least two seeds.
+//! itself, it creates a new group instead. So list at least two seeds. [`identity`] describes how
+//! servers deal with reused addresses and copied folders.
 //!
 //! [`change_members`]: hamok::change_members
 //! [`transfer_leadership`]: hamok::transfer_leadership
@@ -104,13 +108,16 @@ mod clock;
 mod driver;
 mod error;
 mod feed;
-mod identity;
+pub mod identity;
+mod listen;
 mod locks;
 mod measure;
 mod network;
 mod node;
+mod problems;
 mod replica;
 mod report;
+mod start;
 mod storage;
 mod stores;
 mod tls;
@@ -119,11 +126,12 @@ mod workers;
 pub use hamok;
 #[doc(no_inline)]
 pub use hamok::{
-    Call, Cbor, Codec, Emitter, EmitterEvent, EncodeError, Failure, Fence, Field, Fields, JobClaim,
-    JobId, JobReceipt, Jobs, JobsEvent, Lease, LeaseEvent, Leases, Lock, LockEvent, LockRequest,
-    Map, MapEvent, MemberChange, MemberRole, NodeId, NotExecuted, Queue, QueueEvent, Record,
-    RecordEvent, Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent, Status,
-    Ticks, Transaction, Unknown, ValueError, ViewError,
+    Call, Cbor, Codec, Emitter, EmitterEvent, EncodeError, Failure, Fence, Field, Fields, GroupId,
+    JobClaim, JobId, JobReceipt, Jobs, JobsEvent, Lease, LeaseEvent, Leases, Lock, LockEvent,
+    LockRequest, Map, MapEvent, MemberChange, MemberRole, NodeId, NotExecuted, Problem,
+    ProblemKind, Queue, QueueEvent, Record, RecordEvent, Refusal, RemoteMap, RemoteMapEvent,
+    RunningNode, Schedule, ScheduleEvent, Status, Ticks, Transaction, Unknown, ValueError,
+    ViewError,
 };
 
 pub use crate::builder::{Builder, OnDamage};

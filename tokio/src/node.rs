@@ -1,6 +1,7 @@
 //! The handle of a running node.
 
 use std::fmt::Display;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -11,7 +12,7 @@ use hamok::{
     ready, transfer_leadership,
 };
 use tokio::sync::{oneshot, watch};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::builder::Builder;
@@ -23,6 +24,7 @@ use crate::error::StopError;
 use crate::locks::{self, LockGuard};
 use crate::measure;
 use crate::network::Context;
+use crate::problems::obstacle;
 use crate::replica::Shared;
 use crate::workers::{self, Job};
 
@@ -107,6 +109,8 @@ impl RunningNode for Node {
 
 /// The time before [`Node::ready`] asks again.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// The time after which it looks for a problem.
+const PROBLEM_INTERVAL: Duration = Duration::from_millis(250);
 
 impl Node {
     /// Configures a node. `address` is where the other nodes reach it, such as `10.0.0.1:7401` or
@@ -133,8 +137,22 @@ impl Node {
     /// Another node may then restart.
     ///
     /// # Errors
-    /// If the node has stopped or was removed from the group.
+    /// If the node has stopped or was removed from the group. [`Failure::Problem`] if waiting cannot
+    /// help, for example because a majority has lost its data; the node then keeps running. While
+    /// waiting can help, [`Status::problem`] contains what the node waits for.
     pub async fn ready(&self) -> Result<(), Failure> {
+        let mut ready = pin!(self.become_ready());
+        loop {
+            if let Ok(result) = timeout(PROBLEM_INTERVAL, &mut ready).await {
+                return result;
+            }
+            if let Some(problem) = obstacle(self.status()) {
+                return Err(Failure::Problem(Box::new(problem)));
+            }
+        }
+    }
+
+    async fn become_ready(&self) -> Result<(), Failure> {
         loop {
             match self.call(ready()).await {
                 Err(Failure::NotExecuted(
@@ -172,7 +190,14 @@ impl Node {
             return Err(Failure::NotExecuted(NotExecuted::Stopped));
         }
         match reply.await {
-            Ok(Ok(reply)) => ticket.redeem(reply),
+            Ok(Ok(reply)) => match ticket.redeem(reply) {
+                Err(Failure::NotExecuted(NotExecuted::NoLeader | NotExecuted::TimedOut))
+                    if self.is_removed() =>
+                {
+                    Err(Failure::NotExecuted(NotExecuted::Removed))
+                }
+                result => result,
+            },
             Ok(Err(reason)) => Err(Failure::NotExecuted(reason)),
             Err(_) => Err(Failure::Unknown(Unknown::Stopped)),
         }
@@ -365,10 +390,11 @@ impl Node {
         Ticks::new(u64::try_from(ticks).unwrap_or(u64::MAX))
     }
 
-    /// Returns the node's role, progress, load and counters.
+    /// Returns the node's role, progress, load and counters, and its [problem](Status::problem).
     #[must_use]
     pub fn status(&self) -> Status {
-        self.0.shared.lock().node.status()
+        let status = self.0.shared.lock().node.status();
+        self.0.context.with_problem(status)
     }
 
     /// Returns the members of the group, ordered by id.
@@ -378,7 +404,11 @@ impl Node {
         let addresses = self.0.context.addresses();
         let members = status.configuration.members().map(|(peer, member)| Member {
             id: peer.id,
-            address: addresses.get(peer.id).map(ToOwned::to_owned),
+            address: if peer.id == status.identity.peer.id {
+                Some(self.0.context.address.clone())
+            } else {
+                addresses.get(peer.id).map(ToOwned::to_owned)
+            },
             role: member.role,
             is_leader: status.leader == Some(peer.id),
         });
@@ -397,7 +427,8 @@ impl Node {
         ending.map_or(Ok(()), |ending| ending.clone().unwrap_or(Ok(())))
     }
 
-    /// Stops the node. It remains a member and can be started again.
+    /// Stops the node. It remains a member and can be started again. Without a disk, it remains one
+    /// until another server takes its [seat](crate::identity).
     ///
     /// A leader first transfers its leadership, so that the group continues without an election
     /// timeout. Pending calls fail.

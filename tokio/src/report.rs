@@ -8,19 +8,24 @@ use hamok::{Event, NodeId};
 use crate::network::Context;
 
 /// Writes events to the log, without repetitions.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Report {
     /// The members in the last line about them.
     members: Vec<String>,
     /// The last warning.
     warning: String,
+    max_snapshot_bytes: u64,
 }
 
 impl Report {
+    pub(crate) fn new(max_snapshot_bytes: u64) -> Self {
+        Self { members: Vec::new(), warning: String::new(), max_snapshot_bytes }
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events only help to debug")]
     pub(crate) fn on_event(&mut self, event: &Event, context: &Context) {
         let name = |id: NodeId| match context.addresses().get(id) {
-            _ if id == context.id => context.address.clone(),
+            _ if id == context.own().id => context.address.clone(),
             Some(address) => address.to_owned(),
             None => id.to_string(),
         };
@@ -41,6 +46,13 @@ impl Report {
             }
             Event::PeerUnresponsive { peer } => {
                 tracing::warn!(member = name(peer.id), "a member does not respond");
+            }
+            Event::SnapshotTaken { bytes, .. } if *bytes > self.max_snapshot_bytes => {
+                tracing::warn!(
+                    "the state has {bytes} bytes, but `max_snapshot_bytes` is {}, so no server can \
+                     join or catch up; raise that limit on all servers",
+                    self.max_snapshot_bytes
+                );
             }
             Event::Removed { .. }
             | Event::JoinRefused { .. }

@@ -42,7 +42,8 @@ impl Discovery {
     /// Continues with other nodes, from time `now`. The numbers of the rounds continue, so that late
     /// replies are not taken for recent ones.
     pub(super) fn redirect(&mut self, nodes: &[NodeId], join_as: Option<JoinRole>, now: u64) {
-        let reply = |id| self.replies.get(id).copied().flatten();
+        // Founding needs replies that arrive after the decision to found.
+        let reply = |id| self.replies.get(id).copied().flatten().filter(|_| join_as.is_some());
         self.replies = nodes.iter().map(|id| (*id, reply(id))).collect();
         (self.join_as, self.next_round_at) = (join_as, now);
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use hamok::{Configuration, NodeId};
 
 use crate::error::MAX_ADDRESS_BYTES;
+use crate::identity::card::Card;
 
 /// The addresses of nodes, from handshakes and from the group's configuration.
 #[derive(Debug, Default)]
@@ -12,6 +13,10 @@ pub(crate) struct Addresses {
     known: BTreeMap<NodeId, String>,
     /// The members, and the addresses that they have published in the latest configuration.
     members: BTreeMap<NodeId, Option<String>>,
+    /// The process that was last accepted in each seat.
+    processes: BTreeMap<NodeId, Option<u64>>,
+    /// Whether each node has a disk.
+    disks: BTreeMap<NodeId, bool>,
 }
 
 /// The most addresses that are kept of nodes that are not members.
@@ -22,16 +27,46 @@ impl Addresses {
         self.known.get(&id).map(String::as_str)
     }
 
+    /// Accepts a process in its seat, and records what it reports about other members.
+    pub(super) fn learn(&mut self, card: &Card) {
+        self.set(card.id, card.address.clone());
+        self.processes.insert(card.id, card.process());
+        card.members.iter().for_each(|(id, address)| self.add(*id, address.clone()));
+        let Some(profile) = &card.profile else { return };
+        self.disks.insert(card.id, profile.has_disk);
+        for (id, has_disk) in profile.disks.iter().filter(|(id, _)| self.known.contains_key(id)) {
+            self.disks.entry(*id).or_insert(*has_disk);
+        }
+    }
+
+    /// Returns the address at which another process may run in the seat of this one.
+    pub(super) fn other_holder(&self, card: &Card) -> Option<String> {
+        let is_other = self.processes.get(&card.id).is_some_and(|it| *it != card.process());
+        self.known.get(&card.id).filter(|address| is_other || **address != card.address).cloned()
+    }
+
+    pub(crate) fn has_disk(&self, id: NodeId) -> Option<bool> {
+        self.disks.get(&id).copied()
+    }
+
+    /// Whether another member has the address of this one.
+    pub(crate) fn is_displaced(&self, id: NodeId) -> bool {
+        self.members().any(|(other, address)| other != id && Some(address) == self.get(id))
+    }
+
     /// Records the address that a node has sent itself. It is newer than any other.
-    pub(super) fn set(&mut self, id: NodeId, address: String) {
+    fn set(&mut self, id: NodeId, address: String) {
         self.known.insert(id, address);
         if self.known.len() > self.members.len() + MAX_STRANGERS {
-            self.known.retain(|id, _| self.members.contains_key(id));
+            let is_kept = |other: &NodeId| *other == id || self.members.contains_key(other);
+            self.known.retain(|id, _| is_kept(id));
+            self.processes.retain(|id, _| is_kept(id));
+            self.disks.retain(|id, _| is_kept(id));
         }
     }
 
     /// Records the address of a node that another node has sent, unless there is one.
-    pub(super) fn add(&mut self, id: NodeId, address: String) {
+    fn add(&mut self, id: NodeId, address: String) {
         if !self.known.contains_key(&id) {
             self.set(id, address);
         }
@@ -39,7 +74,7 @@ impl Addresses {
 
     /// Records the addresses that members have published since the last call. Those that were
     /// published before may be older than what a handshake contained.
-    pub(super) fn members_changed(&mut self, configuration: &Configuration) {
+    pub(crate) fn members_changed(&mut self, configuration: &Configuration) {
         let members: BTreeMap<NodeId, Option<String>> = configuration
             .members()
             .map(|(peer, member)| (peer.id, address(&member.metadata)))

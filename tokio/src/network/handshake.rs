@@ -1,4 +1,7 @@
 //! The first frame in each direction. It identifies both nodes and their cluster.
+//!
+//! Each frame ends with the features of the transport and an [`Extension`]. Servers of the first
+//! release send neither, and ignore both.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -10,6 +13,8 @@ use super::Context;
 use super::connection::Connection;
 use super::link::FEATURES;
 use crate::error::MAX_ADDRESS_BYTES;
+use crate::identity::card::{Card, Profile};
+use crate::identity::survey::Cause;
 
 /// The version of the handshake and of the frames after it.
 const VERSION: u8 = 1;
@@ -33,19 +38,19 @@ pub(super) enum Purpose {
     Messages,
     /// Only for the handshake.
     Search,
+    /// Only to check which process replies. It is sent as `Search`, and causes no further probe.
+    #[serde(skip)]
+    Probe,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Extension {
+    profile: Option<Profile>,
+    is_probe: bool,
 }
 
 /// What the other node replies.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Welcome {
-    pub(super) id: NodeId,
-    /// The address at which it accepts connections.
-    pub(super) address: String,
-    /// Whether it belongs to a group.
-    pub(super) has_group: bool,
-    /// The addresses of the members of its group.
-    pub(super) members: Vec<(NodeId, String)>,
-}
+pub(super) type Welcome = Card;
 
 /// Why a node refuses a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +75,12 @@ pub(super) enum HandshakeError {
         expected: NodeId,
         found: NodeId,
     },
+    /// The other side belongs to another group.
+    OtherGroup,
+    /// Another process runs in the seat of the node that opened the connection.
+    SeatTaken {
+        by: String,
+    },
     Refused(Refusal),
 }
 
@@ -79,70 +90,80 @@ pub(super) async fn introduce(
     context: &Context,
     purpose: Purpose,
 ) -> Result<Welcome, HandshakeError> {
+    let (me, is_probe) = (context.card(), purpose == Purpose::Probe);
+    let purpose = if is_probe { Purpose::Search } else { purpose };
     let (cluster, address) = (context.cluster.clone(), context.address.clone());
-    send(connection, &Hello { cluster, id: context.id, address, purpose }).await?;
-    let reply: Result<Welcome, Refusal> = receive(connection).await?;
-    let welcome = reply.map_err(HandshakeError::Refused)?;
+    let extension = Extension { profile: me.profile.clone(), is_probe };
+    send(connection, &Hello { cluster, id: me.id, address, purpose }, extension).await?;
+    let (reply, extension) = receive::<Result<Welcome, Refusal>>(connection).await?;
+    let mut welcome =
+        Card { profile: extension.profile, ..reply.map_err(HandshakeError::Refused)? };
     if welcome.address.len() > MAX_ADDRESS_BYTES {
         return Err(HandshakeError::NotHamok);
     }
-    let mut addresses = context.addresses();
-    for (id, address) in &welcome.members {
-        if address.len() <= MAX_ADDRESS_BYTES && *id != context.id {
-            addresses.add(*id, address.clone());
+    welcome.members.retain(|(_, address)| address.len() <= MAX_ADDRESS_BYTES);
+    if purpose == Purpose::Messages {
+        if welcome.is_foreign_to(&me) {
+            return Err(HandshakeError::OtherGroup);
+        }
+        if let Some(by) = welcome.profile.as_mut().and_then(|profile| profile.rival.take()) {
+            return Err(HandshakeError::SeatTaken { by });
         }
     }
     Ok(welcome)
 }
 
-/// Welcomes the node that opened the connection, or refuses it.
-pub(super) async fn welcome(
+/// Receives the first frame of a connection, and refuses other versions and clusters.
+pub(super) async fn receive_hello(
     connection: &mut Connection,
     context: &Context,
-) -> Result<Hello, HandshakeError> {
-    let hello = receive(connection).await;
+) -> Result<(Hello, Card), HandshakeError> {
+    let hello = receive::<Hello>(connection).await;
     if let Err(HandshakeError::OtherVersion { .. }) = hello {
         // The start of each handshake contains the version.
-        send(connection, &()).await?;
+        send(connection, &(), Extension::default()).await?;
     }
-    let hello: Hello = hello?;
+    let (mut hello, Extension { profile, is_probe }) = hello?;
     if hello.address.len() > MAX_ADDRESS_BYTES {
         return Err(HandshakeError::NotHamok);
     }
     if hello.cluster != context.cluster {
         let (expected, found) = (context.cluster.clone(), hello.cluster);
         let refusal = Refusal::OtherCluster { expected, found };
-        send::<Result<Welcome, _>>(connection, &Err(&refusal)).await?;
+        send::<Result<Welcome, _>>(connection, &Err(&refusal), Extension::default()).await?;
         return Err(HandshakeError::Refused(refusal));
     }
-    let members = {
-        let mut addresses = context.addresses();
-        // A node that searches for its group may not have its final id.
-        if hello.purpose == Purpose::Messages && hello.id != context.id {
-            addresses.set(hello.id, hello.address.clone());
-        }
-        addresses.members().map(|(id, address)| (id, address.to_owned())).collect()
-    };
-    let (id, address) = (context.id, context.address.clone());
-    let welcome = Welcome { id, address, has_group: context.has_group(), members };
-    send::<Result<_, Refusal>>(connection, &Ok(welcome)).await?;
-    Ok(hello)
+    if is_probe {
+        hello.purpose = Purpose::Probe;
+    }
+    let has_group = profile.as_ref().is_some_and(|profile| profile.group.is_some());
+    let (id, address) = (hello.id, hello.address.clone());
+    Ok((hello, Card { id, address, has_group, members: Vec::new(), profile }))
+}
+
+pub(super) async fn send_welcome(
+    connection: &mut Connection,
+    mut welcome: Welcome,
+) -> Result<(), HandshakeError> {
+    let extension = Extension { profile: welcome.profile.take(), is_probe: false };
+    send::<Result<_, Refusal>>(connection, &Ok(welcome), extension).await
 }
 
 async fn send<T: Serialize>(
     connection: &mut Connection,
     message: &T,
+    extension: Extension,
 ) -> Result<(), HandshakeError> {
     let start = [MAGIC, &[VERSION]].concat();
     // Nodes ignore the bytes after those that they can decode.
-    let message = (message, FEATURES);
+    let message = (message, FEATURES, extension);
     let bytes = postcard::to_extend(&message, start).map_err(|_| HandshakeError::NotHamok)?;
     Ok(connection.send([bytes]).await?)
 }
 
 async fn receive<T: for<'a> Deserialize<'a>>(
     connection: &mut Connection,
-) -> Result<T, HandshakeError> {
+) -> Result<(T, Extension), HandshakeError> {
     let bytes = connection.receive().await?;
     let (found, body) =
         bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(HandshakeError::NotHamok)?;
@@ -150,11 +171,29 @@ async fn receive<T: for<'a> Deserialize<'a>>(
         return Err(HandshakeError::OtherVersion { found: *found });
     }
     let (message, rest) = postcard::take_from_bytes(body).map_err(|_| HandshakeError::NotHamok)?;
-    connection.features = postcard::from_bytes(rest).unwrap_or(0);
-    Ok(message)
+    let (features, rest) = postcard::take_from_bytes(rest).unwrap_or((0, &[]));
+    connection.features = features;
+    if rest.is_empty() {
+        return Ok((message, Extension::default()));
+    }
+    Ok((message, postcard::from_bytes(rest).map_err(|_| HandshakeError::NotHamok)?))
 }
 
 impl HandshakeError {
+    pub(super) fn cause(&self) -> Cause {
+        match self {
+            Self::Io(_) if self.is_from_ended_process() => Cause::Closed,
+            Self::Io(_) => Cause::Unreachable,
+            Self::Refused(Refusal::OtherCluster { .. }) => Cause::OtherCluster,
+            Self::Tls(_)
+            | Self::NotHamok
+            | Self::OtherVersion { .. }
+            | Self::OtherNode { .. }
+            | Self::OtherGroup
+            | Self::SeatTaken { .. } => Cause::Incompatible,
+        }
+    }
+
     /// Whether the host of the other node is reachable, but no process accepts connections.
     pub(super) fn is_from_ended_process(&self) -> bool {
         matches!(self, Self::Io(error) if error.kind() == ErrorKind::ConnectionRefused)
@@ -184,6 +223,8 @@ impl fmt::Display for HandshakeError {
             Self::OtherNode { expected, found } => {
                 write!(f, "the address belongs to {found}, not to {expected}")
             }
+            Self::OtherGroup => f.write_str("it belongs to another group"),
+            Self::SeatTaken { by } => write!(f, "{by} already runs as the same member"),
             Self::Refused(Refusal::OtherCluster { expected, found }) => {
                 write!(f, "the cluster is {expected:?}, not {found:?}")
             }

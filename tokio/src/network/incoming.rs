@@ -15,7 +15,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::Context;
 use super::connection::{Connection, MAX_STALL};
-use super::handshake::{HandshakeError, Purpose, welcome};
+use super::gate::welcome;
+use super::handshake::{HandshakeError, Purpose};
 use super::link::receiver::{Receiver, Stream};
 use super::link::{STREAMS, plain};
 use crate::driver::Message;

@@ -10,27 +10,31 @@
 //! | `backoff.rs` | when to retry |
 //! | `connection.rs` | frames on a TCP connection |
 //! | `dialing.rs` | opens connections |
+//! | `gate.rs` | whether a process that connects may use its seat |
 //! | `handshake.rs` | the first two frames of a connection |
 //! | `incoming.rs` | accepts connections and receives messages |
 //! | `link/` | keeps messages flowing on slow and failing networks |
 //! | `outgoing.rs` | one task per peer, which connects and sends messages |
-//! | `seeds.rs` | finds the group of a node that has none |
+//! | `seeds.rs` | asks the seeds and the members who they are |
+//! | `watch.rs` | acts on their replies: founds, joins, finds moved members, reports problems |
 
 mod addresses;
 mod backoff;
 mod connection;
 mod dialing;
+mod gate;
 mod handshake;
 mod incoming;
 mod link;
 mod outgoing;
 mod seeds;
+mod watch;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use hamok::{Configuration, Envelope, NodeId, Status};
+use hamok::{Envelope, NodeId, Status};
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinHandle;
@@ -39,23 +43,25 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use self::addresses::Addresses;
 pub(crate) use self::backoff::Backoff;
 use self::outgoing::Peer;
-pub(crate) use self::seeds::{bootstrap, new_id};
+pub(crate) use self::seeds::Seeds;
+pub(crate) use self::watch::Watch;
 use crate::driver::Message;
+use crate::identity::card::{Card, Profile};
+use crate::identity::own::Own;
+use crate::problems::ends_with_leader;
 use crate::tls::Tls;
 
 /// What the tasks of the network share.
 #[derive(Debug)]
 pub(crate) struct Context {
-    pub(crate) id: NodeId,
+    own: Mutex<Own>,
     /// The address at which other nodes reach this one.
     pub(crate) address: String,
     pub(crate) cluster: String,
     tls: Option<Tls>,
     pub(crate) driver: mpsc::Sender<Message>,
-    /// Whether this node belongs to a group.
-    pub(crate) has_group: AtomicBool,
-    /// Whether this node knows a leader.
-    pub(crate) has_leader: AtomicBool,
+    /// Requests the next survey early.
+    news: Notify,
     /// Whether this node has left its group by [`Node::leave`](crate::Node::leave).
     pub(crate) has_left: AtomicBool,
     addresses: Mutex<Addresses>,
@@ -79,13 +85,10 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Starts to accept connections, and to search for the group through `seeds`.
-    pub(crate) fn start(context: Arc<Context>, listener: TcpListener, seeds: Vec<String>) -> Self {
+    /// Starts to accept connections.
+    pub(crate) fn start(context: Arc<Context>, listener: TcpListener) -> Self {
         let accept = incoming::accept(Arc::clone(&context), listener);
         let acceptor = tokio::spawn(context.ended.clone().run_until_cancelled_owned(accept));
-        if !seeds.is_empty() {
-            context.spawn(seeds::search(Arc::clone(&context), seeds));
-        }
         let end = context.ended.clone().drop_guard();
         Self { context, peers: BTreeMap::new(), acceptor, end }
     }
@@ -114,44 +117,31 @@ impl Network {
     /// Opens a connection to a node, if its address is known and there is none yet.
     pub(crate) fn connect(&mut self, id: NodeId) {
         let is_connected = self.peers.get(&id).is_some_and(Peer::is_running);
-        if is_connected || id == self.context.id {
+        if is_connected || id == self.context.own().id {
             return;
         }
         self.peers.retain(|_, peer| peer.is_running());
-        if self.context.addresses().get(id).is_some() {
+        // This node may have the former address of another one.
+        if self.context.addresses().get(id).is_some_and(|address| address != self.context.address) {
             self.peers.insert(id, Peer::start(&self.context, id));
         }
-    }
-
-    /// Learns the group of a restored node, and connects to its members. This node may have a new
-    /// address.
-    pub(crate) fn restore(&mut self, status: &Status) {
-        self.context.has_group.store(status.group.is_some(), Ordering::Relaxed);
-        self.members_changed(&status.configuration);
-        status.configuration.peers().for_each(|peer| self.connect(peer.id));
-    }
-
-    /// Learns the addresses of the members.
-    pub(crate) fn members_changed(&mut self, configuration: &Configuration) {
-        self.context.addresses().members_changed(configuration);
     }
 }
 
 impl Context {
     pub(crate) fn new(
-        (id, address): (NodeId, String),
+        (own, address): (Own, String),
         cluster: String,
         tls: Option<Tls>,
         driver: mpsc::Sender<Message>,
     ) -> Self {
         Self {
-            id,
+            own: Mutex::new(own),
             address,
             cluster,
             tls,
             driver,
-            has_group: AtomicBool::new(false),
-            has_leader: AtomicBool::new(false),
+            news: Notify::new(),
             has_left: AtomicBool::new(false),
             addresses: Mutex::default(),
             incoming: Arc::new(Semaphore::new(incoming::MAX_WAITING_KIB as usize)),
@@ -165,8 +155,32 @@ impl Context {
         self.addresses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn has_group(&self) -> bool {
-        self.has_group.load(Ordering::Relaxed)
+    /// Locks the identity of this process. No other lock may be taken meanwhile.
+    pub(crate) fn own(&self) -> MutexGuard<'_, Own> {
+        self.own.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns how this node describes itself.
+    pub(crate) fn card(&self) -> Card {
+        let addresses = self.addresses();
+        let members = addresses.members().map(|(id, address)| (id, address.to_owned())).collect();
+        let disks = addresses.members().filter_map(|(id, _)| Some((id, addresses.has_disk(id)?)));
+        let own = self.own();
+        let profile =
+            Profile { contacts: own.contacts(), disks: disks.collect(), ..own.profile.clone() };
+        let (address, has_group) = (self.address.clone(), profile.group.is_some());
+        Card { id: own.id, address, has_group, members, profile: Some(profile) }
+    }
+
+    /// Adds the result of the last survey to the status of the core node.
+    pub(crate) fn with_problem(&self, mut status: Status) -> Status {
+        let found = self
+            .own()
+            .problem
+            .clone()
+            .filter(|it| status.leader.is_none() || !ends_with_leader(it));
+        status.problem = status.problem.or(found);
+        status
     }
 
     /// Runs a task until it completes or the network ends.

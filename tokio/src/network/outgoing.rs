@@ -11,7 +11,6 @@ use super::Context;
 use super::backoff::Backoff;
 use super::connection::Connection;
 use super::dialing::{address_of, connect, redial};
-pub(super) use super::dialing::{dial, dial_at};
 use super::handshake::HandshakeError;
 use super::link::queue::{Inlet, MAX_IDLE, Queue};
 use super::link::sender::Sender;

@@ -1,158 +1,165 @@
-//! Finds the group through the addresses that the program lists.
+//! Asks the seeds and the members who they are.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use hamok::{Bootstrap, NodeId};
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::net::lookup_host;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Context;
-use super::backoff::Backoff;
+use super::dialing::dial_at;
 use super::handshake::{HandshakeError, Purpose};
-use super::outgoing::dial;
-use crate::driver::Message;
-use crate::identity::id_at;
+use crate::identity::card::Card;
+use crate::identity::survey::Survey;
 
-const MAX_DELAY: Duration = Duration::from_secs(5);
-/// The time for the reply of each seed before a new node has an id.
-const FIRST_TIMEOUT: Duration = Duration::from_secs(1);
+/// Returns the addresses of a seed. It may block.
+pub(crate) type Resolver = Arc<dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync>;
 
-/// Returns the id of a node that starts for the first time.
-///
-/// It is that of the member at this address, which has lost its data. Otherwise it follows from the
-/// address, unless the member with that id has moved to another one.
-pub(crate) async fn new_id(
-    context: &Context,
-    seeds: &[String],
-) -> Result<NodeId, getrandom::Error> {
-    for seed in seeds.iter().filter(|seed| **seed != context.address) {
-        let reply = timeout(FIRST_TIMEOUT, dial(context, seed, Purpose::Search)).await;
-        let Ok(Ok((_, welcome))) = reply else { continue };
-        if !welcome.has_group {
-            continue;
+/// How a node finds other servers.
+#[derive(Clone, Default)]
+pub(crate) struct Seeds {
+    pub(crate) addresses: Vec<String>,
+    pub(crate) resolver: Option<Resolver>,
+    pub(crate) max_servers: Option<usize>,
+    /// Whether the node listens at another address than it advertises, which may lead elsewhere.
+    pub(crate) is_forwarded: bool,
+}
+
+/// A survey in progress.
+struct Round<'a> {
+    context: &'a Arc<Context>,
+    seeds: &'a Seeds,
+    me: Card,
+    asked: BTreeSet<String>,
+    steps: JoinSet<(String, Result<Step, HandshakeError>)>,
+    survey: Survey,
+}
+
+enum Step {
+    Resolved(Vec<SocketAddr>),
+    /// A reply, and where to connect again if the address may be that of a load balancer.
+    Replied(Box<Card>, Option<SocketAddr>),
+}
+
+/// The time for replies. It exceeds the time in which a member looks for a rival.
+const TIMEOUT: Duration = Duration::from_millis(1500);
+/// The time for replies without which a node cannot continue anyway.
+const LONG_TIMEOUT: Duration = Duration::from_secs(5);
+/// Many networks drop the packets that a server sends to its own public address.
+const OWN_TIMEOUT: Duration = Duration::from_millis(500);
+/// The number of further connections to an address that may lead to several servers.
+const SAMPLES: usize = 6;
+/// The most addresses in a survey, and the most targets of each.
+const MAX_ADDRESSES: usize = 256;
+
+impl Seeds {
+    /// Asks the seeds, the members, recent visitors, and the servers that those name.
+    pub(crate) async fn survey(&self, context: &Arc<Context>) -> Survey {
+        let survey = Survey { seeds: self.addresses.clone(), ..Survey::default() };
+        let (me, asked, steps) = (context.card(), BTreeSet::new(), JoinSet::new());
+        let mut round = Round { context, seeds: self, me: me.clone(), asked, steps, survey };
+        if self.is_forwarded {
+            round.ask(&me.address);
+        } else {
+            round.asked.insert(me.address.clone());
+            round.survey.own.insert(me.address.clone());
         }
-        let mut members = welcome.members.into_iter();
-        let at_address = members.clone().find(|(_, address)| *address == context.address);
-        return match at_address {
-            Some((id, _)) => Ok(id),
-            None if members.any(|(id, _)| id == context.id) => Ok(NodeId::new(getrandom::u64()?)),
-            None => Ok(context.id),
-        };
-    }
-    Ok(context.id)
-}
-
-/// What the seeds have replied.
-struct Search {
-    context: Arc<Context>,
-    seeds: Vec<String>,
-    ids: BTreeMap<String, NodeId>,
-    /// Why a seed has not replied. Each reason is logged once.
-    problems: BTreeMap<String, String>,
-}
-
-/// Asks the seeds for their ids and their group, as long as this node knows no leader.
-///
-/// The ids of the seeds follow from their addresses only if they have never moved and the program
-/// spells the addresses as they do. So a node without a group must ask.
-pub(super) async fn search(context: Arc<Context>, seeds: Vec<String>) {
-    let mut backoff = Backoff::new(MAX_DELAY);
-    // A node may be unable to connect to its own address.
-    let ids = BTreeMap::from([(context.address.clone(), context.id)]);
-    let mut search =
-        Search { context: Arc::clone(&context), seeds, ids, problems: BTreeMap::new() };
-    loop {
-        if !context.has_leader.load(Ordering::Relaxed) {
-            let (has_group, members) = search.ask().await;
-            let Search { seeds, ids, .. } = &search;
-            if has_group || seeds.iter().all(|seed| ids.contains_key(seed)) {
-                let bootstrap = bootstrap((context.id, &context.address), seeds, ids);
-                let found = Message::GroupFound { bootstrap, members };
-                if context.driver.send(found).await.is_err() {
-                    return;
-                }
+        self.addresses.iter().for_each(|seed| round.ask(seed));
+        round.follow(&me);
+        let begun = Instant::now();
+        while let Ok(Some(step)) = timeout_at(begun + round.limit(), round.steps.join_next()).await
+        {
+            if let Ok((address, step)) = step {
+                round.on_step(address, step);
             }
         }
-        sleep(backoff.next()).await;
+        round.survey
     }
 }
 
-impl Search {
-    /// Asks all seeds, until one of them has a group. Returns whether one has, and the nodes that
-    /// they know.
-    async fn ask(&mut self) -> (bool, Vec<NodeId>) {
-        let mut calls = JoinSet::new();
-        for seed in self.seeds.iter().filter(|seed| **seed != self.context.address) {
-            let (context, seed) = (Arc::clone(&self.context), seed.clone());
-            calls.spawn(async move {
-                let welcome = dial(&context, &seed, Purpose::Search).await;
-                (seed, welcome.map(|(_, welcome)| welcome))
-            });
-        }
-        let (mut has_group, mut nodes) = (false, Vec::new());
-        while !has_group && let Some(call) = calls.join_next().await {
-            let Ok((seed, result)) = call else { continue };
-            let welcome = match result {
-                Ok(welcome) => welcome,
-                Err(error) => {
-                    self.report(seed, &error);
-                    continue;
-                }
-            };
-            self.problems.remove(&seed);
-            self.ids.insert(seed, welcome.id);
-            if welcome.id != self.context.id {
-                self.context.addresses().set(welcome.id, welcome.address);
-                has_group = welcome.has_group;
-                nodes.push(welcome.id);
-                nodes.extend(welcome.members.into_iter().map(|(id, _)| id));
-            }
-        }
-        nodes.sort_unstable();
-        nodes.dedup();
-        (has_group, nodes)
+impl Round<'_> {
+    fn limit(&self) -> Duration {
+        let is_blocked = self.me.is_running()
+            && !self.me.reports(|it| it.has_leader)
+            && self.survey.silent_seeds(&self.me).any(|seed| self.survey.cause(seed).is_none())
+            && !self.survey.cards().any(|card| card.has_group);
+        if is_blocked { LONG_TIMEOUT } else { TIMEOUT }
     }
 
-    fn report(&mut self, seed: String, error: &HandshakeError) {
-        let problem = error.to_string();
-        if self.problems.get(&seed) == Some(&problem) {
+    fn on_step(&mut self, address: String, step: Result<Step, HandshakeError>) {
+        match step {
+            Ok(Step::Resolved(targets)) => {
+                for target in targets.iter().take(MAX_ADDRESSES) {
+                    // A load balancer has at most one address for each version of IP.
+                    self.dial(&address, *target, targets.len() <= 2);
+                }
+            }
+            Ok(Step::Replied(card, again)) => self.on_reply(address, *card, again),
+            Err(error) => {
+                _ = self.survey.failures.insert(address, (error.cause(), error.to_string()))
+            }
+        }
+    }
+
+    fn on_reply(&mut self, address: String, card: Card, again: Option<SocketAddr>) {
+        let is_seed = self.seeds.addresses.contains(&address);
+        if let Some(target) = again
+            && (is_seed && card.address != address && card.address.parse() != Ok(target)
+                || address == self.me.address && !self.me.is_running())
+        {
+            (0..SAMPLES).for_each(|_| self.dial(&address, target, false));
+        }
+        if card.is_same_process(&self.me) {
+            self.survey.own.insert(address);
             return;
         }
-        if let HandshakeError::Io(_) = error {
-            tracing::info!("waiting for {seed}: {problem}");
-        } else {
-            tracing::warn!("cannot connect to {seed}: {problem}");
+        let is_related = is_seed || card.has_seeds_of(&self.me) || card.is_in_group_of(&self.me);
+        if is_related && !card.is_foreign_to(&self.me) {
+            self.follow(&card);
         }
-        self.problems.insert(seed, problem);
+        self.survey.record(address, card);
+    }
+
+    /// Asks the servers that a card names.
+    fn follow(&mut self, card: &Card) {
+        let members = card.members.iter().map(|(_, address)| address);
+        let contacts = card.profile.iter().flat_map(|profile| &profile.contacts);
+        members.chain(contacts).for_each(|address| self.ask(address));
+    }
+
+    fn ask(&mut self, address: &str) {
+        let address = address.to_owned();
+        if self.asked.len() >= MAX_ADDRESSES || !self.asked.insert(address.clone()) {
+            return;
+        }
+        let resolver =
+            self.seeds.resolver.clone().filter(|_| self.seeds.addresses.contains(&address));
+        self.steps.spawn(async move {
+            let targets = resolve(address.clone(), resolver).await;
+            (address, targets.map(Step::Resolved).map_err(HandshakeError::Io))
+        });
+    }
+
+    fn dial(&mut self, address: &str, target: SocketAddr, may_repeat: bool) {
+        let (context, address) = (Arc::clone(self.context), address.to_owned());
+        let limit = if address == self.me.address { OWN_TIMEOUT } else { LONG_TIMEOUT };
+        self.steps.spawn(async move {
+            let reply = timeout(limit, dial_at(&context, &address, target, Purpose::Search)).await;
+            let reply = reply.unwrap_or_else(|late| Err(HandshakeError::Io(late.into())));
+            let again = may_repeat.then_some(target);
+            (address, reply.map(|(_, card)| Step::Replied(Box::new(card), again)))
+        });
     }
 }
 
-/// Returns how a node without a group finds one.
-///
-/// The seeds found the group, and all other nodes join it. Seeds whose id is not known are assumed
-/// to be new nodes.
-pub(crate) fn bootstrap(
-    (id, address): (NodeId, &str),
-    seeds: &[String],
-    ids: &BTreeMap<String, NodeId>,
-) -> Bootstrap {
-    let id_of = |seed: &String| match ids.get(seed) {
-        Some(id) => *id,
-        None if seed == address => id,
-        None => id_at(seed),
-    };
-    let ids: Vec<NodeId> = seeds.iter().map(id_of).collect();
-    let is_seed = ids.contains(&id);
-    let mut others: Vec<NodeId> = ids.into_iter().filter(|other| *other != id).collect();
-    // Two addresses may belong to the same node.
-    others.sort_unstable();
-    others.dedup();
-    match (others.is_empty(), is_seed) {
-        (true, _) => Bootstrap::Found,
-        (false, true) => Bootstrap::Discover { peers: others },
-        (false, false) => Bootstrap::Join { contacts: others, voter: true },
+async fn resolve(address: String, resolver: Option<Resolver>) -> io::Result<Vec<SocketAddr>> {
+    match (address.parse(), resolver) {
+        (Ok(target), _) => Ok(vec![target]),
+        (Err(_), Some(resolver)) => spawn_blocking(move || resolver(&address)).await?,
+        (Err(_), None) => Ok(lookup_host(address).await?.collect()),
     }
 }

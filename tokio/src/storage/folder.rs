@@ -1,10 +1,10 @@
 //! The data folder of a node: its lock, its id and its log.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use hamok::{Config, Node, NodeId, RestoreError, Stored};
+use hamok::{Config, GroupId, Node, NodeId, RestoreError, Stored};
 
 use super::log::Log;
 use super::sync_folder;
@@ -31,7 +31,8 @@ pub(crate) struct Opened {
 }
 
 impl Folder {
-    /// Opens a folder, and creates it if it does not exist. `new_id` becomes the id of a new node.
+    /// Opens a folder, and creates it if it does not exist. A new node has the id `new_id`, which
+    /// is not [stored](Folder::store_id) yet.
     pub(crate) fn open(
         path: &Path,
         new_id: NodeId,
@@ -54,18 +55,17 @@ impl Folder {
             folder.handle_damage(error, on_damage)?;
         }
         let stored_id = stored.as_ref().and_then(Stored::peer).map(|peer| peer.id);
-        let id = folder.load_id(stored_id.unwrap_or(new_id))?;
+        let id = match (folder.load_id()?, stored_id) {
+            (Some(id), _) => id,
+            (None, Some(id)) => folder.store_id(id).map(|()| id)?,
+            (None, None) => new_id,
+        };
         Ok(Opened { folder, id, stored })
     }
 
     /// Returns the path of a folder in a form that does not depend on the working folder.
     pub(crate) fn absolute(path: &Path) -> Result<PathBuf, StartError> {
         std::path::absolute(Path::new(".").join(path)).map_err(file_error(path))
-    }
-
-    /// Whether a folder contains a node, so that [`open`](Folder::open) needs no id for a new one.
-    pub(crate) fn has_node(path: &Path) -> bool {
-        path.join(ID).exists() || path.join(Log::NAME).exists()
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -109,30 +109,47 @@ impl Folder {
         sync_folder(&self.path).map_err(file_error(&self.path))
     }
 
-    /// Returns the id in the folder, or stores `new` there. It must survive the loss of the log, so
-    /// it has its own file.
-    fn load_id(&self, new: NodeId) -> Result<NodeId, StartError> {
+    /// Returns the id in the folder. It must survive the loss of the log, so it has its own file.
+    fn load_id(&self) -> Result<Option<NodeId>, StartError> {
         let path = self.path.join(ID);
-        let io = file_error(&path);
         match fs::read_to_string(&path) {
             Ok(text) => match text.trim().parse() {
-                Ok(id) => return Ok(NodeId::new(id)),
-                // The file is written atomically, so this is damage. The log or the address have
-                // the same id.
+                Ok(id) => return Ok(Some(NodeId::new(id))),
+                // The file is written atomically, so this is damage. The log has the same id.
                 Err(error) => tracing::warn!(%error, path = %path.display(), "invalid node id"),
             },
             Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => return Err(io(error)),
+            Err(error) => return Err(file_error(&path)(error)),
         }
+        Ok(None)
+    }
+
+    pub(crate) fn store_id(&self, id: NodeId) -> Result<(), StartError> {
+        let path = self.path.join(ID);
         let store = || {
             let temporary = path.with_extension("new");
-            fs::write(&temporary, format!("{}\n", new.get()))?;
-            File::open(&temporary)?.sync_all()?;
+            let mut file = File::create(&temporary)?;
+            writeln!(file, "{}", id.get())?;
+            file.sync_all()?;
+            drop(file);
             fs::rename(&temporary, &path)?;
             sync_folder(&self.path)
         };
-        store().map_err(io)?;
-        Ok(new)
+        store().map_err(file_error(&path))
+    }
+}
+
+impl Opened {
+    /// Makes the node the only member of a new group, if its data belongs to the group `lost`. The
+    /// first write of the node stores that.
+    pub(crate) fn recover(mut self, lost: GroupId) -> Result<Self, StartError> {
+        if let Some(stored) = self.stored.take_if(|stored| stored.group() == Some(lost)) {
+            let (me, path) = (stored.peer(), self.folder.path.join(Log::NAME));
+            let recovered = Node::recover(stored, me);
+            self.stored = Some(recovered.map_err(|error| StartError::Restore { path, error })?);
+            tracing::warn!(%lost, "founding a new group with the data of this server");
+        }
+        Ok(self)
     }
 }
 

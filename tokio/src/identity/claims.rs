@@ -1,0 +1,58 @@
+//! Two processes that claim one seat or one address.
+
+use std::fmt::Display;
+
+use hamok::{Problem, ProblemKind};
+
+use super::card::Card;
+use super::survey::Survey;
+
+/// Returns the conflict with a process that has precedence over this one, or that runs as well.
+pub(crate) fn conflict(me: &Card, survey: &Survey) -> Option<Problem> {
+    let wins = |other: &Card| other.is_running() || rank(other) > rank(me);
+    match survey.replies.iter().find(|(other, _)| competes(me, other) && wins(other)) {
+        Some((other, _)) if has_seat_of(other, me) && me.has_group => Some(copied(me, other)),
+        Some((other, at)) if other.address == me.address => {
+            Some(same_address(me, format_args!("the server that replies at {}", at.first()?)))
+        }
+        Some((other, _)) => Some(copied(me, other)),
+        // A member may reach a process that this one does not.
+        None => {
+            survey.cards().find_map(|card| Some(copied(me, card.profile.as_ref()?.rival.as_ref()?)))
+        }
+    }
+}
+
+/// Whether another process claims the seat or the address of this one.
+pub(crate) fn competes(me: &Card, other: &Card) -> bool {
+    !other.is_same_process(me) && (has_seat_of(other, me) || other.address == me.address)
+}
+
+pub(crate) fn has_seat_of(other: &Card, me: &Card) -> bool {
+    // In the first release, a new server has the id of the first server at its address.
+    let is_derived = other.profile.is_none() && !other.has_group;
+    other.id == me.id && !other.is_foreign_to(me) && !is_derived
+}
+
+pub(super) fn same_address(me: &Card, other: impl Display) -> Problem {
+    let text = format!(
+        "this server and {other} both advertise the address {}; pass to `Node::builder` an address \
+         that leads only to this server, and to `listen` the local one",
+        me.address
+    );
+    Problem::new(ProblemKind::SameAddress, text)
+}
+
+fn copied(me: &Card, other: impl Display) -> Problem {
+    let text = format!(
+        "{other} also runs as member {}, so one of the two data folders is a copy; start the \
+         server that has the copy with an empty folder",
+        me.id
+    );
+    Problem::new(ProblemKind::CopiedData, text)
+}
+
+/// Of two competing processes, the one with the higher rank continues.
+fn rank(card: &Card) -> Option<(bool, u32, bool, u64)> {
+    card.profile.as_ref().map(|it| (it.is_running, it.starts, it.is_at_stored_address, it.process))
+}

@@ -1,0 +1,141 @@
+//! Why a group does not work for a server, and what to do about it.
+
+use hamok::{Configuration, Peer, Problem, ProblemKind, Status};
+
+use super::card::Card;
+use super::claims::same_address;
+use super::survey::{Cause, Survey};
+
+/// Returns the problem of a server that has a group.
+pub(crate) fn of_member(
+    me: &Card,
+    status: &Status,
+    survey: &Survey,
+    claimants: &[Card],
+) -> Option<Problem> {
+    let second_group = second_group(me, survey);
+    if status.leader.is_some() {
+        return second_group;
+    }
+    if has_leader(me, survey) {
+        return second_group.or_else(|| Some(not_contacted(me, me)));
+    }
+    let voters = &status.configuration;
+    let copies = claimants.iter().filter(|other| other.id == me.id).count();
+    let is_alone = !voters.voters().any(|peer| peer.id != me.id && is_present(peer, survey));
+    let has_data = |peer| peer == status.identity.peer || !is_lost(peer, me, voters, survey);
+    let cause = if voters.is_empty() {
+        None
+    } else if is_alone && copies * 2 >= voters.voters().count() {
+        Some("the other servers were started from copies of this server's data")
+    } else {
+        (!voters.is_quorum(has_data)).then_some("a majority of the voters has lost its data")
+    };
+    let lost = cause.map(|cause| majority_lost(cause, me));
+    lost.or(second_group).or_else(|| Some(no_leader(me, voters, survey)))
+}
+
+/// Returns why the group of `member` has not admitted this server.
+pub(crate) fn of_applicant(me: &Card, member: &Card, survey: &Survey) -> Problem {
+    let is_survivor =
+        |card: &&Card| card.is_in_group_of(member) && card.reports(|it| it.has_lost_majority);
+    match survey.cards().find(is_survivor).filter(|_| !has_leader(member, survey)) {
+        Some(survivor) => majority_lost("a majority of the voters has lost its data", survivor),
+        None => not_contacted(me, member),
+    }
+}
+
+/// Returns the problem of the first of several servers with one address. The later ones were refused.
+pub(crate) fn of_founder(me: &Card, survey: &Survey, claimants: &[Card]) -> Option<Problem> {
+    let is_shared = claimants.iter().any(|other| other.address == me.address);
+    let is_reached = survey.own.contains(&me.address) && survey.seeds.contains(&me.address);
+    (is_shared && !is_reached).then(|| same_address(me, "another one"))
+}
+
+fn has_leader(member: &Card, survey: &Survey) -> bool {
+    survey.cards().any(|card| card.is_in_group_of(member) && card.reports(|it| it.has_leader))
+}
+
+fn is_present(peer: Peer, survey: &Survey) -> bool {
+    survey.cards().filter(|card| card.id == peer.id).any(|card| {
+        card.profile.as_ref().map_or(card.has_group, |it| it.data == Some(peer.incarnation))
+    })
+}
+
+/// Whether a server without the data of a voter has succeeded it. Silence alone proves nothing.
+fn is_lost(peer: Peer, me: &Card, voters: &Configuration, survey: &Survey) -> bool {
+    let Some((_, address)) = me.members.iter().find(|(id, _)| *id == peer.id) else { return false };
+    let is_new = |card: &Card| {
+        let is_voter = voters.old_voters().any(|voter| voter.id == card.id && voter != peer);
+        !card.is_foreign_to(me) && !is_voter
+    };
+    let has_ended = me.reports(|it| it.disks.contains(&(peer.id, false)))
+        && (survey.cause(address) == Some(Cause::Closed) || survey.count_at(address) > 0);
+    !is_present(peer, survey)
+        && (survey.at(address).any(is_new) || has_ended && survey.cards().any(|it| !it.has_group))
+}
+
+fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
+    let other = survey.at_seeds(me).find(|card| card.is_foreign_to(me))?;
+    let text = format!(
+        "this server belongs to {}, but the seed at {} belongs to another group, {}, with other \
+         data; to unite them, stop the servers of one group and start them with empty data folders, \
+         which discards its data; to keep both, correct `seeds`",
+        me.group_name(),
+        other.address,
+        other.group_name(),
+    );
+    Some(Problem::new(ProblemKind::SecondGroup, text))
+}
+
+fn majority_lost(cause: &str, survivor: &Card) -> Problem {
+    let (group, way_out) = (survivor.group_name(), recovery(survivor));
+    let text = format!("{group} has no majority and cannot elect a leader: {cause}; {way_out}");
+    Problem::new(ProblemKind::MajorityLost, text)
+}
+
+fn no_leader(me: &Card, voters: &Configuration, survey: &Survey) -> Problem {
+    let name = |peer: Peer| {
+        let member = me.members.iter().find(|(id, _)| *id == peer.id);
+        member.map_or_else(|| peer.id.to_string(), |(_, address)| address.clone())
+    };
+    let is_silent = |peer: &Peer| peer.id != me.id && !is_present(*peer, survey);
+    let silent = voters.voters().filter(is_silent).map(name).collect::<Vec<_>>().join(", ");
+    let text = if voters.is_empty() {
+        "waiting for the first data of the group; if all servers report this, start them again \
+         with empty data folders"
+            .to_owned()
+    } else if silent.is_empty() {
+        "waiting for a leader; all voters reply, so check their logs and disks".to_owned()
+    } else {
+        format!(
+            "waiting for a majority of the voters: no reply from {silent}; start them, or if their \
+             data is lost, {}",
+            recovery(me)
+        )
+    };
+    Problem::new(ProblemKind::Waiting, text)
+}
+
+fn not_contacted(me: &Card, member: &Card) -> Problem {
+    let text = format!(
+        "waiting for the leader of {}; that group needs a majority of its voters, and must admit \
+         this server and reach it at {}",
+        member.group_name(),
+        me.address
+    );
+    Problem::new(ProblemKind::Waiting, text)
+}
+
+/// Returns how to continue with the data of one server.
+fn recovery(survivor: &Card) -> String {
+    let address = &survivor.address;
+    match survivor.profile.as_ref().filter(|it| it.has_disk).and_then(|it| it.group) {
+        Some(group) => format!(
+            "restart one server that has data, such as {address}, with \
+             `recover(GroupId::new({:#018x}))`, and the others with empty data folders",
+            group.get()
+        ),
+        None => format!("export the data on {address}, stop all servers, and start them again"),
+    }
+}

@@ -1,0 +1,66 @@
+//! The identity of this process, and the servers that have connected to it.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use hamok::{NodeId, Problem};
+use tokio::time::Instant;
+
+use super::card::{Card, Profile};
+use crate::problems::ends_with_leader;
+
+#[derive(Debug)]
+pub(crate) struct Own {
+    /// The seat. It is final once the process runs.
+    pub(crate) id: NodeId,
+    pub(crate) profile: Profile,
+    pub(crate) problem: Option<Problem>,
+    /// The processes that have claimed this seat or address since this node last had a leader.
+    pub(crate) claimants: Vec<Card>,
+    /// Servers that no seed may lead to, and when they last connected. The latest is first.
+    visitors: VecDeque<(Card, Instant)>,
+}
+
+const MAX_VISITORS: usize = 64;
+/// It exceeds the time between two surveys of a server.
+const VISITOR_TIME: Duration = Duration::from_secs(8);
+
+impl Own {
+    pub(crate) fn new(id: NodeId, profile: Profile) -> Self {
+        Self { id, profile, problem: None, claimants: Vec::new(), visitors: VecDeque::new() }
+    }
+
+    /// Records that a server has connected. Returns whether it is new, or has made progress towards
+    /// a group.
+    pub(crate) fn record_visit(&mut self, card: &Card) -> bool {
+        let position = self.visitors.iter().position(|(other, _)| other.is_same_process(card));
+        let before = position.and_then(|position| self.visitors.remove(position));
+        self.visitors.push_front((card.clone(), Instant::now()));
+        self.visitors.truncate(MAX_VISITORS);
+        let progress = |card: &Card| {
+            card.profile.as_ref().map(|it| (it.is_running, it.group, it.founders.clone()))
+        };
+        before.is_none_or(|(before, _)| progress(&before) != progress(card))
+    }
+
+    pub(crate) fn on_leader_changed(&mut self, has_leader: bool) {
+        if has_leader || self.profile.has_leader {
+            self.claimants.clear();
+            self.profile.has_lost_majority = false;
+            self.problem.take_if(|problem| ends_with_leader(problem));
+        }
+        self.profile.has_leader = has_leader;
+    }
+
+    pub(crate) fn record_claim(&mut self, card: &Card) {
+        self.claimants.retain(|other| other.address != card.address);
+        self.claimants.insert(0, card.clone());
+        self.claimants.truncate(MAX_VISITORS);
+    }
+
+    /// Returns the addresses of the servers that have recently connected.
+    pub(crate) fn contacts(&self) -> Vec<String> {
+        let recent = self.visitors.iter().take_while(|(_, at)| at.elapsed() < VISITOR_TIME);
+        recent.map(|(card, _)| card.address.clone()).collect()
+    }
+}

@@ -1,0 +1,216 @@
+//! Starts a node: opens its data, checks its identity with the other servers, and runs its core.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hamok::{Bootstrap, Config, GroupId, Incarnation, NodeId, Status, Ticks};
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::builder::{Builder, OnDamage, Place};
+use crate::clock::Clock;
+use crate::driver::{self, Driver, MAX_MESSAGES, Work};
+use crate::error::StartError;
+use crate::identity::card::{Profile, fingerprint};
+use crate::identity::claims;
+use crate::identity::own::Own;
+use crate::identity::seats::{Vacancies, inherited_id};
+use crate::identity::survey::Survey;
+use crate::listen;
+use crate::network::{Context, Network, Seeds, Watch};
+use crate::node::Node;
+use crate::replica::Shared;
+use crate::report::Report;
+use crate::storage::{Folder, Opened, Storage};
+
+/// A core node that has neither written nor sent anything.
+struct Core {
+    node: hamok::Node,
+    config: Config,
+    folder: Option<Folder>,
+    /// Whether its id has never been used.
+    is_new: bool,
+}
+
+/// How long a node waits until a competing process that is also starting has given up.
+const MAX_CONTEST: Duration = Duration::from_secs(10);
+const CONTEST_DELAY: Duration = Duration::from_millis(50);
+
+impl Builder {
+    /// Starts the node. Await [`Node::ready`] before you use its data.
+    ///
+    /// The node first [checks](crate::identity) that no other process has its address or a copy of
+    /// its data. That takes 1.5 seconds if packets to a seed or a member are lost.
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    pub async fn start(mut self) -> Result<Node, StartError> {
+        if let Some(Place::Folder(path)) = &mut self.storage {
+            *path = Folder::absolute(path)?;
+        }
+        let may_be_public = self.tls.is_some() || self.allow_unencrypted;
+        let listener = listen::bind(&self.address, self.listen.as_deref(), may_be_public).await?;
+        let is_alone = self.check_seeds(&listener).await?;
+        let mut core = self.create(is_alone).await?;
+        let status = core.node.status();
+        let own = Own::new(core.config.id, self.profile(&status, core.folder.is_some())?);
+
+        let Self { address, remote_store, seeds, cluster, tls, tick, .. } = self;
+        let (sender, messages) = mpsc::channel(MAX_MESSAGES);
+        let context = Arc::new(Context::new((own, address), cluster, tls, sender.clone()));
+        context.addresses().members_changed(&status.configuration);
+        let mut network = Network::start(Arc::clone(&context), listener);
+        let survey = match core.claim(&context, &seeds).await {
+            Ok(survey) => survey,
+            Err(error) => {
+                network.close().await;
+                return Err(error);
+            }
+        };
+
+        let Core { node, config, folder, .. } = core;
+        let shared = Shared::new(node);
+        Watch::start(&context, Arc::clone(&shared), seeds, &survey);
+        // This node may have a new address.
+        status.configuration.peers().for_each(|peer| network.connect(peer.id));
+        let stop = CancellationToken::new();
+        let ending = driver::start(Driver {
+            shared: Arc::clone(&shared),
+            messages,
+            storage: folder.map_or(Storage::Memory, |folder| Storage::start(folder, sender)),
+            remote_store,
+            network,
+            clock: Clock::new(tick, Ticks::new(config.election_timeout.get() / 2)),
+            stop: stop.clone(),
+            vacancies: Vacancies::new(&config),
+            greets_absent: config.remove_after.is_some(),
+            report: Report::new(config.max_snapshot_bytes),
+            work: Work::default(),
+        });
+        Ok(Node::new(shared, context, tick, stop, ending))
+    }
+
+    /// Checks the seeds, and returns whether the program asks for a group of one.
+    // The builder is not `Sync`, so a shared reference would make the future of `start` not `Send`.
+    async fn check_seeds(&mut self, listener: &TcpListener) -> Result<bool, StartError> {
+        let seeds = &mut self.seeds;
+        seeds.is_forwarded = self.listen.as_ref().is_some_and(|listen| *listen != self.address);
+        seeds.addresses.sort_unstable();
+        seeds.addresses.dedup();
+        let mut is_alone = seeds.addresses.is_empty() || seeds.max_servers.is_none_or(|it| it == 1);
+        for seed in &seeds.addresses {
+            listen::check(seed)?;
+            is_alone = is_alone && listen::is_own(seed, &self.address, listener).await;
+        }
+        if !is_alone {
+            listen::check(&self.address)?;
+        } else if seeds.max_servers.is_some_and(|most| most > 1) {
+            return Err(StartError::NoSeeds);
+        }
+        Ok(is_alone)
+    }
+
+    /// Creates the core node from its stored data, or a new one.
+    async fn create(&mut self, is_alone: bool) -> Result<Core, StartError> {
+        let new_id = NodeId::new(getrandom::u64()?);
+        let on_damage = if is_alone { OnDamage::Fail } else { self.on_damage };
+        let (folder, id, stored) = match self.storage.take().ok_or(StartError::NoStorage)? {
+            Place::Memory => (None, new_id, None),
+            Place::Folder(path) => {
+                let opened = open(path, new_id, on_damage, self.recover).await?;
+                (Some(opened.folder), opened.id, opened.stored)
+            }
+        };
+        let incarnation = Incarnation::new(getrandom::u64()?);
+        // A configuration needs a contact. No node has this one; surveys provide the real ones.
+        let contacts = vec![NodeId::new(getrandom::u64()?)];
+        let bootstrap =
+            if is_alone { Bootstrap::Found } else { Bootstrap::Join { contacts, voter: true } };
+        let mut config = Config::new(id, incarnation, bootstrap.clone());
+        config.newest_version = Config::LATEST_VERSION;
+        if let Some(configure) = self.configure.take() {
+            configure(&mut config);
+        }
+        (config.id, config.incarnation, config.bootstrap) = (id, incarnation, bootstrap);
+        config.metadata = self.address.as_bytes().into();
+        let restored = match (&folder, stored) {
+            (Some(folder), Some(stored)) => folder.restore(&config, stored, on_damage)?,
+            (_, None) | (None, _) => None,
+        };
+        let node = match restored {
+            Some(node) => node,
+            None => hamok::Node::new(config.clone()).map_err(StartError::Config)?,
+        };
+        Ok(Core { node, config, folder, is_new: id == new_id })
+    }
+
+    fn profile(&self, status: &Status, has_disk: bool) -> Result<Profile, StartError> {
+        let stored = status.configuration.member(status.identity.peer);
+        Ok(Profile {
+            process: getrandom::u64()?,
+            pid: std::process::id(),
+            data: Some(status.identity.peer.incarnation),
+            starts: status.identity.life.number(),
+            is_at_stored_address: stored.is_some_and(|it| *it.metadata == *self.address.as_bytes()),
+            has_disk,
+            group: status.group,
+            seeds: self.seeds.addresses.iter().map(|seed| fingerprint(seed)).collect(),
+            ..Profile::default()
+        })
+    }
+}
+
+impl Core {
+    /// Takes a seat and the address, unless another process has precedence.
+    async fn claim(&mut self, context: &Arc<Context>, seeds: &Seeds) -> Result<Survey, StartError> {
+        let (me, begun) = (context.card(), Instant::now());
+        let survey = loop {
+            let survey = seeds.survey(context).await;
+            if let Some(problem) = claims::conflict(&me, &survey) {
+                return Err(StartError::Conflict(problem));
+            }
+            // A competitor may have completed its survey before this process listened.
+            let is_contested = survey.cards().any(|other| claims::competes(&me, other));
+            if !is_contested || begun.elapsed() > MAX_CONTEST {
+                break survey;
+            }
+            sleep(CONTEST_DELAY).await;
+        };
+        if self.is_new {
+            if let Some(id) = inherited_id(&me, &survey, &self.config.admission) {
+                self.config.id = id;
+                self.node = hamok::Node::new(self.config.clone()).map_err(StartError::Config)?;
+            }
+            if let Some(folder) = self.folder.take() {
+                let id = self.config.id;
+                let stored = spawn_blocking(move || folder.store_id(id).map(|()| folder));
+                self.folder = Some(stored.await.expect("writing a file does not panic")?);
+            }
+        }
+        let mut own = context.own();
+        (own.id, own.profile.group) = (self.config.id, self.node.status().group);
+        own.profile.is_running = true;
+        Ok(survey)
+    }
+}
+
+/// Opens a data folder on a thread that may block.
+async fn open(
+    path: PathBuf,
+    new_id: NodeId,
+    on_damage: OnDamage,
+    recover: Option<GroupId>,
+) -> Result<Opened, StartError> {
+    let opened = spawn_blocking(move || {
+        let opened = Folder::open(&path, new_id, on_damage)?;
+        match recover {
+            Some(group) => opened.recover(group),
+            None => Ok(opened),
+        }
+    });
+    opened.await.expect("opening a folder does not panic")
+}
