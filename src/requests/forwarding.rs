@@ -41,6 +41,9 @@ impl Requests {
         now: u64,
     ) {
         match self.pending.get(&key).map(|pending| &pending.kind) {
+            Some(kind) if raft.is_stalled_by_disk() && kind.fails_on_stalled_disk() => {
+                self.finish(key, Outcome::NotExecuted(NotExecuted::DiskStalled));
+            }
             // It was applied, and waits for an external store.
             Some(PendingKind::Command(command)) if command.remote_operation.is_some() => {}
             Some(PendingKind::Command(_)) => self.forward_command(key, raft, store, now),

@@ -231,6 +231,17 @@ impl PendingKind {
         }
     }
 
+    /// Returns whether the request fails if the disk keeps this node from receiving entries: it needs
+    /// them, and has had no effect. The purpose of [`ready`](crate::ready) is to wait for them.
+    pub(super) fn fails_on_stalled_disk(&self) -> bool {
+        match self {
+            Self::Command(_) => !self.may_take_effect(),
+            Self::Read(read) => !read.needs_membership,
+            Self::RemoteRead(remote) => remote.read.ordered && !remote.stage.waits_for_store(),
+            Self::Admin(_) | Self::Publish(_) => false,
+        }
+    }
+
     /// Returns whether the request uses the collection with this name.
     pub(super) fn uses(&self, name: &Name) -> bool {
         match self {
