@@ -1,24 +1,28 @@
 //! The file with the state of a node.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
 use std::mem;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use hamok::{Write, WriteId};
 
-use super::sync_folder;
 use crate::measure;
 
 /// The log in a data folder. Writes are appended, until an image replaces the file.
 pub(super) struct Log {
-    folder: PathBuf,
+    /// Remains open, since a rename must become durable even if no file can be opened. `None` until
+    /// the first image, and on systems that cannot sync a folder.
+    folder: Option<File>,
     path: PathBuf,
     /// `None` until the first image. The first write of a node always is one.
     file: Option<File>,
     bytes: u64,
     replacement: Option<Replacement>,
+    /// Returns whether the node has stopped, so that waiting is useless.
+    has_stopped: Box<dyn Fn() -> bool + Send>,
 }
 
 /// A shorter file with the same content. It is written in parts, so that other writes need not wait
@@ -35,13 +39,15 @@ struct Replacement {
 
 /// The size of the parts in which a file is replaced. Each delays the writes after it.
 const PART_BYTES: u64 = 1 << 20;
+/// The time between two attempts to open a file while too many are open.
+const OPEN_RETRY: Duration = Duration::from_millis(20);
 
 impl Log {
     pub(super) const NAME: &str = "log";
 
-    pub(super) fn new(folder: &Path) -> Self {
-        let path = folder.join(Self::NAME);
-        Self { folder: folder.to_owned(), path, file: None, bytes: 0, replacement: None }
+    pub(super) fn new(folder: &Path, has_stopped: impl Fn() -> bool + Send + 'static) -> Self {
+        let (path, has_stopped) = (folder.join(Self::NAME), Box::new(has_stopped));
+        Self { folder: None, path, file: None, bytes: 0, replacement: None, has_stopped }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -63,7 +69,12 @@ impl Log {
                 appended.extend(new.encode());
                 if self.replacement.is_none() {
                     let end = self.bytes + appended.len() as u64;
-                    self.replacement = Some(self.begin_replacement(write, end)?);
+                    match self.begin_replacement(write, end) {
+                        Ok(replacement) => self.replacement = Some(replacement),
+                        // The next image is another attempt.
+                        Err(error) if is_shortage(&error) => warn_not_shortened(&error),
+                        Err(error) => return Err(error),
+                    }
                 }
             } else if write.starts_file() {
                 // It contains everything that was written before it.
@@ -91,7 +102,7 @@ impl Log {
             if self.replacement.take().is_none() {
                 return Err(error);
             }
-            tracing::warn!(%error, "cannot shorten the log, which remains valid");
+            warn_not_shortened(&error);
             fs::remove_file(self.new_path())?;
             file.set_len(self.bytes)?;
             file.seek(SeekFrom::Start(self.bytes))?;
@@ -104,13 +115,34 @@ impl Log {
 
     /// Replaces the file atomically.
     fn replace(&mut self, image: Write) -> io::Result<()> {
-        self.replacement = None;
-        let mut file = File::create(self.new_path())?;
+        // Nothing more is appended to the old file, and the new one may need its descriptor.
+        (self.file, self.replacement) = (None, None);
+        if cfg!(unix) && self.folder.is_none() {
+            self.folder =
+                Some(self.open_when_possible(|| File::open(self.path.with_file_name(".")))?);
+        }
+        let mut file = self.open_when_possible(|| File::create(self.new_path()))?;
         // An image is as large as the replicated state, so it is encoded in parts.
         for frame in image.into_frames() {
             file.write_all(&frame)?;
         }
         self.rename(file)
+    }
+
+    /// Opens a file without which no write can continue. Waits while too many files are open.
+    fn open_when_possible(&self, open: impl Fn() -> io::Result<File>) -> io::Result<File> {
+        let mut has_warned = false;
+        loop {
+            match open() {
+                Err(error) if is_too_many_files(&error) && !(self.has_stopped)() => {
+                    if !mem::replace(&mut has_warned, true) {
+                        tracing::warn!(%error, "writes wait for a file descriptor; raise `ulimit -n`");
+                    }
+                    thread::sleep(OPEN_RETRY);
+                }
+                result => return result,
+            }
+        }
     }
 
     /// Begins to replace the file by an image that contains its first `end` bytes.
@@ -134,7 +166,7 @@ impl Log {
                 Ok(())
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot shorten the log, which remains valid");
+                warn_not_shortened(&error);
                 fs::remove_file(self.new_path())
             }
         }
@@ -148,7 +180,7 @@ impl Log {
     fn rename(&mut self, file: File) -> io::Result<()> {
         file.sync_all()?;
         fs::rename(self.new_path(), &self.path)?;
-        sync_folder(&self.folder)?;
+        self.folder.as_ref().map_or(Ok(()), File::sync_all)?;
         self.bytes = file.metadata()?.len();
         tracing::debug!(bytes = self.bytes, "replaced the log");
         self.file = Some(file);
@@ -182,6 +214,21 @@ impl Replacement {
     }
 }
 
+/// Whether a file could not be opened for lack of descriptors, space or memory.
+fn is_shortage(error: &io::Error) -> bool {
+    let kinds = [ErrorKind::StorageFull, ErrorKind::QuotaExceeded, ErrorKind::OutOfMemory];
+    is_too_many_files(error) || kinds.contains(&error.kind())
+}
+
+/// Whether the error is `ENFILE` or `EMFILE`, which have no [`ErrorKind`].
+fn is_too_many_files(error: &io::Error) -> bool {
+    cfg!(unix) && matches!(error.raw_os_error(), Some(23 | 24))
+}
+
+fn warn_not_shortened(error: &io::Error) {
+    tracing::warn!(%error, "cannot shorten the log, which remains valid");
+}
+
 #[cfg(test)]
 mod tests {
     use hamok::{
@@ -212,9 +259,23 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
+    fn a_necessary_file_is_awaited_until_the_node_stops() {
+        let attempts = std::cell::Cell::new(0);
+        let open = || match attempts.replace(attempts.get() + 1) {
+            ..3 => Err(rustix::io::Errno::MFILE.into()),
+            3 => Err(rustix::io::Errno::NFILE.into()),
+            4.. => tempfile::tempfile(),
+        };
+        let folder = Path::new("unused");
+        Log::new(folder, || true).open_when_possible(open).expect_err("the node has stopped");
+        Log::new(folder, || false).open_when_possible(open).expect("the fifth attempt succeeds");
+    }
+
+    #[test]
     fn a_log_is_complete_at_all_times_while_it_is_replaced() {
         let folder = tempfile::tempdir().expect("a folder");
-        let mut log = Log::new(folder.path());
+        let mut log = Log::new(folder.path(), || false);
         let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         config.max_log_bytes = 4 * PART_BYTES;
         let mut node = Node::new(config).expect("the configuration is valid");

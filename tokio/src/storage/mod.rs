@@ -48,7 +48,8 @@ impl Storage {
         // The core limits the size of unconfirmed writes.
         let (writes, queue) = mpsc::unbounded_channel();
         let (end, ended) = oneshot::channel();
-        let mut log = Log::new(folder.path());
+        let node = driver.clone();
+        let mut log = Log::new(folder.path(), move || node.is_closed());
         let path = log.path().to_owned();
         // The runtime would wait for one of its threads, even if the disk does not respond.
         thread::spawn(move || {

@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::Instant;
 
-use rustix::process::Signal;
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 
 use crate::TICK;
 use crate::processes::{Processes, wait_until};
@@ -63,6 +63,9 @@ fn no_acknowledged_write_is_lost_when_processes_are_killed_and_paused() {
 #[test]
 fn a_killed_leader_may_be_replaced_before_the_minimum_election_timeout() {
     let cluster = Cluster(Processes::start(Default::default()));
+    // The others can only replace the founder once they have its first entries.
+    cluster.put(0, "first", "written");
+    cluster.0.wait_until_all_are_equal();
     wait_until("an election starts early", || {
         let leader = cluster.0.leader_of(&[0, 1, 2]);
         let others: Vec<usize> = (0..3).filter(|node| *node != leader).collect();
@@ -76,14 +79,14 @@ fn a_killed_leader_may_be_replaced_before_the_minimum_election_timeout() {
     });
 }
 
-/// Half a frame, a frame of 64 MiB without content, and 1,000 connections that send nothing.
+/// Half a frame, a frame of 64 MiB without content, and up to 1,000 connections that send nothing.
 #[test]
 fn strangers_cannot_stop_a_cluster() {
     let cluster = Cluster(Processes::start(Default::default()));
     cluster.put(0, "first", "value");
     let connect = || TcpStream::connect(cluster.0.peer_address(0)).expect("the node listens");
     let mut idle = Vec::new();
-    for number in 0..1000 {
+    for number in 0..spare_descriptors(1000) {
         let mut stream = connect();
         match number % 3 {
             0 => stream.write_all(&[0, 0, 1]).expect("the start of a length is accepted"),
@@ -145,6 +148,50 @@ fn a_process_without_file_descriptors_continues_when_there_are_some() {
     drop(strangers);
     cluster.0.wait_until_all_are_equal();
     cluster.check(&(0..50).map(|number| format!("key-{number}")).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_process_without_file_descriptors_appends_to_its_log_and_shortens_it_later() {
+    let cluster = Cluster(Processes::start(Default::default()));
+    cluster.put(0, "first", "written");
+    cluster.0.kill(2);
+    cluster.0.spawn_limited(2, "ulimit -n 40;");
+    cluster.0.wait_until_all_are_equal();
+    // Every further write needs the disk of node 2.
+    cluster.0.signal(1, Signal::STOP);
+    cluster.put(0, "second", "written");
+    let clients: Vec<TcpStream> =
+        (0..60).map(|_| cluster.0.connect(2).expect("the node listens")).collect();
+    let value = "x".repeat(200_000);
+    let count = |text| cluster.0.stderr(2).matches(text).count();
+    let write_until_logged = |text| {
+        let before = count(text);
+        wait_until(text, || {
+            cluster.put(0, "large", &value);
+            count(text) > before
+        });
+    };
+    write_until_logged("cannot shorten the log");
+    cluster.put(0, "third", "written");
+    drop(clients);
+    write_until_logged("replaced the log");
+
+    cluster.0.signal(1, Signal::CONT);
+    cluster.0.kill(2);
+    cluster.0.spawn(2);
+    cluster.check(&["first", "second", "third"].map(String::from));
+}
+
+/// Returns how many of the wanted files a test may open, so that enough remain for other tests. Raises
+/// the limit of this process, which is often 1,024.
+fn spare_descriptors(wanted: u64) -> u64 {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let limit = maximum.unwrap_or(u64::MAX).min(4 * wanted);
+    if current.is_some_and(|current| current < limit) {
+        let raised = Rlimit { current: Some(limit), maximum };
+        setrlimit(Resource::Nofile, raised).expect("it is at most the hard limit");
+    }
+    limit / 4
 }
 
 /// Three processes with a replicated map.
