@@ -1,47 +1,24 @@
 //! The entries of remote maps, as rows of a table.
 
 use hamok::{Bytes, RemoteAnswer, RemoteOperation, RemoteQuery};
-use tokio_postgres::{Client, Error, Row, Statement, Transaction};
+use tokio_postgres::Row;
+
+use super::connection::Parameter::{Bigint, Bytea};
+use super::connection::{Connection, Error};
 
 /// Entries, and the cursor of the next page.
 type Page = (Vec<(Bytes, Bytes)>, Option<Bytes>);
 
-/// Statements that a connection has prepared. Each use then needs only one exchange of messages.
-pub(super) struct Statements {
-    get: Statement,
-    lock: Statement,
-    insert: Statement,
-    update: Statement,
-    delete: Statement,
-}
-
 /// The entries of one map, in a transaction.
-pub(super) struct Entries<'a, 'b> {
-    pub(super) statements: &'a Statements,
-    pub(super) transaction: &'a mut Transaction<'b>,
+pub(super) struct Entries<'a> {
+    pub(super) connection: &'a Connection,
     pub(super) map: &'a [u8],
 }
 
-impl Statements {
-    pub(super) async fn prepare(client: &Client) -> Result<Self, Error> {
-        let get = "SELECT value FROM hamok_entries WHERE map = $1 AND key = $2";
-        let insert = "INSERT INTO hamok_entries VALUES ($1, $2, $3) ON CONFLICT DO NOTHING";
-        let update = "UPDATE hamok_entries SET value = $3 WHERE map = $1 AND key = $2";
-        let delete = "DELETE FROM hamok_entries WHERE map = $1 AND key = $2";
-        Ok(Self {
-            get: client.prepare(get).await?,
-            lock: client.prepare(&format!("{get} FOR UPDATE")).await?,
-            insert: client.prepare(insert).await?,
-            update: client.prepare(update).await?,
-            delete: client.prepare(delete).await?,
-        })
-    }
-}
-
-impl Entries<'_, '_> {
+impl Entries<'_> {
     /// Executes an operation. Returns None if it is from a later version of the library.
     pub(super) async fn change(
-        &mut self,
+        &self,
         operation: &RemoteOperation,
     ) -> Result<Option<RemoteAnswer>, Error> {
         let (mut values, mut flags) = (Vec::new(), Vec::new());
@@ -85,7 +62,7 @@ impl Entries<'_, '_> {
             }
             RemoteOperation::Clear => {
                 let clear = "DELETE FROM hamok_entries WHERE map = $1";
-                let count = self.transaction.execute(clear, &[&self.map]).await?;
+                let count = self.connection.execute(clear, &[Bytea(self.map)]).await?;
                 return Ok(Some(RemoteAnswer::Count(count)));
             }
             RemoteOperation::Adopt => return Ok(Some(RemoteAnswer::Nothing)),
@@ -96,10 +73,7 @@ impl Entries<'_, '_> {
     }
 
     /// Executes a query. Returns None if it is from a later version of the library.
-    pub(super) async fn read(
-        &mut self,
-        query: &RemoteQuery,
-    ) -> Result<Option<RemoteAnswer>, Error> {
+    pub(super) async fn read(&self, query: &RemoteQuery) -> Result<Option<RemoteAnswer>, Error> {
         Ok(Some(match query {
             RemoteQuery::Get(keys) => {
                 let mut values = Vec::new();
@@ -110,7 +84,7 @@ impl Entries<'_, '_> {
             }
             RemoteQuery::Len => {
                 let count = "SELECT count(*) FROM hamok_entries WHERE map = $1";
-                let count: i64 = self.transaction.query_one(count, &[&self.map]).await?.get(0);
+                let count: i64 = self.connection.query(count, &[Bytea(self.map)]).await?[0].get(0);
                 RemoteAnswer::Count(count.cast_unsigned())
             }
             RemoteQuery::Keys { cursor, limit } => {
@@ -125,46 +99,52 @@ impl Entries<'_, '_> {
         }))
     }
 
-    async fn get(&mut self, key: &Bytes) -> Result<Option<Bytes>, Error> {
-        let found = self.transaction.query_opt(&self.statements.get, &[&self.map, &&**key]).await?;
-        Ok(found.map(|row| Bytes::copy_from(row.get(0))))
+    async fn get(&self, key: &Bytes) -> Result<Option<Bytes>, Error> {
+        self.value("SELECT value FROM hamok_entries WHERE map = $1 AND key = $2", key).await
     }
 
     /// Reads a value and locks its row until the transaction ends.
-    async fn locked(&mut self, key: &Bytes) -> Result<Option<Bytes>, Error> {
-        let found =
-            self.transaction.query_opt(&self.statements.lock, &[&self.map, &&**key]).await?;
-        Ok(found.map(|row| Bytes::copy_from(row.get(0))))
+    async fn locked(&self, key: &Bytes) -> Result<Option<Bytes>, Error> {
+        let select = "SELECT value FROM hamok_entries WHERE map = $1 AND key = $2 FOR UPDATE";
+        self.value(select, key).await
+    }
+
+    async fn value(&self, select: &str, key: &Bytes) -> Result<Option<Bytes>, Error> {
+        let found = self.connection.query(select, &[Bytea(self.map), Bytea(key)]).await?;
+        Ok(found.first().map(|row| Bytes::copy_from(row.get(0))))
     }
 
     /// Inserts a value if the key has none. Returns the existing value otherwise.
-    async fn insert(&mut self, key: &Bytes, value: &Bytes) -> Result<Option<Bytes>, Error> {
-        let insert = &self.statements.insert;
+    async fn insert(&self, key: &Bytes, value: &Bytes) -> Result<Option<Bytes>, Error> {
+        let insert = "INSERT INTO hamok_entries VALUES ($1, $2, $3) ON CONFLICT DO NOTHING";
+        let entry = [Bytea(self.map), Bytea(key), Bytea(value)];
         loop {
             let existing = self.locked(key).await?;
-            if existing.is_some()
-                || self.transaction.execute(insert, &[&self.map, &&**key, &&**value]).await? > 0
-            {
+            if existing.is_some() || self.connection.execute(insert, &entry).await? > 0 {
                 return Ok(existing);
             }
         }
     }
 
-    async fn update(&mut self, key: &Bytes, value: &Bytes) -> Result<u64, Error> {
-        self.transaction.execute(&self.statements.update, &[&self.map, &&**key, &&**value]).await
+    async fn update(&self, key: &Bytes, value: &Bytes) -> Result<u64, Error> {
+        let update = "UPDATE hamok_entries SET value = $3 WHERE map = $1 AND key = $2";
+        self.connection.execute(update, &[Bytea(self.map), Bytea(key), Bytea(value)]).await
     }
 
-    async fn delete(&mut self, key: &Bytes) -> Result<u64, Error> {
-        self.transaction.execute(&self.statements.delete, &[&self.map, &&**key]).await
+    async fn delete(&self, key: &Bytes) -> Result<u64, Error> {
+        let delete = "DELETE FROM hamok_entries WHERE map = $1 AND key = $2";
+        self.connection.execute(delete, &[Bytea(self.map), Bytea(key)]).await
     }
 
     /// Reads a page in the order of the keys. The cursor is the last key of a full page.
-    async fn page(&mut self, after: Option<&Bytes>, limit: u64) -> Result<Page, Error> {
+    async fn page(&self, after: Option<&Bytes>, limit: u64) -> Result<Page, Error> {
         let select = "SELECT key, value FROM hamok_entries
-            WHERE map = $1 AND ($2::bytea IS NULL OR key > $2) ORDER BY key LIMIT $3";
+            WHERE map = $1 AND key >= $2 ORDER BY key LIMIT $3";
+        // The lowest key after the cursor.
+        let from = after.map_or_else(Vec::new, |key| [&**key, &[0]].concat());
         let limit = i64::try_from(limit).unwrap_or(i64::MAX).max(1);
-        let rows =
-            self.transaction.query(select, &[&self.map, &after.map(|key| &**key), &limit]).await?;
+        let parameters = [Bytea(self.map), Bytea(&from), Bigint(limit)];
+        let rows = self.connection.query(select, &parameters).await?;
         let entry = |row: &Row| (Bytes::copy_from(row.get(0)), Bytes::copy_from(row.get(1)));
         let entries: Vec<(Bytes, Bytes)> = rows.iter().map(entry).collect();
         let full = i64::try_from(entries.len()).is_ok_and(|count| count == limit);

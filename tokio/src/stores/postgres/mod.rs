@@ -1,10 +1,11 @@
 //! Remote maps in PostgreSQL. One table contains the entries of all maps, another one their fence
 //! rows.
 
+mod connection;
 mod entries;
 
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hamok::{
@@ -12,9 +13,11 @@ use hamok::{
     RemoteOutcome, RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError, Term,
 };
 use tokio::sync::Semaphore;
-use tokio_postgres::{Client, Config, Error, IsolationLevel, NoTls, Row, Transaction};
+use tokio_postgres::{Config, Row};
 
-use self::entries::{Entries, Statements};
+use self::connection::Parameter::{Bigint, Bytea};
+use self::connection::{Connection, Error, TIMEOUT};
+use self::entries::Entries;
 use super::RemoteStore;
 
 /// Keeps the entries of remote maps in a PostgreSQL database.
@@ -23,7 +26,8 @@ use super::RemoteStore;
 /// not connect to a replica. All nodes that may lead or read must use the same database.
 ///
 /// The store creates the tables `hamok_entries` and `hamok_rows` if they do not exist. Its
-/// connections are not encrypted.
+/// connections are not encrypted. They may lead through PgBouncer. The
+/// [manual](hamok::manual::remote_maps) explains rights, time limits and failover.
 pub struct PostgresStore {
     config: Config,
     /// Connections that no call uses.
@@ -32,26 +36,17 @@ pub struct PostgresStore {
     permits: Semaphore,
 }
 
-/// A connection, and the statements that it has prepared.
-struct Connection {
-    client: Client,
-    statements: Statements,
-}
-
 const TABLES: &str = "
     SELECT pg_advisory_xact_lock(7215391023); -- one at a time, even if all nodes start at once
     CREATE TABLE IF NOT EXISTS hamok_entries
         (map bytea, key bytea, value bytea NOT NULL, PRIMARY KEY (map, key));
     CREATE TABLE IF NOT EXISTS hamok_rows
         (map bytea PRIMARY KEY, \"group\" bigint, term bigint, last bigint, outcome bytea);";
-/// The server cancels transactions that wait too long for a lock or for a disconnected client.
-const LIMITS: &str =
-    "-c statement_timeout=5s -c lock_timeout=5s -c idle_in_transaction_session_timeout=5s";
-/// Operations have no time limit, because a long one would never complete if it was cancelled and
-/// repeated.
-const WITHOUT_TIMEOUT: &str = "SET LOCAL statement_timeout = 0";
-/// The time after which a connection without a response is considered lost.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// The tables in the first schema of the search path, where they would be created.
+const OWN_TABLES: &str = "SELECT 1 FROM pg_catalog.pg_tables
+    WHERE schemaname = current_schema() AND tablename IN ('hamok_entries', 'hamok_rows')";
+/// After a timeout, the next attempt of an operation has this many times as long.
+const LIMIT_GROWTH: u32 = 4;
 const MAX_CONNECTIONS: usize = 8;
 
 impl PostgresStore {
@@ -60,46 +55,62 @@ impl PostgresStore {
     ///
     /// # Errors
     /// If the URL is not valid.
-    pub fn new(url: &str) -> Result<Self, Error> {
+    pub fn new(url: &str) -> Result<Self, tokio_postgres::Error> {
         let mut config: Config = url.parse()?;
-        let options = format!("{} {LIMITS}", config.get_options().unwrap_or_default());
-        config.connect_timeout(TIMEOUT).tcp_user_timeout(TIMEOUT).options(options);
+        config.connect_timeout(TIMEOUT).tcp_user_timeout(TIMEOUT);
         config.keepalives_idle(TIMEOUT).keepalives_interval(TIMEOUT);
         Ok(Self { config, idle: Mutex::default(), permits: Semaphore::new(MAX_CONNECTIONS) })
     }
 
     async fn try_perform(&self, call: &RemoteCall) -> Result<RemoteResult, Error> {
         let _permit = self.permits.acquire().await.expect("the semaphore is never closed");
-        let mut connection = self.connect().await?;
-        let map = call.map().as_bytes();
-        let result = match call.action() {
-            RemoteAction::Execute { fence, operation } => {
-                execute(&mut connection, map, fence, operation).await?
+        let (map, mut limit) = (call.map().as_bytes(), TIMEOUT);
+        loop {
+            let mut connection = self.connect().await?;
+            let result = match call.action() {
+                RemoteAction::Execute { fence, operation } => {
+                    execute(&mut connection, map, (fence, operation), limit).await
+                }
+                RemoteAction::Read(query) => read(&mut connection, map, query).await,
+                _ => Ok(RemoteResult::Unanswered), // From a later version of the library.
+            };
+            match &result {
+                Ok(_) => self.idle().push(connection),
+                Err(Error::Failed(_)) => {}
+                Err(error @ Error::TimedOut(_)) => {
+                    // The other connections take the same path, so each might take as long to fail.
+                    self.idle().clear();
+                    // With a fixed limit, a slow operation would block its map for ever.
+                    if let RemoteAction::Execute { .. } = call.action() {
+                        tracing::warn!(map = call.map(), %error, "connecting to PostgreSQL again");
+                        limit = limit.saturating_mul(LIMIT_GROWTH);
+                        continue;
+                    }
+                }
             }
-            RemoteAction::Read(query) => read(&mut connection, map, query).await?,
-            _ => RemoteResult::Unanswered, // From a later version of the library.
-        };
-        // After an error, the connection is closed instead.
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(connection);
-        Ok(result)
+            return result;
+        }
     }
 
     async fn connect(&self) -> Result<Connection, Error> {
         loop {
-            let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
+            let idle = self.idle().pop();
             match idle {
-                Some(connection) if connection.client.is_closed() => {}
+                Some(connection) if connection.is_closed() => {}
                 Some(connection) => return Ok(connection),
                 None => break,
             }
         }
-        let (client, connection) = self.config.connect(NoTls).await?;
-        // It ends when the client is dropped. Its errors are those of the calls.
-        tokio::spawn(connection);
-        // The server executes statements that it receives together as one transaction.
-        client.batch_execute(TABLES).await?;
-        let statements = Statements::prepare(&client).await?;
-        Ok(Connection { client, statements })
+        let mut connection = Connection::open(&self.config).await?;
+        // `IF NOT EXISTS` needs the right to create tables even if they exist.
+        if connection.query(OWN_TABLES, &[]).await?.len() < 2 {
+            create_tables(&mut connection).await?;
+        }
+        Ok(connection)
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Vec<Connection>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -119,36 +130,57 @@ impl RemoteStore for PostgresStore {
     }
 }
 
+/// Creates the tables. Without the right to do so, those in a later schema of the search path suffice.
+async fn create_tables(connection: &mut Connection) -> Result<(), Error> {
+    let must_use_others = "SELECT 1 WHERE NOT has_schema_privilege(current_schema(), 'CREATE')
+        AND to_regclass('hamok_entries') IS NOT NULL AND to_regclass('hamok_rows') IS NOT NULL";
+    if connection.query(must_use_others, &[]).await?.is_empty() {
+        connection.begin("BEGIN", TIMEOUT).await?;
+        connection.run(TABLES).await.inspect_err(|error| {
+            tracing::warn!(
+                %error,
+                "cannot create the tables `hamok_entries` and `hamok_rows`; grant `CREATE` on the \
+                 schema, or create them as the manual's chapter on remote maps shows"
+            );
+        })?;
+        connection.run("COMMIT").await?;
+    }
+    Ok(())
+}
+
+/// Executes an operation in one transaction. `limit` is the time for each statement.
 async fn execute(
-    Connection { client, statements }: &mut Connection,
+    connection: &mut Connection,
     map: &[u8],
-    fence: &RemoteFence,
-    operation: &RemoteOperation,
+    (fence, operation): (&RemoteFence, &RemoteOperation),
+    limit: Duration,
 ) -> Result<RemoteResult, Error> {
-    let mut transaction = client.transaction().await?;
+    connection.begin("START TRANSACTION", limit).await?;
     // Only an existing row can be locked.
     let insert = "INSERT INTO hamok_rows (map) VALUES ($1) ON CONFLICT DO NOTHING";
-    transaction.execute(insert, &[&map]).await?;
+    connection.execute(insert, &[Bytea(map)]).await?;
     let locked = "SELECT \"group\", term, last, outcome FROM hamok_rows WHERE map = $1 FOR UPDATE";
-    let row = row(&transaction.query_one(locked, &[&map]).await?)?;
-    transaction.batch_execute(WITHOUT_TIMEOUT).await?;
-    let outcome = match fence.judge(row.as_ref()) {
-        RemoteVerdict::Refuse(reason) => return Ok(RemoteResult::Refused(reason)),
-        RemoteVerdict::Repeat(outcome) => outcome,
-        RemoteVerdict::Execute => {
-            match run(&mut transaction, (map, statements), operation).await? {
-                Some(outcome) => outcome,
-                None => return Ok(RemoteResult::Unanswered),
-            }
+    let row = connection.query(locked, &[Bytea(map)]).await?.first().map(row).transpose()?;
+    let result = match row.map(|row| fence.judge(row.as_ref())) {
+        Some(RemoteVerdict::Refuse(reason)) => RemoteResult::Refused(reason),
+        Some(RemoteVerdict::Repeat(outcome)) => RemoteResult::Completed(outcome),
+        Some(RemoteVerdict::Execute) => {
+            let outcome = run(connection, map, operation).await?;
+            outcome.map_or(RemoteResult::Unanswered, RemoteResult::Completed)
         }
+        None => RemoteResult::Unanswered, // Another program has just deleted the row.
+    };
+    let RemoteResult::Completed(outcome) = result else {
+        connection.run("ROLLBACK").await?;
+        return Ok(result);
     };
     let RemoteRow { group, term, last, outcome } = fence.row(outcome);
     let update = "UPDATE hamok_rows SET \"group\" = $2, term = $3, last = $4, outcome = $5
         WHERE map = $1";
-    let [term, last] = [term.get(), last.get()].map(u64::cast_signed);
-    let group = group.get().cast_signed();
-    transaction.execute(update, &[&map, &group, &term, &last, &outcome.encode()]).await?;
-    transaction.commit().await?;
+    let [group, term, last] =
+        [group.get(), term.get(), last.get()].map(|number| Bigint(number.cast_signed()));
+    connection.execute(update, &[Bytea(map), group, term, last, Bytea(&outcome.encode())]).await?;
+    connection.run("COMMIT").await?;
     Ok(RemoteResult::Completed(outcome))
 }
 
@@ -169,21 +201,20 @@ fn row(row: &Row) -> Result<Option<RemoteRow>, Error> {
 /// Runs an operation. A permanent error of the database leaves the entries unchanged. Returns None
 /// for an operation from a later version of the library.
 async fn run(
-    transaction: &mut Transaction<'_>,
-    (map, statements): (&[u8], &Statements),
+    connection: &Connection,
+    map: &[u8],
     operation: &RemoteOperation,
 ) -> Result<Option<RemoteOutcome>, Error> {
-    let mut attempt = transaction.savepoint("operation").await?;
-    let mut entries = Entries { statements, transaction: &mut attempt, map };
-    match entries.change(operation).await {
+    connection.run("SAVEPOINT operation").await?;
+    match (Entries { connection, map }).change(operation).await {
         Ok(answer) => {
-            attempt.commit().await?;
+            connection.run("RELEASE operation").await?;
             Ok(answer.map(RemoteOutcome::Done))
         }
         // Invalid data (22), a violated constraint (23) and an exceeded limit (54) are permanent
         // errors.
-        Err(error) if error.code().is_some_and(|code| is_final(code.code())) => {
-            attempt.rollback().await?;
+        Err(Error::Failed(error)) if error.code().is_some_and(|code| is_final(code.code())) => {
+            connection.run("ROLLBACK TO operation").await?;
             let said = error.as_db_error().map_or_else(String::new, ToString::to_string);
             Ok(Some(RemoteOutcome::Failed(StoreError::new(&said))))
         }
@@ -197,18 +228,20 @@ fn is_final(code: &str) -> bool {
 
 /// Reads the fence row and the requested entries in one transaction.
 async fn read(
-    Connection { client, statements }: &mut Connection,
+    connection: &mut Connection,
     map: &[u8],
     query: &RemoteQuery,
 ) -> Result<RemoteResult, Error> {
-    let snapshot = client.build_transaction().isolation_level(IsolationLevel::RepeatableRead);
-    let mut transaction = snapshot.read_only(true).start().await?;
+    let snapshot = "START TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY";
+    connection.begin(snapshot, TIMEOUT).await?;
     let row = "SELECT \"group\", last FROM hamok_rows WHERE map = $1 AND last IS NOT NULL";
-    let row = transaction.query_opt(row, &[&map]).await?.map(|row| {
+    let row = connection.query(row, &[Bytea(map)]).await?.first().map(|row| {
         let [group, last] = [0, 1].map(|at| row.get::<_, i64>(at).cast_unsigned());
         (GroupId::new(group), Index::try_from(last).unwrap_or(Index::MAX))
     });
-    Ok(match (Entries { statements, transaction: &mut transaction, map }).read(query).await? {
+    let answer = Entries { connection, map }.read(query).await?;
+    connection.run("ROLLBACK").await?;
+    Ok(match answer {
         Some(answer) => RemoteResult::Read { row, outcome: RemoteOutcome::Done(answer) },
         None => RemoteResult::Unanswered,
     })
@@ -223,6 +256,6 @@ mod tests {
         let url = "postgres://ada@localhost/game?options=-c%20search_path%3Dlobby";
         let store = PostgresStore::new(url).expect("the URL is valid");
         let options = store.config.get_options().expect("there are options");
-        assert_eq!(options, format!("-c search_path=lobby {LIMITS}"));
+        assert_eq!(options, "-c search_path=lobby");
     }
 }
