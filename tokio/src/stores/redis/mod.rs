@@ -1,7 +1,8 @@
 //! Remote maps in Redis. Each map has two hashes: one with its entries, and one with its fence row.
 
+mod servers;
+
 use std::fmt;
-use std::time::Duration;
 
 use hamok::{
     Bytes, GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation,
@@ -9,30 +10,27 @@ use hamok::{
 };
 use redis::aio::MultiplexedConnection;
 use redis::{
-    AsyncConnectionConfig, Client, Pipeline, RedisError, RedisResult, Script, Value,
-    from_redis_value,
+    Client, ErrorKind, Pipeline, RedisError, RedisResult, Script, Value, from_redis_value,
 };
-use tokio::sync::Mutex;
 
+use self::servers::{Server, Servers};
 use super::RemoteStore;
 
-/// Keeps the entries of remote maps in a Redis server.
+/// Keeps the entries of remote maps in a Redis server or a Redis Cluster.
 ///
-/// The server must not lose acknowledged writes: configure `appendonly yes` and
-/// `appendfsync always`. Do not connect to a replica. All nodes that may lead or read must use the
-/// same server.
+/// The server must not lose acknowledged writes: configure `appendonly yes`, `appendfsync always`
+/// and `maxmemory-policy noeviction`. A failover can lose writes nevertheless; the
+/// [manual](hamok::manual::remote_maps) explains how to continue. Do not connect to a replica outside
+/// a Redis Cluster. All nodes that may lead or read must use the same server or cluster.
 ///
 /// The entries of the map `users` are in the hash `hamok:{users}:entries`.
 pub struct RedisStore {
-    client: Client,
-    /// The connection that all calls share, until it fails.
-    connection: Mutex<Option<MultiplexedConnection>>,
+    servers: Servers,
     execute: Script,
 }
 
-/// The maximum time until the server answers. A call may still take effect later. The fence row
-/// ensures that this happens only once.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// The servers of a cluster may redirect to each other until they agree.
+const MAX_REDIRECTIONS: usize = 4;
 /// The maximum size of a page. Redis serves no other client while it reads one.
 const MAX_PAGE: u64 = 10_000;
 
@@ -41,14 +39,21 @@ impl RedisStore {
     /// needed.
     ///
     /// # Errors
-    /// If the URL is not valid.
+    /// If the URL is not valid, or begins with `rediss://` without the feature `redis-tls`.
     pub fn new(url: &str) -> Result<Self, RedisError> {
+        let client = Client::open(url).map_err(|error| {
+            if cfg!(feature = "redis-tls") || !url.starts_with("rediss://") {
+                return error;
+            }
+            let advice = "`rediss://` needs the feature `redis-tls` of hamok-tokio";
+            (ErrorKind::InvalidClientConfig, advice, error.to_string()).into()
+        })?;
         let execute = Script::new(include_str!("execute.lua"));
-        Ok(Self { client: Client::open(url)?, connection: Mutex::new(None), execute })
+        Ok(Self { servers: Servers::new(client), execute })
     }
 
-    async fn try_perform(&self, call: &RemoteCall) -> RedisResult<RemoteResult> {
-        let mut connection = self.connect().await?;
+    async fn try_perform(&self, server: &Server, call: &RemoteCall) -> RedisResult<RemoteResult> {
+        let mut connection = server.connect().await?;
         match call.action() {
             RemoteAction::Execute { fence, operation } => {
                 self.execute(&mut connection, call.map(), fence, operation).await
@@ -56,19 +61,6 @@ impl RedisStore {
             RemoteAction::Read(query) => read(&mut connection, call.map(), query).await,
             _ => Ok(RemoteResult::Unanswered), // From a later version of the library.
         }
-    }
-
-    async fn connect(&self) -> RedisResult<MultiplexedConnection> {
-        let mut connection = self.connection.lock().await;
-        if let Some(connection) = &*connection {
-            return Ok(connection.clone());
-        }
-        let config = AsyncConnectionConfig::new()
-            .set_connection_timeout(Some(TIMEOUT))
-            .set_response_timeout(Some(TIMEOUT));
-        let new = self.client.get_multiplexed_async_connection_with_config(&config).await?;
-        *connection = Some(new.clone());
-        Ok(new)
     }
 
     async fn execute(
@@ -121,14 +113,20 @@ impl fmt::Debug for RedisStore {
 
 impl RemoteStore for RedisStore {
     async fn perform(&self, call: &RemoteCall) -> RemoteResult {
-        match self.try_perform(call).await {
-            Ok(result) => result,
-            Err(error) => {
-                tracing::warn!(map = call.map(), %error, "Redis did not execute a call");
-                // The next call connects again. Others may still receive their responses.
-                *self.connection.lock().await = None;
-                RemoteResult::Unanswered
+        let (map, mut redirections) = (call.map(), 0);
+        loop {
+            let server = self.servers.of(map);
+            let error = match self.try_perform(&server, call).await {
+                Ok(result) => return result,
+                Err(error) => error,
+            };
+            if redirections == MAX_REDIRECTIONS || !self.servers.follow(map, &server, &error) {
+                let address = server.address();
+                tracing::warn!(map, server = %address, %error, "Redis did not execute a call");
+                self.servers.on_failure(map, &server);
+                return RemoteResult::Unanswered;
             }
+            redirections += 1;
         }
     }
 }
