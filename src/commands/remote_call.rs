@@ -130,8 +130,9 @@ pub enum RemoteRefusal {
         /// The group in the row.
         group: GroupId,
     },
-    /// The last executed operation is neither this one nor the previous one. The store was emptied
-    /// or restored from a backup, or the map was dropped and created again.
+    /// The last executed operation is neither this one nor the previous one. The store has lost data
+    /// in a failover, was emptied or restored from a backup, or the map was dropped and created again.
+    /// [`RemoteMap::adopt`](crate::RemoteMap::adopt) continues with the stored entries.
     OutOfOrder {
         /// The last operation in the row.
         last: Index,
@@ -247,7 +248,11 @@ impl fmt::Display for RemoteRefusal {
             }
             Self::OtherGroup { group } => write!(f, "the entries belong to {group}"),
             Self::OutOfOrder { last } => {
-                write!(f, "out of order: the last executed operation is {last}")
+                write!(
+                    f,
+                    "out of order: the last executed operation is {last}; if the store has lost data \
+                 or the map was dropped, call `RemoteMap::adopt` to continue with the stored entries"
+                )
             }
         }
     }
