@@ -145,7 +145,7 @@ fn keeps_a_user(example: &str, mut server: Server) {
 }
 
 /// A process that runs an example, until this value is dropped.
-struct Example {
+pub(crate) struct Example {
     process: Child,
     lines: Arc<Mutex<Vec<String>>>,
 }
@@ -154,11 +154,19 @@ impl Example {
     fn start(name: &str, folder: &TempDir, arguments: &[String]) -> Self {
         let mut command = command(name);
         command.args(arguments).current_dir(folder.path());
+        Self::spawn(command)
+    }
+
+    pub(crate) fn spawn(mut command: Command) -> Self {
         let mut process = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
             .spawn()
             .expect("`cargo test` without a target builds the examples");
+        // The test harness shows these lines only if the test fails.
+        let log = BufReader::new(process.stderr.take().expect("it is piped"));
+        thread::spawn(|| log.lines().map_while(Result::ok).for_each(|line| eprintln!("{line}")));
         let stdout = process.stdout.take().expect("it is piped");
         let lines = Arc::new(Mutex::new(Vec::new()));
         let received = Arc::clone(&lines);
@@ -175,7 +183,7 @@ impl Example {
         writeln!(stdin, "{line}").expect("the process runs");
     }
 
-    fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
@@ -211,7 +219,7 @@ fn output(name: &str, arguments: &[String]) -> String {
     String::from_utf8(output.stdout).expect("examples print text")
 }
 
-fn command(name: &str) -> Command {
+pub(crate) fn command(name: &str) -> Command {
     // Cargo builds the examples next to the folder of the tests.
     let test = std::env::current_exe().expect("the test is a file");
     let target: PathBuf = test.ancestors().nth(2).expect("the test is in the target").into();

@@ -1,7 +1,9 @@
 //! Groups of processes that are killed, paused and cut off while clients use them.
 //!
-//! The tests on external stores need `redis-server` and PostgreSQL as packaged by Debian. If one is
-//! missing, its tests are skipped, or fail with `HAMOK_REQUIRE_SERVERS=1`.
+//! The tests on external stores need Redis 7, PostgreSQL and PgBouncer. If one is missing, its tests
+//! are skipped, or fail if `HAMOK_REQUIRE_ALL` is set.
+
+#![cfg(unix)]
 
 mod examples;
 mod faults;

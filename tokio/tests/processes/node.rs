@@ -8,6 +8,7 @@
 //! | `SET key value`, `INSERT key value` | on a remote map: the previous value, `VALUE value` or `NONE` |
 //! | `UPDATE key value expected` | `true` if the key had the expected value, or `false` |
 //! | `GET key` (linearizable) | `VALUE value` or `NONE` |
+//! | `ADOPT` | `DONE` |
 //! | `OPEN` | `SESSION number` |
 //! | `AS session number …`, followed by a command on a remote map | the same |
 //!
@@ -42,12 +43,12 @@ pub(crate) fn command(
     clients: &str,
     peers: &[String],
 ) -> Command {
-    let mut command = Command::new("sh");
+    let mut command = Command::new("/bin/sh");
     command.arg("-c").arg(format!("{limits} exec \"$0\" \"$@\""));
     command.arg(std::env::current_exe().expect("the test is a file"));
     command.args(["--exact", "node::run", "--nocapture"]);
     command
-        .env(ARGUMENTS, [&[store, folder, clients].map(str::to_owned), peers].concat().join(" "));
+        .env(ARGUMENTS, [&[store, folder, clients].map(str::to_owned), peers].concat().join("\n"));
     command
 }
 
@@ -60,7 +61,7 @@ fn run() {
 /// Runs a node until it ends, if [`command`] has started this process.
 pub(crate) fn run_if_started() {
     let Ok(arguments) = std::env::var(ARGUMENTS) else { return };
-    let arguments: Vec<&str> = arguments.split(' ').collect();
+    let arguments: Vec<&str> = arguments.split('\n').collect();
     let log = tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr);
     log.with_max_level(LevelFilter::DEBUG).init();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -115,6 +116,7 @@ async fn execute(node: &Node, words: &[&str]) -> Result<String> {
         ["PUT", key, new] => value(node.call(REPLICATED.set(key, new)).await?),
         ["READ", key] => value(node.call(REPLICATED.read(key)).await?),
         ["GET", key] => value(node.call(SHARED.read(key)).await?),
+        ["ADOPT"] => node.call(SHARED.adopt()).await.map(|()| "DONE".to_owned())?,
         ["OPEN"] => format!("SESSION {}", node.call(open_session()).await?.opened_at().get()),
         ["AS", session, number, ref words @ ..] => {
             let session = SessionId::new(Index::try_from(session.parse::<u64>()?)?);

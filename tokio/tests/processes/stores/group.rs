@@ -138,6 +138,11 @@ impl Group {
         self.try_call(call).unwrap_or_else(|error| panic!("{error}"))
     }
 
+    /// Makes a call that does not time out, so that it is not repeated.
+    pub(crate) fn call_once<R>(&mut self, call: Call<R>) -> R {
+        self.call(call.with_timeout(Ticks::new(100_000)))
+    }
+
     /// Like `call`, but returns permanent errors of the store.
     pub(crate) fn try_call<R>(&mut self, call: Call<R>) -> Result<R, StoreError> {
         loop {

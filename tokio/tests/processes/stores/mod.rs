@@ -4,7 +4,11 @@
 mod clients;
 mod group;
 mod killed;
+mod postgres_setups;
+mod programs;
 mod proxies;
+mod redis_setups;
+mod released;
 mod servers;
 
 use std::cell::RefCell;

@@ -162,7 +162,7 @@ impl State {
 }
 
 /// The position after the first occurrence of the word.
-fn find(bytes: &[u8], word: &str) -> Option<usize> {
+pub(crate) fn find(bytes: &[u8], word: &str) -> Option<usize> {
     let at = bytes.windows(word.len()).position(|window| window == word.as_bytes())?;
     Some(at + word.len())
 }

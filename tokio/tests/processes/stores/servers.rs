@@ -1,7 +1,6 @@
 //! Servers on the loopback interface, each with its own folder, that can be killed and restarted.
 
 use std::fs::File;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
@@ -11,15 +10,19 @@ use hamok_tokio::hamok::{RemoteCall, RemoteResult};
 use hamok_tokio::{PostgresStore, RedisStore, RemoteStore};
 use tempfile::TempDir;
 
+use super::programs::{find, unprivileged};
+use crate::processes::free_addresses;
+
 /// The longest time until a server answers, with a margin for a busy machine.
 const MAX_START_TIME: Duration = Duration::from_secs(30);
 
 /// Executes calls on a store.
 pub(crate) type Perform = Box<dyn FnMut(&RemoteCall) -> RemoteResult + Send>;
 
-/// A Redis or PostgreSQL server.
+/// A Redis, PostgreSQL or PgBouncer server.
 pub(crate) struct Server {
     kind: Kind,
+    program: PathBuf,
     folder: TempDir,
     port: u16,
     process: Option<Child>,
@@ -28,33 +31,56 @@ pub(crate) struct Server {
 #[derive(Clone, Debug)]
 enum Kind {
     Redis,
-    /// With the folder that contains its programs.
-    Postgres(PathBuf),
+    Postgres,
+    PgBouncer,
 }
 
 impl Server {
     /// A Redis server, if it is installed.
     pub(crate) fn redis() -> Option<Self> {
-        let found = Command::new("redis-server").arg("--version").output().is_ok();
-        server_unless_missing("redis-server", found.then_some(Kind::Redis))
+        Some(Self::new(Kind::Redis, find("redis-server", "Redis", "redis-server")?))
     }
 
     /// A PostgreSQL server, if it is installed.
     pub(crate) fn postgres() -> Option<Self> {
-        let versions = std::fs::read_dir("/usr/lib/postgresql").ok();
-        let folders = versions.into_iter().flatten().filter_map(Result::ok);
-        let mut programs = folders.map(|version| version.path().join("bin"));
-        let found = programs.find(|programs| programs.join("postgres").exists());
-        let mut server = server_unless_missing("postgres", found.map(Kind::Postgres))?;
+        let server = Self::new(Kind::Postgres, find("postgres", "PostgreSQL", "postgresql")?);
         server.initialise();
         Some(server)
     }
 
+    /// PgBouncer, if it is installed.
+    pub(crate) fn pgbouncer() -> Option<Self> {
+        Some(Self::new(Kind::PgBouncer, find("pgbouncer", "PgBouncer", "pgbouncer")?))
+    }
+
+    fn new(kind: Kind, program: PathBuf) -> Self {
+        let folder = TempDir::new().expect("a temporary folder can be created");
+        Self { kind, program, folder, port: free_addresses(1)[0].port(), process: None }
+    }
+
     /// Starts the server and waits until it answers.
     pub(crate) fn start(&mut self) {
+        self.start_with("");
+    }
+
+    /// Starts PgBouncer in front of a server. All other settings have their defaults.
+    pub(crate) fn start_pool(&mut self, server: &Self, mode: &str) {
+        let settings = format!(
+            "[databases]\npostgres = host=127.0.0.1 port={} user=hamok\n\
+             [pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {}\nunix_socket_dir =\n\
+             auth_type = any\npool_mode = {mode}\n",
+            server.port, self.port
+        );
+        std::fs::write(self.folder().join("pool.ini"), settings).expect("the folder exists");
+        self.start_with("pool.ini");
+    }
+
+    /// Starts the server with further arguments.
+    pub(crate) fn start_with(&mut self, arguments: &str) {
         let begun = Instant::now();
         loop {
-            let mut process = self.command().spawn().expect("the server starts");
+            let process = self.command().args(arguments.split_whitespace()).spawn();
+            let mut process = process.expect("the server starts");
             // After a kill, resources of the previous process can prevent the next start for a
             // while.
             while process.try_wait().expect("the process is a child").is_none() {
@@ -85,12 +111,35 @@ impl Server {
     pub(crate) fn url_through(&self, port: u16) -> String {
         match self.kind {
             Kind::Redis => format!("redis://127.0.0.1:{port}"),
-            Kind::Postgres(_) => format!("postgres://hamok@127.0.0.1:{port}/postgres"),
+            Kind::Postgres | Kind::PgBouncer => {
+                format!("postgres://hamok@127.0.0.1:{port}/postgres")
+            }
         }
     }
 
     pub(crate) fn port(&self) -> u16 {
         self.port
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    pub(crate) fn redis_client(&self) -> redis::Connection {
+        let client = redis::Client::open(self.url()).expect("a valid address");
+        client.get_connection().expect("the server answers")
+    }
+
+    /// Executes a command of Redis.
+    pub(crate) fn ask<T: redis::FromRedisValue>(&self, command: &str) -> T {
+        let words: Vec<&str> = command.split(' ').collect();
+        redis::Cmd::new().arg(words).query(&mut self.redis_client()).expect(command)
+    }
+
+    /// Executes statements as the owner of the database.
+    pub(crate) fn sql(&self, statements: &str) {
+        let client = postgres::Client::connect(&self.url(), postgres::NoTls);
+        client.expect("the server answers").batch_execute(statements).expect(statements);
     }
 
     /// The entries of a map, read directly from the server.
@@ -103,7 +152,7 @@ impl Server {
                     redis::cmd("HGETALL").arg(entries).query(&mut connection)
                 })
                 .expect("the server answers"),
-            Kind::Postgres(_) => {
+            Kind::Postgres | Kind::PgBouncer => {
                 let client = postgres::Client::connect(&self.url(), postgres::NoTls);
                 let select = "SELECT key, value FROM hamok_entries WHERE map = $1";
                 let rows = client.expect("the server answers").query(select, &[&map.as_bytes()]);
@@ -119,7 +168,7 @@ impl Server {
     pub(crate) fn connect(&self) -> Perform {
         match self.kind {
             Kind::Redis => blocking(RedisStore::new(&self.url()).expect("a valid address")),
-            Kind::Postgres(_) => {
+            Kind::Postgres | Kind::PgBouncer => {
                 blocking(PostgresStore::new(&self.url()).expect("a valid address"))
             }
         }
@@ -131,7 +180,9 @@ impl Server {
                 .and_then(|client| client.get_connection())
                 .and_then(|mut connection| redis::cmd("PING").query::<String>(&mut connection))
                 .is_ok(),
-            Kind::Postgres(_) => postgres::Client::connect(&self.url(), postgres::NoTls).is_ok(),
+            Kind::Postgres | Kind::PgBouncer => {
+                postgres::Client::connect(&self.url(), postgres::NoTls).is_ok()
+            }
         }
     }
 
@@ -139,13 +190,14 @@ impl Server {
         let (port, folder) = (self.port.to_string(), self.folder.path());
         let mut command = match &self.kind {
             Kind::Redis => {
-                let mut command = Command::new("redis-server");
+                let mut command = Command::new(&self.program);
                 command.args(["--bind", "127.0.0.1", "--port", &port, "--save", "", "--dir"]);
                 command.arg(folder).args(["--appendonly", "yes", "--appendfsync", "always"]);
                 command
             }
-            Kind::Postgres(programs) => {
-                let mut command = as_unprivileged_user(&programs.join("postgres"));
+            Kind::PgBouncer => unprivileged(&self.program, folder),
+            Kind::Postgres => {
+                let mut command = unprivileged(&self.program, folder);
                 command.arg("-D").arg(folder.join("data")).args(["-p", &port, "-k"]).arg(folder);
                 command.args(["-c", "listen_addresses=127.0.0.1"]);
                 command
@@ -158,13 +210,8 @@ impl Server {
     }
 
     /// Creates the data folder of a PostgreSQL server, which cannot run as root.
-    fn initialise(&mut self) {
-        let Kind::Postgres(programs) = &self.kind else { return };
-        if is_root() {
-            let owned = Command::new("chown").arg("postgres").arg(self.folder.path()).status();
-            assert!(owned.expect("chown runs").success());
-        }
-        let output = as_unprivileged_user(&programs.join("initdb"))
+    fn initialise(&self) {
+        let output = unprivileged(&self.program.with_file_name("initdb"), self.folder())
             .args(["--username=hamok", "--auth=trust", "--no-sync", "-D"])
             .arg(self.folder.path().join("data"))
             .output()
@@ -184,37 +231,8 @@ impl Drop for Server {
 }
 
 /// Lets a thread wait for the calls of a store.
-fn blocking(store: impl RemoteStore) -> Perform {
+pub(crate) fn blocking(store: impl RemoteStore) -> Perform {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("a runtime starts");
     Box::new(move |call| runtime.block_on(store.perform(call)))
-}
-
-/// Creates a server, unless its program is missing.
-fn server_unless_missing(program: &str, kind: Option<Kind>) -> Option<Server> {
-    let Some(kind) = kind else {
-        let required = std::env::var_os("HAMOK_REQUIRE_SERVERS").is_some_and(|value| value == "1");
-        assert!(!required, "{program} is missing");
-        eprintln!("skipped: {program} is missing");
-        return None;
-    };
-    let folder = TempDir::new().expect("a temporary folder can be created");
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let port = listener.local_addr().expect("the listener is bound").port();
-    Some(Server { kind, folder, port, process: None })
-}
-
-/// Runs a program as the user `postgres` if this process runs as root.
-fn as_unprivileged_user(program: &Path) -> Command {
-    if !is_root() {
-        return Command::new(program);
-    }
-    let mut command = Command::new("setpriv");
-    command.args(["--reuid=postgres", "--regid=postgres", "--clear-groups", "--"]).arg(program);
-    command
-}
-
-fn is_root() -> bool {
-    let output = Command::new("id").arg("-u").output().expect("id runs");
-    output.stdout.trim_ascii() == b"0"
 }

@@ -1,0 +1,147 @@
+//! PostgreSQL as it is deployed: behind proxies and pools, and with few rights.
+
+use std::io::{Read, Write};
+use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::thread;
+
+use hamok_tokio::PostgresStore;
+use hamok_tokio::hamok::RemoteMap;
+
+use super::clients::MAP;
+use super::group::Group;
+use super::proxies::find;
+use super::servers::{Server, blocking};
+
+const TEXTS: RemoteMap<String, String> = RemoteMap::new("texts");
+
+/// The connection becomes silent in the handshake, before a transaction, while the row is locked,
+/// within a large value, after the commit, and in a read.
+#[test]
+fn a_silent_connection_is_replaced() {
+    let Some(mut server) = Server::postgres() else { return };
+    server.start();
+    let words = ["client_encoding", "START", "SAVEPOINT", "xxxxxxxx", "COMMIT\0", "READ ONLY"];
+    // Creates the tables.
+    group_at(server.url()).call_once(MAP.len());
+    thread::scope(|scope| {
+        for (number, word) in words.into_iter().enumerate() {
+            let proxy = SilentProxy::start(server.port(), word);
+            let url = server.url_through(proxy.port);
+            scope.spawn(move || {
+                let map = RemoteMap::<u64, String>::named(number.to_string()).expect("a name");
+                let (mut group, text) = (group_at(url), "x".repeat(10_000));
+                assert_eq!(group.call_once(map.insert(1, &text)), None, "{word}");
+                assert_eq!(group.call_once(map.read(1)), Some(text), "{word}");
+                assert!(proxy.has_failed.load(Ordering::Relaxed), "{word} was not sent");
+            });
+        }
+    });
+}
+
+#[test]
+fn pgbouncer_needs_no_settings() {
+    let server = Server::postgres();
+    let Some((mut pool, mut server)) = Server::pgbouncer().zip(server) else { return };
+    server.start();
+    let url = pool.url();
+    let mut group = group_at(url.clone());
+    for mode in ["session", "transaction"] {
+        pool.start_pool(&server, mode);
+        let mut other = postgres::Client::connect(&url, postgres::NoTls).expect("it answers");
+        for text in ["x".repeat(10), "x".repeat(2_000)] {
+            assert_eq!(group.call_once(TEXTS.set(&text, &text)), None);
+            // With one session per transaction, this takes the one that the store has just used.
+            let mut theirs = other.transaction().expect("it answers");
+            let left =
+                "SELECT current_setting('lock_timeout'), count(*) FROM pg_prepared_statements";
+            let left = theirs.query_typed(left, &[]).expect("it answers");
+            assert_eq!((left[0].get(0), left[0].get(1)), ("0", 0_i64), "the session is unchanged");
+            assert_eq!(group.call_once(TEXTS.read(&text)).as_ref(), Some(&text));
+            assert_eq!(group.call_once(TEXTS.remove(&text)), Some(text));
+        }
+        pool.kill();
+    }
+}
+
+#[test]
+fn the_tables_and_rights_of_the_manual_suffice() {
+    let Some(mut server) = Server::postgres() else { return };
+    server.start();
+    let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../src/manual/remote_maps.md");
+    let manual = std::fs::read_to_string(manual).expect("it exists");
+    let tables = manual.split("```").find_map(|block| block.strip_prefix("sql"));
+    server.sql("CREATE ROLE game LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC");
+    server.sql(tables.expect("the manual shows the tables"));
+    let url = server.url().replace("hamok@", "game@");
+    let mut group = group_at(url.clone());
+    assert_eq!(group.call_once(MAP.set("a", 1)), None);
+    assert_eq!(group.call_once(MAP.clear()), 1);
+    assert_eq!(group.call_once(MAP.set("a", 2)), None);
+
+    // A schema with the name of the role comes first in the search path.
+    server.sql("CREATE SCHEMA game; GRANT USAGE ON SCHEMA game TO game");
+    assert_eq!(group_at(url.clone()).call_once(MAP.get("a")), Some(2));
+    server.sql("GRANT CREATE ON SCHEMA game TO game");
+    assert_eq!(group_at(url).call_once(MAP.get("a")), None, "the role has its own tables");
+}
+
+fn group_at(url: String) -> Group {
+    Group::new(move || blocking(PostgresStore::new(&url).expect("a valid address")))
+}
+
+/// A proxy that discards all traffic of the first connection that sends a word, from the end of the
+/// word on. It keeps both sides open, so TCP detects nothing.
+struct SilentProxy {
+    port: u16,
+    word: &'static str,
+    has_failed: AtomicBool,
+    silent: Mutex<Vec<TcpStream>>,
+}
+
+impl SilentProxy {
+    fn start(server: u16, word: &'static str) -> Arc<Self> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port is free");
+        let port = listener.local_addr().expect("the listener is bound").port();
+        let proxy =
+            Arc::new(Self { port, word, has_failed: false.into(), silent: Mutex::default() });
+        let acceptor = Arc::clone(&proxy);
+        thread::spawn(move || {
+            for node in listener.incoming().map_while(Result::ok) {
+                let Ok(server) = TcpStream::connect((Ipv4Addr::LOCALHOST, server)) else { return };
+                let (proxy, is_silent) = (Arc::clone(&acceptor), AtomicBool::new(false));
+                thread::spawn(move || {
+                    thread::scope(|scope| {
+                        scope.spawn(|| proxy.forward(&node, &server, &is_silent));
+                        proxy.forward(&server, &node, &is_silent);
+                    });
+                    if is_silent.into_inner() {
+                        proxy.silent.lock().expect("no thread panicked").extend([node, server]);
+                    }
+                });
+            }
+        });
+        proxy
+    }
+
+    fn forward(&self, mut from: &TcpStream, mut to: &TcpStream, is_silent: &AtomicBool) {
+        let mut bytes = vec![0; 1 << 16];
+        while let Ok(mut count @ 1..) = from.read(&mut bytes) {
+            if is_silent.load(Ordering::SeqCst) {
+                continue;
+            }
+            if let Some(end) = find(&bytes[..count], self.word)
+                && !self.has_failed.swap(true, Ordering::SeqCst)
+            {
+                is_silent.store(true, Ordering::SeqCst);
+                count = end;
+            }
+            // The other direction detects a closed connection.
+            let _ = to.write_all(&bytes[..count]);
+        }
+        if !is_silent.load(Ordering::SeqCst) {
+            let _ended = to.shutdown(Shutdown::Both);
+        }
+    }
+}

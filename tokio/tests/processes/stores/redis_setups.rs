@@ -1,0 +1,103 @@
+//! Redis as it is deployed: as a cluster, with TLS, and with settings that lose data.
+
+use std::fs;
+
+use hamok_tokio::RedisStore;
+use hamok_tokio::hamok::RemoteMap;
+use rcgen::generate_simple_self_signed;
+use tempfile::TempDir;
+
+use super::group::Group;
+use super::servers::{Server, blocking};
+use crate::examples;
+use crate::processes::{Processes, free_addresses, wait_until};
+
+#[test]
+fn maps_are_found_in_a_redis_cluster_also_after_a_failover() {
+    let Some([first, mut second, replica]) = start_cluster() else { return };
+    let maps = ["a", "b", "c", "d"].map(RemoteMap::<u64, u64>::new);
+    let url = first.url();
+    let mut group = Group::new(move || blocking(RedisStore::new(&url).expect("a valid address")));
+    // A read is redirected, too.
+    assert_eq!(group.call_once(maps[0].get(1)), None);
+    for map in &maps {
+        assert_eq!(group.call_once(map.set(1, 7)), None);
+    }
+    assert_eq!([&first, &second].map(|server| server.ask::<u64>("DBSIZE")), [4, 4]);
+
+    wait_until("the replica has all keys", || {
+        replica.ask::<String>("INFO replication").contains("master_link_status:up")
+            && replica.ask::<u64>("DBSIZE") == 4
+    });
+    second.kill();
+    replica.ask::<()>("CLUSTER FAILOVER TAKEOVER");
+    for map in &maps {
+        assert_eq!(group.call_once(map.set(1, 8)), Some(7));
+        assert_eq!(group.call_once(map.read(1)), Some(8));
+    }
+}
+
+#[test]
+fn redis_is_reached_with_tls() {
+    let Some(mut server) = Server::redis() else { return };
+    let folder = TempDir::new().expect("a temporary folder can be created");
+    let own = generate_simple_self_signed(["127.0.0.1".into()]).expect("the name is valid");
+    let certificate = server.folder().join("certificate");
+    fs::write(&certificate, own.cert.pem()).expect("the folder exists");
+    fs::write(server.folder().join("key"), own.signing_key.serialize_pem()).expect("it exists");
+    server.start();
+    let addresses = free_addresses(2);
+    for setting in ["cert-file certificate", "key-file key", "auth-clients no"] {
+        server.ask::<()>(&format!("CONFIG SET tls-{setting}"));
+    }
+    server.ask::<()>(&format!("CONFIG SET tls-port {}", addresses[0].port()));
+
+    let mut example = examples::command("redis");
+    example.args([format!("rediss://{}", addresses[0]), addresses[1].to_string()]);
+    example.env("SSL_CERT_FILE", certificate).env_remove("SSL_CERT_DIR").current_dir(&folder);
+    let example = examples::Example::spawn(example);
+    wait_until("the user is read", || example.lines().contains(&"user 17 is Some(\"Ada\")".into()));
+}
+
+#[test]
+fn the_log_warns_of_eviction_and_names_the_way_out_of_lost_writes() {
+    let Some(mut server) = Server::redis() else { return };
+    server.start();
+    server.ask::<()>("CONFIG SET maxmemory 1gb");
+    server.ask::<()>("CONFIG SET maxmemory-policy allkeys-lru");
+    let nodes = Processes::start([0; 3].map(|_| server.url()));
+    let is_logged = |text| (0..3).any(|node| nodes.stderr(node).contains(text));
+    let succeeds = |line| nodes.ask(0, line).is_some_and(|reply| !reply.starts_with("ERROR"));
+    wait_until("a value is set", || succeeds("SET a 1"));
+    assert!(is_logged("maxmemory-policy noeviction"));
+
+    server.ask::<()>("DEL hamok:{shared}:row");
+    wait_until("the way out is logged", || !succeeds("SET b 2") && is_logged("RemoteMap::adopt"));
+    wait_until("the entries are adopted", || succeeds("ADOPT"));
+    for (line, reply) in [("GET a", "VALUE 1"), ("GET b", "VALUE 2")] {
+        wait_until(line, || nodes.ask(0, line).as_deref() == Some(reply));
+    }
+}
+
+/// Starts two servers with half of the slots each, and a replica of the second one.
+fn start_cluster() -> Option<[Server; 3]> {
+    let mut servers = [Server::redis()?, Server::redis()?, Server::redis()?];
+    let mut greetings: Vec<String> = Vec::new();
+    for (number, server) in servers.iter_mut().enumerate() {
+        let bus = free_addresses(1)[0].port();
+        server.start_with(&format!(
+            "--cluster-enabled yes --cluster-port {bus} --repl-diskless-sync-delay 0"
+        ));
+        server.ask::<()>(&format!("CLUSTER SET-CONFIG-EPOCH {}", number + 1));
+        if let Some(slots) = ["0 8191", "8192 16383"].get(number) {
+            server.ask::<()>(&format!("CLUSTER ADDSLOTSRANGE {slots}"));
+        }
+        greetings.iter().for_each(|meet| server.ask::<()>(meet));
+        greetings.push(format!("CLUSTER MEET 127.0.0.1 {} {bus}", server.port()));
+    }
+    let is_complete = |server: &Server| server.ask::<String>("CLUSTER INFO").contains("state:ok");
+    wait_until("the cluster is complete", || servers.iter().all(is_complete));
+    let second: String = servers[1].ask("CLUSTER MYID");
+    servers[2].ask::<()>(&format!("CLUSTER REPLICATE {second}"));
+    Some(servers)
+}
