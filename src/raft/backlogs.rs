@@ -5,7 +5,6 @@
 
 use alloc::vec::Vec;
 
-use super::state::{Raft, Role};
 use crate::types::NodeId;
 
 /// The reports of the last election timeout. In that time, the end of a message arrives, and so do
@@ -27,27 +26,12 @@ impl Backlogs {
     pub(super) fn contain(&self, to: NodeId, sent_at: u64, now: u64) -> bool {
         self.0.iter().any(|it| it.to == to && it.since <= sent_at && now < it.until)
     }
-}
 
-impl Raft {
-    pub(crate) fn on_backlog(&mut self, to: NodeId, since: u64) {
-        let until = self.elapsed.saturating_add(self.config.election_timeout.get());
-        let backlogs = &mut self.backlogs.0;
-        backlogs.retain(|it| self.now < it.until && (it.to != to || it.since < since));
-        // At most one report per node and tick remains.
-        if !backlogs.iter().any(|it| it.to == to && it.until == until) {
-            backlogs.push(Backlog { to, since, until });
+    /// Records a report. At most one per node and tick remains.
+    pub(super) fn add(&mut self, to: NodeId, (since, until): (u64, u64), now: u64) {
+        self.0.retain(|it| now < it.until && (it.to != to || it.since < since));
+        if !self.0.iter().any(|it| it.to == to && it.until == until) {
+            self.0.push(Backlog { to, since, until });
         }
-    }
-
-    /// Whether a message that was sent at this time may wait for a slow link.
-    pub(crate) fn is_delayed(&self, to: NodeId, sent_at: u64) -> bool {
-        self.backlogs.contain(to, sent_at, self.now)
-    }
-
-    /// Whether a message that was sent to the leader at this time may wait for a slow link.
-    pub(crate) fn is_delayed_to_leader(&self, sent_at: u64) -> bool {
-        let Role::Follower(follower) = &self.role else { return false };
-        follower.leader.is_some_and(|leader| self.is_delayed(leader.peer.id, sent_at))
     }
 }

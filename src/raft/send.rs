@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use super::state::Raft;
+use super::state::{Raft, Role};
 use crate::interface::{DropReason, Event, Output};
 use crate::types::{GroupId, Identity, NodeId, Peer};
 use crate::wire::{Address, Envelope, EventMessage, Header, Message};
@@ -28,6 +28,23 @@ impl Raft {
     /// Whether the current life of a member is known, so that messages can be addressed to it.
     pub(crate) fn can_address(&self, peer: Peer) -> bool {
         self.peers.latest_life(peer).is_some()
+    }
+
+    /// Records that the messages to a node from the time `since` on wait for a slow link.
+    pub(crate) fn on_backlog(&mut self, to: NodeId, since: u64) {
+        let until = self.elapsed.saturating_add(self.config.election_timeout.get());
+        self.backlogs.add(to, (since, until), self.now);
+    }
+
+    /// Whether a message that was sent at this time may wait for a slow link.
+    pub(crate) fn is_delayed(&self, to: NodeId, sent_at: u64) -> bool {
+        self.backlogs.contain(to, sent_at, self.now)
+    }
+
+    /// Whether a message that was sent to the leader at this time may wait for a slow link.
+    pub(crate) fn is_delayed_to_leader(&self, sent_at: u64) -> bool {
+        let Role::Follower(follower) = &self.role else { return false };
+        follower.leader.is_some_and(|leader| self.is_delayed(leader.peer.id, sent_at))
     }
 
     /// Sends a message to the latest known life of a peer. If none is known, sends a `Hello`

@@ -32,6 +32,9 @@ pub(crate) struct Sender<'a> {
     waiting_since: Instant,
     /// Whether it is the latter, so that the next acknowledgement completes a round trip.
     measures_round_trip: bool,
+    /// The time for an acknowledgement. It doubles with each replacement that brings no progress,
+    /// since a link may need longer for a single frame.
+    patience: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +65,7 @@ impl<'a> Sender<'a> {
             written: 0,
             waiting_since: Instant::now(),
             measures_round_trip: false,
+            patience: SILENCE,
         };
         sender.start();
         Ok(sender)
@@ -86,6 +90,7 @@ impl<'a> Sender<'a> {
                 connection = replacement => {
                     self.connection = connection?;
                     self.window = Window::new(self.connection.round_trip);
+                    self.patience = (2 * self.patience).min(MAX_STALL);
                     self.start();
                 }
             }
@@ -141,7 +146,7 @@ impl<'a> Sender<'a> {
             let end = self.waiting_since + MAX_IDLE;
             return Ok((if now < end { State::Flowing } else { State::Ended }, end));
         }
-        let overdue = self.waiting_since + SILENCE + 2 * self.window.round_trip();
+        let overdue = self.waiting_since + self.patience + 2 * self.window.round_trip();
         if now < overdue {
             Ok((State::Flowing, overdue))
         } else if now < overdue + MAX_STALL {
@@ -163,7 +168,7 @@ impl<'a> Sender<'a> {
             if std::mem::take(&mut self.measures_round_trip) && bytes > 0 {
                 self.window.on_round_trip(now - self.waiting_since);
             }
-            self.waiting_since = now;
+            (self.waiting_since, self.patience) = (now, SILENCE);
         }
         release_memory(&mut self.unacknowledged);
         Ok(())

@@ -48,6 +48,13 @@ async fn a_stream_continues_on_the_next_connection_without_loss_or_repetition() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_link_that_is_so_slow_that_it_seems_silent_delivers() {
+    let (inlet, mut arrived) = link(Wire { bytes_per_ms: 5, latency: MS, lost_after: usize::MAX });
+    inlet.send(vec![1; 10_000], false);
+    assert!(matches!(timeout(10_000 * MS, arrived.recv()).await, Ok(Some(_))));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_busy_receiver_loses_nothing() {
     let wire = Wire { bytes_per_ms: 1_000, latency: MS, lost_after: usize::MAX };
     let (inlet, mut arrived) = link(wire);
