@@ -34,6 +34,8 @@ pub struct Ticket<R> {
 #[derive(Debug)]
 enum Decoder<R> {
     Plain(Decode<R>),
+    /// For one call that is a transaction without conditions. Its result is that of the last command.
+    LastPart(Decode<R>),
     /// For an answer that lists results in the order of these keys, without the keys.
     WithKeys(Arc<[Bytes]>, fn(&[Bytes], Answer) -> Result<R, Failure>),
 }
@@ -62,6 +64,9 @@ pub enum Failure {
         /// this position.
         next: u64,
         /// Why the next command was not executed. No later command was started.
+        ///
+        /// If removed values cannot be decoded, this is [`ValueError::Removed`] instead, and the outcome
+        /// of the next command is unknown.
         reason: Box<Failure>,
     },
     /// The reply belongs to another request than the ticket.
@@ -101,6 +106,11 @@ impl<R> Call<R> {
 
     pub(super) fn encoded(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
         Self { request, ticket: Ticket { decoder: Decoder::Plain(decode) } }
+    }
+
+    /// Returns a call whose request is a transaction. `decode` gets the answer of its last command.
+    pub(super) fn of_parts(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
+        Self { request, ticket: Ticket { decoder: Decoder::LastPart(decode) } }
     }
 
     pub(super) fn with_keys(
@@ -183,6 +193,9 @@ impl<R> Ticket<R> {
                 let reason = Failure::of(*reason);
                 match self.decoder.decode(answer) {
                     Ok(results) => Ok(BulkResult::Partial { results, next, reason }),
+                    Err(removed @ Failure::Value(ValueError::Removed { .. })) => {
+                        Err(Failure::Partial { next, reason: Box::new(removed) })
+                    }
                     Err(Failure::Value(_)) => {
                         Err(Failure::Partial { next, reason: Box::new(reason) })
                     }
@@ -197,6 +210,12 @@ impl<R> Ticket<R> {
 }
 
 impl<R> Ticket<R> {
+    /// Returns the ticket for the last command, if the call consists of [several](Call::of_parts).
+    pub(super) fn of_last_part(&self) -> Option<Self> {
+        let Decoder::LastPart(decode) = self.decoder else { return None };
+        Some(Self { decoder: Decoder::Plain(decode) })
+    }
+
     /// Decodes the answer of a call in a transaction.
     pub(super) fn decode(&self, answer: Answer) -> Result<R, Failure> {
         self.decoder.decode(answer)
@@ -207,6 +226,13 @@ impl<R> Decoder<R> {
     fn decode(&self, answer: Answer) -> Result<R, Failure> {
         match self {
             Self::Plain(decode) => decode(answer),
+            Self::LastPart(decode) => {
+                let AnswerData::Results(results) = answer.0 else {
+                    return Err(Failure::WrongReply);
+                };
+                let last = results.last().and_then(|last| AnswerData::decode(last));
+                decode(Answer(last.ok_or(Failure::WrongReply)?))
+            }
             Self::WithKeys(keys, decode) => decode(keys, answer),
         }
     }
@@ -239,6 +265,7 @@ impl<R> Clone for Ticket<R> {
     fn clone(&self) -> Self {
         let decoder = match &self.decoder {
             Decoder::Plain(decode) => Decoder::Plain(*decode),
+            Decoder::LastPart(decode) => Decoder::LastPart(*decode),
             Decoder::WithKeys(keys, decode) => Decoder::WithKeys(Arc::clone(keys), *decode),
         };
         Self { decoder }

@@ -1,13 +1,18 @@
 //! Encoding of keys and values.
 
 use alloc::vec::Vec;
-use core::fmt;
+use core::any::type_name;
+use core::marker::PhantomData;
 
 use cbor4ii::core::dec::Read;
 use cbor4ii::core::utils::SliceReader;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use self::sealed::Purpose;
+use super::codec_errors::Unreadable;
+pub(super) use super::codec_errors::{EncodeError, ValueError};
+use super::default_codec;
 use super::trace::trace;
 use crate::types::{HandleTypes, Shape};
 
@@ -53,6 +58,45 @@ pub trait Codec<T> {
     fn shape() -> Option<Shape> {
         None
     }
+
+    /// Like `encode_to`, but only checks what the purpose requires.
+    #[doc(hidden)]
+    fn encode_for(_: Purpose, value: &T, buffer: &mut Vec<u8>) -> Result<(), EncodeError> {
+        Self::encode_to(value, buffer)
+    }
+
+    /// Like `encode_for`, for a borrowed form of `T`. Only the codecs of this crate accept those.
+    #[doc(hidden)]
+    fn encode_borrowed(
+        _: Purpose,
+        _: &(impl Serialize + ?Sized),
+        _: &mut Vec<u8>,
+    ) -> Result<(), EncodeError> {
+        Err(EncodeError::Unencodable)
+    }
+
+    /// Returns whether the default codec reads the encoded value if it reads these kinds of simple
+    /// values, or `true` if that is not known.
+    #[doc(hidden)]
+    fn has_kinds(_bytes: &[u8], _: sealed::Kinds) -> bool {
+        true
+    }
+}
+
+/// Only this crate can name these types, and so implement or call the methods that take them.
+pub(super) mod sealed {
+    /// Why a key or value is encoded.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Purpose {
+        /// It will be read again.
+        Store,
+        /// It is only compared with stored ones, which may be from before values were checked.
+        Find,
+    }
+
+    /// The digest of the simple values in an outline.
+    #[derive(Clone, Copy, Debug)]
+    pub struct Kinds(pub(crate) u64);
 }
 
 /// The default codec: serde and [postcard](https://docs.rs/postcard).
@@ -60,6 +104,10 @@ pub trait Codec<T> {
 /// It identifies enum variants and struct fields by their position. So maps, queues and job queues
 /// reject types with other fields than those of the stored values. For types that change, use
 /// [`Cbor`].
+///
+/// Some attributes of serde need the names, such as `skip_serializing_if` and `tag`. Each value is decoded
+/// once before it is stored, and refused with [`EncodeError::Unreadable`] if that does not return it.
+/// [Changing your types](crate::manual::changing_types#attributes-of-serde) lists them.
 ///
 /// A type whose serialization has no fixed order, such as a hash map, is not suitable for keys or for
 /// values that are compared.
@@ -71,6 +119,8 @@ pub enum Postcard {}
 ///
 /// It stores the names of struct fields and enum variants, so fields can be added, removed and
 /// reordered, as with JSON. [Changing your types](crate::manual::changing_types) lists the rules.
+///
+/// Each value is decoded once before it is stored, and refused if that fails.
 ///
 /// Values need more space than with [`Postcard`], mainly for the names. `Some(None)` is read as
 /// `None`, because a missing value and `null` have the same encoding.
@@ -95,48 +145,37 @@ pub enum Postcard {}
 #[derive(Clone, Copy, Debug)]
 pub enum Cbor {}
 
-/// Why a key, value, record or transaction cannot be encoded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum EncodeError {
-    /// The codec does not support this value.
-    Unencodable,
-    /// The type is not a struct with named fields, which a record needs.
-    NotAStruct,
-    /// The call cannot be part of a [`Transaction`](crate::Transaction).
-    NotTransactional,
-    /// The [`Transaction`](crate::Transaction) is too large.
-    TooManySteps,
-}
-
-/// Why bytes cannot be decoded. Usually they were encoded by another codec or from another type.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ValueError {
-    /// The bytes are not the encoding of a value.
-    Malformed,
-    /// Bytes remain after the value.
-    LeftOver {
-        /// How many.
-        bytes: u64,
-    },
-    /// The collection contains other types. See
-    /// [Changing your types](crate::manual::changing_types).
-    OtherShape {
-        /// The shape of its contents.
-        stored: Shape,
-        /// The shape of the types of the handle.
-        expected: Shape,
-    },
-}
-
 impl<T: Serialize + DeserializeOwned> Codec<T> for Postcard {
     fn encode(value: &T) -> Result<Vec<u8>, EncodeError> {
-        postcard::to_allocvec(value).map_err(|_| EncodeError::Unencodable)
+        let mut buffer = Vec::new();
+        Self::encode_to(value, &mut buffer)?;
+        Ok(buffer)
     }
 
     fn encode_to(value: &T, buffer: &mut Vec<u8>) -> Result<(), EncodeError> {
-        encode_to(value, buffer)
+        Self::encode_for(Purpose::Store, value, buffer)
+    }
+
+    fn encode_for(purpose: Purpose, value: &T, buffer: &mut Vec<u8>) -> Result<(), EncodeError> {
+        <Self as Codec<T>>::encode_borrowed(purpose, value, buffer)
+    }
+
+    fn encode_borrowed(
+        purpose: Purpose,
+        value: &(impl Serialize + ?Sized),
+        buffer: &mut Vec<u8>,
+    ) -> Result<(), EncodeError> {
+        if needs_check::<T>(purpose) {
+            return default_codec::encode::<T>(value, buffer);
+        }
+        let extended = postcard::to_extend(value, core::mem::take(buffer));
+        *buffer = extended.map_err(|_| EncodeError::Unencodable)?;
+        Ok(())
+    }
+
+    fn has_kinds(bytes: &[u8], kinds: sealed::Kinds) -> bool {
+        let read = default_codec::read(PhantomData::<T>, bytes, &[]);
+        read.is_ok_and(|(_, outline)| outline.kinds == kinds.0)
     }
 
     fn decode(bytes: &[u8]) -> Result<T, ValueError> {
@@ -155,12 +194,37 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Postcard {
 impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
     fn encode(value: &T) -> Result<Vec<u8>, EncodeError> {
         let mut buffer = Vec::new();
-        encode_as_cbor(value, &mut buffer)?;
+        Self::encode_to(value, &mut buffer)?;
         Ok(buffer)
     }
 
     fn encode_to(value: &T, buffer: &mut Vec<u8>) -> Result<(), EncodeError> {
-        encode_as_cbor(value, buffer)
+        Self::encode_for(Purpose::Store, value, buffer)
+    }
+
+    fn encode_for(purpose: Purpose, value: &T, buffer: &mut Vec<u8>) -> Result<(), EncodeError> {
+        <Self as Codec<T>>::encode_borrowed(purpose, value, buffer)
+    }
+
+    fn encode_borrowed(
+        purpose: Purpose,
+        value: &(impl Serialize + ?Sized),
+        buffer: &mut Vec<u8>,
+    ) -> Result<(), EncodeError> {
+        let start = buffer.len();
+        let extended = cbor4ii::serde::to_vec(core::mem::take(buffer), &value);
+        *buffer = extended.map_err(|_| EncodeError::Unencodable)?;
+        if needs_check::<T>(purpose) && <Self as Codec<T>>::decode(&buffer[start..]).is_err() {
+            buffer.truncate(start);
+            let (type_name, reason) = (type_name::<T>(), Unreadable::RejectedAsCbor);
+            return Err(EncodeError::Unreadable { type_name, reason });
+        }
+        Ok(())
+    }
+
+    // Both codecs agree on a few small numbers by chance, but not on the next one.
+    fn has_kinds(_: &[u8], _: sealed::Kinds) -> bool {
+        false
     }
 
     fn decode(bytes: &[u8]) -> Result<T, ValueError> {
@@ -204,49 +268,22 @@ pub(super) fn check_types(stored: Option<&Shape>, expected: HandleTypes) -> Resu
     }
 }
 
-/// Adds the CBOR encoding of `value` to `buffer`.
-pub(super) fn encode_as_cbor(
-    value: &impl Serialize,
-    buffer: &mut Vec<u8>,
-) -> Result<(), EncodeError> {
-    let extended = cbor4ii::serde::to_vec(core::mem::take(buffer), value);
-    *buffer = extended.map_err(|_| EncodeError::Unencodable)?;
-    Ok(())
+/// Returns whether a value must be read once. That is needless for the most frequent types.
+#[inline]
+fn needs_check<T>(purpose: Purpose) -> bool {
+    // `TypeId` would require `T: 'static`. The compiler evaluates this, and an unknown name only costs time.
+    let is_plain = matches!(
+        type_name::<T>(),
+        "alloc::string::String"
+            | "alloc::vec::Vec<u8>"
+            | "bytes::bytes::Bytes"
+            | "i32"
+            | "i64"
+            | "u32"
+            | "u64"
+    );
+    purpose == Purpose::Store && !is_plain
 }
-
-/// Adds the default encoding of `value` to `buffer`.
-pub(super) fn encode_to(value: &impl Serialize, buffer: &mut Vec<u8>) -> Result<(), EncodeError> {
-    let extended = postcard::to_extend(value, core::mem::take(buffer));
-    *buffer = extended.map_err(|_| EncodeError::Unencodable)?;
-    Ok(())
-}
-
-impl fmt::Display for EncodeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unencodable => f.write_str("the codec cannot encode this value"),
-            Self::NotAStruct => f.write_str("the type is not a struct with named fields"),
-            Self::NotTransactional => f.write_str("the call cannot be part of a transaction"),
-            Self::TooManySteps => f.write_str("the transaction has too many conditions and calls"),
-        }
-    }
-}
-
-impl fmt::Display for ValueError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Malformed => f.write_str("the bytes are not the encoding of a value"),
-            Self::LeftOver { bytes } => write!(f, "{bytes} bytes remain after the value"),
-            Self::OtherShape { stored, expected } => {
-                write!(f, "the collection contains {stored}, not {expected}")
-            }
-        }
-    }
-}
-
-impl core::error::Error for EncodeError {}
-
-impl core::error::Error for ValueError {}
 
 #[cfg(test)]
 mod tests {

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 
-use super::codec::{Cbor, Codec, EncodeError, Postcard, encode_as_cbor, encode_to};
-use super::encode_as::sealed::Token;
+use super::codec::sealed::Purpose;
+use super::codec::{Cbor, Codec, EncodeError, Postcard};
 use crate::types::{Bytes, KeyValue};
 
 /// An argument that a method accepts where a collection has keys or values of type `T`, encoded by
@@ -37,54 +37,55 @@ use crate::types::{Bytes, KeyValue};
 )]
 pub trait EncodeAs<T, C> {
     #[doc(hidden)]
-    fn encode_as(&self, buffer: &mut Vec<u8>, token: Token) -> Result<(), EncodeError>;
-}
-
-pub(super) mod sealed {
-    /// Only this crate can name it, and so implement [`EncodeAs`](super::EncodeAs).
-    #[derive(Clone, Copy, Debug)]
-    pub struct Token;
+    fn encode_as(&self, buffer: &mut Vec<u8>, purpose: Purpose) -> Result<(), EncodeError>;
 }
 
 impl<T, C: Codec<T>> EncodeAs<T, C> for T {
-    fn encode_as(&self, buffer: &mut Vec<u8>, _: Token) -> Result<(), EncodeError> {
-        C::encode_to(self, buffer)
+    fn encode_as(&self, buffer: &mut Vec<u8>, purpose: Purpose) -> Result<(), EncodeError> {
+        C::encode_for(purpose, self, buffer)
     }
 }
 
 impl<T, C: Codec<T>> EncodeAs<T, C> for &T {
-    fn encode_as(&self, buffer: &mut Vec<u8>, _: Token) -> Result<(), EncodeError> {
-        C::encode_to(self, buffer)
+    fn encode_as(&self, buffer: &mut Vec<u8>, purpose: Purpose) -> Result<(), EncodeError> {
+        C::encode_for(purpose, self, buffer)
     }
 }
 
-impl EncodeAs<String, Postcard> for &str {
-    fn encode_as(&self, buffer: &mut Vec<u8>, _: Token) -> Result<(), EncodeError> {
-        encode_to(self, buffer)
-    }
+macro_rules! borrowed_forms {
+    ($($codec:ty),*) => {$(
+        impl EncodeAs<String, $codec> for &str {
+            fn encode_as(&self, buffer: &mut Vec<u8>, purpose: Purpose) -> Result<(), EncodeError> {
+                <$codec as Codec<String>>::encode_borrowed(purpose, *self, buffer)
+            }
+        }
+
+        impl<U: Serialize> EncodeAs<Vec<U>, $codec> for &[U]
+        where
+            $codec: Codec<Vec<U>>,
+        {
+            fn encode_as(&self, buffer: &mut Vec<u8>, purpose: Purpose) -> Result<(), EncodeError> {
+                <$codec as Codec<Vec<U>>>::encode_borrowed(purpose, *self, buffer)
+            }
+        }
+    )*};
 }
 
-impl<U: Serialize> EncodeAs<Vec<U>, Postcard> for &[U] {
-    fn encode_as(&self, buffer: &mut Vec<u8>, _: Token) -> Result<(), EncodeError> {
-        encode_to(self, buffer)
-    }
-}
+borrowed_forms!(Postcard, Cbor);
 
-impl EncodeAs<String, Cbor> for &str {
-    fn encode_as(&self, buffer: &mut Vec<u8>, _: Token) -> Result<(), EncodeError> {
-        encode_as_cbor(self, buffer)
-    }
-}
-
-impl<U: Serialize> EncodeAs<Vec<U>, Cbor> for &[U] {
-    fn encode_as(&self, buffer: &mut Vec<u8>, _: Token) -> Result<(), EncodeError> {
-        encode_as_cbor(self, buffer)
-    }
-}
-
+/// Encodes a key or value that will be stored, if it can be read again.
 pub(super) fn encode<T, C>(value: impl EncodeAs<T, C>) -> Result<Bytes, EncodeError> {
+    encode_for(Purpose::Store, value)
+}
+
+/// Encodes a key or value that is only compared with stored ones.
+pub(super) fn to_find<T, C>(value: impl EncodeAs<T, C>) -> Result<Bytes, EncodeError> {
+    encode_for(Purpose::Find, value)
+}
+
+fn encode_for<T, C>(purpose: Purpose, value: impl EncodeAs<T, C>) -> Result<Bytes, EncodeError> {
     let mut buffer = Vec::new();
-    value.encode_as(&mut buffer, Token)?;
+    value.encode_as(&mut buffer, purpose)?;
     Ok(buffer.into())
 }
 
@@ -94,11 +95,32 @@ pub(super) fn encode_all<T, C>(
     values.into_iter().map(encode::<T, C>).collect()
 }
 
+pub(super) fn all_to_find<T, C>(
+    keys: impl IntoIterator<Item = impl EncodeAs<T, C>>,
+) -> Result<Vec<Bytes>, EncodeError> {
+    keys.into_iter().map(to_find::<T, C>).collect()
+}
+
 pub(super) fn encode_entry<K, V, C>(
     key: impl EncodeAs<K, C>,
     value: impl EncodeAs<V, C>,
 ) -> Result<KeyValue, EncodeError> {
-    KeyValue::encode(|buffer| key.encode_as(buffer, Token), |buffer| value.encode_as(buffer, Token))
+    let purpose = Purpose::Store;
+    KeyValue::encode(
+        |buffer| key.encode_as(buffer, purpose),
+        |buffer| value.encode_as(buffer, purpose),
+    )
+}
+
+pub(super) fn entry_to_find<K, V, C>(
+    key: impl EncodeAs<K, C>,
+    value: impl EncodeAs<V, C>,
+) -> Result<KeyValue, EncodeError> {
+    let purpose = Purpose::Find;
+    KeyValue::encode(
+        |buffer| key.encode_as(buffer, purpose),
+        |buffer| value.encode_as(buffer, purpose),
+    )
 }
 
 pub(super) fn encode_entries<K, V, C>(
@@ -115,10 +137,14 @@ mod tests {
     use crate::collections::map::handle::Map;
 
     /// Returns the encodings by both codecs.
-    fn encoded<T>(argument: impl EncodeAs<T, Postcard> + EncodeAs<T, Cbor>) -> [Vec<u8>; 2] {
+    fn encoded<T: Serialize + serde::de::DeserializeOwned>(
+        argument: impl EncodeAs<T, Postcard> + EncodeAs<T, Cbor>,
+    ) -> [Vec<u8>; 2] {
         let mut buffers = [Vec::new(), Vec::new()];
-        EncodeAs::<T, Postcard>::encode_as(&argument, &mut buffers[0], Token).expect("it encodes");
-        EncodeAs::<T, Cbor>::encode_as(&argument, &mut buffers[1], Token).expect("it encodes");
+        EncodeAs::<T, Postcard>::encode_as(&argument, &mut buffers[0], Purpose::Store)
+            .expect("it encodes");
+        EncodeAs::<T, Cbor>::encode_as(&argument, &mut buffers[1], Purpose::Store)
+            .expect("it encodes");
         buffers
     }
 

@@ -7,7 +7,9 @@
 
 mod call;
 mod codec;
+mod codec_errors;
 mod collection;
+mod default_codec;
 pub(crate) mod emitter;
 mod encode_as;
 mod export;
@@ -41,7 +43,8 @@ pub(crate) use self::remote_map::state::{QueuedOperation, QueuedOperations};
 pub(crate) use self::transaction::conditions::holds;
 
 pub use self::call::{BulkResult, Call, Failure, Ticket};
-pub use self::codec::{Cbor, Codec, EncodeError, Postcard, ValueError};
+pub use self::codec::{Cbor, Codec, Postcard};
+pub use self::codec_errors::{EncodeError, Unreadable, ValueError};
 pub use self::collection::Collection;
 pub use self::emitter::handle::{Delivered, Emitted, Emitter, EmitterEvent};
 pub use self::emitter::view::EmitterView;
@@ -60,9 +63,11 @@ pub use self::map::handle::{Map, MapEvent};
 pub use self::map::view::MapView;
 pub use self::queue::handle::{Queue, QueueEvent};
 pub use self::queue::view::QueueView;
-pub use self::record::fields::InstanceError;
-pub use self::record::handle::{Field, Fields, Record, RecordEvent};
+pub use self::record::field::{Field, Fields};
+pub use self::record::handle::{Record, RecordEvent};
+pub use self::record::instance::InstanceError;
 pub use self::record::view::RecordView;
+pub use self::record::writes::UncheckedRecord;
 pub use self::remote_map::handle::{RemoteMap, RemoteMapEvent};
 pub use self::remote_map::page::{Cursor, Page, StoredValue};
 pub use self::remote_map::view::RemoteMapView;

@@ -1,5 +1,6 @@
 //! Decoding of the store's answers into results of calls.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::call::Failure;
@@ -71,6 +72,31 @@ pub(super) fn first_value<V, C: Codec<V>>(answer: Answer) -> Result<Option<V>, F
         [entry] => Ok(Some(C::decode(entry.value())?)),
         [..] => Err(Failure::WrongReply),
     }
+}
+
+/// Returns the entries that a call has removed.
+pub(super) fn removed_entries<K, V, C: Codec<K> + Codec<V>>(
+    answer: Answer,
+) -> Result<Vec<(K, V)>, Failure> {
+    let entries = entries(answer)?;
+    let decoded: Result<_, _> = entries.iter().map(decode_entry::<K, V, C>).collect();
+    decoded.map_err(|reason| removed(reason, entries.iter().map(KeyValue::to_bytes).unzip()))
+}
+
+/// Returns the value of the only entry that a call has removed.
+pub(super) fn removed_value<V, C: Codec<V>>(answer: Answer) -> Result<Option<V>, Failure> {
+    let Some(entry) = at_most_one(entries(answer)?)? else { return Ok(None) };
+    let decoded = C::decode(entry.value()).map(Some);
+    decoded.map_err(|reason| removed(reason, [entry.to_bytes()].into_iter().unzip()))
+}
+
+/// Returns the failure of a call that has removed these keys and values, and cannot decode them.
+pub(super) fn removed(reason: ValueError, (keys, values): (Vec<Bytes>, Vec<Bytes>)) -> Failure {
+    Failure::Value(ValueError::Removed { reason: Box::new(reason), keys, values })
+}
+
+pub(super) fn at_most_one<T>(mut items: Vec<T>) -> Result<Option<T>, Failure> {
+    if items.len() <= 1 { Ok(items.pop()) } else { Err(Failure::WrongReply) }
 }
 
 pub(super) fn decode_entry<K, V, C: Codec<K> + Codec<V>>(

@@ -1,7 +1,7 @@
 use core::fmt;
 
 use super::codec::{EncodeError, ValueError};
-use super::record::fields::InstanceError;
+use super::record::instance::InstanceError;
 use crate::commands::CollectionKind;
 
 /// Why a local read has no result.

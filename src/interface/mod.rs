@@ -11,7 +11,8 @@ mod request;
 mod status;
 
 pub(crate) use self::request::{
-    AdminRequest, CommandId, ExpectedTypes, NodeRequest, Publish, RemoteRead, RequestKind,
+    AdminRequest, CommandId, ExpectedTypes, NodeRequest, OutsideField, Publish, RemoteRead,
+    RequestKind, UsedTypes,
 };
 
 pub use self::event::{Emission, Event, Role};

@@ -1,5 +1,6 @@
 //! Requests of the application.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -19,8 +20,29 @@ pub struct Request {
 pub(crate) enum ExpectedTypes {
     /// Those of the handle that has made the request, if they matter.
     OfHandle(Option<HandleTypes>),
-    /// Those of the handles in a transaction.
-    OfCollections(Vec<(Name, HandleTypes)>),
+    /// Those of a transaction, or of a record.
+    OfCollections(Box<UsedTypes>),
+}
+
+/// The types that the parts of a request use.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct UsedTypes {
+    pub(crate) handles: Vec<(Name, HandleTypes)>,
+    pub(crate) outside: Vec<OutsideField>,
+}
+
+/// A written field that the struct of its record does not have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct OutsideField {
+    pub(crate) type_name: &'static str,
+    pub(crate) field: &'static str,
+    pub(crate) fields: &'static [&'static str],
+}
+
+impl From<UsedTypes> for ExpectedTypes {
+    fn from(types: UsedTypes) -> Self {
+        Self::OfCollections(Box::new(types))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

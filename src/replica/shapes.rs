@@ -35,7 +35,7 @@ impl ReplicatedState {
                     .unknown_shape(name, types)
                     .map_or_else(Vec::new, |it| vec![(name.clone(), it)]);
             }
-            ExpectedTypes::OfCollections(types) => types,
+            ExpectedTypes::OfCollections(types) => types.handles,
         };
         let mut stated = Vec::new();
         for (name, types) in types {

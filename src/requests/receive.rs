@@ -10,7 +10,8 @@ use super::pending::{
 use super::table::Requests;
 use crate::commands::{CollectionCommand, Operation};
 use crate::interface::{
-    CommandId, Event, ExpectedTypes, NotExecuted, Outcome, Output, Request, RequestKind,
+    CommandId, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField, Request,
+    RequestKind,
 };
 use crate::replica::ReplicatedState;
 use crate::types::RequestId;
@@ -39,6 +40,9 @@ impl Requests {
             RequestKind::NodeRequest(request) => return self.on_node_request(id, request, store),
             RequestKind::Command { mut operation, id: command_id } => {
                 operation.set_owner(self.me);
+                if let ExpectedTypes::OfCollections(types) = &types {
+                    self.report_outside_fields(&types.outside);
+                }
                 let shapes = store.compare_types(&mut operation, types);
                 match self.command(operation, command_id) {
                     Ok(command) => PendingKind::Command(PendingCommand { shapes, ..command }),
@@ -64,6 +68,17 @@ impl Requests {
         };
         let timeout = timeout.map_or(self.limits.timeout, |timeout| timeout.get());
         self.add(id, kind, now.saturating_add(timeout));
+    }
+
+    fn report_outside_fields(&mut self, written: &[OutsideField]) {
+        for outside in written.iter().filter(|outside| self.outside_fields.insert(**outside)) {
+            let OutsideField { type_name, field, fields } = *outside;
+            self.outputs.push(Output::Event(Event::FieldOutsideStruct {
+                type_name,
+                field,
+                fields,
+            }));
+        }
     }
 
     /// Returns why this node does not execute a request, if it does not.

@@ -9,7 +9,7 @@ use super::pending::{Pending, Proposals, RequestKey};
 use super::usage::{Usage, Usages, WaitsFor};
 use crate::config::Config;
 use crate::delivery::SendWindows;
-use crate::interface::{AdminRequest, CommandId, Output};
+use crate::interface::{AdminRequest, CommandId, Output, OutsideField};
 use crate::types::{
     Identity, Index, List, Name, RecentMap, RemoteCallId, RequestId, Sequence, SessionId,
 };
@@ -39,6 +39,8 @@ pub(crate) struct Requests {
     pub(super) send_windows: SendWindows<RequestKey>,
     /// The collections that are closed on this node.
     pub(super) closed: BTreeSet<Name>,
+    /// The fields that were reported. Their names are constants of the program, so their number is bounded.
+    pub(super) outside_fields: BTreeSet<OutsideField>,
     pub(super) is_stopped: bool,
     /// The latest request to join or leave the group. It replaces earlier ones.
     pub(super) latest_membership_request: Option<AdminRequest>,
@@ -127,6 +129,7 @@ impl Requests {
             remote_reads: RemoteReads::default(),
             send_windows: SendWindows::new(config),
             closed: BTreeSet::new(),
+            outside_fields: BTreeSet::new(),
             is_stopped: false,
             latest_membership_request: None,
             due: Vec::new(),

@@ -87,3 +87,26 @@ fn time_passes_in_the_log_only_while_entries_can_expire() -> Result {
     assert!(last - time < 10, "{last} entries, {time} before the entry could expire");
     Ok(())
 }
+
+#[test]
+fn a_window_begins_with_the_first_call_in_every_format_version() -> Result {
+    const REQUESTS: Map<u64, i64> = Map::new("requests").expires_after(Ticks::new(1000));
+    let count = || REQUESTS.add_in_window(1, 1, Ticks::new(100));
+    let mut cluster = Cluster::with_config(3, |config| config.newest_version = 1)?;
+    for (server, expected) in [(1, 1), (2, 2), (3, 3), (2, 1), (3, 2), (1, 3)] {
+        assert_eq!(cluster.call_on(server, count())?, Some(expected));
+        cluster.advance(Ticks::new(40));
+    }
+
+    let mut transaction = hamok::Transaction::new();
+    let parts = [transaction.add(count()), transaction.add(count())];
+    let results = cluster.call(transaction.commit())??;
+    assert_eq!(parts.map(|part| results.get(part)), [Ok(Some(1)), Ok(Some(2))]);
+    cluster.advance(Ticks::new(110));
+    assert!(cluster.node(1).map(&REQUESTS).is_empty());
+
+    cluster.call(STAY.set(1, 1))?;
+    let other_types = Map::<u64, i64>::new("map").add_in_window(1, 1, Ticks::new(100));
+    assert_eq!(cluster.call(other_types), Err(hamok::Failure::Refused(hamok::Refusal::OtherShape)));
+    Ok(())
+}

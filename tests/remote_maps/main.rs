@@ -801,3 +801,18 @@ fn a_value_that_does_not_decode_fails_only_its_reader() {
     assert!(matches!(read, Err(Failure::Value(_))), "{read:?}");
     assert_eq!(group.call(0, numbers.contains_key(text("a"))), Ok(true));
 }
+
+#[test]
+fn removed_values_that_do_not_decode_are_returned_as_bytes() {
+    let numbers: RemoteMap<String, u64> = RemoteMap::new("users");
+    let texts: RemoteMap<String, String> = RemoteMap::new("users");
+    let mut group = Group::new(1, |_| {});
+    assert_eq!(group.call(0, texts.set_all([("a", "x"), ("b", "y")])), Ok(vec![]));
+    let removed = |key: &[u8], value: &[u8]| {
+        let reason = Box::new(hamok::ValueError::LeftOver { bytes: 1 });
+        let (keys, values) = (vec![key.into()], vec![value.into()]);
+        Failure::Value(hamok::ValueError::Removed { reason, keys, values })
+    };
+    assert_eq!(group.call(0, numbers.remove("a")), Err(removed(b"\x01a", b"\x01x")));
+    assert_eq!(group.call(0, numbers.remove_all(["a", "b"])), Err(removed(b"\x01b", b"\x01y")));
+}

@@ -9,7 +9,7 @@ use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
-use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::encode_as::{EncodeAs, encode, to_find};
 use crate::collections::results::{count, flag};
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionKind, EmitterChange, EmitterQuery, Query,
@@ -26,8 +26,7 @@ use crate::types::{Bytes, NameTooLong, NodeId, Ticks};
 ///
 /// **Subscriptions** are replicated. A node subscribes itself; all nodes have the same list. A
 /// subscription lasts until the node unsubscribes, is no longer a member, or is replaced by a new
-/// incarnation. It survives restarts. (In the TypeScript library, the option `autoClean` removes
-/// subscriptions of former members.) Every node emits an [`Event::Changed`](crate::Event) per
+/// incarnation. It survives restarts. Every node emits an [`Event::Changed`](crate::Event) per
 /// changed subscription. [`event`](Emitter::event) decodes it.
 ///
 /// **Events** are sent from node to node and are not stored. A subscriber emits each one as an
@@ -236,7 +235,7 @@ impl<E, M, C: Codec<M>> Emitter<E, M, C> {
         expected: impl EncodeAs<M, C>,
     ) -> Call<bool> {
         let encode = || {
-            let (new, expected) = (encode::<M, C>(new)?, encode::<M, C>(expected)?);
+            let (new, expected) = (encode::<M, C>(new)?, to_find::<M, C>(expected)?);
             Ok(SubscriptionChange::UpdateMetadata { event: named(event), new, expected })
         };
         self.change(encode(), flag)

@@ -3,7 +3,7 @@
 use super::handle::Map;
 use crate::collections::call::Call;
 use crate::collections::codec::Codec;
-use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::results::flag;
 use crate::commands::{Expiry, MapCommand};
 use crate::types::{Lease, Owner, Ticks};
@@ -103,6 +103,6 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// The handle determines [the time](Map::expires_after). Without one, the entry no longer
     /// expires. Emits no event, but a concurrent [`update_if_by`](Map::update_if_by) may fail.
     pub fn renew(&self, key: impl EncodeAs<K, C>) -> Call<bool> {
-        self.write(encode::<K, C>(key).map(MapCommand::Renew), flag)
+        self.write(to_find::<K, C>(key).map(MapCommand::Renew), flag)
     }
 }

@@ -12,10 +12,13 @@ use crate::collections::codec::{
 };
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
-use crate::collections::encode_as::{EncodeAs, encode, encode_all, encode_entries, encode_entry};
+use crate::collections::encode_as::{
+    EncodeAs, all_to_find, encode_entries, encode_entry, entry_to_find, to_find,
+};
 use crate::collections::export::{Export, ImportError};
 use crate::collections::results::{
     all_entries, all_keys, any_found, count, decode_entry, first_value, flag, nothing,
+    removed_entries, removed_value,
 };
 use crate::collections::view_error::ViewError;
 use crate::commands::{
@@ -192,11 +195,23 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
         )
     }
 
-    /// Sets the value of `key` if the current value equals `expected`. Returns whether it did.
+    /// Sets `key` to `value` (the new one) if it has the value `expected` (the old one).
     ///
-    /// Values are compared by their encoding. One that an [earlier version of the
+    /// Returns whether it did. Values are compared by their encoding.
+    /// One that an [earlier version of the
     /// type](crate::manual::changing_types) has stored matches, too. A key without a value never
     /// matches. Emits one [`MapEvent::Update`] on success. O(log n).
+    ///
+    /// ```
+    /// # use hamok::{Cluster, Map};
+    /// # const SCORES: Map<String, u64> = Map::new("scores");
+    /// # let mut cluster = Cluster::new(1)?;
+    /// let (old, new) = (7, 8);
+    /// cluster.call(SCORES.set("ada", old))?;
+    /// assert!(cluster.call(SCORES.update_if("ada", new, old))?);
+    /// assert_eq!(cluster.call(SCORES.read("ada"))?, Some(new));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn update_if(
         &self,
         key: impl EncodeAs<K, C>,
@@ -205,7 +220,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     ) -> Call<bool> {
         let encode = || {
             let entry = encode_entry::<K, V, C>(key, value)?;
-            Ok(MapCommand::UpdateIf { entry, expected: encode::<V, C>(expected)? })
+            Ok(MapCommand::UpdateIf { entry, expected: to_find::<V, C>(expected)? })
         };
         self.write(encode(), flag)
     }
@@ -216,8 +231,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// The predicate runs only here. The change then takes effect only if the group still has the
     /// same version of the entry as `view`. Returns `Ok(None)` if the predicate is false or the key
     /// has no value in `view`, which may lag behind the group; call [`sync`](crate::sync) first to
-    /// avoid that. Otherwise like [`update_if`](Map::update_if). (The TypeScript library runs its
-    /// `equalValues` on every node.)
+    /// avoid that. Otherwise like [`update_if`](Map::update_if).
     ///
     /// # Errors
     /// If the key or the value cannot be encoded, the value in `view` cannot be decoded, or the
@@ -239,13 +253,14 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
         Ok(Some(self.write(Ok(MapCommand::UpdateIfVersion { entry, version }), flag)))
     }
 
-    /// Removes `key`. Returns the removed value. (The TypeScript library returns a bool.)
+    /// Removes `key`. Returns the removed value.
     ///
+    /// If it cannot be decoded, [`ValueError::Removed`] contains its bytes.
     /// The other entries keep their order. Emits one [`MapEvent::Remove`] if the key had a value.
     /// O(log n).
     pub fn remove(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {
-        let key = encode::<K, C>(key);
-        self.command(key.map(|key| MapCommand::Remove([key].into())), first_value::<V, C>)
+        let key = to_find::<K, C>(key);
+        self.command(key.map(|key| MapCommand::Remove([key].into())), removed_value::<V, C>)
     }
 
     /// Removes all `keys`, in order. Returns the removed entries.
@@ -255,16 +270,15 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
         &self,
         keys: impl IntoIterator<Item = impl EncodeAs<K, C>>,
     ) -> Call<Vec<(K, V)>> {
-        let keys = encode_all::<K, C>(keys);
-        self.command(keys.map(|keys| MapCommand::Remove(keys.into())), all_entries::<K, V, C>)
+        let keys = all_to_find::<K, C>(keys);
+        self.command(keys.map(|keys| MapCommand::Remove(keys.into())), removed_entries::<K, V, C>)
     }
 
     /// Removes `key` if its value equals `expected`. Returns whether it did.
     ///
     /// Values are compared by their encoding. Emits one [`MapEvent::Remove`] on success. O(log n).
-    /// (In the TypeScript library a mismatch times out.)
     pub fn remove_if(&self, key: impl EncodeAs<K, C>, expected: impl EncodeAs<V, C>) -> Call<bool> {
-        let entry = encode_entry::<K, V, C>(key, expected);
+        let entry = entry_to_find::<K, V, C>(key, expected);
         self.command(entry.map(MapCommand::RemoveIf), flag)
     }
 
@@ -272,7 +286,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     ///
     /// Like [`remove`](Map::remove), but the reply does not contain the value. O(log n).
     pub fn delete(&self, key: impl EncodeAs<K, C>) -> Call<bool> {
-        let key = encode::<K, C>(key);
+        let key = to_find::<K, C>(key);
         self.command(key.map(|key| MapCommand::Delete([key].into())), any_found)
     }
 
@@ -280,7 +294,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     ///
     /// Like [`remove_all`](Map::remove_all), but the reply does not contain the values. O(m log n).
     pub fn delete_all(&self, keys: impl IntoIterator<Item = impl EncodeAs<K, C>>) -> Call<Vec<K>> {
-        let keys = encode_all::<K, C>(keys);
+        let keys = all_to_find::<K, C>(keys);
         self.command(keys.map(|keys| MapCommand::Delete(keys.into())), all_keys::<K, C>)
     }
 
@@ -289,8 +303,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     ///
     /// An existing map is not changed, even if it is empty. So if several nodes call this at
     /// startup, one of them creates the map, and removed entries do not come back after a restart.
-    /// (The TypeScript library has a `baseMap` per node instead.) Emits one [`MapEvent::Insert`]
-    /// per entry. O(m log n).
+    /// Emits one [`MapEvent::Insert`] per entry. O(m log n).
     pub fn create(
         &self,
         initial: impl IntoIterator<Item = (impl EncodeAs<K, C>, impl EncodeAs<V, C>)>,
@@ -320,7 +333,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
 
     /// Reads the value of `key`, linearizably. O(log n).
     pub fn read(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {
-        let key = encode::<K, C>(key);
+        let key = to_find::<K, C>(key);
         self.query(key.map(|key| MapQuery::Get([key].into())), first_value::<V, C>)
     }
 
@@ -330,7 +343,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
         &self,
         keys: impl IntoIterator<Item = impl EncodeAs<K, C>>,
     ) -> Call<Vec<(K, V)>> {
-        let keys = encode_all::<K, C>(keys);
+        let keys = all_to_find::<K, C>(keys);
         self.query(keys.map(MapQuery::Get), all_entries::<K, V, C>)
     }
 

@@ -1,13 +1,17 @@
 //! Maps of numbers.
 
+use alloc::vec;
 use core::ops::RangeInclusive;
 
 use super::handle::Map;
 use crate::collections::call::Call;
-use crate::collections::codec::{Codec, Postcard};
-use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::codec::{Codec, Postcard, types_of_map};
+use crate::collections::collection::sealed::Sealed;
+use crate::collections::encode_as::{EncodeAs, encode, encode_entry};
 use crate::collections::results::first_value;
-use crate::commands::MapCommand;
+use crate::commands::{CollectionCommand, Expiry, MapCommand, Operation, TransactionCommand};
+use crate::interface::{Request, RequestKind, UsedTypes};
+use crate::types::Ticks;
 
 /// Maps of numbers, such as counters.
 impl<K> Map<K, i64>
@@ -19,6 +23,9 @@ where
     /// A key without a value counts as 0. Unlike a loop of [`update_if`](Map::update_if), it never has
     /// to be repeated because of concurrent changes. Returns `None` and changes nothing if the sum does
     /// not fit into an `i64`. Emits an event unless the value stays the same. O(1).
+    ///
+    /// With [`expires_after`](Map::expires_after), each call starts the time again. To count per minute,
+    /// use [`add_in_window`](Map::add_in_window).
     ///
     /// ```
     /// use hamok::{Cluster, Map};
@@ -61,5 +68,48 @@ where
         let limits = limits.into_inner();
         let command = key.map(|key| MapCommand::Add { key, number, limits });
         self.write(command, first_value::<i64, Postcard>)
+    }
+
+    /// Like [`add`](Map::add), but a new entry expires after `window`, and later calls keep that time.
+    ///
+    /// So it counts within a fixed window that begins with the first call, as a rate limit needs. The
+    /// expiry of the handle is ignored, and an entry that another call has written keeps its own. A new
+    /// entry emits two events: it is inserted with 0, and updated.
+    ///
+    /// ```
+    /// # use hamok::{Cluster, Map, Ticks};
+    /// const REQUESTS: Map<String, i64> = Map::new("requests");
+    /// const MINUTE: Ticks = Ticks::new(1200);
+    ///
+    /// # let mut cluster = Cluster::new(1)?;
+    /// assert_eq!(cluster.call(REQUESTS.add_in_window("ada", 1, MINUTE))?, Some(1));
+    /// cluster.advance(Ticks::new(1000));
+    /// assert_eq!(cluster.call(REQUESTS.add_in_window("ada", 1, MINUTE))?, Some(2));
+    /// cluster.advance(Ticks::new(1000));
+    /// assert_eq!(cluster.call(REQUESTS.add_in_window("ada", 1, MINUTE))?, Some(1));
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn add_in_window(
+        &self,
+        key: impl EncodeAs<K, Postcard>,
+        number: i64,
+        window: Ticks,
+    ) -> Call<Option<i64>> {
+        // A transaction instead of a new command, so that it works in every format version.
+        let request = encode_entry::<K, i64, Postcard>(key, 0).map(|zero| {
+            let name = || self.handle().to_name();
+            let add =
+                MapCommand::Add { key: zero.key().into(), number, limits: (i64::MIN, i64::MAX) };
+            let (expiry, command) =
+                (Expiry::After(window.get()), MapCommand::Insert([zero].into()));
+            let begin = CollectionCommand::ExpiringMap { expiry, command };
+            let commands = vec![(name(), begin), (name(), CollectionCommand::Map(add))];
+            let operation =
+                Operation::Transaction(TransactionCommand { conditions: vec![], commands });
+            let handles = vec![(name(), types_of_map::<K, i64, Postcard>())];
+            let types = UsedTypes { handles, outside: vec![] }.into();
+            Request { types, ..self.handle().request(RequestKind::Command { operation, id: None }) }
+        });
+        Call::of_parts(request, first_value::<i64, Postcard>)
     }
 }

@@ -6,7 +6,7 @@ use core::marker::PhantomData;
 
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_map};
-use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::export::Export;
 use crate::collections::view_error::ViewError;
 use crate::commands::{CollectionKind, Contents, Expiry};
@@ -97,7 +97,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// collection of another kind.
     pub fn get(&self, key: impl EncodeAs<K, C>) -> Result<Option<V>, ViewError> {
         self.check()?;
-        let slot = self.slot(&encode::<K, C>(key)?)?;
+        let slot = self.slot(&to_find::<K, C>(key)?)?;
         Ok(slot.map(|slot| C::decode(&slot.value)).transpose()?)
     }
 
@@ -113,7 +113,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
         self.check()?;
         let mut found = Vec::new();
         for key in keys {
-            if let Some(slot) = self.slot(&encode::<K, C>(key)?)? {
+            if let Some(slot) = self.slot(&to_find::<K, C>(key)?)? {
                 found.push(entry::<K, V, C>(slot)?);
             }
         }
@@ -125,7 +125,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn contains_key(&self, key: impl EncodeAs<K, C>) -> Result<bool, ViewError> {
-        Ok(self.slot(&encode::<K, C>(key)?)?.is_some())
+        Ok(self.slot(&to_find::<K, C>(key)?)?.is_some())
     }
 
     /// Returns the time until `key` [expires](crate::Map::expires_after), or `None` if it does not.
@@ -134,7 +134,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn time_left(&self, key: impl EncodeAs<K, C>) -> Result<Option<Ticks>, ViewError> {
-        let key = encode::<K, C>(key)?;
+        let key = to_find::<K, C>(key)?;
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
         }

@@ -13,7 +13,7 @@ use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode_all};
 use crate::collections::export::{Export, ImportError};
-use crate::collections::results::{count, flag, nothing, values};
+use crate::collections::results::{at_most_one, count, flag, nothing, removed, values};
 use crate::commands::{
     Answer, Change, ChangeKind, CollectionCommand, CollectionKind, Contents, Query, QueueChange,
     QueueCommand, QueueQuery,
@@ -33,8 +33,7 @@ use crate::types::{NameTooLong, Ticks};
 ///
 /// - **Changes** take effect at most once and are linearizable. They are atomic unless they exceed
 ///   [`Config::max_values`](crate::Config). Each method returns a [`Call`], which any node executes
-///   as an [`Input::Request`](crate::Input). Concurrent pops cost one command each. (The TypeScript
-///   library retries after a lost race.)
+///   as an [`Input::Request`](crate::Input). Concurrent pops cost one command each.
 /// - **Reads** of a [`QueueView`](crate::QueueView), which [`Node::queue`](crate::Node::queue)
 ///   returns, are local and may lag behind the group. The calls named `read` are linearizable.
 /// - **Events**: every node emits an [`Event::Changed`](crate::Event) per change.
@@ -150,10 +149,11 @@ impl<T, C: Codec<T>> Queue<T, C> {
 
     /// Removes and returns the first value, or `None` if the queue is empty.
     ///
+    /// If it cannot be decoded, [`ValueError::Removed`] contains its bytes.
     /// Emits one [`QueueEvent::Remove`], and [`QueueEvent::Empty`] if it was the last value. O(log
     /// n).
     pub fn pop(&self) -> Call<Option<T>> {
-        self.command(Ok(QueueCommand::Pop(1)), first_value::<T, C>)
+        self.command(Ok(QueueCommand::Pop(1)), |answer| at_most_one(popped::<T, C>(answer)?))
     }
 
     /// Removes and returns the first `count` values, in order, or all if there are fewer.
@@ -166,10 +166,9 @@ impl<T, C: Codec<T>> Queue<T, C> {
     ///   [session](crate::Call::in_session) such a call is rejected.
     /// - If the values exceed [`SessionLimits::max_reply_bytes`](crate::SessionLimits), a retry in
     ///   a session does not return them.
-    /// - If one value cannot be decoded, the call fails with [`Failure::Value`](crate::Failure) and
-    ///   returns none of them. Clone the reply first if other applications may use another codec.
+    /// - If one value cannot be decoded, [`ValueError::Removed`] contains the bytes of all of them.
     pub fn pop_many(&self, count: u64) -> Call<Vec<T>> {
-        self.command(Ok(QueueCommand::Pop(count)), all_values::<T, C>)
+        self.command(Ok(QueueCommand::Pop(count)), popped::<T, C>)
     }
 
     /// Reads the first value, linearizably. O(log n).
@@ -263,17 +262,15 @@ impl<T, C> fmt::Debug for Queue<T, C> {
     }
 }
 
-fn all_values<T, C: Codec<T>>(answer: Answer) -> Result<Vec<T>, Failure> {
-    values(answer)?.iter().map(|value| Ok(C::decode(value)?)).collect()
+fn popped<T, C: Codec<T>>(answer: Answer) -> Result<Vec<T>, Failure> {
+    let values = values(answer)?;
+    let decoded: Result<_, _> = values.iter().map(|value| C::decode(value)).collect();
+    decoded.map_err(|reason| removed(reason, (Vec::new(), values)))
 }
 
 /// Returns the value in an answer with at most one.
 fn first_value<T, C: Codec<T>>(answer: Answer) -> Result<Option<T>, Failure> {
-    match values(answer)?.as_slice() {
-        [] => Ok(None),
-        [value] => Ok(Some(C::decode(value)?)),
-        [..] => Err(Failure::WrongReply),
-    }
+    Ok(at_most_one(values(answer)?)?.map(|value| C::decode(&value)).transpose()?)
 }
 
 fn event<T, C: Codec<T>>(change: &QueueChange) -> Result<QueueEvent<T>, ValueError> {
@@ -396,6 +393,10 @@ mod tests {
         assert_eq!(narrow.event(&group.changes[0]), Some(Err(error.clone())));
         let peek = QueueView::<u8>::new(group.collection("q")).peek();
         assert_eq!(peek, Err(ViewError::Value(error.clone())));
-        assert_eq!(group.run(narrow.pop()), Err(Failure::Value(error)));
+        let Err(Failure::Value(ValueError::Removed { reason, .. })) = group.run(narrow.pop())
+        else {
+            panic!("the value was decoded")
+        };
+        assert_eq!(*reason, error);
     }
 }

@@ -1,26 +1,28 @@
 //! The handle and the events of a replicated record.
 
-use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
+use core::ops::Deref;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::fields::InstanceError;
-use crate::collections::call::{Call, Decode, Failure, Types};
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
+use super::check::StructCheck;
+use super::field::{Field, Fields};
+use super::instance;
+use super::writes::{UncheckedRecord, Writes};
+use crate::collections::call::{Call, Decode, Types};
+use crate::collections::codec::{Codec, EncodeError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
-use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::encode_as::EncodeAs;
 use crate::collections::export::{Export, ImportError};
-use crate::collections::record::fields;
-use crate::collections::results::{count, entries, first_value, flag, nothing};
+use crate::collections::results::{count, first_value, flag, nothing};
 use crate::commands::{
-    Answer, Change, ChangeKind, CollectionCommand, CollectionKind, Contents, EntryChange, Query,
-    RecordCommand, RecordQuery,
+    Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, Query, RecordCommand,
+    RecordQuery,
 };
 use crate::interface::RequestKind;
 use crate::types::{Bytes, HandleTypes, KeyValue, NameTooLong, Ticks};
@@ -29,8 +31,8 @@ use crate::types::{Bytes, HandleTypes, KeyValue, NameTooLong, Ticks};
 /// fields without conflict.
 ///
 /// `T` is a struct with named fields that serde supports. Each field is encoded separately, by
-/// postcard. A [`Field`] accesses a single field, with another codec if needed. A record may
-/// contain fields that `T` does not have.
+/// postcard. A [`Field`] accesses a single field. A record may contain fields that `T` does not
+/// have, and those can have another codec.
 ///
 /// Creating a handle is free, and it may be a constant. Handles with the same name refer to the
 /// same record. The first command on a record creates it.
@@ -70,21 +72,8 @@ use crate::types::{Bytes, HandleTypes, KeyValue, NameTooLong, Ticks};
 /// # }
 /// ```
 pub struct Record<T> {
-    handle: Handle,
+    unchecked: UncheckedRecord,
     types: Types<T, T, ()>,
-}
-
-/// A field of a [`Record`]: its name, and the type and codec of its value.
-pub struct Field<V, C = Postcard> {
-    name: Cow<'static, str>,
-    types: Types<V, V, C>,
-}
-
-/// Some fields of a record, as the result of a call.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Fields {
-    /// Names and values, in the order of the request.
-    held: Vec<KeyValue>,
 }
 
 /// A change to a record. It contains encoded values, which [`Field::decode`] decodes.
@@ -127,7 +116,7 @@ impl<T> Record<T> {
     /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
     #[must_use]
     pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), types: PhantomData }
+        Self { unchecked: UncheckedRecord { handle: Handle::new(name) }, types: PhantomData }
     }
 
     /// Returns a handle of a record whose name is computed at run time.
@@ -135,14 +124,14 @@ impl<T> Record<T> {
     /// # Errors
     /// If the name is longer than 255 bytes.
     pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, types: PhantomData })
+        Ok(Self { unchecked: UncheckedRecord { handle: Handle::named(name)? }, types: PhantomData })
     }
 
     /// Returns a handle whose calls have this timeout, instead of
     /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
     #[must_use]
     pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
+        self.unchecked.handle.set_timeout(timeout);
         self
     }
 
@@ -150,49 +139,6 @@ impl<T> Record<T> {
     #[must_use]
     pub fn field<V>(&self, name: &'static str) -> Field<V> {
         Field::new(name)
-    }
-
-    /// Sets the value of a field. Returns the previous value.
-    ///
-    /// Emits [`RecordEvent::Insert`] or [`RecordEvent::Update`], also if the values are equal.
-    /// O(log n).
-    pub fn set<V, C: Codec<V>>(
-        &self,
-        field: &Field<V, C>,
-        value: impl EncodeAs<V, C>,
-    ) -> Call<Option<V>> {
-        let command = field.encode(value).map(RecordCommand::Set);
-        self.command(command, first_value::<V, C>)
-    }
-
-    /// Sets the value of a field if it has none. Returns the existing value, or `None` if the new
-    /// one was inserted.
-    ///
-    /// Emits one [`RecordEvent::Insert`] if it was inserted. O(log n).
-    pub fn insert<V, C: Codec<V>>(
-        &self,
-        field: &Field<V, C>,
-        value: impl EncodeAs<V, C>,
-    ) -> Call<Option<V>> {
-        let command = field.encode(value).map(|field| RecordCommand::Insert([field].into()));
-        self.command(command, first_value::<V, C>)
-    }
-
-    /// Sets the value of a field if the current value equals `expected`. Returns whether it did.
-    ///
-    /// Values are compared by their encoding. A field without a value never matches. Emits one
-    /// [`RecordEvent::Update`] on success. O(log n).
-    pub fn update_if<V, C: Codec<V>>(
-        &self,
-        field: &Field<V, C>,
-        value: impl EncodeAs<V, C>,
-        expected: impl EncodeAs<V, C>,
-    ) -> Call<bool> {
-        let encode = || {
-            let (fields, expected) = ([field.encode(value)?], [field.encode(expected)?]);
-            Ok(RecordCommand::UpdateIf { fields: fields.into(), expected: expected.into() })
-        };
-        self.command(encode(), flag)
     }
 
     /// Removes the value of a field. Returns whether it had one.
@@ -208,52 +154,6 @@ impl<T> Record<T> {
     /// incrementally in later steps.
     pub fn clear(&self) -> Call<u64> {
         self.command(Ok(RecordCommand::Clear), count)
-    }
-
-    /// Inserts the fields of a struct that have no value yet. Returns the existing fields, which
-    /// are not changed.
-    ///
-    /// `P` may be `T` or another struct with some of the fields. Fields that `P` skips when it is
-    /// serialized are ignored. Emits one [`RecordEvent::Insert`] per inserted field. O(m log n).
-    /// More fields than [`Config::max_keys`](crate::Config) or [`max_values`](crate::Config) are
-    /// inserted by several commands, and other changes may come in between.
-    pub fn insert_instance<P: Serialize>(&self, partial: &P) -> Call<Fields> {
-        self.command(
-            fields::to_fields(partial).map(|fields| RecordCommand::Insert(fields.into())),
-            Fields::read,
-        )
-    }
-
-    /// Sets all fields of `new` if all fields of `expected` have the expected values. Returns
-    /// whether they did.
-    ///
-    /// The fields are compared and set by one command. `P` and `Q` may be `T` or other structs with
-    /// some of the fields, and may have different fields. Values are compared by their encoding. A
-    /// field without a value never matches. Emits one [`RecordEvent::Insert`] or
-    /// [`RecordEvent::Update`] per field of `new`. O(m log n).
-    pub fn update_instance_if<P: Serialize, Q: Serialize>(
-        &self,
-        new: &P,
-        expected: &Q,
-    ) -> Call<bool> {
-        let encode = || {
-            let (fields, expected) = (fields::to_fields(new)?, fields::to_fields(expected)?);
-            Ok(RecordCommand::UpdateIf { fields: fields.into(), expected: expected.into() })
-        };
-        self.command(encode(), flag)
-    }
-
-    /// Creates the record with the fields of a struct, if the record does not exist. Returns
-    /// whether it was created.
-    ///
-    /// An existing record is not changed, even if it is empty. So if several nodes call this at
-    /// startup, one of them creates the record, and removed fields do not come back after a
-    /// restart. (The TypeScript library adds the missing fields of `initialObject` at every start;
-    /// [`insert_instance`](Record::insert_instance) does so here.) Emits one
-    /// [`RecordEvent::Insert`] per field. O(m log n).
-    pub fn create<P: Serialize>(&self, initial: &P) -> Call<bool> {
-        let contents = fields::to_fields(initial).map(Contents::Record);
-        self.handle.call(contents.map(CollectionCommand::Create), flag)
     }
 
     /// Replaces all fields by those of an export, atomically.
@@ -279,7 +179,7 @@ impl<T> Record<T> {
     where
         T: DeserializeOwned,
     {
-        let names = fields::field_names::<T>().map_err(|_| EncodeError::NotAStruct);
+        let names = instance::field_names::<T>().map_err(|_| EncodeError::NotAStruct);
         let keys = names.map(|names| names.iter().map(|name| name.as_bytes().into()).collect());
         self.query(keys, Fields::read)
     }
@@ -324,85 +224,96 @@ impl<T> Record<T> {
     }
 }
 
-impl<V, C> Field<V, C> {
-    /// Returns the field with this name.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { name: Cow::Borrowed(name), types: PhantomData }
+/// Calls that write fields.
+///
+/// They refuse a value that `T` would not read, with [`EncodeError::UnreadableField`]. For a `T` that
+/// does not implement `Deserialize`, [`UncheckedRecord`] has the same methods.
+impl<T: DeserializeOwned> Record<T> {
+    /// Sets the value of a field. Returns the previous value.
+    ///
+    /// Emits [`RecordEvent::Insert`] or [`RecordEvent::Update`], also if the values are equal.
+    /// O(log n).
+    pub fn set<V, C: Codec<V>>(
+        &self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+    ) -> Call<Option<V>> {
+        self.writes().set(field, value)
     }
 
-    /// Returns a field whose name is computed at run time.
-    #[must_use]
-    pub const fn named(name: String) -> Self {
-        Self { name: Cow::Owned(name), types: PhantomData }
+    /// Sets the value of a field if it has none. Returns the existing value, or `None` if the new
+    /// one was inserted.
+    ///
+    /// Emits one [`RecordEvent::Insert`] if it was inserted. O(log n).
+    pub fn insert<V, C: Codec<V>>(
+        &self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+    ) -> Call<Option<V>> {
+        self.writes().insert(field, value)
     }
 
-    /// Returns the name of the field.
-    #[must_use]
-    pub fn name(&self) -> &str {
-        &self.name
+    /// Sets `field` to `value` (the new one) if it has the value `expected` (the old one).
+    ///
+    /// Returns whether it did. For example, `update_if(&AGE, 31, 30)` changes 30 to 31.
+    /// Values are compared by their encoding. A field without a value never matches. Emits one
+    /// [`RecordEvent::Update`] on success. O(log n).
+    pub fn update_if<V, C: Codec<V>>(
+        &self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+        expected: impl EncodeAs<V, C>,
+    ) -> Call<bool> {
+        self.writes().update_if(field, value, expected)
     }
 
-    pub(super) fn key(&self) -> Bytes {
-        self.name.as_bytes().into()
+    /// Inserts the fields of a struct that have no value yet. Returns the existing fields, which
+    /// are not changed.
+    ///
+    /// `P` may be `T` or another struct with some of the fields. Fields that `P` skips when it is
+    /// serialized are ignored. Emits one [`RecordEvent::Insert`] per inserted field. O(m log n).
+    /// More fields than [`Config::max_keys`](crate::Config) or [`max_values`](crate::Config) are
+    /// inserted by several commands, and other changes may come in between.
+    pub fn insert_instance<P: Serialize>(&self, partial: &P) -> Call<Fields> {
+        self.writes().insert_instance(partial)
+    }
+
+    /// Sets all fields of `new` if all fields of `expected` have the expected values. Returns
+    /// whether they did.
+    ///
+    /// The fields are compared and set by one command. `P` and `Q` may be `T` or other structs with
+    /// some of the fields, and may have different fields. Values are compared by their encoding. A
+    /// field without a value never matches. Emits one [`RecordEvent::Insert`] or
+    /// [`RecordEvent::Update`] per field of `new`. O(m log n).
+    pub fn update_instance_if<P: Serialize, Q: Serialize>(
+        &self,
+        new: &P,
+        expected: &Q,
+    ) -> Call<bool> {
+        self.writes().update_instance_if(new, expected)
+    }
+
+    /// Creates the record with the fields of a struct, if the record does not exist. Returns
+    /// whether it was created.
+    ///
+    /// An existing record is not changed, even if it is empty. So if several nodes call this at
+    /// startup, one of them creates the record, and removed fields do not come back after a
+    /// restart. Emits one [`RecordEvent::Insert`] per field. O(m log n).
+    pub fn create<P: Serialize>(&self, initial: &P) -> Call<bool> {
+        self.writes().create(initial)
+    }
+
+    fn writes(&self) -> Writes<'_> {
+        Writes::new(&self.handle, StructCheck::of::<T>())
     }
 }
 
-impl<V, C: Codec<V>> Field<V, C> {
-    pub(crate) fn encode(&self, value: impl EncodeAs<V, C>) -> Result<KeyValue, EncodeError> {
-        Ok(KeyValue::new(self.name.as_bytes(), &encode::<V, C>(value)?))
-    }
+// The compiler only tries the methods of the target if `T` does not meet the bound of those above.
+impl<T> Deref for Record<T> {
+    type Target = UncheckedRecord;
 
-    /// Decodes a value of this field from an event.
-    ///
-    /// # Errors
-    /// If the value cannot be decoded.
-    pub fn decode(&self, bytes: &Bytes) -> Result<V, ValueError> {
-        C::decode(bytes)
-    }
-}
-
-impl Fields {
-    fn read(answer: Answer) -> Result<Self, Failure> {
-        Ok(Self { held: entries(answer)? })
-    }
-
-    /// Returns the number of fields that have a value.
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.held.len()
-    }
-
-    /// Returns whether no field has a value.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.held.is_empty()
-    }
-
-    /// Iterates over the names of the fields that have a value.
-    pub fn names(&self) -> impl Iterator<Item = Cow<'_, str>> {
-        self.held.iter().map(|field| String::from_utf8_lossy(field.key()))
-    }
-
-    /// Returns the value of a field, if it has one.
-    ///
-    /// # Errors
-    /// If the value cannot be decoded.
-    pub fn get<V, C: Codec<V>>(&self, field: &Field<V, C>) -> Result<Option<V>, ValueError> {
-        self.value(field.name()).map(|value| C::decode(&value)).transpose()
-    }
-
-    /// Converts the fields into a struct.
-    ///
-    /// # Errors
-    /// If a required field is missing, or a value cannot be decoded.
-    pub fn instance<T: DeserializeOwned>(&self) -> Result<T, InstanceError> {
-        fields::from_fields(|name| self.value(name))
-    }
-
-    fn value(&self, name: &str) -> Option<Bytes> {
-        let found = self.held.iter().find(|field| field.key() == name.as_bytes());
-        found.map(KeyValue::value_bytes)
+    fn deref(&self) -> &UncheckedRecord {
+        &self.unchecked
     }
 }
 
@@ -418,25 +329,13 @@ impl<T> Collection for Record<T> {}
 
 impl<T> Clone for Record<T> {
     fn clone(&self) -> Self {
-        Self { handle: self.handle.clone(), types: PhantomData }
+        Self { unchecked: self.unchecked.clone(), types: PhantomData }
     }
 }
 
 impl<T> fmt::Debug for Record<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Record").field(&self.name()).finish()
-    }
-}
-
-impl<V, C> Clone for Field<V, C> {
-    fn clone(&self) -> Self {
-        Self { name: self.name.clone(), types: PhantomData }
-    }
-}
-
-impl<V, C> fmt::Debug for Field<V, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Field").field(&self.name).finish()
     }
 }
 
@@ -463,6 +362,7 @@ mod tests {
 
     use serde::Deserialize;
 
+    use super::super::instance::InstanceError;
     use super::super::view::RecordView;
     use super::*;
     use crate::collections::testing::{Group, text};

@@ -1,6 +1,9 @@
 //! The replicated record.
 
-pub(super) mod fields;
+mod check;
+pub(super) mod field;
 pub(super) mod handle;
+pub(super) mod instance;
 pub(crate) mod state;
 pub(super) mod view;
+pub(super) mod writes;

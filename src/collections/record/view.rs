@@ -6,11 +6,11 @@ use core::marker::PhantomData;
 
 use serde::de::DeserializeOwned;
 
-use super::handle::Field;
+use super::field::Field;
 use crate::collections::call::Types;
 use crate::collections::codec::Codec;
 use crate::collections::export::Export;
-use crate::collections::record::fields;
+use crate::collections::record::instance;
 use crate::collections::view_error::ViewError;
 use crate::commands::{CollectionKind, Contents};
 use crate::tables::{CollectionRef, Slot};
@@ -70,7 +70,7 @@ impl<'a, T> RecordView<'a, T> {
             let slot = record?.get(name.as_bytes())?;
             Some(slot.value.clone())
         };
-        fields::from_fields(value).map_err(ViewError::Instance)
+        instance::from_fields(value).map_err(ViewError::Instance)
     }
 
     /// Iterates over the names and encoded values of the fields, in the order in which they were

@@ -6,12 +6,17 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use super::page::StoredValue;
-use super::results::{count, entries, flag, had_value, is_zero, keys_with_value, nothing, value};
+use super::results::{
+    count, entries, flag, had_value, is_zero, keys_with_value, nothing, removed_entries,
+    removed_value, value,
+};
 use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
-use crate::collections::encode_as::{EncodeAs, encode, encode_all, encode_entries, encode_entry};
+use crate::collections::encode_as::{
+    EncodeAs, all_to_find, encode_entries, encode_entry, entry_to_find, to_find,
+};
 use crate::collections::results::decode_entry;
 use crate::commands::{
     Answer, Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, RemoteCommand,
@@ -153,7 +158,7 @@ impl<K, V, C> RemoteMap<K, V, C> {
     }
 
     /// Takes over the entries that the external store has under this name, whatever its row
-    /// contains. (The TypeScript library has no such row.)
+    /// contains.
     ///
     /// Call it when the entries belong to another group or to an earlier group of the same nodes,
     /// after the map was dropped, or after the store was restored from a backup. Until then the
@@ -246,7 +251,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     }
 
     /// Sets the value of `key` if it has none. Returns the existing value, or `None` if the new one
-    /// was inserted. (In the TypeScript library, it overwrites.)
+    /// was inserted.
     ///
     /// Emits one [`RemoteMapEvent::Insert`] if it was inserted.
     pub fn insert(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
@@ -268,8 +273,9 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         self.bulk(operation, self::entries::<K, V, C>)
     }
 
-    /// Sets the value of `key` if the current value equals `expected`. Returns whether it did.
+    /// Sets `key` to `value` (the new one) if it has the value `expected` (the old one).
     ///
+    /// Returns whether it did. For example, `update_if("ada", 8, 7)` changes 7 to 8.
     /// Values are compared by their encoding. A key without a value never matches. Emits one
     /// [`RemoteMapEvent::Update`] on success.
     pub fn update_if(
@@ -278,7 +284,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         value: impl EncodeAs<V, C>,
         expected: impl EncodeAs<V, C>,
     ) -> Call<bool> {
-        self.update_from(key, value, encode::<V, C>(expected))
+        self.update_from(key, value, to_find::<V, C>(expected))
     }
 
     /// Sets the value of `key` if the current value still equals `read`, which
@@ -286,8 +292,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     ///
     /// This allows any condition on the old value, and a new value computed from it. Values are
     /// compared by their encoding, so a value that was changed and changed back matches. Otherwise
-    /// like [`update_if`](RemoteMap::update_if). (The TypeScript library runs its `equalValues` on
-    /// the leader.)
+    /// like [`update_if`](RemoteMap::update_if).
     pub fn update_if_unchanged(
         &self,
         key: impl EncodeAs<K, C>,
@@ -297,12 +302,16 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         self.update_from(key, value, Ok(read.bytes.clone()))
     }
 
-    /// Removes `key`. Returns the removed value. (The TypeScript library returns a bool.)
+    /// Removes `key`. Returns the removed value.
     ///
+    /// If it cannot be decoded, [`ValueError::Removed`] contains its bytes.
     /// Emits one [`RemoteMapEvent::Remove`] if the key had a value.
     pub fn remove(&self, key: impl EncodeAs<K, C>) -> Call<Option<V>> {
-        let key = encode::<K, C>(key);
-        self.command(key.map(|key| RemoteOperation::Remove([key].into())), value::<V, C>)
+        let keys = all_to_find::<K, C>([key]);
+        self.bulk(
+            keys.map(|keys| (RemoteOperation::Remove(keys.clone()), keys)),
+            removed_value::<V, C>,
+        )
     }
 
     /// Removes all `keys`, in order and in one operation. Returns the removed entries.
@@ -312,19 +321,18 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         &self,
         keys: impl IntoIterator<Item = impl EncodeAs<K, C>>,
     ) -> Call<Vec<(K, V)>> {
-        let keys = encode_all::<K, C>(keys);
+        let keys = all_to_find::<K, C>(keys);
         self.bulk(
             keys.map(|keys| (RemoteOperation::Remove(keys.clone()), keys)),
-            entries::<K, V, C>,
+            removed_entries::<K, V, C>,
         )
     }
 
     /// Removes `key` if its value equals `expected`. Returns whether it did.
     ///
-    /// Values are compared by their encoding. Emits one [`RemoteMapEvent::Remove`] on success. (In
-    /// the TypeScript library a mismatch times out.)
+    /// Values are compared by their encoding. Emits one [`RemoteMapEvent::Remove`] on success.
     pub fn remove_if(&self, key: impl EncodeAs<K, C>, expected: impl EncodeAs<V, C>) -> Call<bool> {
-        let entry = encode_entry::<K, V, C>(key, expected);
+        let entry = entry_to_find::<K, V, C>(key, expected);
         let operation = entry.map(|entry| {
             let (key, expected) = entry.to_bytes();
             RemoteOperation::RemoveIf { key, expected }
@@ -337,7 +345,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     /// Emits one [`RemoteMapEvent::Remove`] if it had one. For this event the value passes through
     /// the log, unless the handle is [`without_events`](RemoteMap::without_events).
     pub fn delete(&self, key: impl EncodeAs<K, C>) -> Call<bool> {
-        let key = encode::<K, C>(key);
+        let key = to_find::<K, C>(key);
         self.command(key.map(|key| self.deletion([key].into())), had_value)
     }
 
@@ -345,7 +353,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     ///
     /// Like [`delete`](RemoteMap::delete) for each key.
     pub fn delete_all(&self, keys: impl IntoIterator<Item = impl EncodeAs<K, C>>) -> Call<Vec<K>> {
-        let keys = encode_all::<K, C>(keys);
+        let keys = all_to_find::<K, C>(keys);
         self.bulk(keys.map(|keys| (self.deletion(keys.clone()), keys)), keys_with_value::<K, C>)
     }
 

@@ -13,7 +13,7 @@ use super::results::{
 };
 use crate::collections::call::{Call, Decode};
 use crate::collections::codec::{Codec, EncodeError};
-use crate::collections::encode_as::{EncodeAs, encode, encode_all};
+use crate::collections::encode_as::{EncodeAs, all_to_find, to_find};
 use crate::commands::RemoteQuery;
 use crate::types::Bytes;
 
@@ -84,7 +84,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         &self,
         keys: impl IntoIterator<Item = impl EncodeAs<K, C>>,
     ) -> Call<Vec<(K, V)>> {
-        self.entries_of(encode_all::<K, C>(keys), false)
+        self.entries_of(all_to_find::<K, C>(keys), false)
     }
 
     /// Reads the entries of `keys` at one point in time, linearizably. Returns those that have a
@@ -93,7 +93,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         &self,
         keys: impl IntoIterator<Item = impl EncodeAs<K, C>>,
     ) -> Call<Vec<(K, V)>> {
-        self.entries_of(encode_all::<K, C>(keys), true)
+        self.entries_of(all_to_find::<K, C>(keys), true)
     }
 
     /// Reads about `limit` keys, directly, from the start or from the end of the previous page.
@@ -130,7 +130,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
 
     /// Makes a read of one key.
     fn value_of<R>(&self, key: impl EncodeAs<K, C>, ordered: bool, decode: Decode<R>) -> Call<R> {
-        let key = encode::<K, C>(key);
+        let key = to_find::<K, C>(key);
         let request = key.map(|key| self.query(RemoteQuery::Get([key].into()), ordered));
         Call::encoded(request, decode)
     }

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use super::page::{Cursor, Page, StoredValue};
 use crate::collections::call::Failure;
 use crate::collections::codec::{Codec, ValueError};
+use crate::collections::results::removed;
 use crate::commands::{Answer, AnswerData, RemoteAnswer, RemoteOutcome};
 use crate::interface::Unknown;
 use crate::types::Bytes;
@@ -62,6 +63,29 @@ pub(super) fn entries<K, V, C: Codec<K> + Codec<V>>(
     let found = keys.iter().zip(values(answer)?).filter_map(|(key, value)| Some((key, value?)));
     let entry = |(key, value): (&Bytes, Bytes)| Ok((C::decode(key)?, C::decode(&value)?));
     found.map(entry).collect()
+}
+
+/// Returns the value of the only key, which the call has removed.
+pub(super) fn removed_value<V, C: Codec<V>>(
+    keys: &[Bytes],
+    answer: Answer,
+) -> Result<Option<V>, Failure> {
+    let Some(value) = only(answer)? else { return Ok(None) };
+    C::decode(&value).map(Some).map_err(|reason| removed(reason, (keys.into(), [value].into())))
+}
+
+/// Returns the entries that a call has removed.
+pub(super) fn removed_entries<K, V, C: Codec<K> + Codec<V>>(
+    keys: &[Bytes],
+    answer: Answer,
+) -> Result<Vec<(K, V)>, Failure> {
+    match entries::<K, V, C>(keys, answer.clone()) {
+        Err(Failure::Value(reason)) => {
+            let all = keys.iter().cloned().zip(values(answer)?);
+            Err(removed(reason, all.filter_map(|(key, value)| Some((key, value?))).unzip()))
+        }
+        result => result,
+    }
 }
 
 /// Returns the keys that had a value.

@@ -8,7 +8,7 @@ use crate::collections::call::{Call, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
-use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::encode_as::{EncodeAs, encode, to_find};
 use crate::collections::results::flag;
 use crate::collections::transaction::builder::Transaction;
 use crate::commands::{
@@ -180,7 +180,7 @@ impl<K, C: Codec<K>> Schedule<K, C> {
 
     /// Removes the transaction of a key. Returns whether there was one. Emits no event.
     pub fn cancel(&self, key: impl EncodeAs<K, C>) -> Call<bool> {
-        let command = encode::<K, C>(key).map(ScheduleCommand::Cancel);
+        let command = to_find::<K, C>(key).map(ScheduleCommand::Cancel);
         self.handle.call(command.map(CollectionCommand::Schedule), flag)
     }
 

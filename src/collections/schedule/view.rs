@@ -5,7 +5,7 @@ use core::marker::PhantomData;
 
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
-use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::commands::CollectionKind;
 use crate::tables::CollectionRef;
 
@@ -44,7 +44,7 @@ impl<'a, K, C: Codec<K>> ScheduleView<'a, K, C> {
     /// # Errors
     /// If the key cannot be encoded.
     pub fn contains_key(&self, key: impl EncodeAs<K, C>) -> Result<bool, EncodeError> {
-        let key = encode::<K, C>(key)?;
+        let key = to_find::<K, C>(key)?;
         Ok(self.schedule.is_some_and(|schedule| schedule.entry(&key).is_some()))
     }
 

@@ -1,14 +1,13 @@
 //! Builds a transaction, and returns the results of its parts.
 
-use alloc::vec::Vec;
 use core::fmt;
 
 use super::conditions::Condition;
 use crate::collections::call::{Call, Failure, Ticket};
 use crate::collections::codec::EncodeError;
 use crate::commands::{Answer, AnswerData, MAX_STEPS, Operation, TransactionCommand};
-use crate::interface::{ExpectedTypes, Request, RequestKind};
-use crate::types::{Bytes, HandleTypes, List, Name};
+use crate::interface::{ExpectedTypes, Request, RequestKind, UsedTypes};
+use crate::types::{Bytes, List};
 
 /// Calls on any number of collections that are executed together, or not at all.
 ///
@@ -46,7 +45,7 @@ use crate::types::{Bytes, HandleTypes, List, Name};
 #[derive(Clone, Debug, Default)]
 pub struct Transaction {
     command: TransactionCommand,
-    types: Vec<(Name, HandleTypes)>,
+    types: UsedTypes,
     /// Why the first part that was rejected cannot be used.
     error: Option<EncodeError>,
 }
@@ -90,25 +89,43 @@ impl Transaction {
     /// Reads and calls on emitters, remote maps and locks cannot be part of a transaction, nor can
     /// claims of jobs, and calls that open a lease, or create, import or drop a whole collection.
     pub fn add<R>(&mut self, call: Call<R>) -> Part<R> {
-        let position = self.command.commands.len();
         let (request, ticket) = call.into_request();
-        match request.map(|request| (request.kind, request.types)) {
-            Ok((
-                RequestKind::Command { operation: Operation::Collection { name, command }, .. },
-                types,
-            )) if command.kind_in_transaction().is_some() => {
-                match types {
-                    ExpectedTypes::OfHandle(types) => {
-                        self.types.extend(types.map(|types| (name.clone(), types)));
-                    }
-                    ExpectedTypes::OfCollections(types) => self.types.extend(types),
+        let last_part = ticket.of_last_part();
+        if let Err(error) =
+            request.and_then(|request| self.add_request(request, last_part.is_some()))
+        {
+            self.reject(error);
+        }
+        let position = self.command.commands.len().saturating_sub(1);
+        Part { position, ticket: last_part.unwrap_or(ticket) }
+    }
+
+    fn add_request(&mut self, request: Request, has_parts: bool) -> Result<(), EncodeError> {
+        let RequestKind::Command { operation, .. } = request.kind else {
+            return Err(EncodeError::NotTransactional);
+        };
+        match operation {
+            Operation::Collection { name, command } if command.kind_in_transaction().is_some() => {
+                if let ExpectedTypes::OfHandle(Some(types)) = request.types {
+                    self.types.handles.push((name.clone(), types));
                 }
                 self.command.commands.push((name, command));
             }
-            Ok(_) => self.reject(EncodeError::NotTransactional),
-            Err(error) => self.reject(error),
+            Operation::Transaction(parts) if has_parts => {
+                self.command.commands.extend(parts.commands)
+            }
+            Operation::Collection { .. }
+            | Operation::Transaction(_)
+            | Operation::OpenSession
+            | Operation::Submit(_) => {
+                return Err(EncodeError::NotTransactional);
+            }
         }
-        Part { position, ticket }
+        if let ExpectedTypes::OfCollections(types) = request.types {
+            self.types.handles.extend(types.handles);
+            self.types.outside.extend(types.outside);
+        }
+        Ok(())
     }
 
     /// Encodes the transaction for a schedule. Also returns the types that it expects.
@@ -116,7 +133,7 @@ impl Transaction {
         if self.command.writes_owned_entries() {
             return Err(EncodeError::NotTransactional);
         }
-        let types = ExpectedTypes::OfCollections(core::mem::take(&mut self.types));
+        let types = ExpectedTypes::from(core::mem::take(&mut self.types));
         Ok((self.checked()?.encode(), types))
     }
 
@@ -138,7 +155,7 @@ impl Transaction {
     /// The call fails with [`Failure::Encode`] if a part could not be encoded or cannot be part of a
     /// transaction, or if its conditions and calls have more than 1,024 keys and values together.
     pub fn commit(mut self) -> Call<Result<Results, ConditionFailed>> {
-        let types = ExpectedTypes::OfCollections(core::mem::take(&mut self.types));
+        let types = ExpectedTypes::from(core::mem::take(&mut self.types));
         let command = self.checked().map(Operation::Transaction);
         let request = |operation| Request { types, ..Request::command(operation) };
         Call::encoded(command.map(request), |answer| {

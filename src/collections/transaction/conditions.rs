@@ -4,13 +4,14 @@ use core::ops::RangeInclusive;
 
 use crate::collections::codec::{Codec, EncodeError, Postcard};
 use crate::collections::collection::Collection;
-use crate::collections::encode_as::{EncodeAs, encode, encode_entry};
+use crate::collections::encode_as::{EncodeAs, entry_to_find, to_find};
 use crate::collections::jobs::handle::Jobs;
 use crate::collections::jobs::state::is_valid;
 use crate::collections::lock::handle::{Lock, LockRequest};
 use crate::collections::lock::state::holders;
 use crate::collections::map::handle::Map;
-use crate::collections::record::handle::{Field, Record};
+use crate::collections::record::field::Field;
+use crate::collections::record::handle::Record;
 use crate::commands::{ConditionKind, JobReceipt, NamedCondition};
 use crate::tables::CollectionRef;
 
@@ -31,12 +32,12 @@ impl Condition {
 impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// The value of `key` equals `value`. Values are compared by their encoding.
     pub fn has(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Condition {
-        Condition::new(self, encode_entry::<K, V, C>(key, value).map(ConditionKind::Contains))
+        Condition::new(self, entry_to_find::<K, V, C>(key, value).map(ConditionKind::Contains))
     }
 
     /// `key` has no value.
     pub fn lacks(&self, key: impl EncodeAs<K, C>) -> Condition {
-        Condition::new(self, encode::<K, C>(key).map(ConditionKind::Lacks))
+        Condition::new(self, to_find::<K, C>(key).map(ConditionKind::Lacks))
     }
 }
 
@@ -47,7 +48,7 @@ impl<K> Map<K, i64> {
         key: impl EncodeAs<K, Postcard>,
         limits: RangeInclusive<i64>,
     ) -> Condition {
-        let (key, limits) = (encode::<K, Postcard>(key), limits.into_inner());
+        let (key, limits) = (to_find::<K, Postcard>(key), limits.into_inner());
         Condition::new(self, key.map(|key| ConditionKind::Within { key, limits }))
     }
 }
@@ -59,7 +60,7 @@ impl<T> Record<T> {
         field: &Field<V, C>,
         value: impl EncodeAs<V, C>,
     ) -> Condition {
-        Condition::new(self, field.encode(value).map(ConditionKind::Contains))
+        Condition::new(self, field.to_find(value).map(ConditionKind::Contains))
     }
 }
 

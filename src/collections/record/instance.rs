@@ -12,11 +12,22 @@ use serde::de::{DeserializeOwned, DeserializeSeed, Deserializer, MapAccess, Visi
 use serde::ser::{Impossible, Serialize, SerializeStruct, Serializer};
 
 use crate::collections::codec::{EncodeError, ValueError};
+use crate::collections::default_codec::{Written, write};
 use crate::types::{Bytes, KeyValue};
+
+/// A field of a struct.
+#[derive(Debug)]
+pub(super) struct EncodedField {
+    pub(super) name: &'static str,
+    pub(super) entry: KeyValue,
+    pub(super) written: Written,
+}
 
 /// Encodes the fields of a struct, in their order. Fields that it skips when it is serialized are
 /// omitted.
-pub(super) fn to_fields<T: Serialize + ?Sized>(instance: &T) -> Result<Vec<KeyValue>, EncodeError> {
+pub(super) fn to_fields<T: Serialize + ?Sized>(
+    instance: &T,
+) -> Result<Vec<EncodedField>, EncodeError> {
     instance.serialize(FieldSerializer { fields: Vec::new() }).map_err(|error| match error {
         FieldError::NotAStruct => EncodeError::NotAStruct,
         FieldError::Instance(_) | FieldError::Missing(_) | FieldError::Custom(_) => {
@@ -61,15 +72,17 @@ pub(super) fn from_fields<T: DeserializeOwned>(
     let names = field_names::<T>()?;
     let fields: Vec<(&str, Bytes)> =
         names.iter().filter_map(|name| Some((*name, value(name)?))).collect();
-    T::deserialize(StructDeserializer { fields: &fields }).map_err(|error| match error {
-        FieldError::Instance(error) => error,
-        FieldError::NotAStruct => InstanceError::NotAStruct,
-        FieldError::Missing(field) => {
-            let is_unset = |name: &&&str| !fields.iter().any(|(held, _)| held == *name);
-            let unset = names.iter().filter(is_unset).map(ToString::to_string);
-            InstanceError::Missing { field: field.to_owned(), unset: unset.collect() }
+    T::deserialize(StructDeserializer(Fields { rest: &fields, current: None })).map_err(|error| {
+        match error {
+            FieldError::Instance(error) => error,
+            FieldError::NotAStruct => InstanceError::NotAStruct,
+            FieldError::Missing(field) => {
+                let is_unset = |name: &&&str| !fields.iter().any(|(held, _)| held == *name);
+                let unset = names.iter().filter(is_unset).map(ToString::to_string);
+                InstanceError::Missing { field: field.to_owned(), unset: unset.collect() }
+            }
+            FieldError::Custom(reason) => InstanceError::Refused { reason },
         }
-        FieldError::Custom(reason) => InstanceError::Refused { reason },
     })
 }
 
@@ -82,7 +95,7 @@ pub(super) fn field_names<T: DeserializeOwned>() -> Result<&'static [&'static st
 
 /// An error inside serde.
 #[derive(Debug)]
-enum FieldError {
+pub(super) enum FieldError {
     Instance(InstanceError),
     NotAStruct,
     Missing(&'static str),
@@ -120,11 +133,11 @@ impl serde::de::Error for FieldError {
 
 /// Serializes a struct into its fields.
 struct FieldSerializer {
-    fields: Vec<KeyValue>,
+    fields: Vec<EncodedField>,
 }
 
 impl SerializeStruct for FieldSerializer {
-    type Ok = Vec<KeyValue>;
+    type Ok = Vec<EncodedField>;
     type Error = FieldError;
 
     fn serialize_field<T: Serialize + ?Sized>(
@@ -132,8 +145,13 @@ impl SerializeStruct for FieldSerializer {
         name: &'static str,
         value: &T,
     ) -> Result<(), FieldError> {
-        let value = postcard::to_allocvec(value).map_err(serde::ser::Error::custom)?;
-        self.fields.push(KeyValue::new(name.as_bytes(), &value));
+        let mut bytes = Vec::new();
+        let written = write(value, &mut bytes).map_err(serde::ser::Error::custom)?;
+        self.fields.push(EncodedField {
+            name,
+            entry: KeyValue::new(name.as_bytes(), &bytes),
+            written,
+        });
         Ok(())
     }
 
@@ -152,7 +170,7 @@ macro_rules! reject {
 }
 
 impl Serializer for FieldSerializer {
-    type Ok = Vec<KeyValue>;
+    type Ok = Vec<EncodedField>;
     type Error = FieldError;
     type SerializeSeq = Impossible<Self::Ok, FieldError>;
     type SerializeTuple = Impossible<Self::Ok, FieldError>;
@@ -219,11 +237,9 @@ impl Serializer for FieldSerializer {
 }
 
 /// Deserializes a struct from its fields.
-struct StructDeserializer<'de> {
-    fields: &'de [(&'static str, Bytes)],
-}
+pub(super) struct StructDeserializer<F>(pub(super) F);
 
-impl<'de> Deserializer<'de> for StructDeserializer<'de> {
+impl<'de, F: MapAccess<'de, Error = FieldError>> Deserializer<'de> for StructDeserializer<F> {
     type Error = FieldError;
 
     fn deserialize_struct<V: Visitor<'de>>(
@@ -232,7 +248,7 @@ impl<'de> Deserializer<'de> for StructDeserializer<'de> {
         _: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, FieldError> {
-        visitor.visit_map(Fields { rest: self.fields, current: None })
+        visitor.visit_map(self.0)
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
@@ -370,7 +386,7 @@ mod tests {
     }
 
     fn fields<T: Serialize>(instance: &T) -> BTreeMap<Bytes, Bytes> {
-        to_fields(instance).unwrap().iter().map(KeyValue::to_bytes).collect()
+        to_fields(instance).unwrap().iter().map(|field| field.entry.to_bytes()).collect()
     }
 
     fn put<T: DeserializeOwned>(fields: &BTreeMap<Bytes, Bytes>) -> Result<T, InstanceError> {
@@ -449,9 +465,9 @@ mod tests {
 
     #[test]
     fn only_structs_have_fields() {
-        assert_eq!(to_fields(&7), Err(EncodeError::NotAStruct));
-        assert_eq!(to_fields(&Some(profile(vec![]))), Err(EncodeError::NotAStruct));
-        assert_eq!(to_fields(&BTreeMap::from([("a", 1)])), Err(EncodeError::NotAStruct));
+        assert_eq!(to_fields(&7).err(), Some(EncodeError::NotAStruct));
+        assert_eq!(to_fields(&Some(profile(vec![]))).err(), Some(EncodeError::NotAStruct));
+        assert_eq!(to_fields(&BTreeMap::from([("a", 1)])).err(), Some(EncodeError::NotAStruct));
         assert_eq!(field_names::<(u8, u8)>(), Err(InstanceError::NotAStruct));
         assert_eq!(put::<u8>(&BTreeMap::new()), Err(InstanceError::NotAStruct));
     }

@@ -1,0 +1,159 @@
+//! Why keys and values cannot be encoded or decoded.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::fmt;
+
+use crate::types::{Bytes, Shape};
+
+/// Why a key, value, record or transaction cannot be encoded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum EncodeError {
+    /// The codec does not support this value.
+    Unencodable,
+    /// The type is not a struct with named fields, which a record needs.
+    NotAStruct,
+    /// The call cannot be part of a [`Transaction`](crate::Transaction).
+    NotTransactional,
+    /// The [`Transaction`](crate::Transaction) is too large.
+    TooManySteps,
+    /// The codec could not read this value again, or would read another one.
+    Unreadable {
+        /// The name of the type.
+        type_name: &'static str,
+        /// Why.
+        reason: Unreadable,
+    },
+    /// The struct of a [`Record`](crate::Record) could not read this value of a field, or would read
+    /// another one.
+    UnreadableField {
+        /// The name of the struct.
+        type_name: &'static str,
+        /// The name of the field.
+        field: &'static str,
+        /// Why.
+        reason: Unreadable,
+    },
+}
+
+/// Why a value would not be read as it was written. See
+/// [Attributes of serde](crate::manual::changing_types#attributes-of-serde).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Unreadable {
+    /// The value omits a field because of `skip_serializing_if`, which the default codec cannot record.
+    Skipped {
+        /// The name of the field.
+        field: &'static str,
+    },
+    /// The type needs a codec that stores names and types. This applies to the attributes `tag`,
+    /// `untagged` and `flatten`, and to types such as `serde_json::Value`.
+    NeedsNames,
+    /// Other fields, variants or types would be read than were written.
+    Different,
+    /// The `Deserialize` implementation of the type rejects what the default codec has written.
+    Rejected,
+    /// The `Deserialize` implementation of the type rejects what [`Cbor`](crate::Cbor) has written.
+    RejectedAsCbor,
+}
+
+/// Why bytes cannot be decoded. Usually they were encoded by another codec or from another type.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ValueError {
+    /// The bytes are not the encoding of a value.
+    Malformed,
+    /// Bytes remain after the value.
+    LeftOver {
+        /// How many.
+        bytes: u64,
+    },
+    /// The collection contains other types. See
+    /// [Changing your types](crate::manual::changing_types).
+    OtherShape {
+        /// The shape of its contents.
+        stored: Shape,
+        /// The shape of the types of the handle.
+        expected: Shape,
+    },
+    /// A call such as `pop` or `remove` has removed values, and one of them cannot be decoded. The error
+    /// contains all of them, since the collection no longer does. [`Codec::decode`](crate::Codec::decode)
+    /// reads each.
+    Removed {
+        /// Why the first of them cannot be decoded.
+        reason: Box<ValueError>,
+        /// The encoded key of each value. Empty for a queue.
+        keys: Vec<Bytes>,
+        /// The encoded values, in the order of their removal.
+        values: Vec<Bytes>,
+    },
+}
+
+impl fmt::Display for EncodeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unencodable => f.write_str("the codec cannot encode this value"),
+            Self::Unreadable { type_name, reason: reason @ Unreadable::RejectedAsCbor } => write!(
+                f,
+                "`{type_name}` cannot be stored with `Cbor`: {reason}; check that the value is valid, and \
+                 that skipped fields have `#[serde(default)]`"
+            ),
+            Self::Unreadable { type_name, reason: reason @ Unreadable::Rejected } => write!(
+                f,
+                "`{type_name}` cannot be stored with the default codec: {reason}; if the value is valid, use \
+                 the codec `Cbor`"
+            ),
+            Self::Unreadable { type_name, reason } => write!(
+                f,
+                "`{type_name}` cannot be stored with the default codec: {reason}; use the codec `Cbor`"
+            ),
+            Self::UnreadableField { type_name, field, reason } => write!(
+                f,
+                "`{type_name}` could not read its field `{field}`: {reason}; write the type that the struct \
+                 has, or use a `Field` with the codec `Cbor` outside the struct"
+            ),
+            Self::NotAStruct => f.write_str("the type is not a struct with named fields"),
+            Self::NotTransactional => f.write_str("the call cannot be part of a transaction"),
+            Self::TooManySteps => f.write_str("the transaction has too many conditions and calls"),
+        }
+    }
+}
+
+impl fmt::Display for Unreadable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Skipped { field } => {
+                write!(f, "`skip_serializing_if` omits the field `{field}`, so other bytes would be read in its place")
+            }
+            Self::NeedsNames => f.write_str(
+                "the type needs stored names, as with the attributes `tag`, `untagged` and `flatten`",
+            ),
+            Self::Different => {
+                f.write_str("other fields, variants or types would be read than were written")
+            }
+            Self::Rejected | Self::RejectedAsCbor => {
+                f.write_str("the type would reject the value when it is read")
+            }
+        }
+    }
+}
+
+impl fmt::Display for ValueError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Malformed => f.write_str("the bytes are not the encoding of a value"),
+            Self::LeftOver { bytes } => write!(f, "{bytes} bytes remain after the value"),
+            Self::OtherShape { stored, expected } => {
+                write!(f, "the collection contains {stored}, not {expected}")
+            }
+            Self::Removed { reason, .. } => {
+                write!(f, "{reason}; `ValueError::Removed` contains the bytes of what was removed")
+            }
+        }
+    }
+}
+
+impl core::error::Error for EncodeError {}
+
+impl core::error::Error for ValueError {}

@@ -1,0 +1,201 @@
+//! The calls that write fields of a record.
+
+use alloc::borrow::Cow;
+use alloc::vec::Vec;
+use core::any::type_name;
+
+use serde::Serialize;
+
+use super::check::StructCheck;
+use super::field::{Field, Fields};
+use super::instance::{EncodedField, to_fields};
+use crate::collections::call::{Call, Decode};
+use crate::collections::codec::sealed::Kinds;
+use crate::collections::codec::{Codec, EncodeError};
+use crate::collections::collection::Handle;
+use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::results::{first_value, flag};
+use crate::commands::{CollectionCommand, Contents, RecordCommand};
+use crate::interface::{OutsideField, UsedTypes};
+use crate::types::KeyValue;
+
+/// The writing calls of a [`Record`](crate::Record) whose struct does not implement `Deserialize`.
+///
+/// A `Record` dereferences to it, so you need not name this type. Its calls cannot check that the struct
+/// reads the written fields. In generic code, require `T: DeserializeOwned` to get that check.
+#[derive(Clone, Debug)]
+pub struct UncheckedRecord {
+    pub(super) handle: Handle,
+}
+
+/// Builds one call that writes fields.
+pub(super) struct Writes<'a> {
+    handle: &'a Handle,
+    check: Option<StructCheck>,
+    outside: Vec<OutsideField>,
+}
+
+impl UncheckedRecord {
+    /// See [`Record::set`](crate::Record::set).
+    pub fn set<V, C: Codec<V>>(
+        &self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+    ) -> Call<Option<V>> {
+        self.writes().set(field, value)
+    }
+
+    /// See [`Record::insert`](crate::Record::insert).
+    pub fn insert<V, C: Codec<V>>(
+        &self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+    ) -> Call<Option<V>> {
+        self.writes().insert(field, value)
+    }
+
+    /// See [`Record::update_if`](crate::Record::update_if).
+    pub fn update_if<V, C: Codec<V>>(
+        &self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+        expected: impl EncodeAs<V, C>,
+    ) -> Call<bool> {
+        self.writes().update_if(field, value, expected)
+    }
+
+    /// See [`Record::insert_instance`](crate::Record::insert_instance).
+    pub fn insert_instance<P: Serialize>(&self, partial: &P) -> Call<Fields> {
+        self.writes().insert_instance(partial)
+    }
+
+    /// See [`Record::update_instance_if`](crate::Record::update_instance_if).
+    pub fn update_instance_if<P: Serialize, Q: Serialize>(
+        &self,
+        new: &P,
+        expected: &Q,
+    ) -> Call<bool> {
+        self.writes().update_instance_if(new, expected)
+    }
+
+    /// See [`Record::create`](crate::Record::create).
+    pub fn create<P: Serialize>(&self, initial: &P) -> Call<bool> {
+        self.writes().create(initial)
+    }
+
+    fn writes(&self) -> Writes<'_> {
+        Writes::new(&self.handle, None)
+    }
+}
+
+impl<'a> Writes<'a> {
+    pub(super) fn new(handle: &'a Handle, check: Option<StructCheck>) -> Self {
+        Self { handle, check, outside: Vec::new() }
+    }
+
+    pub(super) fn set<V, C: Codec<V>>(
+        mut self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+    ) -> Call<Option<V>> {
+        let command = self.field(field, value).map(RecordCommand::Set);
+        self.call(command.map(CollectionCommand::Record), first_value::<V, C>)
+    }
+
+    pub(super) fn insert<V, C: Codec<V>>(
+        mut self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+    ) -> Call<Option<V>> {
+        let command = self.field(field, value).map(|field| RecordCommand::Insert([field].into()));
+        self.call(command.map(CollectionCommand::Record), first_value::<V, C>)
+    }
+
+    pub(super) fn update_if<V, C: Codec<V>>(
+        mut self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+        expected: impl EncodeAs<V, C>,
+    ) -> Call<bool> {
+        let command = self.field(field, value).and_then(|new| {
+            Ok(RecordCommand::UpdateIf {
+                fields: [new].into(),
+                expected: [field.to_find(expected)?].into(),
+            })
+        });
+        self.call(command.map(CollectionCommand::Record), flag)
+    }
+
+    pub(super) fn insert_instance<P: Serialize>(mut self, partial: &P) -> Call<Fields> {
+        let command = self.fields(partial).map(|fields| RecordCommand::Insert(fields.into()));
+        self.call(command.map(CollectionCommand::Record), Fields::read)
+    }
+
+    pub(super) fn update_instance_if<P: Serialize, Q: Serialize>(
+        mut self,
+        new: &P,
+        expected: &Q,
+    ) -> Call<bool> {
+        let command = self.fields(new).and_then(|fields| {
+            let expected = to_fields(expected)?.into_iter().map(|field| field.entry).collect();
+            Ok(RecordCommand::UpdateIf { fields: fields.into(), expected })
+        });
+        self.call(command.map(CollectionCommand::Record), flag)
+    }
+
+    pub(super) fn create<P: Serialize>(mut self, initial: &P) -> Call<bool> {
+        let contents = self.fields(initial).map(Contents::Record);
+        self.call(contents.map(CollectionCommand::Create), flag)
+    }
+
+    /// Encodes a field, if the struct reads the same value.
+    fn field<V, C: Codec<V>>(
+        &mut self,
+        field: &Field<V, C>,
+        value: impl EncodeAs<V, C>,
+    ) -> Result<KeyValue, EncodeError> {
+        let value = encode::<V, C>(value)?;
+        if let Some(check) = self.check {
+            check.reads(field.name(), &value, &[], |kinds| C::has_kinds(&value, Kinds(kinds)))?;
+            if let Cow::Borrowed(name) = field.name {
+                self.outside.extend(check.outside(name));
+            }
+        }
+        Ok(KeyValue::new(field.name().as_bytes(), &value))
+    }
+
+    /// Encodes the fields of an instance, if the struct reads the same values.
+    fn fields<P: Serialize>(&mut self, instance: &P) -> Result<Vec<KeyValue>, EncodeError> {
+        let checked = |EncodedField { name, entry, written }| {
+            if let Some(reason) = written.omission() {
+                return Err(EncodeError::UnreadableField {
+                    type_name: type_name::<P>(),
+                    field: name,
+                    reason,
+                });
+            }
+            if let Some(check) = self.check {
+                check.reads(name, entry.value(), &written.variants, |kinds| {
+                    kinds == written.outline.kinds
+                })?;
+                self.outside.extend(check.outside(name));
+            }
+            Ok(entry)
+        };
+        to_fields(instance)?.into_iter().map(checked).collect()
+    }
+
+    fn call<R>(
+        self,
+        command: Result<CollectionCommand, EncodeError>,
+        decode: Decode<R>,
+    ) -> Call<R> {
+        let mut request = command.map(|command| self.handle.command(command));
+        if let Ok(request) = &mut request
+            && !self.outside.is_empty()
+        {
+            request.types = UsedTypes { handles: Vec::new(), outside: self.outside }.into();
+        }
+        Call::encoded(request, decode)
+    }
+}

@@ -1,0 +1,115 @@
+//! Fields whose types or names differ from those in the struct of their record.
+
+use hamok::{Call, Cbor, Cluster, EncodeError, Event, Failure, Field, Record, Transaction};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+struct Profile {
+    nick: Option<String>,
+    #[serde(rename = "yearOfBirth")]
+    born: u64,
+    balance: i32,
+}
+
+const PROFILE: Record<Profile> = Record::new("profile");
+const NICK: Field<String> = Field::new("nick");
+
+/// Returns the field that the struct could not read.
+fn refused<R>(call: Call<R>) -> Option<&'static str> {
+    let error = call.into_parts().err()?;
+    let EncodeError::UnreadableField { field, .. } = error else { panic!("{error}") };
+    Some(field)
+}
+
+#[test]
+fn a_field_that_the_struct_would_not_read_is_refused() {
+    // The struct would read these as an error, as `None` and as `Some("")`.
+    for nick in ["countess", "", "\0"] {
+        assert_eq!(refused(PROFILE.set(&NICK, nick)), Some("nick"));
+        assert_eq!(refused(PROFILE.insert(&NICK, nick)), Some("nick"));
+        assert_eq!(refused(PROFILE.update_if(&NICK, nick, "")), Some("nick"));
+    }
+    assert_eq!(refused(PROFILE.set(&Field::<u32>::new("balance"), 5)), Some("balance"));
+    assert_eq!(
+        refused(PROFILE.set(&Field::<i32, Cbor>::named("balance".into()), 5)),
+        Some("balance")
+    );
+}
+
+#[test]
+fn the_fields_of_structs_are_checked_too() {
+    #[derive(Serialize, Deserialize)]
+    struct Nick<T> {
+        nick: T,
+    }
+    #[derive(Serialize, Deserialize)]
+    enum Title {
+        #[serde(skip)]
+        _Unknown,
+        Countess,
+        Queen,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Name {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        first: Option<String>,
+    }
+
+    let wrong = &Nick { nick: "" };
+    assert_eq!(refused(PROFILE.create(wrong)), Some("nick"));
+    assert_eq!(refused(PROFILE.insert_instance(wrong)), Some("nick"));
+    assert_eq!(refused(PROFILE.update_instance_if(wrong, &Profile::default())), Some("nick"));
+    assert_eq!(refused(PROFILE.update_instance_if(&Nick { nick: Some("") }, wrong)), None);
+
+    let titles: Record<Nick<Title>> = Record::new("titles");
+    assert_eq!(refused(titles.create(&Nick { nick: Title::Countess })), Some("nick"));
+    let names: Record<Nick<Name>> = Record::new("names");
+    assert_eq!(refused(names.create(&Nick { nick: Name { first: None } })), Some("nick"));
+    // The fields of the record itself have names, so they can be skipped.
+    assert_eq!(refused(Record::<Name>::new("name").create(&Name { first: None })), None);
+}
+
+#[test]
+fn another_type_with_the_same_encoding_is_accepted() -> Result<(), Failure> {
+    let mut cluster = Cluster::new(1).unwrap();
+    cluster.call(PROFILE.set(&Field::<u16>::new("yearOfBirth"), 1815))?;
+    cluster.call(PROFILE.set(&Field::<i64>::new("balance"), -5))?;
+    cluster.call(PROFILE.set(&Field::<Option<char>>::new("nick"), Some('A')))?;
+    let expected = Profile { nick: Some("A".into()), born: 1815, balance: -5 };
+    assert_eq!(cluster.node(1).record(&PROFILE).instance(), Ok(expected));
+    assert_eq!(refused(PROFILE.set(&Field::<i64>::new("balance"), i64::MAX)), Some("balance"));
+    Ok(())
+}
+
+#[test]
+fn a_field_outside_the_struct_is_written_and_reported_once() -> Result<(), Failure> {
+    let mut cluster = Cluster::new(1).unwrap();
+    let born: Field<u64> = Field::new("born");
+    cluster.call(PROFILE.create(&Profile::default()))?;
+    cluster.call(PROFILE.set(&born, 1851))?;
+    assert_eq!(cluster.call(PROFILE.set(&born, 1815))?, Some(1851));
+    cluster.call(PROFILE.set(&Field::<u8>::named("computed".into()), 1))?;
+    let mut transaction = Transaction::new();
+    transaction.add(PROFILE.set(&Field::<u8, Cbor>::new("extra"), 1));
+    cluster.call(transaction.commit())?.unwrap();
+
+    let reported = cluster.take_events(1).into_iter().filter_map(|event| {
+        let Event::FieldOutsideStruct { field, .. } = event else { return None };
+        assert!(event.to_string().contains("yearOfBirth"), "{event}");
+        Some(field)
+    });
+    assert_eq!(reported.collect::<Vec<_>>(), ["born", "extra"]);
+    Ok(())
+}
+
+#[test]
+fn a_record_needs_no_struct_that_can_be_read() -> Result<(), Failure> {
+    struct Settings;
+    fn rename<T>(record: &Record<T>, nick: &str) -> Call<Option<String>> {
+        record.set(&NICK, nick)
+    }
+    let (mut cluster, settings) = (Cluster::new(1).unwrap(), Record::<Settings>::new("settings"));
+    cluster.call(settings.set(&NICK, "ada"))?;
+    assert_eq!(cluster.call(rename(&settings, "countess"))?.as_deref(), Some("ada"));
+    Ok(())
+}
