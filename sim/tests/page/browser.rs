@@ -3,6 +3,7 @@
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 
@@ -15,6 +16,21 @@ pub(crate) struct Browser {
     /// What the page has logged as an error.
     pub(crate) errors: Vec<Value>,
 }
+
+/// Whether Chromium is installed. If it is not, one line reports that the tests are skipped.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the environment only decides whether tests are skipped"
+)]
+pub(crate) static IS_INSTALLED: LazyLock<bool> = LazyLock::new(|| {
+    let is_installed = Command::new("chromium").arg("--version").output().is_ok();
+    if !is_installed {
+        assert!(std::env::var_os("HAMOK_REQUIRE_ALL").is_none(), "install chromium");
+        // Unlike `eprintln!`, this is not captured.
+        _ = writeln!(std::io::stderr(), "skipped: the page of the simulator; install chromium");
+    }
+    is_installed
+});
 
 /// Chromium reads commands from file 3 and writes messages to file 4. It has no sandbox for root.
 const START: &str = r#"

@@ -5,7 +5,7 @@ mod browser;
 use std::fs;
 use std::path::Path;
 
-use browser::Browser;
+use browser::{Browser, IS_INSTALLED};
 use hamok_sim::reports::Picture;
 use hamok_sim::{
     Checker, Clients, Cluster, Invariant, Profile, SimTime, Simulation, Step, Violation,
@@ -27,8 +27,12 @@ impl Checker for Objector {
     }
 }
 
-/// Opens the page of a run that violates a rule. Each test needs another name.
-fn open(name: &str) -> Browser {
+/// Opens the page of a run that violates a rule. Each test needs another name. Returns `None` if the
+/// test is skipped.
+fn open(name: &str) -> Option<Browser> {
+    if !*IS_INSTALLED {
+        return None;
+    }
     let run = Simulation::new(42).profile(Profile::Calm).time(SimTime::from_secs(20));
     let report = run.record_steps().run_checked(&mut Clients::new(), vec![Box::new(Objector)]);
     let html = Picture { report: &report, command: "repeat it" }.html();
@@ -37,7 +41,7 @@ fn open(name: &str) -> Browser {
     fs::create_dir_all(&folder).expect("the folder can be written");
     let page = folder.join("page.html");
     fs::write(&page, html).expect("the folder can be written");
-    Browser::open(&page, &folder)
+    Some(Browser::open(&page, &folder))
 }
 
 /// Returns the number of elements that match a selector.
@@ -53,7 +57,7 @@ fn text(browser: &mut Browser, selector: &str) -> String {
 
 #[test]
 fn it_shows_the_violated_rule_without_errors_and_without_network() {
-    let mut browser = open("rule");
+    let Some(mut browser) = open("rule") else { return };
     assert!(text(&mut browser, "header").contains("no node applies thirty entries"));
     assert!(
         text(&mut browser, "[aria-selected=true] ~ [data-topic=violation]").contains("entry 30")
@@ -64,7 +68,7 @@ fn it_shows_the_violated_rule_without_errors_and_without_network() {
 
 #[test]
 fn the_slider_moves_the_state() {
-    let mut browser = open("slider");
+    let Some(mut browser) = open("slider") else { return };
     assert_eq!(count(&mut browser, "#state [data-role=leader]"), 1);
     browser.evaluate("document.getElementById('slider').focus()");
     browser.press("Home");
@@ -74,7 +78,7 @@ fn the_slider_moves_the_state() {
 
 #[test]
 fn filters_hide_events() {
-    let mut browser = open("filters");
+    let Some(mut browser) = open("filters") else { return };
     for (filter, hidden) in [
         ("#topics [name=replication]", "[data-topic=replication]"),
         ("#places [name=n2]", "[data-place=n2]"),
@@ -90,7 +94,7 @@ fn filters_hide_events() {
 
 #[test]
 fn only_the_changes_of_a_key_can_be_shown() {
-    let mut browser = open("key");
+    let Some(mut browser) = open("key") else { return };
     assert!(count(&mut browser, ".line[data-topic=disks]") > 0);
     // Some keys are only read.
     browser.evaluate(
