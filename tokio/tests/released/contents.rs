@@ -1,0 +1,131 @@
+//! What the server and the tests share. It only uses the API of the first release.
+
+use std::error::Error;
+
+use hamok::{
+    Cbor, Emitter, Jobs, Lease, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule, SessionId,
+    Ticks, Transaction,
+};
+use hamok_tokio::Node;
+use serde::{Deserialize, Serialize};
+
+pub(crate) type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
+
+/// Longer than any test.
+pub(crate) const LONG: Ticks = Ticks::new(1_000_000);
+/// The recorded folders contain all collections twice: in the snapshot, and in the log after it.
+pub(crate) const PLACES: [&str; 2] = ["snapshot", "log"];
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Player {
+    name: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    clan: Option<String>,
+    #[serde(skip)]
+    cache: u8,
+    moves: Vec<Move>,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+enum Move {
+    Wait,
+    Walk { x: i32, y: f32 },
+}
+
+/// Collections of all kinds.
+pub(crate) struct Collections {
+    pub(crate) map: Map<u8, Player>,
+    pub(crate) cbor: Map<u8, Player, Cbor>,
+    pub(crate) ids: Map<(), (SessionId, Lease)>,
+    pub(crate) queue: Queue<String>,
+    pub(crate) record: Record<Player>,
+    pub(crate) emitter: Emitter<String, u8>,
+    pub(crate) remote: RemoteMap<u8, String>,
+    pub(crate) lock: Lock<String>,
+    pub(crate) jobs: Jobs<String>,
+    pub(crate) leases: Leases<String>,
+    pub(crate) schedule: Schedule<String>,
+}
+
+impl Collections {
+    pub(crate) fn new(place: &str) -> Result<Self> {
+        let name = |kind| format!("{place} {kind}");
+        Ok(Self {
+            map: Map::named(name("map"))?,
+            cbor: Map::named(name("cbor"))?,
+            ids: Map::named(name("ids"))?,
+            queue: Queue::named(name("queue"))?,
+            record: Record::named(name("record"))?,
+            emitter: Emitter::named(name("emitter"))?,
+            remote: RemoteMap::named(name("remote"))?,
+            lock: Lock::named(name("lock"))?,
+            jobs: Jobs::named(name("jobs"))?,
+            leases: Leases::named(name("leases"))?,
+            schedule: Schedule::named(name("schedule"))?,
+        })
+    }
+
+    /// Returns a transaction that pushes to the queue.
+    pub(crate) fn push(&self, text: &str) -> Transaction {
+        let mut transaction = Transaction::new();
+        transaction.add(self.queue.push(text));
+        transaction
+    }
+}
+
+pub(crate) fn player(name: &str) -> Player {
+    let moves = vec![Move::Wait, Move::Walk { x: -300, y: 0.5 }];
+    Player { name: name.into(), clan: Some("red".into()), cache: 0, moves }
+}
+
+/// Starts a server of a mixed group. `folder` is `-` for one without a disk.
+pub(crate) async fn start(address: &str, folder: &str, seeds: &[String]) -> Result<Node> {
+    // Short logs, so that restarted servers receive snapshots.
+    let builder = Node::builder(address).seeds(seeds).configure(|config| {
+        (config.max_log_entries, config.trailing_log_bytes) = (16, 0);
+    });
+    Ok(if folder == "-" { builder.in_memory() } else { builder.data_dir(folder) }.start().await?)
+}
+
+/// Executes an order on a server of a mixed group, and returns one line.
+pub(crate) async fn execute(node: &Node, order: &str) -> Result<String> {
+    node.ready().await?;
+    let all = Collections::new("mixed")?;
+    match order {
+        "state" => {
+            let status = node.status();
+            return Ok(format!(
+                "version {}, {:x} at {}",
+                status.version, status.digest, status.applied
+            ));
+        }
+        "lead" => {
+            let me = Some(node.status().identity.peer.id);
+            while node.status().leader != me {
+                drop(node.call(hamok::transfer_leadership(me)).await);
+            }
+        }
+        "count" => {}
+        text => {
+            let guard = node.lock(&all.lock, text).await?;
+            node.retry(all.map.clone().expires_after(LONG).set(1, player(text))).await?;
+            node.retry(all.cbor.set(1, player(text))).await?;
+            node.retry(all.record.insert_instance(&player(text))).await?;
+            node.retry(all.jobs.push(text)).await?;
+            node.retry(all.leases.open(text, LONG)).await?;
+            node.retry(all.schedule.every("report", LONG, all.push(text))).await?;
+            node.retry(all.emitter.subscribe("news", 1)).await?;
+            node.retry(all.emitter.publish("news", text.repeat(30_000))).await?;
+            node.retry(all.push(text).commit()).await??;
+            guard.release().await?;
+        }
+    }
+    Ok(node.retry(all.queue.read_len()).await?.to_string())
+}
+
+/// Returns local addresses that were free when this function returned.
+pub(crate) fn free_addresses() -> [String; 3] {
+    let listeners =
+        [(); 3].map(|()| std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free"));
+    listeners.each_ref().map(|listener| listener.local_addr().expect("it is bound").to_string())
+}

@@ -1,0 +1,136 @@
+//! The recorded data folders and exports of each format version open whole. `server.rs` has written them.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use hamok::{Cluster, Config, Export, JobFailure, JobState, Sequence, Stored};
+use hamok_tokio::Node;
+use tempfile::TempDir;
+
+use crate::contents::{Collections, LONG, PLACES, Result, free_addresses, player};
+use crate::{in_time, pause};
+
+fn recorded(version: u8) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../tests/released/format-{version}"))
+}
+
+#[tokio::test]
+async fn data_folders_open_whole() -> Result {
+    for version in 1..=Config::LATEST_VERSION {
+        in_time(open(version)).await?;
+    }
+    Ok(())
+}
+
+async fn open(version: u8) -> Result {
+    let (addresses, copies) = (free_addresses(), TempDir::new()?);
+    let start = async |number: usize| -> Result<Node> {
+        let name = format!("server-{number}");
+        let (from, to) = (recorded(version).join(&name), copies.path().join(name));
+        let stored = Stored::decode(&fs::read(from.join("log"))?)?;
+        assert!(stored.snapshot().is_some() && stored.entries().len() > 20);
+        fs::create_dir(&to)?;
+        for file in fs::read_dir(&from)? {
+            let name = file?.file_name();
+            fs::copy(from.join(&name), to.join(name))?;
+        }
+        Ok(Node::builder(&addresses[number - 1]).seeds(&addresses).data_dir(to).start().await?)
+    };
+    let first = start(1).await?;
+    assert!(first.status().configuration.is_joint());
+    assert_eq!(first.status().configuration.version(), version);
+    let second = start(2).await?;
+    let places = PLACES.map(|place| Collections::new(place).expect("the names are short"));
+    for node in [&first, &second] {
+        node.ready().await?;
+        assert_eq!(node.read(|view| view.collections().count()), 22);
+        for all in &places {
+            node.read(|view| has_all_contents(view, all))?;
+        }
+    }
+
+    // The session returns its result again, and the ends of the lease and of the process have their effects.
+    for all in &places {
+        let (session, lease) = first.retry(all.ids.read(())).await?.ok_or("no ids")?;
+        let pop = all.queue.pop().in_session(session, Sequence::new(1), Sequence::new(1));
+        assert_eq!(second.call(pop.with_timeout(LONG)).await?.as_deref(), Some("popped"));
+        assert!(first.retry(all.leases.end(lease)).await?);
+        while first.retry(all.queue.read_len()).await? < 3 {
+            pause().await;
+        }
+    }
+    let owner = start(3).await?;
+    for all in &places {
+        while owner.retry(all.queue.read_len()).await? < 4 {
+            pause().await;
+        }
+        let queue = owner.retry(all.queue.pop_many(9)).await?;
+        assert_eq!(queue, ["first", "second", "lease ended", "process ended"]);
+        assert_eq!(owner.read(|view| list(view.map(&all.map).keys())), [4, 3]);
+        assert!(owner.read(|view| view.lock(&all.lock).holder())?.is_none());
+    }
+    assert!(!first.status().configuration.is_joint());
+    Ok(())
+}
+
+fn has_all_contents(view: &hamok::Node, all: &Collections) -> Result {
+    has_exported_contents(view, all)?;
+    let owned = list(view.map(&all.map).iter().skip(2));
+    assert_eq!(owned, [(2, player("of a process")), (1, player("of a lease"))]);
+    let (_, lease) = view.map(&all.ids).get(())?.ok_or("no ids")?;
+    assert_eq!(list(view.leases(&all.leases).iter()), [(lease, "ada".into())]);
+    let holder = view.lock(&all.lock).holder()?.ok_or("no holder")?;
+    assert_eq!((holder.value.as_str(), view.lock(&all.lock).waiting()), ("holds", 1));
+    let subscriptions = list(view.emitter(&all.emitter).subscriptions());
+    assert_eq!(subscriptions, [("news".into(), holder.owner.peer.id, 7)]);
+    assert_eq!(view.remote_map(&all.remote).queued(), 1);
+    assert_eq!(
+        list(view.schedule(&all.schedule).keys()),
+        ["once", "regularly", "lease", "process"]
+    );
+    assert_eq!(view.jobs(&all.jobs).iter().count(), 4);
+    for job in view.jobs(&all.jobs).iter() {
+        match (job.value?.as_str(), job.state) {
+            ("failed", JobState::Failed(JobFailure::Reported(reason))) => {
+                assert_eq!(reason, "broken")
+            }
+            ("claimed", JobState::Claimed(_))
+            | ("ready", JobState::Ready)
+            | ("delayed", JobState::Delayed) => {}
+            (value, state) => panic!("the job {value} is {state:?}"),
+        }
+    }
+    Ok(())
+}
+
+fn has_exported_contents(view: &hamok::Node, all: &Collections) -> Result {
+    let map = view.map(&all.map);
+    assert_eq!(list(map.iter().take(2)), [(4, player("stays")), (3, player("expires"))]);
+    assert_eq!(map.time_left(4)?, None);
+    assert!(map.time_left(3)?.is_some_and(|left| LONG.get().abs_diff(left.get()) < 5000));
+    assert_eq!(list(view.map(&all.cbor).iter()), [(1, player("cbor"))]);
+    assert_eq!(list(view.queue(&all.queue).iter()), ["first", "second"]);
+    assert_eq!(view.record(&all.record).instance()?, player("record"));
+    Ok(())
+}
+
+#[test]
+fn exports_open_whole() -> Result {
+    for version in 1..=Config::LATEST_VERSION {
+        let export = |name| -> Result<Export> {
+            Ok(Export::decode(&fs::read(recorded(version).join(format!("{name}.export")))?)?)
+        };
+        let (mut cluster, all) = (Cluster::new(1)?, Collections::new("imported")?);
+        cluster.call(all.map.import(&export("map")?, true)?)?;
+        cluster.call(all.cbor.import(&export("cbor")?, true)?)?;
+        cluster.call(all.queue.import(&export("queue")?, true)?)?;
+        cluster.call(all.record.import(&export("record")?, true)?)?;
+        has_exported_contents(cluster.node(1), &all)?;
+        assert_eq!(cluster.node(1).map(&all.map).len(), 2, "owned entries are not exported");
+    }
+    Ok(())
+}
+
+fn list<T, E: std::fmt::Debug>(items: impl Iterator<Item = std::result::Result<T, E>>) -> Vec<T> {
+    items.map(|item| item.expect("it can be decoded")).collect()
+}

@@ -1,0 +1,20 @@
+//! Data and servers of releases work with this version.
+
+mod contents;
+mod data;
+mod mixed_group;
+
+use std::time::Duration;
+
+use self::contents::Result;
+
+/// Runs a test, for at most a time that is long enough for a busy machine.
+async fn in_time(test: impl Future<Output = Result>) -> Result {
+    // Another test may have done this before.
+    let _ = tracing_subscriber::fmt().with_test_writer().try_init();
+    tokio::time::timeout(Duration::from_secs(180), test).await?
+}
+
+async fn pause() {
+    tokio::time::sleep(Duration::from_millis(20)).await;
+}
