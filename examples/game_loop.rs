@@ -62,7 +62,9 @@ impl Game {
         let peers = (1..=PLAYERS.len() as u64).map(NodeId::new).collect();
         // Nothing is stored on disk, so every start needs a new incarnation.
         let incarnation = Incarnation::new(getrandom::u64()?);
-        let node = Node::new(Config::new(id, incarnation, Bootstrap::Discover { peers }))?;
+        let mut config = Config::new(id, incarnation, Bootstrap::Discover { peers });
+        config.newest_version = Config::LATEST_VERSION;
+        let node = Node::new(config)?;
         Ok(Self { id, player, node, asked: BTreeMap::new(), won: 0 })
     }
 

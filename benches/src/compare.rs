@@ -136,7 +136,8 @@ fn count(workload: Workload) -> Result<u64, Box<dyn Error>> {
         .args(["writes", "--system", &system.to_string(), "--transport", &transport.to_string()])
         .args(["--window", &window.to_string(), "--size", &size.to_string()])
         .args(["--writes", &writes.to_string()])
-        .output()?;
+        .output()
+        .map_err(|error| format!("cannot count instructions: {error}; install valgrind"))?;
     let text = String::from_utf8_lossy(&output.stderr);
     let count = text.lines().find_map(|line| line.split_once("Collected : "));
     match count {

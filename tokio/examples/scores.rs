@@ -6,6 +6,7 @@ const SCORES: Map<String, u64> = Map::new("scores");
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    tracing_subscriber::fmt().init(); // shows which servers this one waits for
     let address = std::env::args().nth(1).ok_or("expected the address of this server")?;
     let node = Node::builder(&address)
         .seeds(["127.0.0.1:7401", "127.0.0.1:7402", "127.0.0.1:7403"])
@@ -15,7 +16,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     node.ready().await?;
 
     let mut changes = node.changes(&SCORES);
-    node.call(SCORES.set(&address, 7)).await?;
+    node.retry(SCORES.set(&address, 7)).await?;
     println!("{} servers have a score", node.read(|view| view.map(&SCORES).len()));
     while let Some(change) = changes.next().await {
         println!("{change:?}");

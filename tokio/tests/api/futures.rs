@@ -3,21 +3,14 @@
 use std::error::Error;
 use std::time::Duration;
 
-use hamok_tokio::{Jobs, Lock, Node, Transaction};
+use hamok_tokio::{Jobs, Lock, Transaction};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use crate::alone;
+use crate::start_in_a_task;
 
 const MAILS: Jobs<String> = Jobs::new("mails");
 const REPORT: Lock<String> = Lock::new("report");
-
-async fn start_in_a_task() -> Node {
-    let started = tokio::spawn(alone().in_memory().start()).await;
-    let node = started.expect("it does not panic").expect("the node starts");
-    node.ready().await.expect("the node runs");
-    node
-}
 
 #[tokio::test]
 async fn a_worker_with_a_constant_handle_runs_in_select_within_a_task() {

@@ -3,6 +3,7 @@
 mod auto_traits;
 mod folders;
 mod futures;
+mod manual;
 
 use std::net::TcpListener;
 
@@ -12,4 +13,11 @@ use hamok_tokio::{Builder, Node};
 fn alone() -> Builder {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     Node::builder(listener.local_addr().expect("it is bound").to_string())
+}
+
+async fn start_in_a_task() -> Node {
+    let started = tokio::spawn(alone().in_memory().start()).await;
+    let node = started.expect("it does not panic").expect("the node starts");
+    node.ready().await.expect("the node runs");
+    node
 }

@@ -168,6 +168,7 @@ fn is_temporary(failure: &Failure) -> bool {
                     | NotExecuted::TimedOut
                     | NotExecuted::Busy
                     | NotExecuted::StoreUnavailable
+                    | NotExecuted::DiskStalled
             )
     )
 }
