@@ -6,7 +6,7 @@ mod log;
 use std::io;
 use std::iter;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::thread;
 use std::time::Duration;
 
@@ -32,6 +32,8 @@ pub(crate) enum Storage {
         /// The last write, and the time since which the disk has confirmed none. `None` if all
         /// writes are durable.
         unconfirmed: Option<(WriteId, Instant)>,
+        /// Logs once that the disk is late with its next confirmation.
+        warning: Once,
     },
 }
 
@@ -39,6 +41,8 @@ pub(crate) enum Storage {
 const MAX_BATCH: usize = 1024;
 /// A node that stops does not wait longer for a disk that does not respond.
 const MAX_CLOSE_TIME: Duration = Duration::from_secs(5);
+/// A write that takes longer causes a warning.
+const SLOW_WRITE_TIME: Duration = Duration::from_secs(5);
 /// A disk that confirms no write for this time is considered to have failed.
 const MAX_WRITE_TIME: Duration = Duration::from_secs(60);
 
@@ -61,7 +65,7 @@ impl Storage {
             // If the driver has stopped waiting, this unlocks the folder.
             let _ = end.send(folder);
         });
-        Self::Disk { writes, path, ended, unconfirmed: None }
+        Self::Disk { writes, path, ended, unconfirmed: None, warning: Once::new() }
     }
 
     /// Requests a write. Returns its id if it needs no confirmation from the disk.
@@ -81,15 +85,22 @@ impl Storage {
     /// Restarts the time that the disk has for its next confirmation: it has confirmed a write, or
     /// the process was paused.
     pub(crate) fn restart_timeout(&mut self, confirmed: Option<WriteId>) {
-        if let Self::Disk { unconfirmed, .. } = self {
+        if let Self::Disk { unconfirmed, warning, .. } = self {
+            *warning = Once::new();
             let waiting = unconfirmed.filter(|(last, _)| Some(*last) != confirmed);
             *unconfirmed = waiting.map(|(last, _)| (last, Instant::now()));
         }
     }
 
-    /// Returns an error if the disk does not respond.
+    /// Returns an error if the disk does not respond. Logs a warning long before that.
     pub(crate) fn timeout_error(&self) -> Option<StopError> {
-        let Self::Disk { path, unconfirmed: Some((_, since)), .. } = self else { return None };
+        let Self::Disk { path, unconfirmed: Some((_, since)), warning, .. } = self else {
+            return None;
+        };
+        if since.elapsed() > SLOW_WRITE_TIME {
+            let path = path.display();
+            warning.call_once(|| tracing::warn!(%path, "the disk does not respond; check it"));
+        }
         (since.elapsed() > MAX_WRITE_TIME).then(|| StopError::Storage {
             path: path.clone(),
             error: Arc::new(io::ErrorKind::TimedOut.into()),
