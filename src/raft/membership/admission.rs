@@ -133,6 +133,10 @@ impl Raft {
         if !self.may_change_members() || metadata.len_u64() > MAX_METADATA_BYTES {
             return;
         }
+        // The next leader would lack the entry, and lose its election. The member asks again.
+        if self.is_transferring() {
+            return;
+        }
         let updated = self.configurations.configuration().with_metadata(peer, metadata);
         if !updated.is_joint() && updated != **self.configurations.configuration() {
             self.append_configuration(updated);

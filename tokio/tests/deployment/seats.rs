@@ -1,6 +1,6 @@
 //! Servers that move, and servers that replace others.
 
-use hamok_tokio::hamok::Event;
+use hamok_tokio::hamok::{Cluster, Event, Ticks, transfer_leadership};
 
 use crate::support::*;
 
@@ -78,4 +78,28 @@ async fn a_moved_server_returns_although_another_group_has_its_address() {
     stop(&nodes[1]).await;
     write(&moved, 1).await;
     assert_eq!(stranger.status().counters.envelopes_received, 0);
+}
+
+/// With an entry that the next leader lacks, the transfer would end in a lost election.
+#[test]
+fn a_new_address_is_not_appended_while_leadership_is_transferred() {
+    let mut cluster = Cluster::new(3).expect("a valid size");
+    cluster.crash(2);
+    let transfer = transfer_leadership(Some(2.into())).with_timeout(Ticks::new(1));
+    cluster.call_on(1, transfer).expect_err("node 2 is down");
+    // It announces its address once per election timeout.
+    let moved = cluster.restart_with_config(3, |config| {
+        (config.metadata, config.election_timeout) = (b"new"[..].into(), Ticks::new(4));
+    });
+    moved.expect("a valid configuration");
+    assert!(cluster.node(1).status().transferring_to.is_some());
+    let is_published = |cluster: &Cluster| {
+        cluster.node(1).status().configuration.members().any(|(_, it)| !it.metadata.is_empty())
+    };
+    while cluster.node(1).status().transferring_to.is_some() {
+        assert!(!is_published(&cluster));
+        cluster.advance(Ticks::new(1));
+    }
+    cluster.advance(Ticks::new(20));
+    assert!(is_published(&cluster));
 }
