@@ -159,7 +159,8 @@ impl Node {
                     NotExecuted::NoGroup
                     | NotExecuted::NoLeader
                     | NotExecuted::TimedOut
-                    | NotExecuted::Busy,
+                    | NotExecuted::Busy
+                    | NotExecuted::DiskStalled,
                 )) if !self.is_removed() => sleep(RETRY_DELAY).await,
                 // A node that has lost its data does not vote until the group has replaced it.
                 Ok(()) if self.will_vote() => sleep(RETRY_DELAY).await,

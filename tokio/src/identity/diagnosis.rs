@@ -78,7 +78,7 @@ fn is_lost(peer: Peer, me: &Card, voters: &Configuration, survey: &Survey) -> bo
 fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
     let other = survey.at_seeds(me).find(|card| card.is_foreign_to(me))?;
     let text = format!(
-        "this server belongs to {}, but the seed at {} belongs to another group, {}, with other \
+        "this server belongs to {}, but the seed at {} belongs to {}, a different group with other \
          data; to unite them, stop the servers of one group and start them with empty data folders, \
          which discards its data; to keep both, correct `seeds`",
         me.group_name(),

@@ -5,12 +5,11 @@
 
 use std::time::Duration;
 
-use tokio::time::timeout;
-
 use super::Context;
 use super::connection::Connection;
 use super::dialing::dial;
 use super::handshake::{HandshakeError, Hello, Purpose, receive_hello, send_welcome};
+use super::stopwatch::Stopwatch;
 use crate::identity::card::Card;
 use crate::identity::claims::{competes, has_seat_of};
 
@@ -75,8 +74,8 @@ async fn check(context: &Context, visitor: &Card, purpose: Purpose) -> Result<()
             holder
         };
         let Some(holder) = holder else { return Ok(()) };
-        if let Ok(Ok((_, other))) =
-            timeout(PROBE_TIMEOUT, dial(context, &holder, Purpose::Probe)).await
+        if let Some(Ok((_, other))) =
+            Stopwatch::start().until(PROBE_TIMEOUT, dial(context, &holder, Purpose::Probe)).await
             && other.is_running()
             && has_seat_of(&other, visitor)
             && !other.is_same_process(visitor)

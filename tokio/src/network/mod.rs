@@ -16,7 +16,8 @@
 //! | `link/` | keeps messages flowing on slow and failing networks |
 //! | `outgoing.rs` | one task per peer, which connects and sends messages |
 //! | `seeds.rs` | asks the seeds and the members who they are |
-//! | `watch.rs` | acts on their replies: founds, joins, finds moved members, reports problems |
+//! | `stopwatch.rs` | timeouts that ignore pauses of this process |
+//! | `watch.rs` | acts on the replies of the seeds: founds, joins, finds moved members, reports problems |
 
 mod addresses;
 mod backoff;
@@ -28,6 +29,7 @@ mod incoming;
 mod link;
 mod outgoing;
 mod seeds;
+mod stopwatch;
 mod watch;
 
 use std::collections::BTreeMap;

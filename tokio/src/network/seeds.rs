@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use tokio::net::lookup_host;
 use tokio::task::{JoinSet, spawn_blocking};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
 
 use super::Context;
 use super::dialing::dial_at;
 use super::handshake::{HandshakeError, Purpose};
+use super::stopwatch::Stopwatch;
 use crate::identity::card::Card;
 use crate::identity::survey::Survey;
 
@@ -70,9 +71,8 @@ impl Seeds {
         }
         self.addresses.iter().for_each(|seed| round.ask(seed));
         round.follow(&me);
-        let begun = Instant::now();
-        while let Ok(Some(step)) = timeout_at(begun + round.limit(), round.steps.join_next()).await
-        {
+        let mut time = Stopwatch::start();
+        while let Some(Some(step)) = time.until(round.limit(), round.steps.join_next()).await {
             if let Ok((address, step)) = step {
                 round.on_step(address, step);
             }
