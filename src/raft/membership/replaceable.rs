@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use crate::types::{Peer, Ticks};
 
 #[derive(Debug, Default)]
-pub(in crate::raft) struct Seats {
+pub(crate) struct Seats {
     /// The replaceable members, and the silence after which each is removed without a successor.
     pub(super) replaceable: BTreeMap<Peer, Ticks>,
     /// The time of the last change of the members.
