@@ -172,6 +172,13 @@ impl World {
                 }
             }
         }
+        // Where silent members are removed, half of the leaders also give their seats to new voters.
+        if self.plan.knobs.remove_after.is_some()
+            && id.get() % 2 == 1
+            && let Some(status) = state.status.as_ref().filter(|it| it.role == Role::Leader)
+        {
+            node.set_replaceable(status.configuration.peers().map(|peer| (peer, Ticks::FOREVER)));
+        }
         let copy = inputs.clone();
         let step = || {
             let mut outputs = Vec::new();
