@@ -29,6 +29,9 @@ pub struct RedisStore {
     execute: Script,
 }
 
+// A panic can at most leave a connection unusable, which is then replaced.
+impl std::panic::UnwindSafe for RedisStore {}
+
 /// The servers of a cluster may redirect to each other until they agree.
 const MAX_REDIRECTIONS: usize = 4;
 /// The maximum size of a page. Redis serves no other client while it reads one.
