@@ -25,6 +25,8 @@ impl Node {
     /// time of silence, as with [`Config::remove_after`](crate::Config::remove_after).
     ///
     /// A mistake is safe: a member that was removed in either way joins again when it returns.
+    ///
+    /// Call [`idle_ticks`](Node::idle_ticks) again afterwards.
     pub fn set_replaceable(&mut self, members: impl IntoIterator<Item = (Peer, Ticks)>) {
         self.raft.set_replaceable(members.into_iter());
     }

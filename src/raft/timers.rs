@@ -36,7 +36,7 @@ impl Raft {
             return u64::MAX;
         }
         let role = match &self.role {
-            Role::Leader(leader) => leader.next_tick(),
+            Role::Leader(leader) => leader.next_tick().min(self.next_free_seat(leader)),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_)
                 if self.expects_no_leader() =>
             {

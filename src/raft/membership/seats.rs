@@ -8,6 +8,7 @@
 
 use alloc::vec::Vec;
 
+use crate::raft::roles::Leader;
 use crate::raft::state::{Raft, Role};
 use crate::types::{Configuration, MemberRole, Peer, Ticks};
 
@@ -42,6 +43,19 @@ impl Raft {
             }
         }
         Some(promoted)
+    }
+
+    /// Returns the time at which the next seat becomes free, if a promotion may wait for that.
+    #[inline]
+    pub(in crate::raft) fn next_free_seat(&self, leader: &Leader) -> u64 {
+        let replaceable = &self.seats.replaceable;
+        if replaceable.is_empty() || !self.configurations.configuration().has_pending_promotion() {
+            return u64::MAX;
+        }
+        let timeout = self.config.election_timeout.get();
+        let members = replaceable.keys().filter_map(|peer| leader.progress.get(peer));
+        let silent_at = members.map(|progress| progress.last_reply_at.saturating_add(timeout));
+        silent_at.filter(|at| *at > self.now).min().unwrap_or(u64::MAX)
     }
 
     /// Returns the silence after which a member is removed although no node takes its seat.

@@ -1,0 +1,10 @@
+//! Seeds in which a new voter takes the seat of a silent one.
+
+use hamok_sim::{Profile, Simulation};
+
+/// A promotion waited until a voter was silent, but `idle_ticks` did not announce that time.
+#[test]
+fn a_leader_announces_when_a_seat_becomes_free() {
+    let (report, _) = Simulation::new(254).profile(Profile::Swarm).run_clients();
+    assert!(report.passed(), "{report}");
+}
