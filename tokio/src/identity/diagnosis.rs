@@ -64,10 +64,15 @@ fn is_present(peer: Peer, survey: &Survey) -> bool {
 
 /// Whether a server without the data of a voter has succeeded it. Silence alone proves nothing.
 fn is_lost(peer: Peer, me: &Card, voters: &Configuration, survey: &Survey) -> bool {
-    let Some((_, address)) = me.members.iter().find(|(id, _)| *id == peer.id) else { return false };
     let is_new = |card: &Card| {
         let is_voter = voters.old_voters().any(|voter| voter.id == card.id && voter != peer);
         !card.is_foreign_to(me) && !is_voter
+    };
+    let Some((_, address)) = me.members.iter().find(|(id, _)| *id == peer.id) else {
+        // The group has stopped before it stored the address of this founder, which was one of the seeds.
+        let all_reply = survey.seeds.len() >= voters.voters().count()
+            && survey.silent_seeds(me).next().is_none();
+        return all_reply && !is_present(peer, survey) && survey.at_seeds(me).any(is_new);
     };
     let has_ended = me.reports(|it| it.disks.contains(&(peer.id, false)))
         && (survey.cause(address) == Some(Cause::Closed) || survey.count_at(address) > 0);
@@ -137,5 +142,39 @@ fn recovery(survivor: &Card) -> String {
             group.get()
         ),
         None => format!("export the data on {address}, stop all servers, and start them again"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Cluster, NodeId};
+
+    use super::*;
+
+    fn card(id: u64, address: &str, has_group: bool) -> Card {
+        Card {
+            id: NodeId::new(id),
+            address: address.into(),
+            has_group,
+            members: Vec::new(),
+            profile: None,
+        }
+    }
+
+    #[test]
+    fn founders_without_stored_addresses_are_lost_once_all_seeds_reply_without_their_data() {
+        let mut status = Cluster::new(3).expect("it is valid").node(1).status();
+        status.leader = None;
+        let kind = |replies: &[Card]| {
+            let mut survey =
+                Survey { seeds: ["a", "b", "c"].map(String::from).into(), ..Survey::default() };
+            replies.iter().for_each(|card| survey.record(card.address.clone(), card.clone()));
+            of_member(&card(1, "a", true), &status, &survey, &[])
+                .expect("there is no leader")
+                .kind()
+        };
+        assert_eq!(kind(&[card(8, "b", false)]), ProblemKind::Waiting);
+        assert_eq!(kind(&[card(8, "b", false), card(3, "c", true)]), ProblemKind::Waiting);
+        assert_eq!(kind(&[card(8, "b", false), card(9, "c", false)]), ProblemKind::MajorityLost);
     }
 }
