@@ -41,12 +41,12 @@ pub use crate::config::{
     Admission, Bootstrap, Config, ConfigError, Priority, RemoteQueueLimits, SessionLimits,
 };
 pub use crate::interface::{
-    CollectionStatus, Counters, DropCounts, DropReason, Emission, Event, Input, Load, Membership,
-    NotExecuted, Outcome, Output, Problem, ProblemKind, ProtocolViolation, Reply, Request, Role,
-    Status, Unknown, VoteRefusal,
+    CollectionStatus, Counters, Demand, DropCounts, DropReason, Emission, Event, Input, Load,
+    Membership, NotExecuted, Outcome, Output, Problem, ProblemKind, ProtocolViolation, Reply,
+    Request, Role, Status, Unknown, VoteRefusal, WaitsFor,
 };
 pub use crate::log::{Entry, RestoreError, SnapshotHead, Stored, Write};
-pub use crate::node::Node;
+pub use crate::node::{Node, NodeView};
 pub use crate::running_node::RunningNode;
 pub use crate::types::{
     Bytes, ChangeRefusal, Configuration, EntryId, Fence, FenceCheck, GroupId, GroupVersion,

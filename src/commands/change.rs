@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use core::fmt;
 
 use super::emitter::EmitterChange;
-use super::jobs::JobsChange;
+use super::jobs::{JobClaim, JobsChange};
 use super::kind::CollectionKind;
 use super::lease::LeaseChange;
 use super::lock::LockChange;
@@ -88,6 +88,18 @@ impl Change {
             | ChangeKind::Lease(_)
             | ChangeKind::Dropped(_) => None,
         }
+    }
+
+    /// Returns the index of the [request](crate::LockRequest::index) that has got a lock, or of the
+    /// [claim](crate::JobClaim::index) that has got jobs. Decodes no value.
+    #[must_use]
+    pub fn granted(&self) -> Option<Index> {
+        if let ChangeKind::Lock(LockChange::Acquired { request: index, .. })
+        | ChangeKind::Jobs(JobsChange::Claimed { claim: JobClaim(index), .. }) = self.kind
+        {
+            return Some(index);
+        }
+        None
     }
 
     /// Returns the kind of the collection.

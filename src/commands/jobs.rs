@@ -149,6 +149,20 @@ impl JobsCommand {
     }
 }
 
+impl JobClaim {
+    /// Returns the claim that the log entry with this index has made.
+    #[must_use]
+    pub fn at(index: Index) -> Self {
+        Self(index)
+    }
+
+    /// Returns the index of the log entry that has made the claim.
+    #[must_use]
+    pub fn index(self) -> Index {
+        self.0
+    }
+}
+
 impl JobReceipt {
     /// Returns the claim that has got the job.
     #[must_use]

@@ -1,6 +1,7 @@
 //! The types that the application and a node exchange: inputs and outputs, requests and their
 //! outcomes, events, and the status of a node. Begin with `io.rs`.
 
+mod demand;
 mod event;
 mod event_text;
 mod io;
@@ -15,6 +16,7 @@ pub(crate) use self::request::{
     RequestKind, UsedTypes,
 };
 
+pub use self::demand::{Demand, WaitsFor};
 pub use self::event::{Emission, Event, Role};
 pub use self::io::{Input, Output};
 pub use self::outcome::{NotExecuted, Outcome, Reply, Unknown};

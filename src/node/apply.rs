@@ -3,12 +3,12 @@
 
 use alloc::borrow::ToOwned;
 
-use super::Node;
+use super::engine::Engine;
 use crate::interface::{Event, Output};
 use crate::log::Snapshot;
 use crate::replica::{Difference, Effect, SnapshotError};
 
-impl Node {
+impl Engine {
     /// Loads, applies and writes snapshots as far as the step's budget allows.
     pub(super) fn advance_state(&mut self) {
         if let Some(snapshot) = self.raft.take_installed_snapshot() {

@@ -14,7 +14,7 @@ impl Node {
     ///
     /// Call [`idle_ticks`](Node::idle_ticks) again afterwards.
     pub fn set_contacts(&mut self, contacts: &[NodeId], may_found: bool) {
-        self.raft.set_contacts(contacts, may_found);
+        self.engine().raft.set_contacts(contacts, may_found);
     }
 
     /// Sets the members that are not expected to return once they stop responding, for example
@@ -28,6 +28,6 @@ impl Node {
     ///
     /// Call [`idle_ticks`](Node::idle_ticks) again afterwards.
     pub fn set_replaceable(&mut self, members: impl IntoIterator<Item = (Peer, Ticks)>) {
-        self.raft.set_replaceable(members.into_iter());
+        self.engine().raft.set_replaceable(members.into_iter());
     }
 }

@@ -2,12 +2,12 @@
 
 use alloc::vec::Vec;
 
-use super::Node;
+use super::engine::Engine;
 use crate::commands::Command;
 use crate::interface::{Event, Output};
 use crate::types::Owner;
 
-impl Node {
+impl Engine {
     /// Lets a leader end the processes and leases that were silent for too long.
     pub(super) fn end_silent_owners(&mut self) {
         let store = self.state.store();

@@ -2,26 +2,29 @@
 
 mod apply;
 mod deployment;
+mod engine;
 mod locks;
+mod source;
 mod status;
 mod step;
 
+use alloc::boxed::Box;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::Deref;
 
+use self::engine::Engine;
+use self::source::{Captured, Source};
 use crate::collections::{
-    Collection, Emitter, EmitterView, Jobs, JobsView, Leases, LeasesView, LocalProcess, Lock,
-    LockView, Map, MapView, Queue, QueueView, Record, RecordView, RemoteMap, RemoteMapView,
-    Schedule, ScheduleView,
+    Collection, Emitter, EmitterView, Jobs, JobsView, Leases, LeasesView, Lock, LockView, Map,
+    MapView, Queue, QueueView, Record, RecordView, RemoteMap, RemoteMapView, Schedule,
+    ScheduleView,
 };
-use crate::commands::{Calls, CollectionKind};
+use crate::commands::CollectionKind;
 use crate::config::{Config, ConfigError};
-use crate::delivery::ReceiveWindows;
 use crate::interface::{CollectionStatus, Input, Output, Status};
 use crate::log::{RestoreError, Stored};
 use crate::raft::Raft;
-use crate::remote::RemoteExecutor;
-use crate::replica::{Applied, StateMachine};
-use crate::requests::Requests;
 use crate::tables::CollectionRef;
 use crate::types::{NodeId, Peer, Ticks};
 
@@ -68,22 +71,7 @@ use crate::types::{NodeId, Peer, Ticks};
 ///
 /// For tests and examples, [`Cluster`](crate::Cluster) runs one or more nodes in memory.
 #[derive(Debug)]
-pub struct Node {
-    raft: Raft,
-    requests: Requests,
-    state: StateMachine,
-    /// The result of the last applied entry.
-    applied: Applied,
-    execution: RemoteExecutor,
-    calls: Calls,
-    receive_windows: ReceiveWindows,
-    /// Whether the application was last informed that it can use its locks.
-    locks_confirmed: bool,
-    verbose: bool,
-    now: u64,
-    /// Ticks that were received but not processed yet.
-    remaining_ticks: u64,
-}
+pub struct Node(Source);
 
 impl Node {
     /// Creates a node without stored state.
@@ -186,18 +174,18 @@ impl Node {
     ///
     /// Start to carry out the outputs in order, before the next call. Writes may finish later.
     pub fn step_all(&mut self, inputs: impl IntoIterator<Item = Input>, outputs: &mut Vec<Output>) {
-        let mut has_accepted = false;
+        let (engine, mut has_accepted) = (self.engine(), false);
         for input in inputs {
             if let Input::Tick(ticks) = input {
-                self.tick(ticks, outputs);
+                engine.tick(ticks, outputs);
                 has_accepted = false;
             } else {
-                self.accept(input);
+                engine.accept(input);
                 has_accepted = true;
             }
         }
         if has_accepted {
-            self.advance(outputs);
+            engine.advance(outputs);
         }
     }
 
@@ -209,13 +197,13 @@ impl Node {
     /// - [`Ticks::FOREVER`] means that ticks have no effect until there is another input.
     #[must_use]
     pub fn idle_ticks(&self) -> Ticks {
-        if self.remaining_ticks > 0 { Ticks::ZERO } else { Ticks::new(self.ticks_to_next()) }
+        self.0.idle_ticks()
     }
 
     /// Returns the number of ticks that the node has processed since it was created or restored.
     #[must_use]
     pub fn uptime(&self) -> Ticks {
-        Ticks::new(self.now)
+        self.0.uptime()
     }
 
     /// Reports that envelopes for the node `to` wait for a slow link, and will arrive.
@@ -227,13 +215,13 @@ impl Node {
     /// Optional, but a transport in which envelopes [overtake](crate::Envelope::may_overtake) others
     /// sends large values many times without it. A wrong report only delays repetitions.
     pub fn report_backlog(&mut self, to: NodeId, since: Ticks) {
-        self.raft.on_backlog(to, since.get());
+        self.engine().raft.on_backlog(to, since.get());
     }
 
     /// Returns the node's role, progress, load and counters.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.current_status()
+        self.0.status()
     }
 
     /// Returns the schema version of the group, as of the last applied entry. All members can read
@@ -243,76 +231,61 @@ impl Node {
     /// [Changing your types](crate::manual::changing_types#schema-versions) has an example.
     #[must_use]
     pub fn schema_version(&self) -> u32 {
-        self.raft.schema_version()
+        self.0.schema_version()
     }
 
     /// Iterates over the collections, sorted by name. O(n) for *n* collections.
     pub fn collections(&self) -> impl Iterator<Item = CollectionStatus<'_>> {
-        self.state.store().collections().map(|(name, kind, len)| CollectionStatus {
-            name: name.as_str(),
-            kind,
-            len,
-            closed: self.requests.is_closed(name),
-        })
+        self.0.collections()
     }
 
     /// Returns the kind of a collection, or `None` if the collection does not exist. O(log n) for
     /// *n* collections.
     #[must_use]
     pub fn collection_kind(&self, name: &str) -> Option<CollectionKind> {
-        self.state.store().collection(name).map(CollectionRef::kind)
+        self.0.directory().get(name).map(CollectionRef::kind)
     }
 
     /// Returns a view of a map in the state that this node has applied.
     #[must_use]
     pub fn map<K, V, C>(&self, map: &Map<K, V, C>) -> MapView<'_, K, V, C> {
-        let store = self.state.store();
-        MapView::new(store.collection(map.name()), store.time())
+        MapView::new(self.0.directory().get(map.name()), self.0.time())
     }
 
     /// Returns a view of a queue in the state that this node has applied.
     #[must_use]
     pub fn queue<T, C>(&self, queue: &Queue<T, C>) -> QueueView<'_, T, C> {
-        QueueView::new(self.state.store().collection(queue.name()))
+        QueueView::new(self.0.directory().get(queue.name()))
     }
 
     /// Returns a view of a record in the state that this node has applied.
     #[must_use]
     pub fn record<T>(&self, record: &Record<T>) -> RecordView<'_, T> {
-        RecordView::new(self.state.store().collection(record.name()))
+        RecordView::new(self.0.directory().get(record.name()))
     }
 
     /// Returns a view of a lock in the state that this node has applied.
     #[must_use]
     pub fn lock<T, C>(&self, lock: &Lock<T, C>) -> LockView<'_, T, C> {
-        LockView::new(self.state.store().collection(lock.name()), self.process())
+        LockView::new(self.0.directory().get(lock.name()), self.0.process())
     }
 
     /// Returns a view of a job queue in the state that this node has applied.
     #[must_use]
     pub fn jobs<T, C>(&self, jobs: &Jobs<T, C>) -> JobsView<'_, T, C> {
-        let store = self.state.store();
-        JobsView::new(store.collection(jobs.name()), store.time(), self.process())
+        JobsView::new(self.0.directory().get(jobs.name()), self.0.time(), self.0.process())
     }
 
     /// Returns a view of a schedule in the state that this node has applied.
     #[must_use]
     pub fn schedule<K, C>(&self, schedule: &Schedule<K, C>) -> ScheduleView<'_, K, C> {
-        ScheduleView::new(self.state.store().collection(schedule.name()))
+        ScheduleView::new(self.0.directory().get(schedule.name()))
     }
 
     /// Returns a view of leases in the state that this node has applied.
     #[must_use]
     pub fn leases<T, C>(&self, leases: &Leases<T, C>) -> LeasesView<'_, T, C> {
-        LeasesView::new(self.state.store().collection(leases.name()))
-    }
-
-    fn process(&self) -> LocalProcess {
-        LocalProcess {
-            identity: self.raft.identity(),
-            group: self.raft.group(),
-            is_confirmed: self.locks_confirmed_for() > Ticks::ZERO,
-        }
+        LeasesView::new(self.0.directory().get(leases.name()))
     }
 
     /// Returns the number of ticks after which this process must stop using its [locks](Lock), unless
@@ -322,7 +295,7 @@ impl Node {
     /// has not received.
     #[must_use]
     pub fn locks_confirmed_for(&self) -> Ticks {
-        Ticks::new(self.raft.confirmed_for(self.lock_timeout()))
+        self.0.locks_confirmed_for()
     }
 
     /// Stops reporting the [locks](Lock) of this process as held, until the group confirms them again.
@@ -330,36 +303,83 @@ impl Node {
     /// This is [`Input::Resumed`] without a step; the next step emits its events. Adapters call it
     /// before a read if more time has passed than [`locks_confirmed_for`](Node::locks_confirmed_for).
     pub fn suspend_locks(&mut self) {
-        self.raft.on_resumed();
+        self.engine().raft.on_resumed();
     }
 
     /// Returns a view of an emitter's subscriptions in the state that this node has applied.
     #[must_use]
     pub fn emitter<E, M, C>(&self, emitter: &Emitter<E, M, C>) -> EmitterView<'_, E, M, C> {
-        let store = self.state.store();
-        EmitterView::new(store.collection(emitter.name()), store.members())
+        EmitterView::new(self.0.directory().get(emitter.name()), self.0.members())
     }
 
     /// Returns the progress of the operations on a remote map. The entries are in the external
     /// store.
     #[must_use]
     pub fn remote_map<K, V, C>(&self, map: &RemoteMap<K, V, C>) -> RemoteMapView {
-        RemoteMapView::new(self.state.store().collection(map.name()))
+        RemoteMapView::new(self.0.directory().get(map.name()))
+    }
+
+    /// Returns whether this process owns something in a collection of this kind: an entry, a request for a
+    /// lock, a claim or a scheduled transaction. O(n) for *n* collections.
+    #[must_use]
+    pub fn owns_any(&self, kind: CollectionKind) -> bool {
+        self.0.owns_any(kind)
+    }
+
+    /// Returns the current state, which other threads can read while the node continues.
+    #[must_use]
+    pub fn view(&self) -> NodeView {
+        NodeView::new(self.0.capture())
     }
 
     fn with_raft(config: &Config, raft: Raft) -> Self {
-        Self {
-            requests: Requests::new(config, raft.identity()),
-            state: StateMachine::new(config),
-            applied: Applied::default(),
-            execution: RemoteExecutor::new(config),
-            calls: Calls::default(),
-            receive_windows: ReceiveWindows::new(config),
-            raft,
-            locks_confirmed: false,
-            verbose: config.verbose,
-            now: 0,
-            remaining_ticks: 0,
+        Self(Source::Engine(Box::new(Engine::new(config, raft))))
+    }
+
+    fn engine(&mut self) -> &mut Engine {
+        match &mut self.0 {
+            Source::Engine(engine) => engine,
+            Source::Captured(_) => unreachable!("a view only lends a shared reference"),
         }
+    }
+}
+
+/// The state of a [`Node`] at one moment. Returned by [`Node::view`].
+///
+/// It has all methods of `Node` that read, and it never changes. So a lock that it reports may have been
+/// lost since.
+///
+/// # Memory
+///
+/// A view shares the memory of its node. While it exists, the node copies each page of up to 256 entries
+/// before it changes one of them, without the keys and values. The first change of a collection also
+/// copies its list of pages. Replaced and removed values remain in memory until the view is dropped. If
+/// every entry is replaced meanwhile, the data is in memory twice.
+#[derive(Clone, Debug)]
+pub struct NodeView(Arc<Node>);
+
+impl NodeView {
+    fn new(captured: Captured) -> Self {
+        Self(Arc::new(Node(Source::Captured(Box::new(captured)))))
+    }
+
+    /// Returns the same state, in which this process has no [fence](LockView::fence) of a lock.
+    #[must_use]
+    pub fn without_locks(&self) -> Self {
+        Self::new(self.0.0.capture().without_locks())
+    }
+
+    /// Returns whether a clone of this view exists.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+}
+
+impl Deref for NodeView {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.0
     }
 }

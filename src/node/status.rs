@@ -2,12 +2,11 @@
 
 use alloc::sync::Arc;
 
-use super::Node;
-use crate::interface::{Counters, Load, Status};
-use crate::requests::WaitsFor;
+use super::engine::Engine;
+use crate::interface::{Counters, Load, Status, WaitsFor};
 use crate::types::Ticks;
 
-impl Node {
+impl Engine {
     pub(super) fn current_status(&self) -> Status {
         let raft = &self.raft;
         Status {

@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use super::Node;
+use super::engine::Engine;
 use crate::commands::RemoteResult;
 use crate::delivery::{PublishedEvent, Received};
 use crate::interface::{Event, Input, Output};
@@ -11,7 +11,7 @@ use crate::raft::Notice;
 use crate::types::{Identity, RemoteCallId, Ticks};
 use crate::wire::EventMessage;
 
-impl Node {
+impl Engine {
     /// Passes an input to its component. [`advance`](Self::advance) must follow.
     pub(super) fn accept(&mut self, input: Input) {
         match input {
@@ -30,8 +30,12 @@ impl Node {
         }
     }
 
+    pub(super) fn idle_ticks(&self) -> Ticks {
+        if self.remaining_ticks > 0 { Ticks::ZERO } else { Ticks::new(self.ticks_to_next()) }
+    }
+
     /// Returns the number of ticks until one has an effect, not counting `remaining_ticks`.
-    pub(super) fn ticks_to_next(&self) -> u64 {
+    fn ticks_to_next(&self) -> u64 {
         if self.state.has_work_left(self.raft.committed())
             || self.raft.has_entries_to_discard()
             || self.raft.has_unwritten_changes()
@@ -166,6 +170,7 @@ mod tests {
     use crate::interface::{DropReason, Role};
     use crate::log::testing::snapshot;
     use crate::log::{LogSlice, OutgoingSnapshot, Payload, Record, Stored, Write};
+    use crate::node::Node;
     use crate::types::{EntryId, GroupId, Incarnation, Index, Life, NodeId, Peer, RequestId, Term};
     use crate::wire::testing::any_message;
     use crate::wire::{Address, Envelope, Header, Message};
@@ -182,7 +187,7 @@ mod tests {
 
     /// The group that the three nodes found. It is the same in every run.
     static GROUP: LazyLock<GroupId> =
-        LazyLock::new(|| group_of_three()[0].raft.group().expect("the group was founded"));
+        LazyLock::new(|| group_of_three()[0].status().group.expect("the group was founded"));
 
     fn group_of_three() -> Vec<Node> {
         let mut nodes: Vec<Node> =
@@ -218,9 +223,9 @@ mod tests {
 
     fn envelope(node: &Node, (message, from, is_ours): (Message, u64, bool)) -> Envelope {
         let peer = Peer { id: NodeId::new(from), incarnation: Incarnation::new(from) };
-        let group = if is_ours { node.raft.group() } else { Some(GroupId::new(5)) };
+        let group = if is_ours { node.status().group } else { Some(GroupId::new(5)) };
         let from = Identity { peer, life: Life::FIRST };
-        let to = Address::of(node.raft.identity());
+        let to = Address::of(node.status().identity);
         Envelope { header: Header { group, from, to }, message }
     }
 
@@ -427,7 +432,7 @@ mod tests {
         let outputs = driver.run(&Action::Tick(u64::MAX));
         assert!(outputs.len() <= 10 * MAX_EFFECTIVE_TICKS, "{} outputs", outputs.len());
         assert_eq!(driver.node.idle_ticks(), Ticks::ZERO, "some ticks are left");
-        assert!(driver.node.now < MAX_REMAINING_TICKS);
+        assert!(driver.node.uptime().get() < MAX_REMAINING_TICKS);
     }
 
     #[test]

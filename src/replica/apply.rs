@@ -81,7 +81,7 @@ impl ReplicatedState {
     pub(crate) fn set_members(&mut self, index: Index, members: Configuration) -> Vec<Change> {
         let mut changes = Vec::new();
         let transitions = transitions(&self.members, &members);
-        self.members = members;
+        self.members = members.into();
         if transitions.is_empty() {
             return changes;
         }

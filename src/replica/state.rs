@@ -4,6 +4,7 @@
 //! consensus.
 
 use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::sessions::Sessions;
@@ -11,13 +12,12 @@ use super::snapshot_chunks::SnapshotWriter;
 use super::snapshot_items::Item;
 use crate::collections;
 use crate::collections::emitter::state as emitter;
-use crate::collections::jobs::slots as jobs;
 use crate::collections::remote_map::state as remote_map;
 use crate::collections::{QueuedOperation, QueuedOperations};
 use crate::commands::{Answer, CollectionKind, Query, Refusal};
 use crate::config::{DEFAULT_LOCK_TIMEOUT, RemoteQueueLimits, SessionLimits};
 use crate::interface::{CommandId, Outcome};
-use crate::tables::{CollectionRef, Collections, Discarded, Next, Slot};
+use crate::tables::{CollectionRef, Collections, Directory, Discarded, Next, Slot};
 use crate::types::{Bytes, Configuration, Digest, Element, Identity, Index, Name, Peer, SessionId};
 
 /// The replicated state.
@@ -34,7 +34,7 @@ pub(crate) struct ReplicatedState {
     pub(super) ended: BTreeSet<Identity>,
     /// The members of the group, as of the last applied entry. Snapshots contain them in their
     /// head.
-    pub(super) members: Configuration,
+    pub(super) members: Arc<Configuration>,
     /// The operations that external stores have not completed.
     pub(super) queued: QueuedOperations,
     /// The progress of the snapshot, while one is written.
@@ -54,7 +54,7 @@ impl ReplicatedState {
             lock_timeout: DEFAULT_LOCK_TIMEOUT.get(),
             time: 0,
             ended: BTreeSet::new(),
-            members: Configuration::default(),
+            members: Arc::default(),
             queued: QueuedOperations::default(),
             writer: None,
             discarded: Discarded::default(),
@@ -197,6 +197,10 @@ impl ReplicatedState {
         &self.members
     }
 
+    pub(crate) fn shared_members(&self) -> &Arc<Configuration> {
+        &self.members
+    }
+
     /// Returns the members that subscribe to an event of an emitter.
     pub(crate) fn subscribers<'a>(
         &'a self,
@@ -236,15 +240,13 @@ impl ReplicatedState {
         self.queued.map_of(operation).is_some()
     }
 
-    /// Returns the names, kinds and lengths of all collections, ordered by name.
+    /// Returns the names, kinds and numbers of slots of all collections, ordered by name.
     pub(crate) fn collections(&self) -> impl Iterator<Item = (&Name, CollectionKind, u64)> {
-        self.collections.iter().map(|(name, kind, len)| match self.collection(name.as_str()) {
-            Some(found) if kind == CollectionKind::Emitter => {
-                (name, kind, emitter::len(found, &self.members))
-            }
-            Some(found) if kind == CollectionKind::Jobs => (name, kind, jobs::len(found)),
-            Some(_) | None => (name, kind, len),
-        })
+        self.collections.iter()
+    }
+
+    pub(crate) fn directory(&self) -> &Directory {
+        self.collections.directory()
     }
 
     /// Whether a slot is part of the contents of its collection. The subscriptions of absent

@@ -53,4 +53,3 @@ mod table;
 mod usage;
 
 pub(crate) use self::table::Requests;
-pub(crate) use self::usage::WaitsFor;

@@ -1,6 +1,8 @@
 //! Requests that concern only this node: closing and reopening a collection, and stopping the node.
 
 use alloc::borrow::ToOwned;
+use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::pending::{CancelReason, Pending, RequestKey};
@@ -14,6 +16,11 @@ impl Requests {
     /// Whether a collection is closed on this node.
     pub(crate) fn is_closed(&self, name: &Name) -> bool {
         self.is_stopped || self.closed.contains(name)
+    }
+
+    /// Returns the collections that are closed on this node, or `None` if all are.
+    pub(crate) fn closed(&self) -> Option<&Arc<BTreeSet<Name>>> {
+        (!self.is_stopped).then_some(&self.closed)
     }
 
     /// Returns why a request is not executed, if its collection is closed or the node was stopped.
@@ -33,7 +40,7 @@ impl Requests {
     ) {
         match request {
             NodeRequest::Close(name) => self.close(name),
-            NodeRequest::Reopen(name) => drop(self.closed.remove(&name)),
+            NodeRequest::Reopen(name) => drop(Arc::make_mut(&mut self.closed).remove(&name)),
             NodeRequest::Stop => self.stop(store),
         }
         let answer = Answer(AnswerData::Nothing);
@@ -44,7 +51,7 @@ impl Requests {
         self.cancel(|pending| pending.kind.uses(&name), CancelReason::Closed);
         if !self.closed.contains(&name) {
             self.report_closed(&name);
-            self.closed.insert(name);
+            Arc::make_mut(&mut self.closed).insert(name);
         }
     }
 

@@ -5,11 +5,10 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::bulk::BulkCall;
-use super::usage::WaitsFor;
 use crate::commands::{Answer, AnswerData, Operation, Query};
 use crate::delivery::SendWindows;
 use crate::interface::{
-    AdminRequest, CommandId, NotExecuted, Outcome, Publish, RemoteRead, Unknown,
+    AdminRequest, CommandId, NotExecuted, Outcome, Publish, RemoteRead, Unknown, WaitsFor,
 };
 use crate::types::{
     EntryId, HandleTypes, Index, Name, NodeId, Peer, RemoteCallId, RequestId, Sequence, Sequential,

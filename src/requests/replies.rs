@@ -5,9 +5,8 @@ use alloc::boxed::Box;
 use super::bulk::outcome_of_part;
 use super::pending::{Pending, PendingCommand, PendingKind, RemoteReadStage, RequestKey};
 use super::table::Requests;
-use super::usage::WaitsFor;
 use crate::commands::{Answer, AnswerData, Operation, RemoteOutcome};
-use crate::interface::{NotExecuted, Outcome, Output, Reply, Unknown};
+use crate::interface::{NotExecuted, Outcome, Output, Reply, Unknown, WaitsFor};
 use crate::raft::{Notice, Raft};
 use crate::types::{Index, Name, RequestId};
 

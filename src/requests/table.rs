@@ -2,14 +2,15 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::bulk::BulkLimits;
 use super::pending::{Pending, Proposals, RequestKey};
-use super::usage::{Usage, Usages, WaitsFor};
+use super::usage::{Usage, Usages};
 use crate::config::Config;
 use crate::delivery::SendWindows;
-use crate::interface::{AdminRequest, CommandId, Output, OutsideField};
+use crate::interface::{AdminRequest, CommandId, Output, OutsideField, WaitsFor};
 use crate::types::{
     Identity, Index, List, Name, RecentMap, RemoteCallId, RequestId, Sequence, SessionId,
 };
@@ -38,7 +39,7 @@ pub(crate) struct Requests {
     /// The events whose acknowledgement is outstanding.
     pub(super) send_windows: SendWindows<RequestKey>,
     /// The collections that are closed on this node.
-    pub(super) closed: BTreeSet<Name>,
+    pub(super) closed: Arc<BTreeSet<Name>>,
     /// The fields that were reported. Their names are constants of the program, so their number is bounded.
     pub(super) outside_fields: BTreeSet<OutsideField>,
     pub(super) is_stopped: bool,
@@ -128,7 +129,7 @@ impl Requests {
             remote_operations: BTreeSet::new(),
             remote_reads: RemoteReads::default(),
             send_windows: SendWindows::new(config),
-            closed: BTreeSet::new(),
+            closed: Arc::default(),
             outside_fields: BTreeSet::new(),
             is_stopped: false,
             latest_membership_request: None,

@@ -4,18 +4,7 @@
 //! only the requests that need it are refused.
 
 use crate::config::Config;
-
-/// What a request waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum WaitsFor {
-    /// The leader and a majority. They answer commands, linearizable reads and changes of the group
-    /// alike: either all of these requests complete, or none does.
-    Group,
-    /// An external store. Used by operations on remote maps, and by reads of them.
-    ExternalStore,
-    /// The subscribers of an event.
-    Subscribers,
-}
+use crate::interface::WaitsFor;
 
 /// The pending requests by what they wait for.
 #[derive(Debug)]

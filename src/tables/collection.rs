@@ -18,7 +18,7 @@ use crate::types::{
 };
 
 /// One collection.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Collection {
     pub(super) metadata: Metadata,
     /// Greater than all positions used so far.
@@ -141,6 +141,11 @@ impl<'a> CollectionRef<'a> {
     pub(crate) fn entry(self, key: &[u8]) -> Option<&'a KeyValue> {
         let slots = self.0.keyed()?;
         slots.get(slots.find(key)?).map(|slot| &slot.entry)
+    }
+
+    /// Returns whether an entry belongs to this owner. O(log n).
+    pub(crate) fn has_owner(self, owner: Owner) -> bool {
+        self.0.keyed().is_some_and(|slots| slots.first_of(owner).is_some())
     }
 
     /// Returns the lifetime of an entry.

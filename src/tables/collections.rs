@@ -6,6 +6,7 @@ use core::borrow::Borrow;
 use core::ops::Bound;
 
 use super::collection::{Collection, CollectionMut, CollectionRef, Edit};
+use super::directory::Directory;
 use super::discarded::Discarded;
 use super::frozen::{Moment, Next};
 use super::metadata::Metadata;
@@ -17,7 +18,7 @@ use crate::types::{Index, Lifetime, Name, SetDigest, Shape};
 /// All collections.
 #[derive(Debug)]
 pub(crate) struct Collections {
-    directory: BTreeMap<Name, Box<Collection>>,
+    directory: Directory,
     freeze: Option<Freeze>,
     /// The number of freezes so far.
     freezes: u64,
@@ -53,7 +54,7 @@ impl Collections {
     /// Creates a state without collections. Its hash tables depend on the seed, but nothing else.
     pub(crate) fn new(hash_seed: u64) -> Self {
         Self {
-            directory: BTreeMap::new(),
+            directory: Directory::default(),
             freeze: None,
             freezes: 0,
             hash_seed,
@@ -68,19 +69,21 @@ impl Collections {
     where
         Name: Borrow<N>,
     {
-        self.directory.get(name).map(|collection| CollectionRef(collection))
+        self.directory.get(name)
+    }
+
+    pub(crate) fn directory(&self) -> &Directory {
+        &self.directory
     }
 
     /// Returns the names, kinds and lengths, ordered by name.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Name, CollectionKind, u64)> {
-        let all = self.directory.iter();
-        all.map(|(name, found)| (name, found.metadata.kind, found.contents.len()))
+        self.directory.after(None).map(|(name, found)| (name, found.kind(), found.len()))
     }
 
     /// Returns the first collection after `name`, or the first of all.
     pub(crate) fn next_after(&self, name: Option<&Name>) -> Option<(&Name, CollectionRef<'_>)> {
-        let (name, collection) = self.directory.range::<Name, _>(after(name)).next()?;
-        Some((name, CollectionRef(collection)))
+        self.directory.after(name).next()
     }
 
     pub(crate) fn digest(&self) -> u64 {
@@ -115,7 +118,8 @@ impl Collections {
             None => {
                 let created = Collection::new(name, (Metadata::new(kind), 0), *hash_seed, *freezes);
                 digest.add(created.digest());
-                directory.entry(name.detached()).or_insert(Box::new(created))
+                directory.insert(name.detached(), created);
+                directory.get_mut(name).expect("it was just inserted")
             }
         };
         if collection.metadata.kind != kind {
@@ -152,7 +156,7 @@ impl Collections {
         match &mut self.freeze {
             Some(freeze) if freeze.needs(name, &collection) => {
                 collection.freeze(freeze.moment);
-                freeze.dropped.insert(name.clone(), collection);
+                freeze.dropped.insert(name.clone(), Box::new(collection));
             }
             Some(_) | None => collection.discard(&mut self.discarded),
         }
@@ -169,12 +173,12 @@ impl Collections {
         discarded.append(self.discarded);
         discarded.add(self.by_deadline);
         discarded.add(self.owners.into_names());
-        let mut collections = self.directory.into_values();
+        let mut collections = self.directory;
         let mut slots = Discarded::default();
         discarded.add_costs(core::iter::from_fn(move || {
             let mut budget = 1;
             if !slots.free(&mut budget) {
-                collections.next()?.discard(&mut slots);
+                collections.pop()?.discard(&mut slots);
             }
             Some(1)
         }));
@@ -197,19 +201,16 @@ impl Collections {
     pub(crate) fn next_frozen(&mut self, budget: &mut u64) -> Next<FrozenHeader> {
         let Some(freeze) = &mut self.freeze else { return Next::End };
         loop {
-            let range = || after(freeze.returned.as_ref());
-            let live = self.directory.range_mut::<Name, _>(range()).next();
-            let dropped = freeze.dropped.range_mut::<Name, _>(range()).next();
+            let returned = freeze.returned.as_ref();
+            let live = self.directory.after(returned).next().map(|(name, _)| name);
+            let dropped = freeze.dropped.range::<Name, _>(after(returned)).next();
+            let names = live.into_iter().chain(dropped.map(|(name, _)| name));
+            let Some(name) = names.min().cloned() else { return Next::End };
             // A live collection of the same name is a later one.
-            let is_live = |dropped: &Name| live.as_ref().is_some_and(|(name, _)| *name < dropped);
-            let (name, collection) = match dropped {
-                Some((name, dropped)) if !is_live(name) => (name, dropped),
-                Some(_) | None => match live {
-                    Some(live) => live,
-                    None => return Next::End,
-                },
+            let collection = match freeze.dropped.get_mut(&name) {
+                Some(dropped) => &mut **dropped,
+                None => self.directory.get_mut(&name).expect("it is listed"),
             };
-            let name = name.clone();
             if collection.created_after < freeze.moment.number {
                 let frozen = collection.freeze(freeze.moment);
                 let (metadata, next_position) = (frozen.metadata, frozen.next_position);
@@ -231,11 +232,11 @@ impl Collections {
         let Self { directory, freeze, discarded, .. } = self;
         let Some(freeze) = freeze else { return Next::End };
         let Some(name) = &freeze.returned else { return Next::End };
-        let dropped = freeze.dropped.get_mut(name);
+        let dropped = freeze.dropped.get_mut(name).map(|dropped| &mut **dropped);
         let Some(collection) = dropped.or_else(|| directory.get_mut(name)) else {
             return Next::End;
         };
-        let Collection { frozen, contents, .. } = &mut **collection;
+        let Collection { frozen, contents, .. } = collection;
         let Some(state) = frozen else { return Next::End };
         let next = state.next_slot(contents, budget);
         if matches!(next, Next::End) {
@@ -268,7 +269,7 @@ impl Collections {
     /// is valid.
     #[must_use]
     pub(crate) fn load(&mut self, name: Name, metadata: Metadata, next_position: u64) -> bool {
-        let is_next = self.directory.last_key_value().is_none_or(|(last, _)| *last < name);
+        let is_next = self.directory.last().is_none_or(|(last, _)| *last < name);
         let is_valid = is_next && next_position <= MAX_POSITIONS && self.is_last_complete();
         if is_valid {
             self.create(name, metadata, next_position);
@@ -278,20 +279,19 @@ impl Collections {
 
     /// Whether the collection that was loaded last can be complete.
     pub(crate) fn is_last_complete(&self) -> bool {
-        self.directory.last_key_value().is_none_or(|(_, last)| last.is_complete())
+        self.directory.last().is_none_or(|(_, last)| last.is_complete())
     }
 
     /// Returns the collection that was loaded last.
     pub(crate) fn last_loaded(&self) -> Option<(&Name, CollectionKind)> {
-        self.directory.last_key_value().map(|(name, found)| (name, found.metadata.kind))
+        self.directory.last().map(|(name, found)| (name, found.metadata.kind))
     }
 
     /// Sets the shape of the collection that was loaded last, which has no slots yet. Returns whether
     /// this is valid.
     #[must_use]
     pub(crate) fn load_shape(&mut self, shape: Shape) -> bool {
-        let Some(mut last) = self.directory.last_entry() else { return false };
-        let collection = last.get_mut();
+        let Some((_, collection)) = self.directory.last_mut() else { return false };
         let is_valid = collection.shape.is_none() && collection.contents.len() == 0;
         if is_valid {
             self.digest.remove(collection.digest());
@@ -305,17 +305,16 @@ impl Collections {
     /// is valid.
     #[must_use]
     pub(crate) fn load_slot(&mut self, slot: SnapshotSlot) -> bool {
-        let Some(mut last) = self.directory.last_entry() else { return false };
-        let collection = last.get_mut();
+        let Some((name, collection)) = self.directory.last_mut() else { return false };
         self.digest.remove(collection.digest());
         let deadline = collection.contents.first_deadline();
         let lifetime = slot.lifetime;
         let is_valid = collection.load_slot(slot);
         self.digest.add(collection.digest());
         let loaded = collection.contents.first_deadline();
-        list_deadline(&mut self.by_deadline, last.key(), deadline, loaded);
+        list_deadline(&mut self.by_deadline, name, deadline, loaded);
         if is_valid {
-            self.owners.on_changed(last.key(), Lifetime::Unlimited, lifetime);
+            self.owners.on_changed(name, Lifetime::Unlimited, lifetime);
         }
         is_valid
     }
@@ -324,7 +323,7 @@ impl Collections {
         let header = (metadata, next_position);
         let collection = Collection::new(&name, header, self.hash_seed, self.freezes);
         self.digest.add(collection.digest());
-        self.directory.insert(name, Box::new(collection));
+        self.directory.insert(name, collection);
     }
 }
 
@@ -370,7 +369,7 @@ impl Collections {
         let mut digest = SetDigest::default();
         let mut by_deadline = BTreeSet::new();
         let mut owners = Owners::default();
-        for (name, collection) in &self.directory {
+        for (name, CollectionRef(collection)) in self.directory.after(None) {
             collection.check();
             digest.add(collection.digest());
             let deadline = collection.contents.first_deadline();

@@ -11,7 +11,7 @@ use crate::types::{Bytes, Digest, Element, Index, Lifetime, Owner};
 /// The slots of one collection.
 ///
 /// Each has a position. Positions increase, and are not reused.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Contents {
     Keyed(KeyedSlots),
     /// The values of a kind without keys. They are added at the end and removed at the front.

@@ -3,11 +3,10 @@
 //! Freezing copies nothing. A slot that was written since the freeze has a later version. So before
 //! a slot with an earlier version changes, its contents are saved, once.
 
-use alloc::collections::BTreeMap;
-
 use super::contents::{Contents, Cursor};
 use super::discarded::Discarded;
 use super::metadata::Metadata;
+use super::paged_map::PagedMap;
 use super::snapshot_slot::SnapshotSlot;
 use crate::types::{Index, Shape};
 
@@ -21,7 +20,7 @@ pub(super) struct Moment {
 }
 
 /// The frozen state of one collection that has changed since, or is being returned.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct FrozenCollection {
     pub(super) moment: Moment,
     pub(super) metadata: Metadata,
@@ -33,7 +32,7 @@ pub(super) struct FrozenCollection {
     next: Cursor,
     position: u64,
     /// The slots that have changed since, as they were, by position.
-    changed: BTreeMap<u64, SnapshotSlot>,
+    changed: PagedMap<u64, SnapshotSlot>,
 }
 
 /// The next part of the frozen state.
@@ -59,7 +58,7 @@ impl FrozenCollection {
             cleared: None,
             next: contents.start(),
             position: 0,
-            changed: BTreeMap::new(),
+            changed: PagedMap::default(),
         }
     }
 
@@ -99,7 +98,7 @@ impl FrozenCollection {
     /// Returns the next slot. Skipping a slot reduces `budget` by one.
     pub(super) fn next_slot(&mut self, live: &Contents, budget: &mut u64) -> Next<SnapshotSlot> {
         let contents = self.cleared.as_ref().unwrap_or(live);
-        let changed = self.changed.first_key_value().map(|(position, _)| *position);
+        let changed = self.changed.first().map(|(position, _)| *position);
         while let Some((slot, next)) = contents.snapshot_slot(self.next) {
             let position = slot.position;
             // Slots from `next_position` on are later than the freeze.
@@ -126,7 +125,10 @@ impl FrozenCollection {
     }
 
     pub(super) fn discard(self, discarded: &mut Discarded) {
-        discarded.add(self.changed);
+        let mut changed = self.changed;
+        if !changed.is_empty() {
+            discarded.add_costs(core::iter::from_fn(move || changed.free_page()));
+        }
         if let Some(contents) = self.cleared {
             contents.discard(discarded);
         }

@@ -4,17 +4,18 @@
 //! takes its place. Links between them contain the order of insertion. An index finds the slot of a
 //! key.
 
-use alloc::collections::BTreeMap;
+use core::ops::Bound;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::lifetimes::Lifetimes;
+use super::paged_map::PagedMap;
 use super::pages::{Pages, Place};
 use super::snapshot_slot::SnapshotSlot;
 use crate::types::{Bytes, Index, KeyValue, Lifetime, Owner};
 
 /// The slots of a collection with keys.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct KeyedSlots {
     slots: Pages<KeyedSlot>,
     index: KeyIndex,
@@ -24,7 +25,7 @@ pub(super) struct KeyedSlots {
 }
 
 /// An entry, and its neighbours.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct KeyedSlot {
     pub(super) entry: KeyValue,
     /// The log entry that last wrote the value.
@@ -42,15 +43,15 @@ pub(super) struct KeyedSlot {
 }
 
 /// Finds slots by key.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum KeyIndex {
     Hashed(Buckets),
     /// Also finds the slots whose keys have a common prefix.
-    Ordered(BTreeMap<Bytes, Place>),
+    Ordered(PagedMap<Bytes, Place>),
 }
 
 /// A hash table that grows by one bucket at a time (linear hashing), so that no insertion is slow.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Buckets {
     /// The first slot of each bucket.
     first: Pages<Place>,
@@ -70,7 +71,7 @@ pub(super) struct Removed {
 impl KeyedSlots {
     pub(super) fn new(seed: u64, is_ordered: bool) -> Self {
         let index = if is_ordered {
-            KeyIndex::Ordered(BTreeMap::new())
+            KeyIndex::Ordered(PagedMap::default())
         } else {
             KeyIndex::Hashed(Buckets { first: Pages::new(), seed })
         };
@@ -150,7 +151,9 @@ impl KeyedSlots {
         };
         let found = places.into_iter().flat_map(move |places| {
             let prefix = prefix.clone();
-            places.range(prefix.clone()..).take_while(move |(key, _)| key.starts_with(&prefix))
+            places
+                .iter_from(Bound::Included(&prefix))
+                .take_while(move |(key, _)| key.starts_with(&prefix))
         });
         found.map(|(_, place)| &self.slots[at(*place)])
     }
@@ -191,7 +194,6 @@ impl KeyedSlots {
             debug_assert_eq!(slot.entry, entry, "a position and a version determine an entry");
             if let KeyIndex::Ordered(places) = &mut self.index {
                 // Its key shares the memory of the slot.
-                places.remove(entry.key());
                 places.insert(entry.to_bytes().0, place);
             }
             slot.entry = entry;
@@ -289,15 +291,11 @@ impl KeyedSlots {
     /// Frees some slots, and returns how many. The rest is no longer usable.
     pub(super) fn free_some(&mut self) -> Option<u64> {
         if let KeyIndex::Ordered(places) = &mut self.index
-            && places.pop_first().is_some()
+            && let Some(freed) = places.free_page()
         {
-            return Some(1);
+            return Some(freed);
         }
-        if self.lifetimes.free_one() {
-            return Some(1);
-        }
-        let page = self.slots.pop_page()?;
-        Some(page.len() as u64)
+        self.lifetimes.free_some().or_else(|| Some(self.slots.pop_page()?.len() as u64))
     }
 }
 
@@ -430,7 +428,7 @@ impl KeyedSlots {
         assert_eq!((self.last, count), (previous, self.slots.len()));
         self.lifetimes.check(|place| self.get(place).map(|slot| slot.position));
         match &self.index {
-            KeyIndex::Ordered(places) => assert_eq!(places.len(), count),
+            KeyIndex::Ordered(places) => assert_eq!(places.iter().count(), count),
             KeyIndex::Hashed(buckets) => assert!(buckets.first.len() >= count),
         }
     }

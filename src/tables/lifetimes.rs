@@ -1,20 +1,20 @@
 //! The lifetimes of the entries that are removed by themselves.
 
-use alloc::collections::BTreeMap;
 use core::ops::Bound;
 
+use super::paged_map::PagedMap;
 use super::pages::Place;
 use crate::types::{Lifetime, Owner};
 
 /// The limited lifetimes of the slots of one collection.
 ///
 /// Slots with an unlimited lifetime cost nothing.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Lifetimes {
     /// By the position of the slot.
-    by_position: BTreeMap<u64, Lifetime>,
+    by_position: PagedMap<u64, Lifetime>,
     /// The place of each slot, by its lifetime and position. Those with a deadline come first.
-    places: BTreeMap<(Lifetime, u64), Place>,
+    places: PagedMap<(Lifetime, u64), Place>,
 }
 
 impl Lifetimes {
@@ -52,13 +52,14 @@ impl Lifetimes {
 
     /// Returns the earliest deadline, and the place of its slot.
     pub(super) fn first_deadline(&self) -> Option<(u64, Place)> {
-        let ((lifetime, _), place) = self.places.first_key_value()?;
+        let ((lifetime, _), place) = self.places.first()?;
         Some((lifetime.deadline()?, *place))
     }
 
     /// Returns the place of the first slot that belongs to this owner.
     pub(super) fn first_of(&self, owner: Owner) -> Option<Place> {
-        let ((lifetime, _), place) = self.places.range((Lifetime::Owned(owner), 0)..).next()?;
+        let ((lifetime, _), place) =
+            self.places.iter_from(Bound::Included(&(Lifetime::Owned(owner), 0))).next()?;
         (*lifetime == Lifetime::Owned(owner)).then_some(*place)
     }
 
@@ -66,23 +67,21 @@ impl Lifetimes {
     pub(super) fn owners(&self) -> impl Iterator<Item = Owner> {
         let mut next = (Lifetime::Until(u64::MAX), u64::MAX);
         core::iter::from_fn(move || {
-            let after = (Bound::Excluded(next), Bound::Unbounded);
-            let ((lifetime, _), _) = self.places.range(after).next()?;
+            let ((lifetime, _), _) = self.places.iter_from(Bound::Excluded(&next)).next()?;
             next = (*lifetime, u64::MAX);
             lifetime.owner()
         })
     }
 
-    /// Frees one lifetime. Returns whether there was one.
-    pub(super) fn free_one(&mut self) -> bool {
-        self.by_position.pop_first();
-        self.places.pop_first().is_some()
+    /// Frees some lifetimes, and returns how many.
+    pub(super) fn free_some(&mut self) -> Option<u64> {
+        self.by_position.free_page().max(self.places.free_page())
     }
 
     #[cfg(test)]
     pub(super) fn check(&self, position: impl Fn(Place) -> Option<u64>) {
-        assert_eq!(self.by_position.len(), self.places.len());
-        for ((lifetime, at), place) in &self.places {
+        assert_eq!(self.by_position.iter().count(), self.places.iter().count());
+        for ((lifetime, at), place) in self.places.iter() {
             assert_eq!(self.by_position.get(at), Some(lifetime));
             assert_eq!(position(*place), Some(*at));
         }

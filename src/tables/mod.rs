@@ -3,11 +3,15 @@
 //! No operation takes longer the more data there is, and no table stalls a step when it grows. The
 //! state can be frozen, so that a snapshot is written while commands are applied.
 //!
+//! Clones share their pages, so that other threads can read an earlier state. The first write to a
+//! shared collection copies its lists of pages.
+//!
 //! Start with `collections.rs`.
 
 mod collection;
 mod collections;
 mod contents;
+mod directory;
 mod discarded;
 mod frozen;
 mod keyed_entries;
@@ -15,6 +19,7 @@ mod keyed_slots;
 mod lifetimes;
 pub(crate) mod metadata;
 mod owners;
+mod paged_map;
 mod pages;
 mod snapshot_slot;
 #[cfg(test)]
@@ -23,6 +28,7 @@ pub(crate) mod testing;
 pub(crate) use self::collection::{CollectionMut, CollectionRef, Edit};
 pub(crate) use self::collections::{Collections, FrozenHeader};
 pub(crate) use self::contents::{Cursor, Slot};
+pub(crate) use self::directory::Directory;
 pub(crate) use self::discarded::Discarded;
 pub(crate) use self::frozen::Next;
 pub(crate) use self::metadata::Metadata;

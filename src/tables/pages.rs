@@ -1,13 +1,16 @@
 //! Lists that grow without copying their elements: copying a large list would stall a single step.
+//!
+//! Clones share their pages. A write copies only the page that it changes.
 
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A list whose elements are in pages of equal size.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Pages<T> {
     /// All pages are full, except the last.
-    pages: Vec<Vec<T>>,
+    pages: Vec<Arc<Vec<T>>>,
     len: usize,
 }
 
@@ -15,14 +18,14 @@ pub(crate) struct Pages<T> {
 pub(super) type Place = u32;
 
 /// A queue whose elements are in pages of equal size.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct PagedQueue<T> {
     /// All pages are full, except the first and the last.
-    pages: VecDeque<VecDeque<T>>,
+    pages: VecDeque<Arc<VecDeque<T>>>,
     len: usize,
 }
 
-impl<T> Pages<T> {
+impl<T: Clone> Pages<T> {
     pub(crate) const fn new() -> Self {
         Self { pages: Vec::new(), len: 0 }
     }
@@ -33,13 +36,13 @@ impl<T> Pages<T> {
 
     pub(crate) fn push(&mut self, element: T) {
         match self.pages.last_mut() {
-            Some(last) if last.len() < PAGE => last.push(element),
+            Some(last) if last.len() < PAGE => Arc::make_mut(last).push(element),
             // A short list is not worth a whole page.
-            None => self.pages.push(Vec::from([element])),
+            None => self.pages.push(Arc::new(Vec::from([element]))),
             Some(_) => {
                 let mut page = Vec::with_capacity(PAGE);
                 page.push(element);
-                self.pages.push(page);
+                self.pages.push(Arc::new(page));
             }
         }
         self.len += 1;
@@ -47,7 +50,7 @@ impl<T> Pages<T> {
 
     /// Removes an element, and moves the last one to its place.
     pub(crate) fn swap_remove(&mut self, at: usize) -> T {
-        let last = self.pages.last_mut().expect("the list is not empty");
+        let last = Arc::make_mut(self.pages.last_mut().expect("the list is not empty"));
         let mut element = last.pop().expect("no page is empty");
         if last.is_empty() {
             self.pages.pop();
@@ -60,7 +63,7 @@ impl<T> Pages<T> {
     }
 
     /// Removes the last page.
-    pub(crate) fn pop_page(&mut self) -> Option<Vec<T>> {
+    pub(crate) fn pop_page(&mut self) -> Option<Arc<Vec<T>>> {
         let page = self.pages.pop()?;
         self.len -= page.len();
         Some(page)
@@ -75,13 +78,13 @@ impl<T> core::ops::Index<usize> for Pages<T> {
     }
 }
 
-impl<T> core::ops::IndexMut<usize> for Pages<T> {
+impl<T: Clone> core::ops::IndexMut<usize> for Pages<T> {
     fn index_mut(&mut self, at: usize) -> &mut T {
-        &mut self.pages[at / PAGE][at % PAGE]
+        &mut Arc::make_mut(&mut self.pages[at / PAGE])[at % PAGE]
     }
 }
 
-impl<T> PagedQueue<T> {
+impl<T: Clone> PagedQueue<T> {
     pub(crate) const fn new() -> Self {
         Self { pages: VecDeque::new(), len: 0 }
     }
@@ -100,21 +103,21 @@ impl<T> PagedQueue<T> {
 
     pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {
         match at.checked_sub(self.pages.front()?.len()) {
-            None => self.pages.front_mut()?.get_mut(at),
-            Some(rest) => self.pages.get_mut(1 + rest / PAGE)?.get_mut(rest % PAGE),
+            None => Arc::make_mut(self.pages.front_mut()?).get_mut(at),
+            Some(rest) => Arc::make_mut(self.pages.get_mut(1 + rest / PAGE)?).get_mut(rest % PAGE),
         }
     }
 
     pub(crate) fn push_back(&mut self, element: T) {
         match self.pages.back_mut() {
-            Some(last) if last.len() < PAGE => last.push_back(element),
-            Some(_) | None => self.pages.push_back(VecDeque::from([element])),
+            Some(last) if last.len() < PAGE => Arc::make_mut(last).push_back(element),
+            Some(_) | None => self.pages.push_back(Arc::new(VecDeque::from([element]))),
         }
         self.len += 1;
     }
 
     pub(crate) fn pop_front(&mut self) -> Option<T> {
-        let first = self.pages.front_mut()?;
+        let first = Arc::make_mut(self.pages.front_mut()?);
         let element = first.pop_front();
         if first.is_empty() {
             self.pages.pop_front();
@@ -124,7 +127,7 @@ impl<T> PagedQueue<T> {
     }
 
     /// Removes the last page.
-    pub(crate) fn pop_page(&mut self) -> Option<VecDeque<T>> {
+    pub(crate) fn pop_page(&mut self) -> Option<Arc<VecDeque<T>>> {
         let page = self.pages.pop_back()?;
         self.len -= page.len();
         Some(page)

@@ -73,6 +73,15 @@ impl<'a, T, C> JobsView<'a, T, C> {
         })
     }
 
+    /// Returns the first attempt of a claim that has not ended, and its remaining time. Decodes no value.
+    /// O(log n).
+    #[must_use]
+    pub fn attempt(&self, claim: JobClaim) -> Option<(JobReceipt, Ticks)> {
+        let job = *read::<Vec<JobId>>(self.jobs?, &Key::Claim(claim))?.first()?;
+        let deadline = self.jobs?.lifetime(&Key::Job(job).encode())?.deadline()?;
+        Some((JobReceipt { claim, job }, Ticks::new(deadline.saturating_sub(self.time))))
+    }
+
     /// Returns whether a claim waits for jobs. O(log n).
     #[must_use]
     pub fn is_waiting(&self, claim: JobClaim) -> bool {

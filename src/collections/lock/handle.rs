@@ -97,6 +97,20 @@ pub enum LockEvent<T> {
     },
 }
 
+impl LockRequest {
+    /// Returns the request that the log entry with this index has made.
+    #[must_use]
+    pub fn at(index: Index) -> Self {
+        Self(index)
+    }
+
+    /// Returns the index of the log entry that has made the request.
+    #[must_use]
+    pub fn index(self) -> Index {
+        self.0
+    }
+}
+
 impl<T, C> Lock<T, C> {
     /// Returns a handle of the lock with this name.
     ///

@@ -1,0 +1,45 @@
+//! The components of a node that can be stepped.
+
+use crate::commands::Calls;
+use crate::config::Config;
+use crate::delivery::ReceiveWindows;
+use crate::raft::Raft;
+use crate::remote::RemoteExecutor;
+use crate::replica::{Applied, StateMachine};
+use crate::requests::Requests;
+
+#[derive(Debug)]
+pub(super) struct Engine {
+    pub(super) raft: Raft,
+    pub(super) requests: Requests,
+    pub(super) state: StateMachine,
+    /// The result of the last applied entry.
+    pub(super) applied: Applied,
+    pub(super) execution: RemoteExecutor,
+    pub(super) calls: Calls,
+    pub(super) receive_windows: ReceiveWindows,
+    /// Whether the application was last informed that it can use its locks.
+    pub(super) locks_confirmed: bool,
+    pub(super) verbose: bool,
+    pub(super) now: u64,
+    /// Ticks that were received but not processed yet.
+    pub(super) remaining_ticks: u64,
+}
+
+impl Engine {
+    pub(super) fn new(config: &Config, raft: Raft) -> Self {
+        Self {
+            requests: Requests::new(config, raft.identity()),
+            state: StateMachine::new(config),
+            applied: Applied::default(),
+            execution: RemoteExecutor::new(config),
+            calls: Calls::default(),
+            receive_windows: ReceiveWindows::new(config),
+            raft,
+            locks_confirmed: false,
+            verbose: config.verbose,
+            now: 0,
+            remaining_ticks: 0,
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Where local reads get their data: from a node that runs, or from its state at one moment.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
+
+use super::engine::Engine;
+use crate::collections::{LocalProcess, emitter, jobs};
+use crate::commands::CollectionKind;
+use crate::interface::{CollectionStatus, Status};
+use crate::tables::Directory;
+use crate::types::{Configuration, Name, Ticks};
+
+#[derive(Debug)]
+pub(super) enum Source {
+    Engine(Box<Engine>),
+    Captured(Box<Captured>),
+}
+
+#[derive(Debug)]
+pub(super) struct Captured {
+    directory: Directory,
+    /// As of the last applied entry.
+    members: Arc<Configuration>,
+    /// `None` if all collections are closed.
+    closed: Option<Arc<BTreeSet<Name>>>,
+    status: Status,
+    uptime: Ticks,
+    locks_confirmed_for: Ticks,
+}
+
+impl Captured {
+    pub(super) fn without_locks(self) -> Self {
+        Self { locks_confirmed_for: Ticks::ZERO, ..self }
+    }
+}
+
+impl Source {
+    pub(super) fn capture(&self) -> Captured {
+        Captured {
+            directory: self.directory().clone(),
+            members: Arc::clone(self.members()),
+            closed: self.closed().cloned(),
+            status: self.status(),
+            uptime: self.uptime(),
+            locks_confirmed_for: self.locks_confirmed_for(),
+        }
+    }
+
+    pub(super) fn collections(&self) -> impl Iterator<Item = CollectionStatus<'_>> {
+        self.directory().after(None).map(|(name, found)| {
+            let kind = found.kind();
+            let len = if kind == CollectionKind::Emitter {
+                emitter::state::len(found, self.members())
+            } else if kind == CollectionKind::Jobs {
+                jobs::slots::len(found)
+            } else {
+                found.len()
+            };
+            let closed = self.closed().is_none_or(|closed| closed.contains(name));
+            CollectionStatus { name: name.as_str(), kind, len, closed }
+        })
+    }
+
+    pub(super) fn owns_any(&self, kind: CollectionKind) -> bool {
+        let owner = self.process().identity.into();
+        self.directory().after(None).any(|(_, it)| it.kind() == kind && it.has_owner(owner))
+    }
+
+    pub(super) fn process(&self) -> LocalProcess {
+        let (identity, group) = match self {
+            Self::Engine(engine) => (engine.raft.identity(), engine.raft.group()),
+            Self::Captured(captured) => (captured.status.identity, captured.status.group),
+        };
+        LocalProcess { identity, group, is_confirmed: self.locks_confirmed_for() > Ticks::ZERO }
+    }
+
+    pub(super) fn directory(&self) -> &Directory {
+        match self {
+            Self::Engine(engine) => engine.state.store().directory(),
+            Self::Captured(captured) => &captured.directory,
+        }
+    }
+
+    pub(super) fn members(&self) -> &Arc<Configuration> {
+        match self {
+            Self::Engine(engine) => engine.state.store().shared_members(),
+            Self::Captured(captured) => &captured.members,
+        }
+    }
+
+    pub(super) fn time(&self) -> u64 {
+        match self {
+            Self::Engine(engine) => engine.state.store().time(),
+            Self::Captured(captured) => captured.status.time.get(),
+        }
+    }
+
+    pub(super) fn status(&self) -> Status {
+        match self {
+            Self::Engine(engine) => engine.current_status(),
+            Self::Captured(captured) => captured.status.clone(),
+        }
+    }
+
+    pub(super) fn idle_ticks(&self) -> Ticks {
+        match self {
+            Self::Engine(engine) => engine.idle_ticks(),
+            Self::Captured(captured) => captured.status.idle_ticks,
+        }
+    }
+
+    pub(super) fn uptime(&self) -> Ticks {
+        match self {
+            Self::Engine(engine) => Ticks::new(engine.now),
+            Self::Captured(captured) => captured.uptime,
+        }
+    }
+
+    pub(super) fn schema_version(&self) -> u32 {
+        match self {
+            Self::Engine(engine) => engine.raft.schema_version(),
+            Self::Captured(captured) => captured.status.schema_version,
+        }
+    }
+
+    pub(super) fn locks_confirmed_for(&self) -> Ticks {
+        match self {
+            Self::Engine(engine) => Ticks::new(engine.raft.confirmed_for(engine.lock_timeout())),
+            Self::Captured(captured) => captured.locks_confirmed_for,
+        }
+    }
+
+    pub(super) fn closed(&self) -> Option<&Arc<BTreeSet<Name>>> {
+        match self {
+            Self::Engine(engine) => engine.requests.closed(),
+            Self::Captured(captured) => captured.closed.as_ref(),
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! The collections by name.
+
+use alloc::sync::Arc;
+use core::borrow::Borrow;
+use core::ops::Bound;
+
+use super::collection::{Collection, CollectionRef};
+use super::paged_map::PagedMap;
+use crate::types::Name;
+
+/// The collections by name. A clone takes constant time, and later writes do not change it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Directory(Arc<PagedMap<Name, Arc<Collection>>>);
+
+impl Directory {
+    pub(crate) fn get<N: Ord + ?Sized>(&self, name: &N) -> Option<CollectionRef<'_>>
+    where
+        Name: Borrow<N>,
+    {
+        self.0.get(name).map(|collection| CollectionRef(collection))
+    }
+
+    /// Iterates over the collections after `name`, or over all, ordered by name.
+    pub(crate) fn after<'a>(
+        &'a self,
+        name: Option<&Name>,
+    ) -> impl Iterator<Item = (&'a Name, CollectionRef<'a>)> + use<'a> {
+        let start = name.map_or(Bound::Unbounded, Bound::Excluded);
+        self.0.iter_from(start).map(|(name, collection)| (name, CollectionRef(collection)))
+    }
+
+    pub(super) fn get_mut(&mut self, name: &Name) -> Option<&mut Collection> {
+        Arc::make_mut(&mut self.0).get_mut(name).map(Arc::make_mut)
+    }
+
+    pub(super) fn last(&self) -> Option<(&Name, &Collection)> {
+        self.0.last().map(|(name, collection)| (name, &**collection))
+    }
+
+    pub(super) fn last_mut(&mut self) -> Option<(&Name, &mut Collection)> {
+        Arc::make_mut(&mut self.0).last_mut().map(|(name, found)| (name, Arc::make_mut(found)))
+    }
+
+    pub(super) fn insert(&mut self, name: Name, collection: Collection) {
+        Arc::make_mut(&mut self.0).insert(name, Arc::new(collection));
+    }
+
+    pub(super) fn remove(&mut self, name: &Name) -> Option<Collection> {
+        Arc::make_mut(&mut self.0).remove(name).map(Arc::unwrap_or_clone)
+    }
+
+    pub(super) fn pop(&mut self) -> Option<Collection> {
+        Arc::make_mut(&mut self.0).pop_last().map(|(_, found)| Arc::unwrap_or_clone(found))
+    }
+}
