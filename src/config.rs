@@ -249,7 +249,7 @@ impl Config {
     /// |---|---|
     /// | 1 | those of the first release |
     /// | 2 | [`Schedule::every`](crate::Schedule::every) keeps the rhythm of the transaction that it replaces |
-    pub const LATEST_VERSION: u8 = 2;
+    pub const LATEST_VERSION: u8 = 3;
 
     /// Creates a configuration with default values.
     #[must_use]

@@ -28,8 +28,9 @@ pub use crate::collections::{
     Leases, LeasesView, Lock, LockEvent, LockHolder, LockRequest, LockView, Map, MapEvent, MapView,
     Page, Part, Postcard, Queue, QueueEvent, QueueView, Record, RecordEvent, RecordView, RemoteMap,
     RemoteMapEvent, RemoteMapView, Results, Schedule, ScheduleEvent, ScheduleView, StoredValue,
-    Ticket, Transaction, UncheckedRecord, Unreadable, ValueError, ViewError, change_members, join,
-    leave, open_session, ready, stop, submit, sync, transfer_leadership,
+    Ticket, Transaction, UncheckedRecord, Unreadable, ValueError, ViewError, change_members,
+    end_process, join, leave, open_session, ready, remove_owned_entries, stop, submit, sync,
+    transfer_leadership,
 };
 pub use crate::commands::{
     Answer, Change, CollectionKind, JobClaim, JobFailure, JobId, JobReceipt, JobState, Refusal,

@@ -1,10 +1,10 @@
-//! Calls that change the members or the leader of the group.
+//! Calls that concern the group or this process, and no single collection.
 
 use alloc::vec::Vec;
 
 use super::call::Call;
-use super::results::{index, nothing, session};
-use crate::commands::{Operation, Query};
+use super::results::{flag, index, nothing, session};
+use crate::commands::{Operation, ProcessCommand, Query};
 use crate::interface::{AdminRequest, NodeRequest, Request, RequestKind};
 use crate::types::{Index, MemberChange, NodeId, SessionId};
 
@@ -104,6 +104,40 @@ pub fn ready() -> Call<()> {
 /// [`Config::max_entry_bytes`](crate::Config).
 pub fn submit(payload: Vec<u8>) -> Call<Index> {
     Call::new(Request::command(Operation::Submit(payload.into())), index)
+}
+
+/// Ends the process run that executes this call, as if it had been silent for
+/// [`Config::lock_timeout`](crate::Config::lock_timeout).
+///
+/// The group releases its locks, ends its claims of jobs, removes its owned entries, and then executes the
+/// transactions that are scheduled for its end. The attempts at its jobs count as failed. Leases stay open.
+///
+/// **Stop using all locks and jobs of this process before the call**, and acquire none until its outcome
+/// is known. Another process may get them before this node reports their loss. After
+/// [`Unknown`](crate::Unknown), the call may still take effect; retry it [in a session](Call::in_session)
+/// through the same node.
+///
+/// The process may own new things afterwards. If it owned very much, the removal continues after the call.
+/// Until it is complete, the group refuses them with [`Refusal::ProcessEnded`](crate::Refusal).
+///
+/// Needs [format version 3](crate::NotExecuted::GroupTooOld).
+pub fn end_process() -> Call<()> {
+    Call::new(on_process(ProcessCommand::End), nothing)
+}
+
+/// Removes up to 256 entries of maps that the process run owns that executes this call. Returns whether
+/// any are left.
+///
+/// The events are the same as at the [end of the process](end_process). Its locks, claims and scheduled
+/// transactions remain.
+///
+/// Needs [format version 3](crate::NotExecuted::GroupTooOld).
+pub fn remove_owned_entries() -> Call<bool> {
+    Call::new(on_process(ProcessCommand::RemoveEntries), flag)
+}
+
+fn on_process(command: ProcessCommand) -> Request {
+    Request::command(Operation::Process { process: None, command })
 }
 
 /// Ends all pending requests of the node that executes this call, and rejects later ones with

@@ -68,6 +68,20 @@ pub(crate) enum Operation {
         command: CollectionCommand,
     },
     Transaction(TransactionCommand),
+    /// `process` is `None` until a node executes the request, whose process it is.
+    Process {
+        process: Option<Identity>,
+        command: ProcessCommand,
+    },
+}
+
+/// An operation on what a process run owns.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum ProcessCommand {
+    /// Ends it like [`Command::EndOwners`].
+    End,
+    /// Removes a limited number of its entries in maps.
+    RemoveEntries,
 }
 
 impl From<Malformed> for CommandError {
@@ -191,6 +205,7 @@ impl Operation {
             Self::Transaction(transaction) => {
                 transaction.commands.iter().any(|(_, command)| command.needs_time())
             }
+            Self::Process { command, .. } => *command == ProcessCommand::End,
             Self::OpenSession | Self::Submit(_) => false,
         }
     }
@@ -203,6 +218,7 @@ impl Operation {
                 let commands = transaction.commands.iter_mut();
                 commands.for_each(|(_, command)| command.set_owner(owner));
             }
+            Self::Process { process, .. } => *process = Some(owner),
             Self::OpenSession | Self::Submit(_) => {}
         }
     }
@@ -212,7 +228,7 @@ impl Operation {
         match self {
             Self::Collection { command, .. } => matches!(command, CollectionCommand::Schedule(_)),
             Self::Transaction(transaction) => transaction.schedules(),
-            Self::OpenSession | Self::Submit(_) => false,
+            Self::OpenSession | Self::Submit(_) | Self::Process { .. } => false,
         }
     }
 
@@ -224,7 +240,7 @@ impl Operation {
     /// Returns the size of its names, keys and values in bytes.
     pub(crate) fn size(&self) -> u64 {
         match self {
-            Self::OpenSession => 0,
+            Self::OpenSession | Self::Process { .. } => 0,
             Self::Submit(payload) => payload.len_u64(),
             Self::Collection { name, command } => name.len_u64() + command.size(),
             Self::Transaction(transaction) => transaction.size(),
@@ -234,7 +250,7 @@ impl Operation {
     /// Returns whether it uses the collection with this name.
     pub(crate) fn uses(&self, name: &Name) -> bool {
         match self {
-            Self::OpenSession | Self::Submit(_) => false,
+            Self::OpenSession | Self::Submit(_) | Self::Process { .. } => false,
             Self::Collection { name: used, .. } => used == name,
             Self::Transaction(transaction) => {
                 transaction.collections().any(|(used, _)| used == name)

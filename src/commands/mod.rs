@@ -22,11 +22,12 @@ mod remote_operation;
 mod schedule;
 mod size;
 mod transaction;
+mod versions;
 
 pub(crate) use self::answer::AnswerData;
 pub(crate) use self::change::ChangeKind;
 pub(crate) use self::collection_command::{CollectionCommand, Contents};
-pub(crate) use self::command::{Command, CommandError, Operation};
+pub(crate) use self::command::{Command, CommandError, Operation, ProcessCommand};
 pub(crate) use self::emitter::{EmitterChange, EmitterQuery, SubscriptionChange};
 pub(crate) use self::jobs::{JobOptions, JobsChange, JobsCommand, MAX_CLAIMED};
 pub(crate) use self::lease::{LeaseChange, LeaseCommand};

@@ -108,6 +108,17 @@ pub enum NotExecuted {
     DiskStalled,
     /// This node was removed from its group. `hamok-tokio` returns this in place of `NoLeader`.
     Removed,
+    /// The call needs a later format version than the group uses. The group changes to a version once all
+    /// members respond and [support](crate::Config::newest_version) it.
+    ///
+    /// The call fails at once, unless the group may be about to change its version. It waits while this
+    /// node catches up, and until two election timeouts after a change of the leader or the members.
+    GroupTooOld {
+        /// The format version of the group.
+        version: u8,
+        /// The format version that the call needs.
+        needed: u8,
+    },
 }
 
 /// Why the result of a command is unknown.
@@ -173,6 +184,11 @@ impl fmt::Display for NotExecuted {
                 f.write_str("the disk of this node does not respond; use another node")
             }
             Self::Removed => f.write_str(REMOVED),
+            Self::GroupTooOld { version, needed } => write!(
+                f,
+                "the call needs format version {needed}, but the group uses {version}; \
+                 upgrade all members, and start or remove those that are down"
+            ),
             Self::Declined(reason) => write!(f, "declined: {reason}"),
             Self::Closed => f.write_str("the collection is closed on this node"),
             Self::Stopped => f.write_str("this node was stopped"),

@@ -199,6 +199,9 @@ impl fmt::Display for Request {
             RequestKind::Command { operation: Operation::Transaction(_), .. } => {
                 f.write_str("transaction")
             }
+            RequestKind::Command { operation: Operation::Process { .. }, .. } => {
+                f.write_str("removal of what this process owns")
+            }
             RequestKind::Read(query) | RequestKind::Ready(query) => match query.collection() {
                 Some(name) => write!(f, "read of {name:?}"),
                 None => f.write_str("synchronization"),

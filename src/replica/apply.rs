@@ -18,7 +18,8 @@ use crate::collections::record::state as record;
 use crate::collections::remote_map::state as remote_map;
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, Command, Contents,
-    JobsCommand, LeaseCommand, LockCommand, Operation, Refusal, RemoteCommand, RemoteOutcome,
+    JobsCommand, LeaseCommand, LockCommand, Operation, ProcessCommand, Refusal, RemoteCommand,
+    RemoteOutcome,
 };
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
@@ -176,7 +177,23 @@ impl Executor<'_> {
             }
             Operation::Collection { name, command } => self.edit_collection(name, command)?,
             Operation::Transaction(transaction) => Answer(self.run_transaction(transaction)?),
+            Operation::Process { process, command } => {
+                self.edit_process(process.ok_or(Refusal::NotAMember)?, *command)
+            }
         }))
+    }
+
+    fn edit_process(&mut self, process: Identity, command: ProcessCommand) -> Answer {
+        let changes = &mut self.applied.changes;
+        Answer(match command {
+            ProcessCommand::End => {
+                *changes = self.store.end_owners(self.index, &[process.into()]);
+                AnswerData::Nothing
+            }
+            ProcessCommand::RemoveEntries => {
+                AnswerData::Flag(self.store.remove_map_entries(self.index, process.into(), changes))
+            }
+        })
     }
 
     pub(super) fn edit_collection(

@@ -66,6 +66,29 @@ impl ReplicatedState {
         changes
     }
 
+    /// Removes a limited number of the entries that an owner has in maps. Returns whether any are left.
+    pub(super) fn remove_map_entries(
+        &mut self,
+        index: Index,
+        owner: Owner,
+        changes: &mut Vec<Change>,
+    ) -> bool {
+        let mut left = MAX_REMOVED;
+        while left > 0
+            && let Some(name) = self.map_of(owner).cloned()
+        {
+            left -= self.edit(index, &name, changes, |it| map::remove_owned(it, owner, left));
+        }
+        self.map_of(owner).is_some()
+    }
+
+    /// Returns a map that contains entries of this owner.
+    fn map_of(&self, owner: Owner) -> Option<&Name> {
+        let kind = |name: &Name| self.collection(name.as_str()).map(CollectionRef::kind);
+        let mut names = self.collections.owners().collections_of(owner);
+        names.find(|name| kind(name) == Some(CollectionKind::Map))
+    }
+
     /// Removes what the processes have owned that have ended. Returns how many steps are left.
     fn remove_ended(&mut self, index: Index, changes: &mut Vec<Change>) -> u64 {
         let mut left = MAX_REMOVED;

@@ -46,6 +46,11 @@ impl Requests {
             }
             // It was applied, and waits for an external store.
             Some(PendingKind::Command(command)) if command.remote_operation.is_some() => {}
+            Some(PendingKind::Command(command))
+                if command.operation.first_version() > raft.version() =>
+            {
+                self.wait_for_version(key, command.operation.first_version(), raft, now);
+            }
             Some(PendingKind::Command(_)) => self.forward_command(key, raft, store, now),
             // It waits for this index to be applied.
             Some(PendingKind::Read(read)) if read.index.is_some() => {}

@@ -35,6 +35,7 @@
 //! - Closing a collection and stopping the node concern only this node (`node_requests.rs`).
 //!
 //! The number and the size of the pending requests are limited (`usage.rs`).
+//! A command is only proposed if the group has its format version (`versions.rs`).
 
 mod admin_requests;
 mod applied;
@@ -51,6 +52,7 @@ mod replies;
 mod session;
 mod table;
 mod usage;
+mod versions;
 
 pub(crate) use self::table::Requests;
 pub(crate) use self::usage::WaitsFor;

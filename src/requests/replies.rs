@@ -14,6 +14,9 @@ use crate::types::{Index, Name, RequestId};
 impl Requests {
     /// Handles a reply of the leader or a change in the group.
     pub(crate) fn on_notice(&mut self, notice: Notice, raft: &Raft, now: u64) {
+        if matches!(notice, Notice::LeaderChanged | Notice::MembersChanged) {
+            self.group_changed_at = now;
+        }
         match notice {
             Notice::LeaderChanged => {
                 self.on_leader_changed(raft);

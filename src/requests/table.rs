@@ -49,6 +49,8 @@ pub(crate) struct Requests {
     /// Events to publish once this node is a member and knows the current subscriptions.
     pub(super) deferred_publishes: BTreeSet<RequestKey>,
     pub(super) applied: Index,
+    /// When the leader or the members last changed.
+    pub(super) group_changed_at: u64,
     /// No request ends or is forwarded again before this time.
     next_timer: u64,
     pub(super) next_key: u64,
@@ -69,6 +71,7 @@ pub(super) struct Limits {
     pub(super) remote_retry: u64,
     pub(super) max_remote_retry: u64,
     pub(super) bulk: BulkLimits,
+    pub(super) newest_version: u8,
 }
 
 /// The session of this node, for the commands that the application sends without one.
@@ -135,6 +138,7 @@ impl Requests {
             due: Vec::new(),
             deferred_publishes: BTreeSet::new(),
             applied: Index::ZERO,
+            group_changed_at: 0,
             next_timer: u64::MAX,
             next_key: RequestKey::SESSION.0 + 1,
             next_message: 1,
@@ -274,6 +278,7 @@ impl Limits {
             remote_retry: config.remote_retry.get(),
             max_remote_retry: config.max_remote_retry.get().max(config.remote_retry.get()),
             bulk: BulkLimits { keys: config.max_keys, values: config.max_values },
+            newest_version: config.newest_version,
         }
     }
 }

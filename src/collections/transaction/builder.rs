@@ -117,6 +117,7 @@ impl Transaction {
             Operation::Collection { .. }
             | Operation::Transaction(_)
             | Operation::OpenSession
+            | Operation::Process { .. }
             | Operation::Submit(_) => {
                 return Err(EncodeError::NotTransactional);
             }

@@ -1,0 +1,32 @@
+//! Keeps commands out of the log until the group has their format version.
+//!
+//! A node proposes such a command only after it has applied the change to that version. So the command
+//! follows the change in every log, and no member that lacks the version applies it.
+
+use super::pending::RequestKey;
+use super::table::Requests;
+use crate::interface::{NotExecuted, Outcome};
+use crate::raft::Raft;
+
+impl Requests {
+    /// Handles a command that needs a later version than this node has applied. It fails, unless the
+    /// group may have that version soon.
+    pub(super) fn wait_for_version(&mut self, key: RequestKey, needed: u8, raft: &Raft, now: u64) {
+        let may_follow = raft.configuration().version() >= needed || !self.is_settled(raft, now);
+        if self.limits.newest_version >= needed && may_follow {
+            return self.set_retry(key, Some(now.saturating_add(1)));
+        }
+        let reason = NotExecuted::GroupTooOld { version: raft.version(), needed };
+        self.finish(key, Outcome::NotExecuted(reason));
+    }
+
+    /// Returns whether a leader has had the time to raise the version, and this node to apply that. Every
+    /// group begins with version 1.
+    fn is_settled(&self, raft: &Raft, now: u64) -> bool {
+        let has_caught_up = raft.catch_up_index().is_some_and(|index| self.applied >= index);
+        let unchanged_for = now.saturating_sub(self.group_changed_at);
+        has_caught_up
+            && raft.leader().is_some()
+            && unchanged_for >= self.limits.retry.saturating_mul(2)
+    }
+}
