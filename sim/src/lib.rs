@@ -84,6 +84,8 @@ mod simulation;
 mod workload;
 mod world;
 
+pub use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe};
+
 pub use check::{check, check_with};
 pub use coverage::{Coverage, Mark, Reached};
 pub use exploration::{Bounds, Exploration, ExplorationReport, ExplorationVerdict, PathStep};

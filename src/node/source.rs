@@ -84,7 +84,7 @@ impl Source {
 
     pub(super) fn members(&self) -> &Arc<Configuration> {
         match self {
-            Self::Engine(engine) => engine.state.store().shared_members(),
+            Self::Engine(engine) => engine.state.store().members(),
             Self::Captured(captured) => &captured.members,
         }
     }

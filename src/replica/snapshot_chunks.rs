@@ -554,7 +554,7 @@ mod tests {
             prop_assert!(!store.is_frozen());
 
             let mut loaded = load(&written).expect("a valid snapshot");
-            loaded.set_members(log.last, reference.members().clone());
+            loaded.set_members(log.last, (**reference.members()).clone());
             assert_equal(&loaded, &reference);
             prop_assert_eq!(&chunks(&mut reference, chunk_bytes), &written);
             prop_assert_eq!(&chunks(&mut loaded, chunk_bytes), &written);

@@ -193,11 +193,7 @@ impl ReplicatedState {
     }
 
     /// Returns the members of the group, as of the last applied entry.
-    pub(crate) fn members(&self) -> &Configuration {
-        &self.members
-    }
-
-    pub(crate) fn shared_members(&self) -> &Arc<Configuration> {
+    pub(crate) fn members(&self) -> &Arc<Configuration> {
         &self.members
     }
 

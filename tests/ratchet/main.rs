@@ -65,14 +65,25 @@ fn the_simulator_imports_only_from_lower_layers() {
     check_layers("sim/src/", SIMULATOR);
 }
 
-fn check_layers(root: &str, layers: &[&[&str]]) {
-    let sources = sources();
+#[test]
+fn the_application_layer_and_the_servers_have_no_circles_of_imports() {
+    for root in ["app/src/", "tokio/src/"] {
+        assert_eq!(cycle(&imports_in(root, &sources())), None, "{root}");
+    }
+}
+
+fn imports_in<'a>(root: &str, sources: &'a [(String, String)]) -> Vec<Import<'a>> {
     let files: Vec<(&str, &str)> = sources
         .iter()
         .filter(|(path, _)| !is_for_tests(path))
         .filter_map(|(path, text)| Some((path.strip_prefix(root)?, code_of(text))))
         .collect();
-    let imports = imports_of(&files);
+    imports_of(&files)
+}
+
+fn check_layers(root: &str, layers: &[&[&str]]) {
+    let sources = sources();
+    let imports = imports_in(root, &sources);
     let upwards: Vec<String> =
         imports.iter().filter_map(|import| upward(root, import, layers)).collect();
     assert!(upwards.is_empty(), "imports from a higher or the same layer:\n{}", upwards.join("\n"));
@@ -142,7 +153,9 @@ fn documents_name_files_that_exist() {
     for document in ["README.md", "CONTRIBUTING.md", "tests/README.md"] {
         let text = fs::read_to_string(root.join(document)).expect("a document can be read");
         let named = text.split(['`', '(', ')', ' ', '\n']).filter(|word| {
-            ["src/", "sim/", "tests/", "examples/"].iter().any(|folder| word.starts_with(folder))
+            ["src/", "app/", "tokio/", "sim/", "tests/", "examples/"]
+                .iter()
+                .any(|folder| word.starts_with(folder))
                 && !word.contains('*')
         });
         let missing: Vec<&str> = named.filter(|path| !root.join(path).exists()).collect();
@@ -189,7 +202,7 @@ fn a_long_function_is_seen() {
 fn sources() -> Vec<(String, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files = Vec::new();
-    for folder in ["src", "sim/src", "tokio/src"] {
+    for folder in ["src", "app/src", "sim/src", "tokio/src"] {
         collect(&root.join(folder), &mut files);
     }
     assert!(files.len() > 40, "the sources were not found: {}", files.len());

@@ -12,10 +12,8 @@ use hamok::{Config, GroupId};
 use crate::network::Seeds;
 use crate::stores::{AnyStore, RemoteStore};
 use crate::tls::Tls;
-#[cfg(doc)]
-use crate::{Node, StartError};
 
-/// Configures and starts a [`Node`]. Created by [`Node::builder`].
+/// Configures and starts a [`Node`](crate::Node). Created by [`Node::builder`](crate::Node::builder).
 #[must_use = "the node starts with `start`"]
 pub struct Builder {
     pub(crate) address: String,
@@ -30,13 +28,15 @@ pub struct Builder {
     pub(crate) tick: Duration,
     pub(crate) configure: Option<Configure>,
     pub(crate) recover: Option<GroupId>,
+    pub(crate) shutdown_timeout: Duration,
+    pub(crate) stuck_after: Option<Duration>,
 }
 
 /// What a node does at its start if its stored data is damaged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OnDamage {
-    /// [`Builder::start`] returns [`StartError::Damaged`].
+    /// [`Builder::start`] returns [`StartError::Damaged`](crate::StartError::Damaged).
     #[default]
     Fail,
     /// The node keeps the damaged file as `log.damaged`, joins its group again without data, and
@@ -71,6 +71,8 @@ impl Builder {
             tick: Duration::from_millis(50),
             configure: None,
             recover: None,
+            shutdown_timeout: Duration::from_secs(5),
+            stuck_after: None,
         }
     }
 
@@ -140,7 +142,7 @@ impl Builder {
     ///
     /// A node that restarts receives its data from the group, as long as a majority keeps running
     /// and the node has other [seeds](Builder::seeds) than itself. Restart nodes one at a time, and
-    /// wait for [`Node::ready`] in between. If all nodes stop, the data is lost.
+    /// wait for [`Node::ready`](crate::Node::ready) in between. If all nodes stop, the data is lost.
     ///
     /// A node may restart with another address, if one of its seeds leads to a running member. It then
     /// takes the [seat](crate::identity) of the node that has ended.
@@ -203,6 +205,24 @@ impl Builder {
     /// nodes.
     pub fn tick(mut self, tick: Duration) -> Self {
         self.tick = tick.max(Duration::from_millis(1));
+        self
+    }
+
+    /// Sets how long [`Node::shutdown`](crate::Node::shutdown) and [`Node::leave`](crate::Node::leave) wait
+    /// for running jobs and for the guards of other tasks. Default 5 seconds.
+    pub fn shutdown_timeout(mut self, timeout: Duration) -> Self {
+        self.shutdown_timeout = timeout;
+        self
+    }
+
+    /// Gives up the jobs, locks and owned entries for which the application does nothing for this time.
+    /// At least 10 ms. By default, it keeps them as long as the process runs.
+    ///
+    /// Choose more than the longest computation of a job. [`keep_alive`](crate::AppNode::keep_alive)
+    /// lists the signs of life. The tokio runtime that starts the node calls it regularly, as long as it
+    /// runs tasks. Other programs call it themselves.
+    pub fn stuck_after(mut self, limit: Duration) -> Self {
+        self.stuck_after = Some(limit.max(Duration::from_millis(10)));
         self
     }
 

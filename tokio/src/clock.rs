@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use hamok::Ticks;
-use tokio::time::{Instant, sleep};
+use tokio::runtime::Handle;
+use tokio::time::Instant;
 
 /// Counts the ticks that a node has received.
 #[derive(Debug)]
@@ -32,8 +33,8 @@ impl Clock {
     }
 
     /// Returns the time at which the node will have received this number of further ticks.
-    pub(crate) fn after(&self, ticks: Ticks) -> Deadline {
-        Deadline(self.last + self.duration(ticks.get()))
+    pub(crate) fn after(&self, ticks: Ticks) -> Instant {
+        self.last + self.duration(ticks.get())
     }
 
     /// Returns the number of ticks since the last call, or `None` if the process was paused.
@@ -57,33 +58,31 @@ impl Clock {
     }
 }
 
-/// A time that also passes while the machine sleeps.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Deadline(Instant);
-
-impl Deadline {
-    pub(crate) fn now() -> Self {
-        Self(now())
-    }
-
-    pub(crate) fn has_passed(self) -> bool {
-        self.0 <= now()
-    }
-
-    /// Waits until the deadline has passed.
-    pub(crate) async fn passed(self) {
-        while !self.has_passed() {
-            sleep(self.0.saturating_duration_since(now()).min(WAKE_INTERVAL)).await;
-        }
-    }
+/// Returns the time of the current runtime, plus the sleep that it does not count.
+fn now() -> Instant {
+    with_sleep(Instant::now())
 }
 
-/// Returns the time of the runtime, plus the sleep that it does not count.
-fn now() -> Instant {
+/// Returns the time of a node on any thread. `test` is the runtime whose paused time it follows.
+pub(crate) fn now_in(test: Option<&Handle>) -> Instant {
+    let Some(_entered) = test.map(Handle::enter) else {
+        return with_sleep(Instant::from_std(std::time::Instant::now()));
+    };
+    now()
+}
+
+/// Returns whether a test has paused the time of the current runtime.
+pub(crate) fn is_paused() -> bool {
+    let (before, real) = (Instant::now(), std::time::Instant::now());
+    while real.elapsed().is_zero() {}
+    Instant::now() == before
+}
+
+fn with_sleep(time: Instant) -> Instant {
     let slept = slept();
     #[cfg(test)]
     let slept = slept + tests::SLEPT.get();
-    Instant::now() + slept
+    time + slept
 }
 
 /// Returns how long the machine has slept since the first call.
@@ -115,8 +114,6 @@ fn slept() -> Duration {
     Duration::ZERO
 }
 
-/// Timers stand still during sleep, so a task that waits for a deadline checks it this often.
-const WAKE_INTERVAL: Duration = Duration::from_millis(50);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[cfg(test)]
@@ -144,21 +141,23 @@ mod tests {
         let guard = node.lock(&LOCK, ()).await.expect("it is free");
         let is_confirmed = || node.read(|view| view.locks_confirmed_for() > Ticks::ZERO);
         assert!(guard.fence().is_some() && is_confirmed());
+        let mut slept = pin!(node.sleep(DAY / 2));
+        assert!(timeout(TICK, &mut slept).await.is_err());
         // The driver does not run before the checks.
         SLEPT.set(DAY);
         assert_eq!(guard.fence(), None);
         assert!(!is_confirmed());
+        let begun = Instant::now();
+        slept.await;
+        assert!(begun.elapsed() < 20 * TICK, "timers count the sleep, too");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn sleep_is_a_pause_and_ends_the_wait_for_a_deadline() {
+    async fn sleep_is_a_pause() {
         let mut clock = Clock::new(TICK, Ticks::new(5));
-        let mut passed = pin!(clock.after(Ticks::new(250)).passed());
-        assert!(timeout(TICK, &mut passed).await.is_err());
         SLEPT.set(DAY);
         assert_eq!(clock.elapsed(), None);
         assert_eq!(clock.plan(Ticks::new(3)) - Instant::now(), 3 * TICK);
-        assert!(timeout(WAKE_INTERVAL, passed).await.is_ok());
     }
 
     #[tokio::test(start_paused = true)]

@@ -3,63 +3,43 @@
 //! It collects everything that has arrived, passes it to the core node at once, and carries out the
 //! outputs. So the changes of many callers share one write, one sync and one message per member.
 
-use std::collections::BTreeMap;
-use std::io;
 use std::mem;
-use std::path::PathBuf;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::task::{Wake, Waker};
+use std::time::Duration;
 
-use hamok::{
-    Envelope, Event, Input, NodeId, NotExecuted, Output, RemoteCallId, RemoteResult, Reply,
-    Request, RequestId, Role, Ticks, WriteId,
-};
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
-use tokio::time::sleep_until;
+use futures_util::FutureExt;
+use hamok::{Event, Input, NodeId, Output, RemoteResult, Role, Ticks};
+use hamok_app::{Backend, Host as _};
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::{Clock, Deadline};
+use crate::clock::Clock;
 use crate::error::StopError;
+use crate::host::Host;
 use crate::identity::seats::Vacancies;
+use crate::message::Message;
 use crate::network::Network;
-use crate::replica::{Replica, Shared};
 use crate::report::Report;
 use crate::storage::Storage;
 use crate::stores::AnyStore;
 
-/// What the driver receives from other tasks and threads.
-#[derive(Debug)]
-pub(crate) enum Message {
-    Request(Request, ReplyTo),
-    /// A message from another node. The permit limits the memory of all that are waiting.
-    Receive(Envelope, OwnedSemaphorePermit),
-    /// This write and all earlier ones are durable.
-    Persisted(WriteId),
-    StorageFailed {
-        path: PathBuf,
-        error: io::Error,
-    },
-    /// The result of a call to the external store.
-    Remote(RemoteCallId, RemoteResult),
-    /// The process of another node has ended.
-    PeerEnded(NodeId),
-    /// A survey has ended. `contacts` are nodes that must learn the address of this one.
-    Surveyed {
-        contacts: Vec<NodeId>,
-    },
-}
-
-pub(crate) type ReplyTo = oneshot::Sender<Result<Reply, NotExecuted>>;
 /// How a node has ended, or `None` while it runs.
 pub(crate) type Ending = Option<Result<(), StopError>>;
 
 /// Runs a node. See the [module](self).
 #[derive(Debug)]
 pub(crate) struct Driver {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) host: Arc<Host>,
+    pub(crate) application: Application,
     pub(crate) messages: mpsc::Receiver<Message>,
     pub(crate) storage: Storage,
-    pub(crate) remote_store: Option<AnyStore>,
+    /// With the runtime for its calls.
+    pub(crate) remote_store: Option<(AnyStore, Handle)>,
     pub(crate) network: Network,
     pub(crate) clock: Clock,
     pub(crate) stop: CancellationToken,
@@ -71,65 +51,86 @@ pub(crate) struct Driver {
     pub(crate) work: Work,
 }
 
-/// The requests without a reply, and reused buffers.
+/// Reused buffers.
 #[derive(Debug, Default)]
 pub(crate) struct Work {
-    waiting: BTreeMap<RequestId, ReplyTo>,
-    last_request: u64,
     /// The former members that this leader does not greet.
     replaced: Vec<NodeId>,
     inputs: Vec<Input>,
     outputs: Vec<Output>,
 }
 
-/// The capacity of the driver's queue. Callers and connections wait while it is full.
+/// The capacity of the driver's queue. Connections wait while it is full.
 pub(crate) const MAX_MESSAGES: usize = 1024;
 
-/// Runs a node in the background, and returns how it ends.
-pub(crate) fn start(driver: Driver) -> watch::Receiver<Ending> {
-    let (ended, ending) = watch::channel(None);
-    let shared = Arc::clone(&driver.shared);
-    let driver = tokio::spawn(driver.run());
-    tokio::spawn(async move {
-        let result = driver.await.unwrap_or(Err(StopError::Panicked));
-        if let Err(error) = &result {
-            tracing::error!(%error, "the node has stopped");
+/// Timers stand still while the machine sleeps, so those of the application are checked this often.
+const TIMER_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The backend of the application layer. Its timers outlast the node.
+#[derive(Debug)]
+pub(crate) struct Application {
+    pub(crate) backend: Backend,
+    pub(crate) waker: Waker,
+    wakeup: Arc<Wakeup>,
+}
+
+#[derive(Debug, Default)]
+struct Wakeup(Notify);
+
+impl Wake for Wakeup {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
+    }
+}
+
+impl Application {
+    pub(crate) fn new(backend: Backend) -> Self {
+        let wakeup = Arc::<Wakeup>::default();
+        Self { backend, waker: Arc::clone(&wakeup).into(), wakeup }
+    }
+
+    fn alarm(&self, host: &Host) -> Option<Instant> {
+        let wait = self.backend.next_timer()?.saturating_sub(host.now());
+        Some(Instant::now() + wait.min(TIMER_INTERVAL))
+    }
+
+    async fn run_timers(mut self, host: &Host) {
+        loop {
+            drop(self.backend.advance(&self.waker));
+            let woken = self.wakeup.0.notified();
+            match self.alarm(host) {
+                _ if self.backend.is_unused() => return,
+                Some(alarm) => drop(timeout_at(alarm, woken).await),
+                None => woken.await,
+            }
         }
-        shared.lock().subscribers.close();
-        ended.send_replace(Some(result));
-    });
-    ending
+    }
 }
 
 impl Driver {
-    async fn run(mut self) -> Result<(), StopError> {
-        let result = self.run_until_stopped().await;
+    /// Runs the node, reports how it has ended, and returns when its last handle is dropped.
+    pub(crate) async fn run(mut self, report: impl FnOnce(Result<(), StopError>)) {
+        let result = AssertUnwindSafe(self.run_until_stopped()).catch_unwind().await;
         self.messages.close();
-        while let Ok(message) = self.messages.try_recv() {
-            if let Message::Request(_, reply) = message {
-                // The caller may have stopped waiting.
-                let _ = reply.send(Err(NotExecuted::Stopped));
-            }
-        }
-        self.give_up_locks();
+        // This ends all guards. The next process may start as soon as this one has closed the folder.
+        self.application.backend.stop();
         let has_left = self.network.context().has_left.load(Ordering::Relaxed);
         self.network.close().await;
-        result.and(self.storage.close(has_left).await)
-    }
-
-    /// The next process may start from the same folder as soon as this one has closed it.
-    fn give_up_locks(&self) {
-        let mut replica = self.shared.lock();
-        // The outputs are no longer carried out.
-        drop(replica.node.step(Input::Resumed));
-        replica.locks_until = Deadline::now();
+        drop(self.remote_store);
+        let result =
+            result.unwrap_or(Err(StopError::Panicked)).and(self.storage.close(has_left).await);
+        if let Err(error) = &result {
+            tracing::error!(%error, "the node has stopped");
+        }
+        report(result);
+        self.application.run_timers(&self.host).await;
     }
 
     async fn run_until_stopped(&mut self) -> Result<(), StopError> {
         let mut messages = Vec::with_capacity(MAX_MESSAGES);
         // The first step of a node requests its first write.
         let mut idle = Ticks::ZERO;
-        while !self.stop.is_cancelled() {
+        while !self.stop.is_cancelled() && !self.application.backend.is_unused() {
             let has_inputs = !self.work.inputs.is_empty();
             self.wait(&mut messages, if has_inputs { Ticks::ZERO } else { idle }).await;
             let ticks = self.clock.elapsed();
@@ -156,7 +157,7 @@ impl Driver {
     /// large snapshot.
     fn check_disk(&self) -> Result<(), StopError> {
         match self.storage.timeout_error() {
-            Some(error) if self.shared.lock().node.status().role == Role::Leader => Err(error),
+            Some(error) if self.host.shared.lock().node.status().role == Role::Leader => Err(error),
             Some(_) | None => Ok(()),
         }
     }
@@ -174,10 +175,14 @@ impl Driver {
             }
             return;
         }
+        let alarm = self.application.alarm(&self.host).map_or(alarm, |timer| timer.min(alarm));
+        // Other threads may make calls without a pause.
+        tokio::task::consume_budget().await;
         tokio::select! {
             biased;
             () = self.stop.cancelled() => {}
             _ = self.messages.recv_many(messages, MAX_MESSAGES) => {}
+            () = self.application.wakeup.0.notified() => {}
             () = sleep_until(alarm) => {}
         }
     }
@@ -185,12 +190,6 @@ impl Driver {
     fn accept(&mut self, message: Message) -> Result<(), StopError> {
         let work = &mut self.work;
         match message {
-            Message::Request(request, reply) => {
-                work.last_request += 1;
-                let id = RequestId::new(work.last_request);
-                work.waiting.insert(id, reply);
-                work.inputs.push(Input::Request(id, request));
-            }
             Message::Receive(envelope, _permit) => work.inputs.push(Input::Receive(envelope)),
             Message::Persisted(id) => {
                 self.storage.restart_timeout(Some(id));
@@ -202,7 +201,8 @@ impl Driver {
             }
             Message::PeerEnded(id) => {
                 work.inputs.push(Input::PeerEnded(id));
-                self.vacancies.on_peer_ended(id, &self.shared.lock().node.status().configuration);
+                self.vacancies
+                    .on_peer_ended(id, &self.host.shared.lock().node.status().configuration);
                 self.update_seats();
             }
             Message::Surveyed { contacts } => {
@@ -213,21 +213,17 @@ impl Driver {
         Ok(())
     }
 
-    /// Passes the inputs to the core node and publishes its events. Returns its idle time.
+    /// Passes the inputs and the calls to the core node. Returns its idle time.
     fn step(&mut self) -> Ticks {
         let Work { inputs, outputs, .. } = &mut self.work;
-        let mut replica = self.shared.lock();
-        let Replica { node, locks_until, subscribers } = &mut *replica;
+        let Application { backend, waker, .. } = &mut self.application;
+        inputs.extend(backend.advance(waker).map(|(id, request)| Input::Request(id, request)));
+        let mut replica = self.host.shared.lock();
+        let node = replica.for_step();
         self.network.context().links.before_step(node);
         node.step_all(inputs.drain(..), outputs);
-        *locks_until = self.clock.after(node.locks_confirmed_for());
-        // While the lock is held, so that readers know which changes the state contains.
-        for output in &*outputs {
-            if let Output::Event(event) = output {
-                subscribers.publish(event);
-            }
-        }
-        node.idle_ticks()
+        replica.locks_until = self.clock.after(node.locks_confirmed_for());
+        replica.node.idle_ticks()
     }
 
     fn carry_out(&mut self) -> Result<(), StopError> {
@@ -235,7 +231,7 @@ impl Driver {
         for output in outputs.drain(..) {
             match output {
                 Output::Persist(write) => {
-                    let durable = self.storage.persist(write);
+                    let durable = self.storage.persist(write, self.host.test.get().is_some());
                     self.work.inputs.extend(durable.map(Input::Persisted));
                 }
                 Output::Send(envelope) => {
@@ -244,16 +240,12 @@ impl Driver {
                         self.network.send(&envelope);
                     }
                 }
-                Output::Reply(reply) => {
-                    if let Some(caller) = self.work.waiting.remove(&reply.id()) {
-                        // The caller may have stopped waiting.
-                        let _ = caller.send(Ok(reply));
-                    }
-                }
+                Output::Reply(reply) => self.application.backend.on_reply(reply.id(), Some(reply)),
                 Output::Event(event) => self.on_event(&event)?,
                 Output::Remote(call) => match &self.remote_store {
-                    Some(store) => {
-                        store.perform(call, self.network.context().driver.clone());
+                    Some((store, runtime)) => {
+                        let runtime = self.host.test.get().unwrap_or(runtime);
+                        store.perform(call, runtime, self.network.context().driver.clone());
                     }
                     None => {
                         self.work.inputs.push(Input::Remote(call.id(), RemoteResult::Unanswered));
@@ -267,6 +259,7 @@ impl Driver {
 
     fn on_event(&mut self, event: &Event) -> Result<(), StopError> {
         let context = self.network.context();
+        self.application.backend.on_event(event);
         self.report.on_event(event, context);
         if let Event::GroupFounded { group } | Event::GroupJoined { group } = event {
             context.own().profile.group = Some(*group);
@@ -285,7 +278,7 @@ impl Driver {
     /// Marks the members whose seats are free when they are silent: those without a disk, and those
     /// whose address belongs to another member.
     fn update_seats(&mut self) {
-        let (context, status) = (self.network.context(), self.shared.lock().node.status());
+        let (context, status) = (self.network.context(), self.host.shared.lock().node.status());
         let (members, voters) = (&status.configuration, status.configuration.voters().count());
         // Servers of the first release do not report it. All usually run the same program.
         let usual = context.own().profile.has_disk;
@@ -296,7 +289,7 @@ impl Driver {
             (!has_disk || addresses.is_displaced(peer.id)).then_some((peer, expiry))
         });
         let replaceable: Vec<_> = replaceable.collect();
-        self.shared.lock().node.set_replaceable(replaceable);
+        self.host.shared.lock().node.set_replaceable(replaceable);
         self.work.replaced.clear();
         if status.role == Role::Leader && !self.greets_absent {
             let is_gone = |id: &NodeId| members.incarnations(*id).next().is_none();

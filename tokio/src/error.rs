@@ -77,6 +77,8 @@ pub enum StartError {
     /// Another process has the address of this node, or runs from a copy of its data. See
     /// [`identity`](crate::identity).
     Conflict(Problem),
+    /// The operating system did not provide a thread or its runtime.
+    Thread(io::Error),
 }
 
 /// Why a node ended without a request. Returned by [`Node::stopped`](crate::Node::stopped).
@@ -144,6 +146,7 @@ impl fmt::Display for StartError {
             }
             Self::NoSeeds => f.write_str("`max_servers` is more than 1, so call `seeds` as well"),
             Self::Conflict(problem) => problem.fmt(f),
+            Self::Thread(error) => write!(f, "cannot start a thread for the node: {error}"),
         }
     }
 }

@@ -37,13 +37,28 @@
 //! | change or read data, linearizably | [`Node::call`] with the methods of [`Map`], [`Queue`], [`Record`], [`Emitter`] and [`RemoteMap`] |
 //! | repeat a call until its outcome is known, without executing it twice | [`Node::retry`] |
 //! | read the data of this node at once | [`Node::read`] |
-//! | do something on one server at a time, elect a leader | [`Node::lock`] |
+//! | do something on one server at a time, elect a leader | [`Node::lock`], [`try_lock`](AppNode::try_lock) |
+//! | execute jobs | [`Node::work`], [`work_until`](AppNode::work_until) |
 //! | follow the changes of a collection | [`Node::changes`] |
 //! | receive published events | [`Node::emitted`] |
 //! | observe the leader and the members | [`Node::members`], [`Node::status`], [`Node::events`] |
-//! | test the same functions with [simulated faults](hamok::manual::simulator) | [`RunningNode`] |
+//! | test the same functions with [simulated faults](hamok::manual::simulator) | [`AppNode`] |
 //! | stop, or leave the group | [`Node::shutdown`], [`Node::leave`] |
 //! | exit when the disk is full | [`Node::stopped`] |
+//!
+//! # Threads
+//!
+//! A node has one thread for its timers and its network, and one for its disk. So the application can
+//! block all of its threads without causing an election or losing a lock. To limit how long a stuck
+//! application keeps its jobs, locks and owned entries, set [`Builder::stuck_after`]. The node does call
+//! the subscriber for `tracing`, so that must not block for long.
+//!
+//! The futures run on any executor; a tokio runtime that starts a node needs timers. Threads without an
+//! executor use [`Node::blocking_call`] and the methods beside it.
+//!
+//! If a test pauses tokio's time, the node runs in the runtime of the test and follows its clock. A write
+//! to the disk then takes no time. Test several nodes with the [simulator](hamok::manual::simulator), since
+//! paused time does not wait for the network.
 //!
 //! # Failures
 //!
@@ -101,17 +116,16 @@
 //!
 //! [`Node::status`] returns the role, the progress, the sizes of all queues, and more counters.
 
+mod blocking;
 mod builder;
-mod calls;
-mod changes;
 mod clock;
 mod driver;
 mod error;
-mod feed;
+mod host;
 pub mod identity;
 mod listen;
-mod locks;
 mod measure;
+mod message;
 mod network;
 mod node;
 mod problems;
@@ -120,8 +134,8 @@ mod report;
 mod start;
 mod storage;
 mod stores;
+mod threads;
 mod tls;
-mod workers;
 
 pub use hamok;
 #[doc(no_inline)]
@@ -133,11 +147,10 @@ pub use hamok::{
     RunningNode, Schedule, ScheduleEvent, Status, Ticks, Transaction, Unknown, ValueError,
     ViewError,
 };
+pub use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe};
 
 pub use crate::builder::{Builder, OnDamage};
-pub use crate::changes::{Changes, EmittedEvents, Events, Missed, Observe};
 pub use crate::error::{StartError, StopError};
-pub use crate::locks::LockGuard;
 pub use crate::node::{Member, Node};
 #[cfg(feature = "postgres")]
 pub use crate::stores::PostgresStore;
@@ -145,4 +158,3 @@ pub use crate::stores::PostgresStore;
 pub use crate::stores::RedisStore;
 pub use crate::stores::RemoteStore;
 pub use crate::tls::{Tls, TlsError};
-pub use crate::workers::Job;

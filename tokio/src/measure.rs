@@ -5,13 +5,13 @@ use std::time::Duration;
 use hamok::Failure;
 
 /// Records the duration and the outcome of a call.
-pub(crate) fn call<R>(result: &Result<R, Failure>, duration: Duration) {
-    let outcome = match result {
-        Ok(_) => "done",
-        Err(Failure::Refused(_)) => "refused",
-        Err(Failure::NotExecuted(_)) => "not_executed",
-        Err(Failure::Unknown(_)) => "unknown",
-        Err(_) => "failed",
+pub(crate) fn call(failure: Option<&Failure>, duration: Duration) {
+    let outcome = match failure {
+        None => "done",
+        Some(Failure::Refused(_)) => "refused",
+        Some(Failure::NotExecuted(_)) => "not_executed",
+        Some(Failure::Unknown(_)) => "unknown",
+        Some(_) => "failed",
     };
     metrics::histogram!("hamok_call_seconds", "outcome" => outcome).record(duration);
 }
@@ -76,9 +76,9 @@ mod tests {
     fn names_are_those_in_the_documentation() {
         let names = Names::default();
         metrics::with_local_recorder(&names, || {
-            call(&Ok(()), Duration::ZERO);
-            call::<()>(&Err(Failure::NotExecuted(NotExecuted::Busy)), Duration::ZERO);
-            call::<()>(&Err(Failure::Unknown(Unknown::TimedOut)), Duration::ZERO);
+            call(None, Duration::ZERO);
+            call(Some(&Failure::NotExecuted(NotExecuted::Busy)), Duration::ZERO);
+            call(Some(&Failure::Unknown(Unknown::TimedOut)), Duration::ZERO);
             write(Duration::ZERO, 1);
             dropped_message();
         });

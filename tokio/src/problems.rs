@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{Problem, ProblemKind, Status};
+use hamok::{Problem, ProblemKind};
 use tokio::time::Instant;
 
 #[derive(Debug, Default)]
@@ -59,16 +59,6 @@ impl Problems {
 pub(crate) fn ends_with_leader(problem: &Problem) -> bool {
     use ProblemKind::{CopiedData, SameAddress, SecondGroup};
     !matches!(problem.kind(), CopiedData | SameAddress | SecondGroup)
-}
-
-/// Returns the problem of a node if waiting cannot make it ready.
-pub(crate) fn obstacle(status: Status) -> Option<Problem> {
-    use ProblemKind::{Removed, SecondGroup, SnapshotTooLarge, Waiting};
-    status.problem.filter(|problem| {
-        // The group may have added a removed node again, which only the result of a call shows.
-        let may_pass = matches!(problem.kind(), Removed | SecondGroup | Waiting);
-        problem.kind() == SnapshotTooLarge || status.leader.is_none() && !may_pass
-    })
 }
 
 #[cfg(test)]

@@ -1,20 +1,25 @@
 //! Starts a node: opens its data, checks its identity with the other servers, and runs its core.
 
+use std::panic::resume_unwind;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use hamok::{Bootstrap, Config, GroupId, Incarnation, NodeId, Status, Ticks};
+use hamok_app::{Backend, Settings};
 use tokio::net::TcpListener;
-use tokio::sync::mpsc;
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::builder::{Builder, OnDamage, Place};
-use crate::clock::Clock;
-use crate::driver::{self, Driver, MAX_MESSAGES, Work};
+use crate::clock::{Clock, is_paused};
+use crate::driver::{Application, Driver, Ending, MAX_MESSAGES, Work};
 use crate::error::StartError;
+use crate::host::Host;
 use crate::identity::card::{Profile, fingerprint};
 use crate::identity::claims;
 use crate::identity::own::Own;
@@ -26,6 +31,8 @@ use crate::node::Node;
 use crate::replica::Shared;
 use crate::report::Report;
 use crate::storage::{Folder, Opened, Storage};
+use crate::stores::AnyStore;
+use crate::threads::NodeThread;
 
 /// A core node that has neither written nor sent anything.
 struct Core {
@@ -41,7 +48,7 @@ const MAX_CONTEST: Duration = Duration::from_secs(10);
 const CONTEST_DELAY: Duration = Duration::from_millis(50);
 
 impl Builder {
-    /// Starts the node. Await [`Node::ready`] before you use its data.
+    /// Starts the node on its [thread](crate#threads). Await [`Node::ready`] before you use its data.
     ///
     /// The node first [checks](crate::identity) that no other process has its address or a copy of
     /// its data. That takes 1.5 seconds if packets to a seed or a member are lost.
@@ -52,6 +59,24 @@ impl Builder {
         if let Some(Place::Folder(path)) = &mut self.storage {
             *path = Folder::absolute(path)?;
         }
+        let caller = Handle::try_current().ok();
+        if is_paused() {
+            return self.start_here(None, caller).await;
+        }
+        let thread = NodeThread::start().await.map_err(StartError::Thread)?;
+        let task = thread.runtime.clone().spawn(self.start_here(Some(thread), caller));
+        let started = AbortOnDropHandle::new(task).await;
+        started.unwrap_or_else(|error| resume_unwind(error.into_panic()))
+    }
+
+    /// Starts the node in the current runtime: that of `thread`, or else that of a test.
+    async fn start_here(
+        mut self,
+        thread: Option<NodeThread>,
+        caller: Option<Handle>,
+    ) -> Result<Node, StartError> {
+        let remote_store = self.remote_store.take().map(|store| Ok((store, AnyStore::runtime()?)));
+        let remote_store = remote_store.transpose().map_err(StartError::Thread)?;
         let may_be_public = self.tls.is_some() || self.allow_unencrypted;
         let listener = listen::bind(&self.address, self.listen.as_deref(), may_be_public).await?;
         let is_alone = self.check_seeds(&listener).await?;
@@ -59,7 +84,7 @@ impl Builder {
         let status = core.node.status();
         let own = Own::new(core.config.id, self.profile(&status, core.folder.is_some())?);
 
-        let Self { address, remote_store, seeds, cluster, tls, tick, .. } = self;
+        let Self { address, seeds, cluster, tls, tick, .. } = self;
         let (sender, messages) = mpsc::channel(MAX_MESSAGES);
         let context = Arc::new(Context::new((own, address), cluster, tls, sender.clone()));
         context.addresses().members_changed(&status.configuration);
@@ -78,8 +103,18 @@ impl Builder {
         // This node may have a new address.
         status.configuration.peers().for_each(|peer| network.connect(peer.id));
         let stop = CancellationToken::new();
-        let ending = driver::start(Driver {
-            shared: Arc::clone(&shared),
+        let (closing, closed) = std::sync::mpsc::channel();
+        let (test, started) = (OnceLock::new(), Instant::now());
+        let host = Arc::new(Host { shared, context, test, started, closed: closed.into() });
+        let mut settings = Settings::new(config.clone(), tick);
+        settings.stuck_after = self.stuck_after;
+        let (backend, app) = Backend::new(host.clone(), settings);
+        if let Some((caller, limit)) = caller.as_ref().zip(self.stuck_after) {
+            caller.spawn(repeat(backend.sign_of_life(), limit / 4));
+        }
+        let driver = Driver {
+            host: Arc::clone(&host),
+            application: Application::new(backend),
             messages,
             storage: folder.map_or(Storage::Memory, |folder| Storage::start(folder, sender)),
             remote_store,
@@ -90,8 +125,9 @@ impl Builder {
             greets_absent: config.remove_after.is_some(),
             report: Report::new(config.max_snapshot_bytes),
             work: Work::default(),
-        });
-        Ok(Node::new(shared, context, tick, stop, ending))
+        };
+        let ending = run(driver, thread, caller.as_ref(), closing);
+        Ok(Node { app, host, stop, ending, shutdown_timeout: self.shutdown_timeout })
     }
 
     /// Checks the seeds, and returns whether the program asks for a group of one.
@@ -195,6 +231,36 @@ impl Core {
         (own.id, own.profile.group) = (self.config.id, self.node.status().group);
         own.profile.is_running = true;
         Ok(survey)
+    }
+}
+
+/// Runs a driver in the background, and returns how it ends. `closing` is dropped then.
+fn run(
+    driver: Driver,
+    thread: Option<NodeThread>,
+    caller: Option<&Handle>,
+    closing: impl Send + 'static,
+) -> watch::Receiver<Ending> {
+    let (host, waker) = (Arc::clone(&driver.host), driver.application.waker.clone());
+    let follow_test = move || {
+        host.test.get_or_init(Handle::current);
+        waker.wake();
+    };
+    let (ended, ending) = watch::channel(None);
+    let task = driver.run(move |result| drop((ended.send_replace(Some(result)), closing)));
+    if let Some(thread) = thread {
+        thread.run(task, caller, follow_test);
+    } else {
+        follow_test();
+        tokio::spawn(task);
+    }
+    ending
+}
+
+/// Calls a function regularly, as long as it returns true.
+async fn repeat(action: impl Fn() -> bool, interval: Duration) {
+    while action() {
+        sleep(interval).await;
     }
 }
 

@@ -77,6 +77,9 @@ pub struct Plan {
     /// Tasks beside the nodes move money in transactions.
     #[serde(default)]
     pub transfers: bool,
+    /// Programs beside the nodes use retries, guards, workers and streams.
+    #[serde(default)]
+    pub application: bool,
     /// The codes of invariants that are not checked.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unchecked: BTreeSet<String>,
@@ -130,6 +133,8 @@ impl Plan {
         let transfers = draws.rng(Stream::Payment, 0, 0).chance(TRANSFERS);
         plan.transfers = transfers && settings.profile != Profile::Calm;
         plan.draw_locks(settings, &mut draws.rng(Stream::Lock, 0, 0));
+        plan.application =
+            draws.rng(Stream::Application, 0, 0).chance(APPLICATIONS) && !plan.is_hostile();
         plan.last_resort = plan.last_resort.filter(|id| id.get() <= plan.nodes);
         plan.clients = settings.clients.unwrap_or(plan.clients);
         plan
@@ -254,6 +259,7 @@ impl Plan {
             departure: false,
             leases: false,
             locks: false,
+            application: false,
             jobs: false,
             transfers: false,
             unchecked: settings.unchecked.clone(),
@@ -330,6 +336,8 @@ impl Plan {
 
 /// The share of runs with a [departure](Plan::departure), in parts per million.
 const DEPARTURES: u32 = 300_000;
+/// The share of runs with an [application](Plan::application), in parts per million.
+const APPLICATIONS: u32 = 250_000;
 /// The share of runs with [locks](Plan::locks), in parts per million.
 const LOCKS: u32 = 400_000;
 /// The share of runs with [jobs](Plan::jobs), in parts per million.

@@ -135,6 +135,7 @@ pub enum Stream {
     LateImage = 109,
     Player = 110,
     Version = 111,
+    Application = 120,
 }
 
 impl Draws {

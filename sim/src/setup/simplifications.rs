@@ -5,7 +5,7 @@ use super::plan::Plan;
 use super::time::SimTime;
 
 /// Changes that each make a plan simpler in one respect, or leave it unchanged.
-pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 27] = [
+pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 28] = [
     |plan| plan.operations = 0,
     |plan| plan.time = SimTime::ZERO,
     // With a short log, few operations lead to a snapshot.
@@ -16,6 +16,7 @@ pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 27] = [
     |plan| plan.load.quiet = 0,
     |plan| plan.load.burst = 0,
     |plan| plan.departure = false,
+    |plan| plan.application = false,
     |plan| plan.leases = false,
     |plan| plan.locks = false,
     |plan| plan.jobs = false,

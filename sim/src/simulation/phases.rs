@@ -35,6 +35,7 @@ impl Run<'_> {
             Stage::Departure { crashes, until } if now >= until => {
                 self.begin_liveness(Some(crashes));
             }
+            Stage::Liveness if self.awaits_application() => {}
             Stage::Liveness => self.check_liveness(),
             Stage::Isolation { until } if now >= until => self.begin_return(),
             Stage::Return { until } if now >= until => self.end_return(),
@@ -85,6 +86,21 @@ impl Run<'_> {
             disagreement: String::new(),
         });
         self.enter(Stage::Liveness, Phase::Liveness);
+    }
+
+    /// Lets the workers of a group that has recovered in time finish their jobs. The nodes cannot agree
+    /// while they write, so they must do so again afterwards.
+    fn awaits_application(&mut self) -> bool {
+        let (now, Some(liveness)) = (self.world.now, &mut self.phases.liveness) else {
+            return false;
+        };
+        let is_working =
+            self.phases.settled && self.world.plan.application && !self.workload.is_idle();
+        let waits = is_working && now <= liveness.deadline.min(liveness.began.plus(3 * PATIENCE));
+        if waits {
+            liveness.deadline = liveness.deadline.max(now.plus(serving_time(&self.world)));
+        }
+        waits
     }
 
     fn check_liveness(&mut self) {

@@ -11,6 +11,7 @@ use hamok::{
 };
 
 use super::api::Workload;
+use super::application::Application;
 use super::context::Context;
 use super::emitter_tasks::{self, EmitterTasks};
 use super::event_copies::EventCopies;
@@ -35,6 +36,7 @@ pub struct Clients {
     event_copies: EventCopies,
     exports: Exports,
     tasks: Tasks,
+    application: Application,
 }
 
 #[derive(Debug)]
@@ -284,10 +286,14 @@ impl Workload for Clients {
         }
         self.emitters.on_start(context);
         self.tasks.on_start(context);
+        self.application.on_start(context);
         context.timer(OBSERVER, PAUSE_ENDS, COMPARISON_INTERVAL);
     }
 
     fn on_reply(&mut self, context: &mut Context<'_>, client: u64, token: u64, reply: Reply) {
+        if Application::has_client(client) {
+            return self.application.on_reply(context, client, token, reply);
+        }
         if Tasks::contain(client) {
             return self.tasks.on_reply(context, (client, token), reply, &mut self.tally);
         }
@@ -307,6 +313,9 @@ impl Workload for Clients {
     }
 
     fn on_timer(&mut self, context: &mut Context<'_>, client: u64, token: u64) {
+        if Application::has_client(client) {
+            return self.application.on_timer(context, client, token);
+        }
         if Tasks::contain(client) {
             return self.tasks.on_pause_ended(context, client, &mut self.tally);
         }
@@ -338,12 +347,14 @@ impl Workload for Clients {
         self.emitters.on_event(context, node, event);
         self.event_copies.on_event(context, node, event);
         self.tasks.on_event(context, node, event);
+        self.application.on_event(context, node, event);
     }
 
     fn on_phase(&mut self, context: &mut Context<'_>, phase: Phase) {
         if phase == Phase::Settled {
             self.emitters.on_settled(context);
             self.tasks.on_settled(context);
+            self.application.on_settled(context);
         }
     }
 
@@ -353,7 +364,10 @@ impl Workload for Clients {
 
     fn is_idle(&self) -> bool {
         let idle = |client: &Client| !matches!(client.activity, Activity::Calling(_));
-        self.clients.iter().all(idle) && self.emitters.is_idle() && self.tasks.is_idle()
+        self.clients.iter().all(idle)
+            && self.emitters.is_idle()
+            && self.tasks.is_idle()
+            && self.application.is_idle()
     }
 
     fn history(&self) -> Option<&History> {
@@ -368,6 +382,7 @@ impl Workload for Clients {
             self.event_copies.result().err(),
             self.exports.result().err(),
             self.emitters.on_end(context).err(),
+            self.application.on_end(context).err(),
         ];
         let mut violations = violations.into_iter().chain(self.tasks.violations(context)).flatten();
         let is_checked = |it: &Violation| !context.plan().unchecked.contains(it.invariant.code);

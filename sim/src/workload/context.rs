@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Identity, Membership, Node, NodeId, Request};
+use hamok::{Config, Identity, Membership, Node, NodeId, Request};
 
 use crate::coverage::Mark;
 use crate::faults;
 use crate::observation::Invariant;
 use crate::recording::Place;
-use crate::setup::{Moment, Plan, Rng, SimTime, Stream};
+use crate::setup::{Moment, PastRuns, Plan, Rng, SimTime, Stream};
 use crate::world::{Requester, SimEvent, World};
 
 /// The access of a workload to the simulated nodes.
@@ -196,11 +196,19 @@ impl<'a> Context<'a> {
         self.world.machines[&id].clock.time(self.world.now)
     }
 
-    /// Sets a timer of the node's program for when its clock probably reaches this time.
-    pub(crate) fn timer_at(&mut self, id: NodeId, token: u64, end: u64) {
-        let now = self.world.now;
-        let after = self.world.machines[&id].clock.time_until(now, end);
-        self.timer(id.get(), token, after.unwrap_or(STALL_CHECK));
+    /// Returns when the clock of a node probably reaches this time, in microseconds from now.
+    pub(crate) fn time_until(&self, id: NodeId, end: u64) -> u64 {
+        self.world.machines[&id].clock.time_until(self.world.now, end).unwrap_or(STALL_CHECK)
+    }
+
+    /// Returns how long the process of a node can use its locks, in microseconds of its clock.
+    pub(crate) fn confirmed_for(&self, id: NodeId) -> u64 {
+        self.world.machines[&id].confirmed_until().saturating_sub(self.local_time(id))
+    }
+
+    /// Returns a configuration with the limits of a node.
+    pub(crate) fn config(&self, id: NodeId) -> Config {
+        self.plan().config(&self.world.draws, (id, 0), PastRuns::default())
     }
 
     /// Like [`fail`](Context::fail), for the program of a node.

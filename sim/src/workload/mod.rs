@@ -5,6 +5,7 @@
 //! compares the events of each node with its contents, and exports and imports collections.
 
 mod api;
+mod application;
 mod call_log;
 mod clients;
 mod context;
@@ -31,7 +32,8 @@ pub use context::Context;
 pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
-pub(crate) const INVARIANTS: [Invariant; 11] = [
+pub(crate) const INVARIANTS: [Invariant; 12] = [
+    application::RELIABLE,
     clients::VALID_REPLIES,
     emitter_tasks::DELIVERY,
     event_copies::EVENTS_COMPLETE,

@@ -72,6 +72,11 @@ impl Clock {
         Some(self.read.plus(micros))
     }
 
+    /// Returns the local time at which the node will have received this many further ticks.
+    pub(crate) fn time_after(&self, ticks: u64) -> u64 {
+        self.delivered.saturating_add(ticks).saturating_mul(self.tick)
+    }
+
     /// Returns the local time in microseconds.
     pub(crate) fn time(&self, now: SimTime) -> u64 {
         let mut clock = self.clone();

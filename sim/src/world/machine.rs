@@ -107,6 +107,13 @@ impl Machine {
         id
     }
 
+    /// Returns the local time until which the process can use its locks.
+    pub(crate) fn confirmed_until(&self) -> u64 {
+        let has_resumed = self.collected.iter().any(|it| matches!(it.input, Input::Resumed));
+        let node = self.node.as_ref().filter(|_| !has_resumed);
+        node.map_or(0, |node| self.clock.time_after(node.locks_confirmed_for().get()))
+    }
+
     pub(crate) fn pause(&mut self, kind: PauseKind) {
         let pause = Pause { kind, depth: 0, inbox: VecDeque::new() };
         self.pause.get_or_insert(pause).depth += 1;

@@ -9,8 +9,8 @@ use hamok::NodeId;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::Context;
 use super::connection::Connection;
+use super::context::Context;
 use super::handshake::{HandshakeError, Purpose, Welcome, introduce};
 use super::link::routes::{Attempts, Route};
 

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use super::Context;
 use super::connection::Connection;
+use super::context::Context;
 use super::dialing::dial;
 use super::handshake::{HandshakeError, Hello, Purpose, receive_hello, send_welcome};
 use super::stopwatch::Stopwatch;

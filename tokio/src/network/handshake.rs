@@ -9,8 +9,8 @@ use std::io::{self, ErrorKind};
 use hamok::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::Context;
 use super::connection::Connection;
+use super::context::Context;
 use super::link::FEATURES;
 use crate::error::MAX_ADDRESS_BYTES;
 use crate::identity::card::{Card, Profile};

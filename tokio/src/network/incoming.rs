@@ -13,13 +13,13 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::Context;
 use super::connection::{Connection, MAX_STALL};
+use super::context::{Context, MAX_WAITING_KIB};
 use super::gate::welcome;
 use super::handshake::{HandshakeError, Purpose};
 use super::link::receiver::{Receiver, Stream};
 use super::link::{STREAMS, plain};
-use crate::driver::Message;
+use crate::message::Message;
 
 /// The most connections without a completed handshake. Beyond it, the oldest one is closed.
 const MAX_HANDSHAKES: usize = 128;
@@ -28,8 +28,6 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_CONNECTIONS: usize = 256;
 /// The time after which the same refusal is logged as a warning again.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60 * 60);
-/// The most KiB of received messages that wait for the driver. Beyond it, connections wait.
-pub(super) const MAX_WAITING_KIB: u32 = 64 << 10;
 /// The time before the next attempt if a connection cannot be accepted, for example because there
 /// are too many open files.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -9,6 +9,7 @@
 //! | `addresses.rs` | where the other nodes are |
 //! | `backoff.rs` | when to retry |
 //! | `connection.rs` | frames on a TCP connection |
+//! | `context.rs` | what all connections share |
 //! | `dialing.rs` | opens connections |
 //! | `gate.rs` | whether a process that connects may use its seat |
 //! | `handshake.rs` | the first two frames of a connection |
@@ -22,6 +23,7 @@
 mod addresses;
 mod backoff;
 mod connection;
+mod context;
 mod dialing;
 mod gate;
 mod handshake;
@@ -33,48 +35,17 @@ mod stopwatch;
 mod watch;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
-use hamok::{Envelope, NodeId, Status};
+use hamok::{Envelope, NodeId};
 use tokio::net::TcpListener;
-use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinHandle;
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::sync::DropGuard;
 
-use self::addresses::Addresses;
-pub(crate) use self::backoff::Backoff;
+pub(crate) use self::context::Context;
 use self::outgoing::Peer;
 pub(crate) use self::seeds::Seeds;
 pub(crate) use self::watch::Watch;
-use crate::driver::Message;
-use crate::identity::card::{Card, Profile};
-use crate::identity::own::Own;
-use crate::problems::ends_with_leader;
-use crate::tls::Tls;
-
-/// What the tasks of the network share.
-#[derive(Debug)]
-pub(crate) struct Context {
-    own: Mutex<Own>,
-    /// The address at which other nodes reach this one.
-    pub(crate) address: String,
-    pub(crate) cluster: String,
-    tls: Option<Tls>,
-    pub(crate) driver: mpsc::Sender<Message>,
-    /// Requests the next survey early.
-    news: Notify,
-    /// Whether this node has left its group by [`Node::leave`](crate::Node::leave).
-    pub(crate) has_left: AtomicBool,
-    addresses: Mutex<Addresses>,
-    /// Limits the size of received messages that the driver has not handled yet, in KiB.
-    incoming: Arc<Semaphore>,
-    /// Notifies tasks that wait to reconnect that another node has connected.
-    arrival: Notify,
-    pub(crate) links: link::Links,
-    /// Ends all tasks.
-    ended: CancellationToken,
-}
 
 /// Sends the messages of a node. When it is dropped, all connections end.
 #[derive(Debug)]
@@ -127,67 +98,5 @@ impl Network {
         if self.context.addresses().get(id).is_some_and(|address| address != self.context.address) {
             self.peers.insert(id, Peer::start(&self.context, id));
         }
-    }
-}
-
-impl Context {
-    pub(crate) fn new(
-        (own, address): (Own, String),
-        cluster: String,
-        tls: Option<Tls>,
-        driver: mpsc::Sender<Message>,
-    ) -> Self {
-        Self {
-            own: Mutex::new(own),
-            address,
-            cluster,
-            tls,
-            driver,
-            news: Notify::new(),
-            has_left: AtomicBool::new(false),
-            addresses: Mutex::default(),
-            incoming: Arc::new(Semaphore::new(incoming::MAX_WAITING_KIB as usize)),
-            arrival: Notify::new(),
-            links: link::Links::default(),
-            ended: CancellationToken::new(),
-        }
-    }
-
-    pub(crate) fn addresses(&self) -> MutexGuard<'_, Addresses> {
-        self.addresses.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Locks the identity of this process. No other lock may be taken meanwhile.
-    pub(crate) fn own(&self) -> MutexGuard<'_, Own> {
-        self.own.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns how this node describes itself.
-    pub(crate) fn card(&self) -> Card {
-        let addresses = self.addresses();
-        let members = addresses.members().map(|(id, address)| (id, address.to_owned())).collect();
-        let disks = addresses.members().filter_map(|(id, _)| Some((id, addresses.has_disk(id)?)));
-        let own = self.own();
-        let profile =
-            Profile { contacts: own.contacts(), disks: disks.collect(), ..own.profile.clone() };
-        let (address, has_group) = (self.address.clone(), profile.group.is_some());
-        Card { id: own.id, address, has_group, members, profile: Some(profile) }
-    }
-
-    /// Adds the result of the last survey to the status of the core node.
-    pub(crate) fn with_problem(&self, mut status: Status) -> Status {
-        let found = self
-            .own()
-            .problem
-            .clone()
-            .filter(|it| status.leader.is_none() || !ends_with_leader(it));
-        status.problem = status.problem.or(found);
-        status
-    }
-
-    /// Runs a task until it completes or the network ends.
-    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> tokio::task::AbortHandle {
-        let ended = self.ended.clone();
-        tokio::spawn(ended.run_until_cancelled_owned(task)).abort_handle()
     }
 }

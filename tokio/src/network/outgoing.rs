@@ -7,15 +7,15 @@ use std::time::Duration;
 use hamok::{Envelope, NodeId};
 use tokio::time::{Instant, sleep};
 
-use super::Context;
 use super::backoff::Backoff;
 use super::connection::Connection;
+use super::context::Context;
 use super::dialing::{address_of, connect, redial};
 use super::handshake::HandshakeError;
 use super::link::queue::{Inlet, MAX_IDLE, Queue};
 use super::link::sender::Sender;
 use super::link::{STREAMS, plain};
-use crate::driver::Message;
+use crate::message::Message;
 
 /// The queue of a task that connects to a node and sends messages.
 #[derive(Debug)]

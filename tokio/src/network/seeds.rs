@@ -10,7 +10,7 @@ use tokio::net::lookup_host;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 
-use super::Context;
+use super::context::Context;
 use super::dialing::dial_at;
 use super::handshake::{HandshakeError, Purpose};
 use super::stopwatch::Stopwatch;

@@ -7,13 +7,13 @@ use std::time::Duration;
 use hamok::{NodeId, Problem, ProblemKind};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::Context;
 use super::backoff::Backoff;
+use super::context::Context;
 use super::seeds::Seeds;
-use crate::driver::Message;
 use crate::identity::card::Card;
 use crate::identity::survey::{Cause, Survey};
 use crate::identity::{claims, diagnosis, founding, joining};
+use crate::message::Message;
 use crate::problems::Problems;
 use crate::replica::Shared;
 

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 
 use hamok::{Config, GroupId, Node, NodeId, RestoreError, Stored};
 
-use super::log::Log;
-use super::sync_folder;
+use super::log::{Log, sync_folder};
 use crate::builder::OnDamage;
 use crate::error::StartError;
 

@@ -229,6 +229,11 @@ fn warn_not_shortened(error: &io::Error) {
     tracing::warn!(%error, "cannot shorten the log, which remains valid");
 }
 
+/// Makes the entries of a folder durable: new, renamed and removed files.
+pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
+    if cfg!(unix) { std::fs::File::open(folder)?.sync_all() } else { Ok(()) }
+}
+
 #[cfg(test)]
 mod tests {
     use hamok::{

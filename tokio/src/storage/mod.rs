@@ -5,19 +5,20 @@ mod log;
 
 use std::io;
 use std::iter;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Once};
+use std::path::PathBuf;
+use std::sync::{Arc, Once, mpsc as blocking};
 use std::thread;
 use std::time::Duration;
 
 use hamok::{Write, WriteId};
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, timeout};
+use tokio::sync::mpsc;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 pub(crate) use self::folder::{Folder, Opened};
 use self::log::Log;
-use crate::driver::Message;
 use crate::error::StopError;
+use crate::message::Message;
 
 /// Performs the writes of a node.
 #[derive(Debug)]
@@ -26,9 +27,9 @@ pub(crate) enum Storage {
     Memory,
     /// A thread performs the writes.
     Disk {
-        writes: mpsc::UnboundedSender<Write>,
+        writes: mpsc::UnboundedSender<Queued>,
         path: PathBuf,
-        ended: oneshot::Receiver<Folder>,
+        ended: blocking::Receiver<Folder>,
         /// The last write, and the time since which the disk has confirmed none. `None` if all
         /// writes are durable.
         unconfirmed: Option<(WriteId, Instant)>,
@@ -36,6 +37,9 @@ pub(crate) enum Storage {
         warning: Once,
     },
 }
+
+/// A write, and what is dropped after it.
+type Queued = (Write, Option<blocking::Sender<()>>);
 
 /// The most writes that share one sync. It bounds the time until the first one is confirmed.
 const MAX_BATCH: usize = 1024;
@@ -51,7 +55,7 @@ impl Storage {
     pub(crate) fn start(folder: Folder, driver: mpsc::Sender<Message>) -> Self {
         // The core limits the size of unconfirmed writes.
         let (writes, queue) = mpsc::unbounded_channel();
-        let (end, ended) = oneshot::channel();
+        let (end, ended) = blocking::channel();
         let node = driver.clone();
         let mut log = Log::new(folder.path(), move || node.is_closed());
         let path = log.path().to_owned();
@@ -69,14 +73,18 @@ impl Storage {
     }
 
     /// Requests a write. Returns its id if it needs no confirmation from the disk.
-    pub(crate) fn persist(&mut self, write: Write) -> Option<WriteId> {
+    ///
+    /// With `blocks`, it waits for the disk. So the paused time of a test does not pass meanwhile.
+    pub(crate) fn persist(&mut self, write: Write, blocks: bool) -> Option<WriteId> {
         match self {
             Self::Memory => Some(write.id()),
             Self::Disk { writes, unconfirmed, .. } => {
                 let since = unconfirmed.map_or_else(Instant::now, |(_, since)| since);
                 *unconfirmed = Some((write.id(), since));
+                let (done, written) = blocks.then(blocking::channel).unzip();
                 // If the thread has failed, its message is on the way to the driver.
-                let _ = writes.send(write);
+                let _ = writes.send((write, done));
+                let _ = written.map(|written| written.recv_timeout(SLOW_WRITE_TIME));
                 None
             }
         }
@@ -115,10 +123,16 @@ impl Storage {
     pub(crate) async fn close(self, has_left: bool) -> Result<(), StopError> {
         let Self::Disk { writes, path, ended, .. } = self else { return Ok(()) };
         drop(writes);
-        let folder = match timeout(MAX_CLOSE_TIME, ended).await {
+        // In real time, even if a test has paused the time of the runtime.
+        let folder = match spawn_blocking(move || ended.recv_timeout(MAX_CLOSE_TIME)).await {
             Ok(Ok(folder)) => folder,
-            Ok(Err(_)) => return Err(StopError::Panicked),
-            Err(late) => return Err(StopError::Storage { path, error: Arc::new(late.into()) }),
+            Ok(Err(blocking::RecvTimeoutError::Timeout)) => {
+                return Err(StopError::Storage {
+                    path,
+                    error: Arc::new(io::ErrorKind::TimedOut.into()),
+                });
+            }
+            Ok(Err(_)) | Err(_) => return Err(StopError::Panicked),
         };
         if has_left && let Err(error) = folder.move_log("left") {
             tracing::warn!("the node has left its group, but its log cannot be moved: {error}");
@@ -131,7 +145,7 @@ impl Storage {
 /// the file is replaced in parts.
 fn write_all(
     log: &mut Log,
-    mut queue: mpsc::UnboundedReceiver<Write>,
+    mut queue: mpsc::UnboundedReceiver<Queued>,
     driver: &mpsc::Sender<Message>,
 ) -> io::Result<()> {
     while !(queue.is_closed() && queue.is_empty()) {
@@ -141,6 +155,7 @@ fn write_all(
         } else {
             queue.blocking_recv_many(&mut batch, MAX_BATCH);
         }
+        let (batch, _done): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
         if let Some(last) = log.write(batch)? {
             // If the driver has ended, the remaining writes still become durable.
             let _ = driver.blocking_send(Message::Persisted(last));
@@ -148,9 +163,4 @@ fn write_all(
         log.continue_replacement()?;
     }
     log.abandon_replacement()
-}
-
-/// Makes the entries of a folder durable: new, renamed and removed files.
-fn sync_folder(folder: &Path) -> io::Result<()> {
-    if cfg!(unix) { std::fs::File::open(folder)?.sync_all() } else { Ok(()) }
 }

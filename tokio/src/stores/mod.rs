@@ -4,69 +4,11 @@
 mod postgres;
 #[cfg(feature = "redis")]
 mod redis;
-
-use std::fmt;
-use std::pin::Pin;
-use std::sync::Arc;
-
-use hamok::{RemoteCall, RemoteResult};
-use tokio::sync::mpsc;
+mod store;
 
 #[cfg(feature = "postgres")]
 pub use self::postgres::PostgresStore;
 #[cfg(feature = "redis")]
 pub use self::redis::RedisStore;
-use crate::driver::Message;
-
-/// An external store for the entries of [`RemoteMap`](hamok::RemoteMap)s. Pass it to
-/// [`Builder::remote_store`](crate::Builder::remote_store).
-///
-/// `RedisStore` and `PostgresStore` implement it with the features `redis` and `postgres`. The
-/// manual of hamok explains what another store must do:
-/// [remote maps](hamok::manual::remote_maps).
-pub trait RemoteStore: Send + Sync + 'static {
-    /// Performs a call. Calls run concurrently, but at most one per map changes entries.
-    ///
-    /// If the outcome is not known, for example because the connection was lost, return
-    /// [`RemoteResult::Unanswered`]. The node then makes the call again. An implementation must
-    /// detect lost connections: the node waits for each result.
-    fn perform(&self, call: &RemoteCall) -> impl Future<Output = RemoteResult> + Send;
-}
-
-/// A store of any type.
-#[derive(Clone)]
-pub(crate) struct AnyStore(Arc<Perform>);
-
-type Perform =
-    dyn Fn(RemoteCall) -> Pin<Box<dyn Future<Output = RemoteResult> + Send>> + Send + Sync;
-
-impl AnyStore {
-    pub(crate) fn new(store: impl RemoteStore) -> Self {
-        let store = Arc::new(store);
-        Self(Arc::new(move |call| {
-            let store = Arc::clone(&store);
-            Box::pin(async move { store.perform(&call).await })
-        }))
-    }
-
-    /// Performs a call in the background, and sends its result to the driver.
-    pub(crate) fn perform(&self, call: RemoteCall, driver: mpsc::Sender<Message>) {
-        let (id, map) = (call.id(), call.map().to_owned());
-        let result = tokio::spawn((self.0)(call));
-        tokio::spawn(async move {
-            // The node needs a result even if the store panicked.
-            let result = result.await.unwrap_or(RemoteResult::Unanswered);
-            if let RemoteResult::Refused(_) = result {
-                tracing::debug!(map, "the store returned: {result}");
-            }
-            // If the node has stopped, a later one repeats the call.
-            let _ = driver.send(Message::Remote(id, result)).await;
-        });
-    }
-}
-
-impl fmt::Debug for AnyStore {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AnyStore").finish_non_exhaustive()
-    }
-}
+pub(crate) use self::store::AnyStore;
+pub use self::store::RemoteStore;

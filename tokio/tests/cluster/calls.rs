@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures_util::future::join_all;
 use hamok_tokio::hamok::{
     MemberChange, RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult, Ticks, Unknown,
     change_members, open_session,
@@ -14,7 +15,7 @@ use tokio::runtime::Runtime;
 use tokio::task::spawn_blocking;
 use tokio::time::{Duration, sleep, timeout};
 
-use crate::support::{Places, leader_of, wait_until, within};
+use crate::support::{Places, SECOND, alone, leader_of, wait_until, within};
 
 const JOBS: Queue<u64> = Queue::new("jobs");
 const TASKS: Jobs<u64> = Jobs::new("tasks");
@@ -159,6 +160,31 @@ async fn a_stream_that_lags_continues_from_the_state() {
     writer.await.expect("it does not panic");
     let state = node.read(|view| view.map(&SCORES).iter().collect::<Result<_, _>>());
     assert_eq!(state, Ok(copy));
+}
+
+#[tokio::test]
+async fn concurrent_calls_wait_for_their_turn() {
+    let places = Places::new(3);
+    let mut nodes = Vec::new();
+    for node in 0..3 {
+        nodes.push(places.builder(node).tick(SECOND / 10).start().await.expect("it starts"));
+    }
+    let node = &nodes[(leader_of(&nodes).await + 1) % 3];
+    within("it is ready", node.ready()).await.expect("it runs");
+    let calls = join_all((0..5000).map(|number| node.call(JOBS.push(number))));
+    let retries = join_all((5000..10_000).map(|number| node.retry(JOBS.push(number))));
+    let (calls, retries) = tokio::join!(calls, retries);
+    assert_eq!(calls.into_iter().chain(retries).find(Result::is_err), None);
+    assert_eq!(node.read(|view| view.queue(&JOBS).len()), 10_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_that_wait_for_a_silent_store_time_out_and_delay_no_others() {
+    let node = alone(|it| it.configure(|config| config.max_pending_requests = 4)).await;
+    let remote = timeout(3 * SECOND, join_all((0..100).map(|key| node.call(USERS.set(key, 1)))));
+    let (remote, other) = tokio::join!(remote, timeout(SECOND / 10, node.call(SCORES.set(1, 1))));
+    assert!(remote.expect("all time out together").iter().all(Result::is_err));
+    assert_eq!(other, Ok(Ok(None)));
 }
 
 /// A store that panics at the first call.

@@ -1,10 +1,14 @@
 //! Nodes in one process, with real connections and files.
 
+mod blocked;
 mod calls;
 mod group;
 mod jobs;
 mod links;
 mod locks;
+mod paused_time;
+mod shutdown;
 mod storage;
 mod strangers;
 mod support;
+mod workers;

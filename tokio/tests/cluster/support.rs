@@ -86,3 +86,13 @@ pub(crate) async fn leader_of(nodes: &[Node]) -> usize {
     .await;
     leader.expect("the wait has succeeded")
 }
+
+/// Starts a group of one node in memory.
+pub(crate) async fn alone(configure: impl FnOnce(Builder) -> Builder) -> Node {
+    let node =
+        configure(Node::builder("127.0.0.1:0").in_memory()).start().await.expect("it starts");
+    within("it is ready", node.ready()).await.expect("it runs");
+    node
+}
+
+pub(crate) const SECOND: Duration = Duration::from_secs(1);

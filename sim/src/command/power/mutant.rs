@@ -140,7 +140,8 @@ fn parse_edits(diff: &str) -> Result<Vec<Edit>, String> {
             return Err(format!("cannot read the line {line:?}"));
         }
     }
-    let outside = edits.iter().find(|edit| !edit.file.starts_with("src/"));
+    let outside =
+        edits.iter().find(|edit| !edit.file.trim_start_matches("app/").starts_with("src/"));
     match outside {
         Some(edit) => Err(format!("{} is not a source file of the library", edit.file)),
         None => Ok(edits),

@@ -1,63 +1,39 @@
-//! The handle of a simulated node, and the futures that it returns.
+//! The handle of a simulated node.
 
-use std::collections::BTreeMap;
 use std::fmt;
-use std::future::Future;
-use std::pin::Pin;
+use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use hamok::{
-    Call, Failure, Node, NodeId, NotExecuted, Reply, Request, RunningNode, Sequence, Unknown,
-    open_session, ready,
-};
+use hamok::{Call, Failure, Node, NodeId, NodeView, RunningNode, Status};
+use hamok_app::{AppNode, Host};
 
 /// A simulated node, as the async functions of an application use it. See
 /// [`Servers`](super::Servers).
+///
+/// It dereferences to [`AppNode`], which has the same locks, workers and streams as a real server.
 #[derive(Clone)]
 pub struct SimulatedNode {
-    id: NodeId,
-    process: Arc<Mutex<Process>>,
+    pub(super) id: NodeId,
+    pub(super) app: AppNode,
+    pub(super) host: Arc<SimulatedHost>,
 }
 
-/// What the functions of one process run share with the simulator.
 #[derive(Default)]
-struct Process {
-    /// The node, while the functions run.
-    node: Option<Node>,
-    last_token: u64,
-    /// What the functions have begun since they were last interrupted.
-    actions: Vec<(u64, Action)>,
-    waits: BTreeMap<u64, Wait>,
-}
+pub(super) struct SimulatedHost(Mutex<Lent>);
 
-/// Something that ends later.
-#[derive(Debug)]
-pub(super) enum Action {
-    Request(Request),
-    Sleep(Duration),
-    /// Nothing waits for it.
-    Note(String),
-}
-
-/// A future that waits for an action.
+/// What a process shares with the simulator.
 #[derive(Default)]
-struct Wait {
-    ended: Option<Ended>,
-    waker: Option<Waker>,
+pub(super) struct Lent {
+    /// The node, while the process runs.
+    pub(super) node: Option<Node>,
+    pub(super) now: Duration,
+    pub(super) confirmed_for: Duration,
+    pub(super) blocked_until: Duration,
+    pub(super) notes: Vec<String>,
 }
-
-/// The end of an action, with the reply to a request unless it was lost.
-struct Ended(Option<Reply>);
 
 impl SimulatedNode {
-    /// Returns a handle for a process run. Its tokens begin after `last_token`.
-    pub(super) fn new(id: NodeId, last_token: u64) -> Self {
-        let process = Process { last_token, ..Process::default() };
-        Self { id, process: Arc::new(Mutex::new(process)) }
-    }
-
     /// Returns the id of the node.
     #[must_use]
     pub fn id(&self) -> NodeId {
@@ -66,136 +42,72 @@ impl SimulatedNode {
 
     /// Adds a line to what the [picture](crate::reports::Picture) shows of the node.
     pub fn note(&self, text: impl Into<String>) {
-        self.process().actions.push((0, Action::Note(text.into())));
+        self.host.lent().notes.push(text.into());
     }
 
-    /// Waits until the node is a member of the group and has its data.
-    pub(super) async fn ready(&self) {
-        while self.call(ready()).await.is_err() {
-            self.sleep(RETRY_DELAY).await;
-        }
+    /// Simulates a computation that blocks all threads of the application. The node continues.
+    pub async fn block(&self, time: Duration) {
+        self.host.lent().blocked_until = self.host.now().saturating_add(time);
+        self.app.sleep(time).await;
+    }
+}
+
+impl SimulatedHost {
+    pub(super) fn lent(&self) -> MutexGuard<'_, Lent> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Lends the node to the functions, or takes it back.
-    pub(super) fn exchange(&self, node: Option<Node>) -> Option<Node> {
-        std::mem::replace(&mut self.process().node, node)
+    fn with_node<R>(&self, read: impl FnOnce(&Node) -> R) -> R {
+        read(self.lent().node.as_ref().expect("only the function of this node uses it"))
+    }
+}
+
+impl Host for SimulatedHost {
+    fn now(&self) -> Duration {
+        self.lent().now
     }
 
-    pub(super) fn take_actions(&self) -> Vec<(u64, Action)> {
-        std::mem::take(&mut self.process().actions)
+    fn inspect(&self, read: &mut dyn FnMut(&Node)) {
+        self.with_node(read);
     }
 
-    /// Ends an action, and wakes the future that waits for it.
-    pub(super) fn end(&self, token: u64, reply: Option<Reply>) {
-        let mut process = self.process();
-        let Some(wait) = process.waits.get_mut(&token) else { return };
-        wait.ended = Some(Ended(reply));
-        let waker = wait.waker.take();
-        drop(process);
-        if let Some(waker) = waker {
-            waker.wake();
-        }
+    fn view(&self) -> NodeView {
+        let view = self.with_node(Node::view);
+        if self.confirmed_for().is_zero() { view.without_locks() } else { view }
     }
 
-    fn begin(&self, action: Action) -> Running {
-        let mut process = self.process();
-        process.last_token += 1;
-        let token = process.last_token;
-        process.actions.push((token, action));
-        process.waits.insert(token, Wait::default());
-        Running { node: self.clone(), token }
+    fn status(&self) -> Status {
+        self.with_node(Node::status)
     }
 
-    fn process(&self) -> MutexGuard<'_, Process> {
-        self.process.lock().unwrap_or_else(PoisonError::into_inner)
+    fn confirmed_for(&self) -> Duration {
+        self.lent().confirmed_for
+    }
+}
+
+impl Deref for SimulatedNode {
+    type Target = AppNode;
+
+    fn deref(&self) -> &AppNode {
+        &self.app
     }
 }
 
 impl RunningNode for SimulatedNode {
     async fn call<R: Send>(&self, call: Call<R>) -> Result<R, Failure> {
-        let (request, ticket) = call.into_parts()?;
-        match self.begin(Action::Request(request)).await {
-            Some(reply) => ticket.redeem(reply),
-            None => Err(Failure::Unknown(Unknown::TimedOut)),
-        }
+        self.app.call(call).await
     }
 
     async fn retry<R: Send>(&self, call: Call<R>) -> Result<R, Failure> {
-        // With a session for each call, its only sequence number is never discarded.
-        let session = loop {
-            match self.call(open_session()).await {
-                Err(failure) if is_temporary(&failure) => self.sleep(RETRY_DELAY).await,
-                result => break result?,
-            }
-        };
-        let call = call.in_session(session, Sequence::new(1), Sequence::new(1));
-        let mut may_have_run = false;
-        loop {
-            let result = self.call(call.clone()).await;
-            match &result {
-                Err(failure) if is_temporary(failure) => {
-                    may_have_run |= matches!(failure, Failure::Unknown(_));
-                }
-                Err(Failure::NotExecuted(_)) if may_have_run => {
-                    return Err(Failure::Unknown(Unknown::TimedOut));
-                }
-                Ok(_) | Err(_) => return result,
-            }
-            self.sleep(RETRY_DELAY).await;
-        }
+        self.app.retry(call).await
     }
 
     fn read<R>(&self, read: impl FnOnce(&Node) -> R) -> R {
-        let node = self.exchange(None).expect("a function of this node runs, and no other read");
-        let result = read(&node);
-        self.exchange(Some(node));
-        result
+        self.app.read(read)
     }
 
     async fn sleep(&self, duration: Duration) {
-        self.begin(Action::Sleep(duration)).await;
-    }
-}
-
-/// Returns whether another attempt may succeed.
-fn is_temporary(failure: &Failure) -> bool {
-    matches!(
-        failure,
-        Failure::Unknown(Unknown::TimedOut)
-            | Failure::NotExecuted(
-                NotExecuted::NoGroup
-                    | NotExecuted::NoLeader
-                    | NotExecuted::TimedOut
-                    | NotExecuted::Busy
-                    | NotExecuted::StoreUnavailable
-                    | NotExecuted::DiskStalled
-            )
-    )
-}
-
-/// Waits for the end of an action.
-struct Running {
-    node: SimulatedNode,
-    token: u64,
-}
-
-impl Future for Running {
-    type Output = Option<Reply>;
-
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let mut process = self.node.process();
-        let wait = process.waits.get_mut(&self.token).expect("it exists as long as the future");
-        if let Some(Ended(reply)) = wait.ended.take() {
-            return Poll::Ready(reply);
-        }
-        wait.waker = Some(context.waker().clone());
-        Poll::Pending
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.node.process().waits.remove(&self.token);
+        self.app.sleep(duration).await;
     }
 }
 
@@ -204,6 +116,3 @@ impl fmt::Debug for SimulatedNode {
         f.debug_tuple("SimulatedNode").field(&self.id).finish()
     }
 }
-
-/// The time before another attempt.
-const RETRY_DELAY: Duration = Duration::from_millis(100);

@@ -18,7 +18,7 @@ use tokio_postgres::{Config, Row};
 use self::connection::Parameter::{Bigint, Bytea};
 use self::connection::{Connection, Error, TIMEOUT};
 use self::entries::Entries;
-use super::RemoteStore;
+use super::store::RemoteStore;
 
 /// Keeps the entries of remote maps in a PostgreSQL database.
 ///

@@ -14,7 +14,7 @@ use redis::{
 };
 
 use self::servers::{Server, Servers};
-use super::RemoteStore;
+use super::store::RemoteStore;
 
 /// Keeps the entries of remote maps in a Redis server or a Redis Cluster.
 ///

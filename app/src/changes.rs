@@ -6,18 +6,19 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use futures_core::Stream;
+use futures_util::Stream;
 use hamok::{
-    Change, Codec, Collection, Emission, Emitted, Emitter, EmitterEvent, Event, Jobs, JobsEvent,
-    LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, Queue, QueueEvent, Record, RecordEvent,
-    RemoteMap, RemoteMapEvent, Schedule, ScheduleEvent, ValueError,
+    Change, Codec, Collection, Emission, Emitted, Emitter, EmitterEvent, Event, Index, Jobs,
+    JobsEvent, LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, Queue, QueueEvent, Record,
+    RecordEvent, RemoteMap, RemoteMapEvent, Schedule, ScheduleEvent, ValueError,
 };
 
 use crate::feed::{Feed, Gap};
-use crate::replica::Shared;
+use crate::shared::Shared;
+use crate::watch::locked;
 
 /// The changes of a collection, in the order in which all nodes apply them. Returned by
-/// [`Node::changes`](crate::Node::changes).
+/// [`changes`](crate::AppNode::changes).
 ///
 /// Up to 4,096 changes wait for a reader. If there are more, they are discarded, and the next item
 /// is [`Missed::Lagged`]. The reader then continues from the state with
@@ -31,10 +32,12 @@ pub struct Changes<C> {
     collection: C,
     feed: Arc<Feed<Change>>,
     shared: Arc<Shared>,
+    /// The reader does not get the changes up to this entry.
+    skipped: Index,
 }
 
 /// The events that members publish with an emitter and to which this node subscribes. Returned by
-/// [`Node::emitted`](crate::Node::emitted).
+/// [`emitted`](crate::AppNode::emitted).
 ///
 /// Up to 4,096 events wait for a reader, like [`Changes`]. The stream ends when the node stops.
 #[derive(Debug)]
@@ -44,7 +47,7 @@ pub struct EmittedEvents<C> {
 }
 
 /// What happens in the group, such as a change of the leader or of the members. Returned by
-/// [`Node::events`](crate::Node::events).
+/// [`events`](crate::AppNode::events).
 ///
 /// Up to 4,096 events wait for a reader, like [`Changes`]. The stream ends when the node stops.
 #[derive(Debug)]
@@ -83,22 +86,23 @@ pub trait Observe: Collection + Clone {
 }
 
 impl<C> Changes<C> {
-    pub(crate) fn new(collection: C, feed: Arc<Feed<Change>>, shared: Arc<Shared>) -> Self {
-        Self { collection, feed, shared }
+    pub(crate) fn new(collection: C, shared: Arc<Shared>) -> Self
+    where
+        C: Observe,
+    {
+        let feed = locked(&shared.subscribers).changes(collection.name());
+        Self { collection, feed, skipped: shared.applied(), shared }
     }
 
     /// Reads the state of this node, and skips the changes that it already contains.
     ///
     /// The next item of the stream is the first change after the state that `read` sees.
     ///
-    /// The node waits while `read` runs, so it must be short. It must not use the handle of the
-    /// node.
-    ///
     /// ```
-    /// # async fn example(node: hamok_tokio::Node) -> Result<(), Box<dyn std::error::Error>> {
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), Box<dyn std::error::Error>> {
     /// use std::collections::BTreeMap;
     ///
-    /// use hamok_tokio::{Map, MapEvent};
+    /// use hamok::{Map, MapEvent};
     ///
     /// const SCORES: Map<String, u64> = Map::new("scores");
     ///
@@ -122,10 +126,11 @@ impl<C> Changes<C> {
     /// # }
     /// ```
     pub fn catch_up<R>(&mut self, read: impl FnOnce(&hamok::Node) -> R) -> R {
-        // The driver publishes changes while it holds this lock.
-        let replica = self.shared.lock();
         self.feed.clear();
-        read(&replica.node)
+        let view = self.shared.view();
+        // The node may have continued, or may not have published all changes of its last step.
+        self.skipped = view.status().applied;
+        read(&view)
     }
 }
 
@@ -135,8 +140,15 @@ impl<C: Observe> Changes<C> {
         poll_fn(|context| self.poll(context)).await
     }
 
+    /// Like [`next`](Self::next), but blocks the thread.
+    pub fn blocking_next(&mut self) -> Option<Result<C::Event, Missed>> {
+        pollster::block_on(self.next())
+    }
+
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<C::Event, Missed>>> {
-        let decode = |change: &Change| self.collection.decode(change);
+        let decode = |change: &Change| {
+            (change.index() > self.skipped).then(|| self.collection.decode(change))?
+        };
         poll(&self.feed, context, decode)
     }
 }
@@ -149,6 +161,11 @@ impl<E, M, C: Codec<E>> EmittedEvents<Emitter<E, M, C>> {
     /// Returns the next event, or `None` if the node has stopped. Cancel-safe.
     pub async fn next(&mut self) -> Option<Result<Emitted<E>, Missed>> {
         poll_fn(|context| self.poll(context)).await
+    }
+
+    /// Like [`next`](Self::next), but blocks the thread.
+    pub fn blocking_next(&mut self) -> Option<Result<Emitted<E>, Missed>> {
+        pollster::block_on(self.next())
     }
 
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<Emitted<E>, Missed>>> {
@@ -164,6 +181,11 @@ impl Events {
     /// Returns the next event, or `None` if the node has stopped. Cancel-safe.
     pub async fn next(&mut self) -> Option<Result<Event, Missed>> {
         poll_fn(|context| self.poll(context)).await
+    }
+
+    /// Like [`next`](Self::next), but blocks the thread.
+    pub fn blocking_next(&mut self) -> Option<Result<Event, Missed>> {
+        pollster::block_on(self.next())
     }
 
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<Event, Missed>>> {

@@ -1,8 +1,10 @@
 //! Bounded queues between the node and its subscribers.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
+
+use crate::watch::locked;
 
 /// The items for one subscriber. The node never waits for it: if the queue is full, the subscriber
 /// loses its items and receives a [`Gap`] instead.
@@ -21,28 +23,26 @@ pub(crate) enum Gap {
 #[derive(Debug)]
 struct Queue<T> {
     items: VecDeque<T>,
+    capacity: usize,
     gap: Option<Gap>,
     is_closed: bool,
     reader: Option<Waker>,
 }
 
-/// The most items that wait for a subscriber.
-pub(crate) const MAX_ITEMS: usize = 4096;
-
 impl<T> Feed<T> {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(capacity: usize) -> Self {
         let items = VecDeque::new();
-        Self(Mutex::new(Queue { items, gap: None, is_closed: false, reader: None }))
+        Self(Mutex::new(Queue { items, capacity, gap: None, is_closed: false, reader: None }))
     }
 
     pub(crate) fn push(&self, item: T) {
         let mut queue = self.lock();
-        if queue.items.len() == MAX_ITEMS {
+        if queue.items.len() == queue.capacity {
             let before = match queue.gap {
                 Some(Gap::Lagged { items }) => items,
                 Some(Gap::Restored) | None => 0,
             };
-            queue.gap = Some(Gap::Lagged { items: before + MAX_ITEMS as u64 });
+            queue.gap = Some(Gap::Lagged { items: before + queue.capacity as u64 });
             queue.items.clear();
         }
         queue.items.push_back(item);
@@ -87,7 +87,7 @@ impl<T> Feed<T> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue<T>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.0)
     }
 }
 
@@ -110,8 +110,8 @@ mod tests {
 
     #[test]
     fn a_slow_subscriber_receives_the_number_of_lost_items_and_then_the_latest() {
-        let feed = Feed::new();
-        let full = MAX_ITEMS as u64;
+        let feed = Feed::new(8);
+        let full = 8;
         for item in 0..2 * full + 1 {
             feed.push(item);
         }
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn a_closed_feed_ends_after_its_last_item() {
-        let feed = Feed::new();
+        let feed = Feed::new(8);
         feed.push(1);
         feed.restore();
         feed.push(2);

@@ -1,0 +1,146 @@
+//! The side of the application layer that runs beside the node.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+use std::{fmt, mem};
+
+use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use hamok::{Event, Failure, Reply, Request, RequestId, Unknown};
+
+use crate::calls::Calls;
+use crate::ending::{RELEASE_TIME, watch_application};
+use crate::holding::End;
+use crate::host::{Host, Settings};
+use crate::inbox::{Inbox, Submitted};
+use crate::node::AppNode;
+use crate::shared::Shared;
+use crate::watch::locked;
+
+/// Connects an [`AppNode`] to its node. It repeats calls, extends attempts and releases locks, and runs
+/// no code of the application.
+///
+/// The program that runs the node repeats these steps:
+///
+/// 1. Call [`advance`](Backend::advance), and pass the requests to the node.
+/// 2. Pass all outputs of the node to [`on_event`](Backend::on_event) and [`on_reply`](Backend::on_reply).
+/// 3. Wait for the waker, the [next timer](Backend::next_timer), or another input of the node.
+pub struct Backend {
+    shared: Arc<Shared>,
+    calls: Calls,
+    tasks: FuturesUnordered<BoxFuture<'static, ()>>,
+    /// Exchanged with the list in the inbox, so that both keep their memory.
+    arrived: Vec<Submitted>,
+    /// When a node without handles stops at the latest.
+    stops_at: Option<Duration>,
+}
+
+impl Backend {
+    /// Returns the backend of a node, and the handle for its application.
+    #[must_use]
+    pub fn new(host: Arc<dyn Host>, settings: Settings) -> (Self, AppNode) {
+        let shared = Arc::new(Shared::new(host, settings));
+        if let Some(limit) = shared.settings.stuck_after {
+            shared.spawn(watch_application(Arc::clone(&shared), limit));
+        }
+        let (calls, node) = (Calls::new(Arc::clone(&shared)), AppNode::new(Arc::clone(&shared)));
+        let tasks = FuturesUnordered::new();
+        (Self { shared, calls, tasks, arrived: Vec::new(), stops_at: None }, node)
+    }
+
+    /// Does what is due, and returns the requests for the node. Wakes `waker` when there is more to do.
+    pub fn advance(
+        &mut self,
+        waker: &Waker,
+    ) -> impl Iterator<Item = (RequestId, Request)> + use<'_> {
+        self.shared.backend.register(waker);
+        let now = self.shared.host.now();
+        if self.shared.is_unused.load(Ordering::Acquire) {
+            self.stops_at.get_or_insert(now + RELEASE_TIME);
+        }
+        self.shared.timers.fire(now);
+        self.tasks.extend(locked(&self.shared.inbox).tasks.drain(..));
+        let context = &mut Context::from_waker(waker);
+        while self.tasks.poll_next_unpin(context) == Poll::Ready(Some(())) {}
+        mem::swap(&mut locked(&self.shared.inbox).calls, &mut self.arrived);
+        self.calls.advance(now, self.arrived.drain(..));
+        self.calls.outgoing.drain(..)
+    }
+
+    /// Returns the [time](Host::now) of the next call of [`advance`](Backend::advance), at the latest.
+    #[must_use]
+    pub fn next_timer(&self) -> Option<Duration> {
+        [self.shared.timers.next(), self.calls.next_timer(), self.stops_at]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// Handles the reply to a request. `None` if the request or its reply was lost.
+    pub fn on_reply(&mut self, id: RequestId, reply: Option<Reply>) {
+        self.calls.on_reply(id, reply);
+    }
+
+    /// Passes an event to the streams, and wakes the one task that has got a lock or a job.
+    pub fn on_event(&mut self, event: &Event) {
+        locked(&self.shared.subscribers).publish(event);
+        if let Event::Changed(change) = event
+            && let Some(index) = change.granted()
+        {
+            let holding = self.shared.process.get().by_index.get(&index).cloned();
+            holding.inspect(|holding| holding.state.wake());
+        }
+    }
+
+    /// Returns a function that is a [sign of life](AppNode::keep_alive), and does not keep the node
+    /// running. It returns false once the node has stopped.
+    pub fn sign_of_life(&self) -> impl Fn() -> bool + Send + Sync + use<> {
+        let shared = Arc::clone(&self.shared);
+        move || {
+            shared.keep_alive();
+            !shared.process.get().is_stopped
+        }
+    }
+
+    /// Returns whether the node may stop: it has no handles, and its locks and claims are released.
+    #[must_use]
+    pub fn is_unused(&self) -> bool {
+        let is_released = || self.shared.process.get().holdings.is_empty();
+        self.stops_at.is_some_and(|latest| is_released() || self.shared.host.now() >= latest)
+    }
+
+    /// Ends all calls, guards, workers and streams, because the node has stopped. Timers continue.
+    pub fn stop(&mut self) {
+        let holdings = self.shared.process.update(|process| {
+            process.is_stopped = true;
+            process.by_index.clear();
+            mem::take(&mut process.holdings)
+        });
+        let closed = Inbox { is_closed: true, ..Inbox::default() };
+        let inbox = mem::replace(&mut *locked(&self.shared.inbox), closed);
+        self.tasks.clear();
+        self.calls.stop(inbox.calls);
+        for holding in holdings.into_values() {
+            holding.state.update(|state| {
+                state.end_with(End::Release);
+                (state.is_over, state.failure) = (true, Some(Failure::Unknown(Unknown::Stopped)));
+            });
+        }
+        locked(&self.shared.subscribers).close();
+    }
+}
+
+impl Drop for Backend {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+impl fmt::Debug for Backend {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Backend").field("tasks", &self.tasks.len()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,142 @@
+//! Gives up what a process holds: before its node stops, and when its application is stuck.
+//!
+//! The order is always the same. First, guards and fences become invalid. Then each request is removed
+//! once the application no longer uses it. Last, the group removes the rest of what the process owns.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use hamok::{CollectionKind, Failure, end_process, remove_owned_entries};
+
+use crate::holding::{End, Holding};
+use crate::retry::Persistence::Always;
+use crate::shared::Shared;
+
+/// Keeps a process from taking jobs and locks, until it is dropped. Returned by
+/// [`AppNode::wind_down`](crate::AppNode::wind_down).
+#[derive(Debug)]
+#[must_use = "the workers continue when it is dropped"]
+pub struct WoundDown(Arc<Shared>);
+
+impl Drop for WoundDown {
+    fn drop(&mut self) {
+        self.0.process.update(|process| process.closing -= 1);
+    }
+}
+
+/// How long a node that stops waits for a group that does not respond.
+pub(crate) const RELEASE_TIME: Duration = Duration::from_secs(2);
+/// The number of checks within the limit for a stuck application. Unlike its time, they do not pass
+/// while the whole process is paused.
+const ROUNDS: u32 = 8;
+
+pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> WoundDown {
+    shared.process.update(|process| process.closing += 1);
+    let wound_down = WoundDown(Arc::clone(shared));
+    let holdings = shared.holdings();
+    for holding in &holdings {
+        holding.state.get().is_revoked |= !holding.is_claim();
+        holding.withdraw();
+    }
+    // The caller cannot drop its guards while it waits here.
+    let task = shared.host.task();
+    let is_own =
+        |it: &&Arc<Holding>| !it.is_claim() && task.is_some() && it.state.get().task == task;
+    let (own, others): (Vec<_>, Vec<_>) = holdings.iter().partition(is_own);
+    let unused = async {
+        for holding in &others {
+            holding.state.wait_for(|state| state.end.is_some()).await;
+        }
+    };
+    if shared.timeout(patience, unused).await.is_none() {
+        for holding in others.iter().filter(|it| is_in_use(it)) {
+            let name = holding.subject.name();
+            tracing::warn!(
+                "{name:?} is still in use after {patience:?}, and is left to its timeout"
+            );
+        }
+    }
+    // A job in the same task may be the one that uses them.
+    if !others.iter().any(|it| is_in_use(it) && it.state.get().task == task) {
+        own.iter().for_each(|holding| holding.end(End::Release));
+    }
+    shared.timeout(RELEASE_TIME, release(shared)).await;
+    wound_down
+}
+
+fn is_in_use(holding: &Holding) -> bool {
+    holding.state.get().end.is_none()
+}
+
+async fn release(shared: &Arc<Shared>) {
+    await_removals(shared).await;
+    // A claim without a worker may belong to a job that still runs.
+    if shared.holdings().is_empty() && !owns(shared, &[CollectionKind::Jobs]) {
+        end(shared).await;
+    } else if owns(shared, &[CollectionKind::Map]) {
+        while let Ok(true) | Err(Failure::Unknown(_)) =
+            shared.call(remove_owned_entries(), Always).await
+        {}
+    }
+}
+
+async fn await_removals(shared: &Shared) {
+    for holding in shared.holdings() {
+        holding.state.wait_for(|state| state.end.is_none() || state.is_over).await;
+    }
+}
+
+fn owns(shared: &Shared, kinds: &[CollectionKind]) -> bool {
+    shared.inspect(|node| kinds.iter().any(|kind| node.owns_any(*kind)))
+}
+
+/// Removes everything that the process owns, unless it has a holding. It gets none until the outcome is
+/// known, since a late command would remove a lock that is in use.
+async fn end(shared: &Arc<Shared>) {
+    use CollectionKind::{Jobs, Lock, Map, Schedule};
+    if !owns(shared, &[Map, Lock, Jobs, Schedule]) {
+        return;
+    }
+    let may_end = shared.process.update(|process| {
+        process.ending += u32::from(process.holdings.is_empty());
+        process.holdings.is_empty()
+    });
+    if may_end {
+        let task = Arc::clone(shared);
+        shared.spawn(async move {
+            // A group with servers of an earlier version refuses it. Its timeout then ends the process.
+            while let Err(Failure::Unknown(_)) = task.call(end_process(), Always).await {}
+            task.process.update(|process| process.ending -= 1);
+        });
+        shared.process.wait_for(|process| process.ending == 0 || process.is_stopped).await;
+    }
+}
+
+/// Gives up each holding that the application has not used for `limit`, and everything if it has done
+/// nothing at all.
+pub(crate) async fn watch_application(shared: Arc<Shared>, limit: Duration) {
+    loop {
+        shared.sleep((limit / ROUNDS).max(Duration::from_millis(1))).await;
+        for holding in shared.holdings() {
+            // This also wakes the task that waits for the holding, which is a use.
+            let is_stuck = holding.state.update(|state| {
+                state.silent_rounds += u32::from(state.end.is_none());
+                state.end.is_none() && state.silent_rounds > ROUNDS
+            });
+            if is_stuck {
+                let reason = format!("the application did not respond for {limit:?}");
+                tracing::warn!("giving up {:?}: {reason}", holding.subject.name());
+                holding.withdraw();
+                holding.end(End::Fail { reason, delay: Duration::ZERO });
+            }
+        }
+        let rounds = shared.silent_rounds.fetch_add(1, Ordering::Relaxed);
+        if rounds == ROUNDS {
+            tracing::warn!("no sign of life for {limit:?}; giving up what this process owns");
+        }
+        if rounds >= ROUNDS {
+            end(&shared).await;
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! What this crate needs of the program that runs a node.
+
+use std::panic::RefUnwindSafe;
+use std::time::Duration;
+
+use hamok::{Config, Failure, Node, NodeView, Status, Ticks};
+
+/// A running node and its clock. Any thread may call these methods, also within those of a
+/// [`Backend`](crate::Backend).
+pub trait Host: Send + Sync + RefUnwindSafe + 'static {
+    /// Returns the time since any fixed moment, on the clock that the ticks of the node follow.
+    fn now(&self) -> Duration;
+
+    /// Calls `read` once with the node. It is short, and runs no code of the application.
+    fn inspect(&self, read: &mut dyn FnMut(&Node));
+
+    /// Returns the [view](Node::view) after the last step.
+    fn view(&self) -> NodeView;
+
+    /// Returns the [status](Node::status), with the problems that the host has detected.
+    fn status(&self) -> Status;
+
+    /// Returns what is left of [`Node::locks_confirmed_for`] at this moment.
+    fn confirmed_for(&self) -> Duration;
+
+    /// Identifies the task or thread that calls this method, if the host can distinguish them.
+    fn task(&self) -> Option<u64> {
+        None
+    }
+
+    /// Receives the failure and the duration of each call of the application.
+    fn on_call(&self, _failure: Option<&Failure>, _duration: Duration) {}
+
+    /// Is called when the application has dropped its last handle and guard.
+    fn on_unused(&self) {}
+}
+
+/// The settings of a [`Backend`](crate::Backend).
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The configuration of the node. Calls wait until its limits admit them.
+    pub config: Config,
+    /// The duration of a tick. Not zero.
+    pub tick: Duration,
+    /// The time for an attempt at a job, which is extended while the job runs. Default 30 seconds.
+    pub attempt: Duration,
+    /// The time without a [sign of life](crate::AppNode::keep_alive) after which the process gives up
+    /// its jobs, locks and owned entries. No limit by default.
+    pub stuck_after: Option<Duration>,
+    /// The most items that wait for the reader of a stream. Default 4,096.
+    pub stream_items: usize,
+}
+
+impl Settings {
+    /// Returns the default settings for a node.
+    #[must_use]
+    pub fn new(config: Config, tick: Duration) -> Self {
+        Self {
+            config,
+            tick,
+            attempt: Duration::from_secs(30),
+            stuck_after: None,
+            stream_items: 4096,
+        }
+    }
+
+    pub(crate) fn duration(&self, ticks: Ticks) -> Duration {
+        self.tick.saturating_mul(u32::try_from(ticks.get()).unwrap_or(u32::MAX))
+    }
+
+    pub(crate) fn ticks(&self, time: Duration) -> Ticks {
+        let ticks = time.as_nanos() / self.tick.as_nanos().max(1);
+        Ticks::new(u64::try_from(ticks).unwrap_or(u64::MAX))
+    }
+}

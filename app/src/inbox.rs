@@ -1,0 +1,20 @@
+//! What handles pass to the backend.
+
+use futures_channel::oneshot;
+use futures_util::future::BoxFuture;
+use hamok::{Failure, Reply, Request};
+
+use crate::retry::Persistence;
+
+#[derive(Default)]
+pub(crate) struct Inbox {
+    pub(crate) calls: Vec<Submitted>,
+    pub(crate) tasks: Vec<BoxFuture<'static, ()>>,
+    pub(crate) is_closed: bool,
+}
+
+pub(crate) struct Submitted {
+    pub(crate) request: Request,
+    pub(crate) persistence: Persistence,
+    pub(crate) caller: oneshot::Sender<Result<Reply, Failure>>,
+}

@@ -1,0 +1,275 @@
+//! The task that makes all calls for a [holding](crate::holding): it requests, extends and removes it.
+//!
+//! It runs in the backend. So it continues if the application drops a future or blocks its thread.
+
+use std::ops::Deref;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hamok::{Call, Failure, Index, JobClaim, JobReceipt, Jobs, NotExecuted, Unknown, sync};
+
+use crate::holding::{End, Holding, Subject};
+use crate::retry::Persistence::Always;
+use crate::shared::Shared;
+use crate::watch::{Watch, unless, yield_now};
+
+/// The application's side of a holding. The holding is released when this is dropped.
+#[derive(Debug)]
+pub(crate) struct Held {
+    holding: Arc<Holding>,
+    pub(crate) shared: Arc<Shared>,
+}
+
+struct Keeper {
+    holding: Arc<Holding>,
+    shared: Arc<Shared>,
+}
+
+/// The longest time between two checks of a request that waits. Usually, an event comes first.
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two checks whether the group has confirmed this process.
+pub(crate) const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(100);
+/// Workers that stop within this time count as stopping together.
+const TOGETHER: Duration = Duration::from_millis(20);
+
+impl Held {
+    /// Begins a holding with this call. `index` returns the request that the call has made, if any.
+    pub(crate) async fn request<R: Send + 'static>(
+        shared: &Arc<Shared>,
+        subject: Subject,
+        call: Call<R>,
+        index: fn(R) -> Option<Index>,
+    ) -> Result<Self, Failure> {
+        let holding = Arc::new(Holding { subject, state: Watch::default() });
+        let Some(id) = register(shared, &holding).await else {
+            yield_now().await;
+            return Err(Failure::NotExecuted(NotExecuted::Stopped));
+        };
+        let keeper = Keeper { holding: Arc::clone(&holding), shared: Arc::clone(shared) };
+        shared.spawn(async move {
+            if let Some(index) = keeper.request(call, index).await {
+                keeper.keep(index).await;
+            }
+            keeper.shared.process.get().holdings.remove(&id);
+            keeper.holding.state.update(|state| state.is_over = true);
+        });
+        Ok(Self { holding, shared: Arc::clone(shared) })
+    }
+
+    /// Records that the application uses the holding. Returns whether it may.
+    pub(crate) fn touch(&self) -> bool {
+        self.shared.keep_alive();
+        let task = self.shared.host.task();
+        let mut state = self.state.get();
+        (state.task, state.silent_rounds) = (task, 0);
+        !state.is_revoked
+    }
+}
+
+/// Adds a holding to the process, unless the node stops.
+async fn register(shared: &Shared, holding: &Arc<Holding>) -> Option<u64> {
+    loop {
+        let changed = shared.process.changed();
+        {
+            let mut process = shared.process.get();
+            if process.is_open() {
+                process.last_holding += 1;
+                let id = process.last_holding;
+                process.holdings.insert(id, Arc::clone(holding));
+                return Some(id);
+            } else if process.closing > 0 || process.is_stopped {
+                return None;
+            }
+        }
+        changed.await;
+    }
+}
+
+impl Deref for Held {
+    type Target = Holding;
+
+    fn deref(&self) -> &Holding {
+        &self.holding
+    }
+}
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        self.end(End::Release);
+    }
+}
+
+impl Keeper {
+    /// Makes the request. After an unknown outcome, it removes what may remain, and tries again.
+    async fn request<R>(&self, call: Call<R>, index: fn(R) -> Option<Index>) -> Option<Index> {
+        while self.holding.state.get().end.is_none() {
+            let applied = self.shared.applied();
+            let search = self.shared.acquisitions.get().begin_search(applied);
+            let result = self.call(call.clone()).await.map(index);
+            if let Err(Failure::Unknown(_)) = result {
+                self.remove_lost(search).await;
+            }
+            self.shared.acquisitions.get().end_search(search);
+            match result {
+                Ok(index) => return index,
+                Err(Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable)) => {}
+                Err(failure) => self.fail(failure),
+            }
+        }
+        None
+    }
+
+    async fn remove_lost(&self, search: u64) {
+        // If this fails, the node has stopped, and the group removes all of its requests.
+        drop(self.call(sync()).await);
+        let own = self.shared.inspect(|node| self.holding.subject.own(node));
+        let have_ended = self.shared.acquisitions.get().pending_calls_ended();
+        self.shared.acquisitions.wait_for(have_ended).await;
+        for index in own {
+            if self.shared.acquisitions.get().is_lost(search, index) {
+                self.remove(index, End::Release).await;
+            }
+        }
+    }
+
+    async fn keep(&self, index: Index) {
+        let Self { holding, shared } = self;
+        shared.process.get().by_index.insert(index, Arc::clone(holding));
+        holding.state.update(|state| state.index = Some(index));
+        let ended = || holding.state.wait_for(|state| state.end.is_some());
+        if let Subject::Jobs(jobs) = &holding.subject {
+            unless(ended(), self.supervise(jobs, JobClaim::at(index))).await;
+            // A job that has begun only returns once its worker has stopped it.
+            holding.state.update(|state| state.is_revoked = true);
+            holding.withdraw();
+        }
+        ended().await;
+        let end = holding.state.get().end.clone().expect("it was awaited");
+        if end != End::Complete && holding.state.get().attempt.is_some() {
+            self.await_stopped_workers().await;
+        }
+        self.remove(index, end).await;
+        shared.process.get().by_index.remove(&index);
+    }
+
+    /// Waits for a job, and extends its attempt. Returns when that is no longer possible or needed.
+    async fn supervise(&self, jobs: &Jobs<()>, claim: JobClaim) {
+        let Self { holding, shared } = self;
+        let Some((receipt, time_left)) = self.served(jobs, claim).await else { return };
+        let attempt = shared.settings.attempt;
+        // The clocks of the group may be faster than this one.
+        let mut valid_until = shared.host.now() + time_left / 2;
+        let mut pause = time_left / 4;
+        loop {
+            holding.state.update(|state| state.attempt = Some((receipt, valid_until)));
+            shared.sleep(pause).await;
+            // Another job may block the thread of this worker.
+            holding.withdraw();
+            let sent = shared.host.now();
+            loop {
+                match self.call(jobs.extend(receipt, shared.settings.ticks(attempt))).await {
+                    Ok(true) => break,
+                    Err(Failure::Unknown(_)) => {}
+                    Ok(false) | Err(_) => return,
+                }
+            }
+            valid_until = sent + attempt / 2;
+            pause = (sent + attempt / 4).saturating_sub(shared.host.now());
+        }
+    }
+
+    /// Waits until a claim has a job. Returns `None` if the group has removed the claim or the node.
+    async fn served(&self, jobs: &Jobs<()>, claim: JobClaim) -> Option<(JobReceipt, Duration)> {
+        let shared = &self.shared;
+        loop {
+            let changed = self.holding.state.changed();
+            let is_confirmed = !shared.host.confirmed_for().is_zero();
+            let found = shared.inspect(|node| {
+                let jobs = node.jobs(jobs);
+                jobs.attempt(claim).ok_or_else(|| jobs.is_waiting(claim))
+            });
+            let interval = match found {
+                Ok((receipt, left)) if is_confirmed => {
+                    return Some((receipt, shared.settings.duration(left)));
+                }
+                Ok(_) => CONFIRMATION_INTERVAL,
+                Err(true) => CHECK_INTERVAL,
+                Err(false) => return None,
+            };
+            if shared.timeout(interval, changed).await.is_none() && shared.is_removed() {
+                return None;
+            }
+        }
+    }
+
+    /// Waits until the waiting claims of stopped workers are removed, so that none of them gets the job.
+    async fn await_stopped_workers(&self) {
+        if self.holding.state.get().end == Some(End::Release) {
+            self.shared.sleep(TOGETHER).await;
+        }
+        for other in self.shared.holdings() {
+            if other.subject.name() == self.holding.subject.name() {
+                other
+                    .state
+                    .wait_for(|it| it.end.is_none() || it.attempt.is_some() || it.is_over)
+                    .await;
+            }
+        }
+    }
+
+    /// Repeats the last call until the request no longer exists. The calls are idempotent, so a new
+    /// session may repeat them.
+    async fn remove(&self, index: Index, mut end: End) {
+        while self.shared.inspect(|node| self.holding.subject.contains(node, index)) {
+            match (self.call(self.last_call(index, &end)).await, &mut end) {
+                (Ok(_), _) => return,
+                (Err(Failure::Unknown(_)), _) => {}
+                (
+                    Err(Failure::NotExecuted(NotExecuted::TooLarge { .. })),
+                    End::Fail { reason, .. },
+                ) if !reason.is_empty() => {
+                    *reason = reason.chars().take(reason.chars().count() / 2).collect();
+                }
+                (Err(failure), _) => {
+                    self.fail(failure);
+                    self.shared.sleep(CHECK_INTERVAL).await;
+                }
+            }
+        }
+    }
+
+    fn last_call(&self, index: Index, end: &End) -> Call<bool> {
+        let (subject, attempt) = (&self.holding.subject, self.holding.state.get().attempt);
+        let (Subject::Jobs(jobs), Some((receipt, _))) = (subject, attempt) else {
+            return subject.release(index);
+        };
+        match end {
+            End::Release => subject.release(index),
+            End::Complete => jobs.complete(receipt),
+            End::Fail { reason, delay } => {
+                jobs.retry(receipt, self.shared.settings.ticks(*delay), reason)
+            }
+        }
+    }
+
+    /// Repeats a call until its outcome is known. The application does not wait for a removed node.
+    async fn call<R>(&self, call: Call<R>) -> Result<R, Failure> {
+        let shared = &self.shared;
+        let mut call = pin!(shared.call(call, Always));
+        let timeout = shared.settings.duration(shared.settings.config.request_timeout);
+        loop {
+            if let Some(result) = shared.timeout(timeout, &mut call).await {
+                return result;
+            }
+            if shared.is_removed() {
+                self.fail(Failure::NotExecuted(NotExecuted::Removed));
+            }
+        }
+    }
+
+    fn fail(&self, failure: Failure) {
+        self.holding.state.get().failure = Some(failure);
+        self.holding.withdraw();
+    }
+}

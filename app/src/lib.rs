@@ -1,0 +1,36 @@
+//! What applications call on a node of [`hamok`]: retries, lock guards, workers and streams.
+//!
+//! This crate has no clock, thread or socket, and its futures run on any executor. `hamok-tokio` runs it
+//! on servers, and `hamok-sim` runs the same code with simulated faults. Both export what an application
+//! needs of it.
+//!
+//! - To write a function for both, take an [`AppNode`].
+//! - To run a node in another way, implement [`Host`], and connect a [`Backend`] to the node.
+
+mod acquisitions;
+mod backend;
+mod calls;
+mod changes;
+mod ending;
+mod feed;
+mod holding;
+mod host;
+mod inbox;
+mod keeper;
+mod locks;
+mod node;
+mod ready;
+mod retry;
+mod shared;
+mod subscribers;
+mod timers;
+mod watch;
+mod workers;
+
+pub use crate::backend::Backend;
+pub use crate::changes::{Changes, EmittedEvents, Events, Missed, Observe};
+pub use crate::ending::WoundDown;
+pub use crate::host::{Host, Settings};
+pub use crate::locks::LockGuard;
+pub use crate::node::AppNode;
+pub use crate::workers::Job;

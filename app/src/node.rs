@@ -1,0 +1,341 @@
+//! The handle with which an application uses its node.
+
+use std::fmt::Display;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hamok::{
+    Call, Codec, Collection, Emitter, EncodeAs, Failure, Jobs, Lock, LockRequest, RunningNode,
+    Status, Ticks,
+};
+
+use crate::changes::{Changes, EmittedEvents, Events, Observe};
+use crate::ending::{self, WoundDown};
+use crate::locks::{LockGuard, Wanted};
+use crate::ready;
+use crate::retry::Persistence;
+use crate::shared::{InUse, Shared};
+use crate::watch::locked;
+use crate::workers::{self, Job};
+
+/// A running node, as an application uses it.
+///
+/// `hamok_tokio::Node` and `hamok_sim::SimulatedNode` dereference to it. So this function runs on both,
+/// as `send_mails(&node)`:
+///
+/// ```
+/// use hamok::{Failure, Jobs, Map};
+/// use hamok_app::AppNode;
+///
+/// const MAILS: Jobs<String> = Jobs::new("mails");
+/// const SENT: Map<String, ()> = Map::new("sent");
+///
+/// async fn send_mails(node: &AppNode) -> Result<(), Failure> {
+///     node.work(&MAILS, async |job| node.retry(SENT.set(&job.value, ())).await.map(drop)).await
+/// }
+/// ```
+///
+/// Cloning is cheap. The futures run on any executor.
+#[derive(Clone, Debug)]
+pub struct AppNode(Arc<InUse>);
+
+impl RunningNode for AppNode {
+    async fn call<R: Send>(&self, call: Call<R>) -> Result<R, Failure> {
+        Self::call(self, call).await
+    }
+
+    async fn retry<R: Send>(&self, call: Call<R>) -> Result<R, Failure> {
+        Self::retry(self, call).await
+    }
+
+    fn read<R>(&self, read: impl FnOnce(&hamok::Node) -> R) -> R {
+        Self::read(self, read)
+    }
+
+    async fn sleep(&self, duration: Duration) {
+        Self::sleep(self, duration).await;
+    }
+}
+
+impl AppNode {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        Self(Arc::new(InUse(shared)))
+    }
+
+    fn shared(&self) -> &Arc<Shared> {
+        &self.0.0
+    }
+
+    /// Waits until the node is a member of the group, has its data, and votes.
+    ///
+    /// Local reads then see at least everything that was committed when this method was called.
+    /// Another node may then restart.
+    ///
+    /// # Errors
+    /// If the node has stopped or was removed from the group. [`Failure::Problem`] if waiting cannot
+    /// help, for example because a majority has lost its data; the node then keeps running. While
+    /// waiting can help, [`Status::problem`](hamok::Status::problem) contains what the node waits for.
+    pub async fn ready(&self) -> Result<(), Failure> {
+        ready::ready(self.shared()).await
+    }
+
+    /// Makes a call and returns its result.
+    ///
+    /// If the node has too many pending calls, the call waits for its turn. The default timeout does
+    /// not pass while the calls before it succeed. One from [`Call::with_timeout`] does.
+    ///
+    /// If the future is dropped, the call may still take effect, but never more than once.
+    ///
+    /// # Errors
+    /// See [`Failure`]. [`Failure::NotExecuted`] means that the call has not run and never will.
+    /// After [`Failure::Unknown`], it may have run or may still run; [`retry`](AppNode::retry) avoids
+    /// that.
+    pub async fn call<R>(&self, call: Call<R>) -> Result<R, Failure> {
+        self.measured(call, Persistence::Once).await
+    }
+
+    /// Makes a call, and repeats it until its outcome is known. It takes effect at most once.
+    ///
+    /// There is no limit of time; use [`timeout`](AppNode::timeout) to set one. If the future is dropped,
+    /// the call may still take effect, but never more than once.
+    ///
+    /// The attempts belong to a [session](hamok::open_session) of this node. Only events that are
+    /// published with an [`Emitter`] are not part of it, and may be delivered more than once.
+    ///
+    /// # Errors
+    /// See [`Failure`]. [`Failure::Unknown`] is only returned if the node stops, or if the group no
+    /// longer has the result or the session.
+    pub async fn retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
+        self.measured(call, Persistence::Retry).await
+    }
+
+    async fn measured<R>(&self, call: Call<R>, persistence: Persistence) -> Result<R, Failure> {
+        let (shared, begun) = (self.shared(), self.shared().host.now());
+        shared.keep_alive();
+        let result = shared.call(call, persistence).await;
+        shared.host.on_call(result.as_ref().err(), shared.host.now().saturating_sub(begun));
+        result
+    }
+
+    /// Reads the state that this node has applied, which may lag behind the group.
+    ///
+    /// For a linearizable read, make a call such as [`Map::read`](hamok::Map::read), or make the
+    /// call [`sync`](hamok::sync) first.
+    ///
+    /// `read` sees the state of one moment, with every call that has completed on this node before. It
+    /// may take long and may use this handle, since the node continues. Values that are replaced
+    /// meanwhile remain in [memory](hamok::NodeView#memory) until it returns.
+    ///
+    /// ```
+    /// # fn example(node: hamok_app::AppNode) -> Result<(), hamok::ViewError> {
+    /// use hamok::{Map, Queue};
+    ///
+    /// const SCORES: Map<String, u64> = Map::new("scores");
+    /// const JOBS: Queue<String> = Queue::new("jobs");
+    ///
+    /// let alice = node.read(|view| view.map(&SCORES).get("alice"))?;
+    /// let (players, jobs) = node.read(|view| (view.map(&SCORES).len(), view.queue(&JOBS).len()));
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn read<R>(&self, read: impl FnOnce(&hamok::Node) -> R) -> R {
+        read(&self.shared().view())
+    }
+
+    /// Requests a lock, and waits until this process holds it.
+    ///
+    /// `value` is visible to all nodes while the lock is held. If the future is dropped, the request
+    /// is withdrawn.
+    ///
+    /// A task that already holds the lock waits forever. After three seconds, a warning names both
+    /// places in the code.
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use hamok::Lock;
+    ///
+    /// const NIGHTLY: Lock<String> = Lock::new("nightly report");
+    ///
+    /// let lock = node.lock(&NIGHTLY, "server 1").await?;
+    /// for page in 0..100 {
+    ///     let Some(fence) = lock.fence() else { break }; // another server may have the lock
+    ///     println!("write page {page}, if the storage has not seen a fence after {fence}");
+    /// }
+    /// lock.release().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// If the node is not a member or stops, or if the name belongs to another collection.
+    #[track_caller]
+    pub fn lock<T, C: Codec<T>>(
+        &self,
+        lock: &Lock<T, C>,
+        value: impl EncodeAs<T, C>,
+    ) -> impl Future<Output = Result<LockGuard, Failure>> + '_ {
+        let index = |request: LockRequest| Some(request.index());
+        let guard = Wanted::new(lock.name()).acquire(&self.0, lock.acquire(value), index);
+        async { Ok(guard.await?.expect("`acquire` always makes a request")) }
+    }
+
+    /// Takes a lock if it is free, and returns `None` otherwise. It waits for the group, but not for
+    /// another holder.
+    ///
+    /// # Errors
+    /// Like [`lock`](AppNode::lock).
+    #[track_caller]
+    pub fn try_lock<T, C: Codec<T>>(
+        &self,
+        lock: &Lock<T, C>,
+        value: impl EncodeAs<T, C>,
+    ) -> impl Future<Output = Result<Option<LockGuard>, Failure>> + '_ {
+        let index = |request: Option<LockRequest>| request.map(LockRequest::index);
+        Wanted::new(lock.name()).acquire(&self.0, lock.try_acquire(value), index)
+    }
+
+    /// Executes jobs, one after the other, until the node stops. For more at the same time, call this
+    /// method several times.
+    ///
+    /// If `execute` fails or panics, the job is tried again, at first after a second and later less
+    /// often, until [no attempt is left](Jobs::with_max_attempts). If the process ends, another worker
+    /// gets the job. If the future is dropped, the job returns to the queue and the attempt does not
+    /// count.
+    ///
+    /// If the process cannot reach the group for too long, another worker may already have the job, and
+    /// the future that `execute` returned is dropped.
+    ///
+    /// A job may compute without awaiting, since the node extends its attempt. But it then delays the
+    /// other tasks of its thread. On tokio, use `spawn_blocking` for more than a few milliseconds. Such
+    /// a computation continues if the future is dropped, so stop its worker with
+    /// [`work_until`](AppNode::work_until).
+    ///
+    /// ```
+    /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
+    /// use hamok::Jobs;
+    ///
+    /// const MAILS: Jobs<String> = Jobs::new("mails");
+    ///
+    /// async fn send(address: &str) -> std::io::Result<()> {
+    ///     println!("to {address}");
+    ///     Ok(())
+    /// }
+    ///
+    /// node.retry(MAILS.push("ada@example.com")).await?;
+    /// node.work(&MAILS, async |job| send(&job.value).await).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// If the node is not a member, or if the name belongs to another collection.
+    // Not an `async fn`, whose future would borrow `jobs`: `&CONSTANT` is a temporary, which `select!` drops.
+    pub fn work<'a, T: 'a, C: Codec<T> + 'a, F, E: Display + 'a>(
+        &'a self,
+        jobs: &Jobs<T, C>,
+        execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    where
+        F: Future<Output = Result<(), E>> + 'a,
+    {
+        workers::work(self.shared(), jobs.clone(), pending::<()>(), execute)
+    }
+
+    /// Executes jobs like [`work`](AppNode::work). When `stop` completes, it finishes the current job
+    /// and returns.
+    ///
+    /// `stop` is only polled between jobs.
+    ///
+    /// # Errors
+    /// Like `work`.
+    pub fn work_until<'a, T: 'a, C: Codec<T> + 'a, F, E: Display + 'a>(
+        &'a self,
+        jobs: &Jobs<T, C>,
+        stop: impl Future + 'a,
+        execute: impl FnMut(Job<T>) -> F + 'a,
+    ) -> impl Future<Output = Result<(), Failure>> + 'a
+    where
+        F: Future<Output = Result<(), E>> + 'a,
+    {
+        workers::work(self.shared(), jobs.clone(), stop, execute)
+    }
+
+    /// Returns the changes of a collection from now on.
+    ///
+    /// Call it after [`ready`](AppNode::ready): a node that restarts applies its latest entries again,
+    /// and reports their changes again.
+    pub fn changes<C: Observe>(&self, collection: &C) -> Changes<C> {
+        Changes::new(collection.clone(), Arc::clone(self.shared()))
+    }
+
+    /// Returns the events that this node receives from an emitter from now on.
+    ///
+    /// The node receives those to which it subscribes with [`Emitter::subscribe`].
+    pub fn emitted<E, M, C: Codec<E>>(
+        &self,
+        emitter: &Emitter<E, M, C>,
+    ) -> EmittedEvents<Emitter<E, M, C>> {
+        let feed = locked(&self.shared().subscribers).emissions(emitter.name());
+        EmittedEvents::new(emitter.clone(), feed)
+    }
+
+    /// Returns what happens in the group from now on, such as a new leader. Changes of collections
+    /// and emitted events have separate streams.
+    #[must_use]
+    pub fn events(&self) -> Events {
+        Events::new(locked(&self.shared().subscribers).events())
+    }
+
+    /// Returns the node's role, progress, load and counters, and its [problem](Status::problem).
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.shared().host.status()
+    }
+
+    /// Returns the number of ticks that take this time, for calls such as
+    /// [`Schedule::after`](hamok::Schedule::after).
+    #[must_use]
+    pub fn ticks(&self, time: Duration) -> Ticks {
+        self.shared().settings.ticks(time)
+    }
+
+    /// Waits for this time on the clock of the node.
+    pub async fn sleep(&self, time: Duration) {
+        self.shared().sleep(time).await;
+    }
+
+    /// Runs a future for at most this time on the clock of the node. Returns `None` if it was dropped.
+    pub async fn timeout<T>(&self, time: Duration, future: impl Future<Output = T>) -> Option<T> {
+        self.shared().timeout(time, future).await
+    }
+
+    /// Reports that the application is not stuck. It only matters if the node has a limit, `stuck_after`.
+    ///
+    /// | the process gives up | if, for that time, |
+    /// |---|---|
+    /// | a job, as a failed attempt | its worker is not polled, for example because the job computes |
+    /// | a lock | [`fence`](LockGuard::fence) is not called, and no task that can run awaits [`lost`](LockGuard::lost) |
+    /// | its owned entries | none of this happens, nor a call, a read or `keep_alive` |
+    ///
+    /// A job that awaits something forever is not detected; limit it with [`timeout`](AppNode::timeout).
+    /// An application that continues later can take jobs and locks again, and must write its entries again.
+    pub fn keep_alive(&self) {
+        self.shared().keep_alive();
+    }
+
+    /// Gives up what this process holds, before its node stops. `shutdown` and `leave` of `hamok-tokio`
+    /// call this.
+    ///
+    /// 1. Guards and fences become invalid. Workers take no new jobs, and `lock` fails.
+    /// 2. It waits up to `patience` for running jobs, and until other tasks drop their guards. A job that
+    ///    returns an error meanwhile returns to its queue, and its attempt does not count.
+    /// 3. The group releases the locks and the owned entries at once. A job that still runs and a guard
+    ///    that another task still has are left to their timeout. [Leases](hamok::Leases) stay open.
+    ///
+    /// A guard belongs to the task that has last called one of `lock`, `fence` and `lost`. Step 3 waits up
+    /// to two seconds for the group.
+    pub async fn wind_down(&self, patience: Duration) -> WoundDown {
+        ending::wind_down(self.shared(), patience).await
+    }
+}

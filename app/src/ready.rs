@@ -1,0 +1,53 @@
+//! Waits until a node can serve.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use hamok::{Failure, MemberRole, Problem, ProblemKind, Status};
+
+use crate::retry::Persistence;
+use crate::shared::Shared;
+
+/// The time before a node that will vote is checked again.
+const VOTER_INTERVAL: Duration = Duration::from_millis(20);
+const PROBLEM_INTERVAL: Duration = Duration::from_millis(250);
+
+pub(crate) async fn ready(shared: &Shared) -> Result<(), Failure> {
+    let mut ready = pin!(become_ready(shared));
+    loop {
+        if let Some(result) = shared.timeout(PROBLEM_INTERVAL, &mut ready).await {
+            return result;
+        }
+        if let Some(problem) = obstacle(shared.host.status()) {
+            return Err(Failure::Problem(Box::new(problem)));
+        }
+    }
+}
+
+async fn become_ready(shared: &Shared) -> Result<(), Failure> {
+    loop {
+        shared.call(hamok::ready(), Persistence::Retry).await?;
+        // A node that has lost its data does not vote until the group has replaced it.
+        if !will_vote(&shared.host.status()) {
+            return Ok(());
+        }
+        shared.sleep(VOTER_INTERVAL).await;
+    }
+}
+
+/// Whether the group is about to make the node a voter.
+fn will_vote(status: &Status) -> bool {
+    status.configuration.member(status.identity.peer).is_some_and(|member| {
+        matches!(member.role, MemberRole::Incoming | MemberRole::Learner { promote: true, .. })
+    })
+}
+
+/// Returns the problem of a node if waiting cannot make it ready.
+fn obstacle(status: Status) -> Option<Problem> {
+    use ProblemKind::{Removed, SecondGroup, SnapshotTooLarge, Waiting};
+    status.problem.filter(|problem| {
+        // The group may have added a removed node again, which only the result of a call shows.
+        let may_pass = matches!(problem.kind(), Removed | SecondGroup | Waiting);
+        problem.kind() == SnapshotTooLarge || status.leader.is_none() && !may_pass
+    })
+}

@@ -1,0 +1,196 @@
+//! What the handles, the guards and the backend of a node share.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::future::poll_fn;
+use std::panic::AssertUnwindSafe;
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_channel::oneshot;
+use futures_util::future::{Either, select};
+use futures_util::task::AtomicWaker;
+use hamok::{
+    Call, Failure, Index, Membership, Node, NodeView, NotExecuted, Reply, Request, Unknown,
+};
+
+use crate::acquisitions::Acquisitions;
+use crate::holding::Holding;
+use crate::host::{Host, Settings};
+use crate::inbox::{Inbox, Submitted};
+use crate::retry::Persistence;
+use crate::subscribers::Subscribers;
+use crate::timers::Timers;
+use crate::watch::{Watch, locked, yield_now};
+
+pub(crate) struct Shared {
+    pub(crate) host: Arc<dyn Host>,
+    pub(crate) settings: Settings,
+    pub(crate) inbox: Mutex<Inbox>,
+    pub(crate) backend: AssertUnwindSafe<AtomicWaker>,
+    pub(crate) timers: Timers,
+    pub(crate) subscribers: Mutex<Subscribers>,
+    pub(crate) acquisitions: Watch<Acquisitions>,
+    pub(crate) process: Watch<Process>,
+    /// The checks for a stuck application since its last sign of life.
+    pub(crate) silent_rounds: AtomicU32,
+    pub(crate) is_unused: AtomicBool,
+}
+
+/// What the process holds, and whether it may hold more.
+#[derive(Debug, Default)]
+pub(crate) struct Process {
+    pub(crate) holdings: BTreeMap<u64, Arc<Holding>>,
+    pub(crate) last_holding: u64,
+    /// Those whose log entry is known.
+    pub(crate) by_index: BTreeMap<Index, Arc<Holding>>,
+    /// The number of callers that are about to stop the node.
+    pub(crate) closing: u32,
+    /// The number of pending calls that remove everything that the process owns.
+    pub(crate) ending: u32,
+    pub(crate) is_stopped: bool,
+}
+
+/// Keeps the node running. Handles and guards share it.
+#[derive(Debug)]
+pub(crate) struct InUse(pub(crate) Arc<Shared>);
+
+impl Drop for InUse {
+    fn drop(&mut self) {
+        self.0.is_unused.store(true, Ordering::Release);
+        self.0.wake_backend();
+        self.0.host.on_unused();
+    }
+}
+
+impl Process {
+    pub(crate) fn is_open(&self) -> bool {
+        self.closing == 0 && self.ending == 0 && !self.is_stopped
+    }
+}
+
+impl Shared {
+    pub(crate) fn new(host: Arc<dyn Host>, settings: Settings) -> Self {
+        Self {
+            subscribers: Mutex::new(Subscribers::new(settings.stream_items)),
+            host,
+            settings,
+            inbox: Mutex::default(),
+            backend: AssertUnwindSafe(AtomicWaker::new()),
+            timers: Timers::default(),
+            acquisitions: Watch::default(),
+            process: Watch::default(),
+            silent_rounds: AtomicU32::new(0),
+            is_unused: AtomicBool::new(false),
+        }
+    }
+
+    pub(crate) fn wake_backend(&self) {
+        self.backend.wake();
+    }
+
+    pub(crate) async fn call<R>(
+        &self,
+        call: Call<R>,
+        persistence: Persistence,
+    ) -> Result<R, Failure> {
+        let (request, ticket) = call.into_parts()?;
+        ticket.redeem(self.request(request, persistence).await?)
+    }
+
+    async fn request(&self, request: Request, persistence: Persistence) -> Result<Reply, Failure> {
+        let (caller, reply) = oneshot::channel();
+        if !self.post(|inbox| inbox.calls.push(Submitted { request, persistence, caller })) {
+            yield_now().await;
+            return Err(Failure::NotExecuted(NotExecuted::Stopped));
+        }
+        reply.await.unwrap_or(Err(Failure::Unknown(Unknown::Stopped)))
+    }
+
+    /// Runs a task in the backend, until it completes or the node stops.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.post(|inbox| inbox.tasks.push(Box::pin(task)));
+    }
+
+    /// Returns false if the node has stopped.
+    fn post(&self, add: impl FnOnce(&mut Inbox)) -> bool {
+        let mut inbox = locked(&self.inbox);
+        if inbox.is_closed {
+            return false;
+        }
+        add(&mut inbox);
+        drop(inbox);
+        self.wake_backend();
+        true
+    }
+
+    pub(crate) async fn sleep(&self, time: Duration) {
+        let end = self.host.now().saturating_add(time);
+        let timer = self.timers.at(end);
+        let mut has_waited = false;
+        poll_fn(|context| {
+            if has_waited && self.host.now() >= end {
+                return Poll::Ready(());
+            }
+            has_waited = true;
+            if timer.arm(context.waker()) {
+                self.wake_backend();
+            }
+            Poll::Pending
+        })
+        .await;
+    }
+
+    pub(crate) async fn timeout<T>(
+        &self,
+        time: Duration,
+        future: impl Future<Output = T>,
+    ) -> Option<T> {
+        match select(pin!(future), pin!(self.sleep(time))).await {
+            Either::Left((output, _)) => Some(output),
+            Either::Right(_) => None,
+        }
+    }
+
+    /// Reads the node while it waits. Not for code of the application, which includes codecs.
+    pub(crate) fn inspect<R>(&self, read: impl Fn(&Node) -> R) -> R {
+        let mut result = None;
+        self.host.inspect(&mut |node| result = Some(read(node)));
+        result.expect("the host calls the function")
+    }
+
+    /// Returns the state for the application.
+    pub(crate) fn view(&self) -> NodeView {
+        self.keep_alive();
+        let view = self.host.view();
+        if self.process.get().is_open() { view } else { view.without_locks() }
+    }
+
+    pub(crate) fn applied(&self) -> Index {
+        self.inspect(|node| node.status().applied)
+    }
+
+    /// Whether the node was removed from the group. Its calls then fail, and its data no longer changes.
+    pub(crate) fn is_removed(&self) -> bool {
+        self.inspect(|node| node.status().membership == Membership::Removed)
+    }
+
+    pub(crate) fn holdings(&self) -> Vec<Arc<Holding>> {
+        self.process.get().holdings.values().cloned().collect()
+    }
+
+    pub(crate) fn keep_alive(&self) {
+        if self.settings.stuck_after.is_some() {
+            self.silent_rounds.store(0, Ordering::Relaxed);
+        }
+    }
+}
+
+impl fmt::Debug for Shared {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Shared").field("node", &self.settings.config.id).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,148 @@
+//! Workers that execute jobs.
+
+use std::any::Any;
+use std::fmt::Display;
+use std::panic::AssertUnwindSafe;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use hamok::{
+    ClaimedJob, Codec, Collection, Failure, Fence, JobReceipt, Jobs, NotExecuted, Unknown,
+};
+
+use crate::holding::{End, Subject};
+use crate::keeper::Held;
+use crate::shared::Shared;
+use crate::watch::unless;
+
+/// A job for a worker. See [`work`](crate::AppNode::work).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Job<T> {
+    /// Identifies the attempt. With it, a [transaction](hamok::Transaction) can complete the job
+    /// together with other changes.
+    pub receipt: JobReceipt,
+    /// The value that was pushed.
+    pub value: T,
+    /// The number of this attempt. 1 is the first one.
+    pub attempt: u32,
+    /// Protects a resource from earlier attempts that still run. Send it with each access to a
+    /// resource that can [check](Fence::check) it, and keeps the last fence of each job.
+    pub fence: Fence,
+}
+
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
+/// The most characters of an error that the group stores.
+const MAX_REASON: usize = 1000;
+
+/// Executes jobs until `stop` completes or the node stops.
+pub(crate) async fn work<T, C: Codec<T>, F, E: Display>(
+    shared: &Arc<Shared>,
+    jobs: Jobs<T, C>,
+    stop: impl Future,
+    mut execute: impl FnMut(Job<T>) -> F,
+) -> Result<(), Failure>
+where
+    F: Future<Output = Result<(), E>>,
+{
+    let mut stop = pin!(stop);
+    let worked = async {
+        while let Some(next) = unless(&mut stop, next_job(shared, jobs.name())).await {
+            let (held, receipt) = next?;
+            held.end(attempt(&held, &jobs, receipt, &mut execute).await);
+            held.removed().await?;
+        }
+        Ok(())
+    };
+    match worked.await {
+        Err(Failure::NotExecuted(NotExecuted::Stopped) | Failure::Unknown(Unknown::Stopped)) => {
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+async fn next_job(shared: &Arc<Shared>, name: &str) -> Result<(Held, JobReceipt), Failure> {
+    let jobs = Jobs::named(name.to_owned()).expect("the name has the right length");
+    loop {
+        // A worker outlasts a shutdown: a program that ends with it would interrupt the shutdown.
+        shared.process.wait_for(|process| process.is_open() || process.is_stopped).await;
+        let claim = jobs.claim(1, shared.settings.ticks(shared.settings.attempt));
+        let subject = Subject::Jobs(jobs.clone());
+        let held = match Held::request(shared, subject, claim, |claim| Some(claim.index())).await {
+            Err(_) if !shared.process.get().is_stopped => continue,
+            held => held?,
+        };
+        loop {
+            let changed = held.state.changed();
+            if !held.touch() {
+                break held.removed().await?;
+            }
+            let attempt = held.state.get().attempt;
+            match attempt {
+                Some((receipt, _)) if held.take() => return Ok((held, receipt)),
+                Some(_) | None => changed.await,
+            }
+        }
+    }
+}
+
+/// Executes a job. Its future is dropped before this returns.
+async fn attempt<T, C: Codec<T>, F, E: Display>(
+    held: &Held,
+    jobs: &Jobs<T, C>,
+    receipt: JobReceipt,
+    execute: &mut impl FnMut(Job<T>) -> F,
+) -> End
+where
+    F: Future<Output = Result<(), E>>,
+{
+    let mut number = 1;
+    let job = async {
+        let claimed = held.shared.view().jobs(jobs).claimed(receipt.claim()).next();
+        let ClaimedJob { attempt, fence, value, .. } = claimed?;
+        number = attempt;
+        Some(match value {
+            Ok(value) => {
+                execute(Job { receipt, value, attempt, fence }).await.map_err(|it| it.to_string())
+            }
+            Err(error) => Err(error.to_string()),
+        })
+    };
+    let executed = AssertUnwindSafe(unless(lost(held), job)).catch_unwind().await;
+    let reason = match executed.map(Option::flatten) {
+        Ok(Some(Ok(()))) => return End::Complete,
+        // The shutdown may be the cause, since it takes the locks of the job.
+        Ok(Some(Err(_))) if held.shared.process.get().closing > 0 => return End::Release,
+        Ok(Some(Err(reason))) => reason,
+        Ok(None) => {
+            tracing::warn!("{} is interrupted, since another worker may get it", receipt.job());
+            return End::Release;
+        }
+        Err(panic) => format!("panicked: {}", text_of(&*panic)),
+    };
+    tracing::debug!("{} failed in attempt {number}: {reason}", receipt.job());
+    let delay = Duration::from_secs(1 << (number - 1).min(6)).min(MAX_RETRY_DELAY);
+    End::Fail { reason: reason.chars().take(MAX_REASON).collect(), delay }
+}
+
+/// Waits until another worker may have the job.
+async fn lost(held: &Held) {
+    let host = &held.shared.host;
+    loop {
+        let changed = held.state.changed();
+        let valid_until = held.state.get().attempt.map_or(Duration::ZERO, |(_, until)| until);
+        let left = valid_until.saturating_sub(host.now()).min(host.confirmed_for());
+        if !held.touch() || left.is_zero() {
+            return;
+        }
+        held.shared.timeout(left, changed).await;
+    }
+}
+
+fn text_of(panic: &dyn Any) -> &str {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("no message")
+}
