@@ -20,6 +20,8 @@ use crate::node::Node;
 ///     node.retry(SCORES.add(player, 1)).await
 /// }
 /// ```
+///
+/// Both also dereference to `hamok_app::AppNode`, which has lock guards, workers and streams.
 pub trait RunningNode: Clone + Send + Sync + 'static {
     /// Makes a call and returns its result.
     ///
@@ -36,8 +38,6 @@ pub trait RunningNode: Clone + Send + Sync + 'static {
     fn retry<R: Send>(&self, call: Call<R>) -> impl Future<Output = Result<R, Failure>> + Send;
 
     /// Reads the state that this node has applied, which may lag behind the group.
-    ///
-    /// `read` must not use this handle.
     fn read<R>(&self, read: impl FnOnce(&Node) -> R) -> R;
 
     /// Waits for this time on the clock of the node.

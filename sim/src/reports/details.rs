@@ -108,6 +108,7 @@ fn plan(lines: &mut Lines, plan: &Plan) {
     options.extend(plan.lockstep.then(|| "nodes in lockstep".to_owned()));
     options.extend(plan.slow_links.then(|| "slow links after the recovery".to_owned()));
     options.extend(plan.departure.then(|| "the leader leaves at the end".to_owned()));
+    options.extend(plan.application.then(|| "application".to_owned()));
     options.extend(plan.leases.then(|| "entries expire".to_owned()));
     options.extend(plan.locks.then(|| "locks".to_owned()));
     options.extend(plan.jobs.then(|| "jobs".to_owned()));

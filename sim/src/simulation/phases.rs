@@ -35,7 +35,6 @@ impl Run<'_> {
             Stage::Departure { crashes, until } if now >= until => {
                 self.begin_liveness(Some(crashes));
             }
-            Stage::Liveness if self.awaits_application() => {}
             Stage::Liveness => self.check_liveness(),
             Stage::Isolation { until } if now >= until => self.begin_return(),
             Stage::Return { until } if now >= until => self.end_return(),
@@ -104,6 +103,9 @@ impl Run<'_> {
     }
 
     fn check_liveness(&mut self) {
+        if self.awaits_application() {
+            return;
+        }
         let now = self.world.now;
         let Some(mut liveness) = self.phases.liveness.take() else { return };
         copy_served(&self.world, &mut liveness);

@@ -6,7 +6,7 @@ use tokio::time::{Instant, pause, sleep, timeout};
 use crate::support::{Places, SECOND, alone};
 
 async fn follows_the_clock(node: Node) {
-    let codes = Map::<u64, u64>::new("codes").with_expiry(node.ticks(60 * SECOND));
+    let codes = Map::<u64, u64>::new("codes").expires_after(node.ticks(60 * SECOND));
     let begun = Instant::now();
     for key in 0..20 {
         timeout(SECOND, node.call(codes.set(key, 1))).await.expect("in time").expect("it runs");

@@ -54,7 +54,8 @@ async fn a_job_does_not_go_to_workers_that_stop_at_the_same_time() {
     let node = alone(|it| it).await;
     let mut changes = node.changes(&JOBS);
     node.retry(JOBS.push(1)).await.expect("it runs");
-    let workers = (0..20).map(|_| node.work(&JOBS, |_| pending::<Result<(), String>>()));
+    let jobs = JOBS;
+    let workers = (0..20).map(|_| node.work(&jobs, |_| pending::<Result<(), String>>()));
     timeout(SECOND, join_all(workers)).await.expect_err("they run");
     let mut claims = 0;
     while let Ok(event) = timeout(SECOND, changes.next()).await {
@@ -92,11 +93,11 @@ impl From<u32> for Counted {
 
 #[tokio::test(start_paused = true)]
 async fn only_one_of_many_workers_decodes_a_job() {
-    const JOBS: Jobs<Counted> = Jobs::new("counted");
+    let jobs: Jobs<Counted> = Jobs::new("counted");
     let node = alone(|it| it).await;
-    let push = JOBS.push(Counted(77));
+    let push = jobs.push(Counted(77));
     DECODED.store(0, Ordering::Relaxed);
-    let workers = join_all((0..200).map(|_| node.work(&JOBS, async |_| Ok::<_, String>(()))));
+    let workers = join_all((0..200).map(|_| node.work(&jobs, async |_| Ok::<_, String>(()))));
     let pushed = async {
         sleep(SECOND).await;
         node.retry(push).await.expect("it runs");
