@@ -251,8 +251,12 @@ pub(super) fn types_of_map<K, V, C: Codec<K> + Codec<V>>() -> HandleTypes {
         let (key, value) = (<C as Codec<K>>::shape()?, <C as Codec<V>>::shape()?);
         Some(Shape::new(alloc::format!("{key} => {value}")))
     }
-    let reencode = |stored: &[u8]| <C as Codec<V>>::encode(&C::decode(stored).ok()?).ok();
-    HandleTypes { shape: shape::<K, V, C>, reencode }
+    HandleTypes { shape: shape::<K, V, C>, ..types_of_value::<V, C>() }
+}
+
+/// Returns the type of a value that is compared with a stored one. It has no shape.
+pub(super) fn types_of_value<V, C: Codec<V>>() -> HandleTypes {
+    HandleTypes { shape: || None, reencode: |stored| C::encode(&C::decode(stored).ok()?).ok() }
 }
 
 /// Returns the types of a queue.

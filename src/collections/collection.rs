@@ -75,6 +75,20 @@ pub trait Collection: sealed::Sealed {
     fn drop_collection(&self) -> Call<bool> {
         Call::new(self.handle().command(CollectionCommand::Drop(Self::KIND)), flag)
     }
+
+    /// Removes the collection from the group if it is empty and has no settings. Returns whether it did.
+    ///
+    /// The group checks this when it executes the call, so a concurrent write is never lost. The call can
+    /// be part of a [`Transaction`](crate::Transaction). A map with an [index](crate::Map::build_index)
+    /// and a remote map have settings. A job queue with failed jobs or waiting claims is not empty.
+    ///
+    /// The effect is that of [`drop_collection`](Collection::drop_collection): the next command creates a
+    /// new collection, which may have other types. A new job queue uses the same ids again.
+    ///
+    /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
+    fn drop_if_empty(&self) -> Call<bool> {
+        Call::new(self.handle().command(CollectionCommand::DropIfEmpty(Self::KIND)), flag)
+    }
 }
 
 /// The name of a collection, and the timeout of its calls.

@@ -49,6 +49,8 @@ pub(crate) enum CollectionCommand {
     Jobs(JobsCommand),
     Schedule(ScheduleCommand),
     Lease(LeaseCommand),
+    /// Drops the collection if it has no contents and no settings.
+    DropIfEmpty(CollectionKind),
 }
 
 /// The complete contents of a collection.
@@ -72,7 +74,8 @@ impl CollectionCommand {
             Self::Create(contents) | Self::Import { contents, .. } => contents.size(),
             Self::Queue(QueueCommand::Pop(_) | QueueCommand::Clear)
             | Self::RemoteMap(RemoteCommand::Adopt)
-            | Self::Drop(_) => 0,
+            | Self::Drop(_)
+            | Self::DropIfEmpty(_) => 0,
             Self::Lock { command, .. } => command.size(),
             Self::Jobs(command) => command.size(),
             Self::Schedule(command) => command.size(),
@@ -98,6 +101,7 @@ impl CollectionCommand {
             | Self::Emitter { .. }
             | Self::RemoteMap(_)
             | Self::Drop(_)
+            | Self::DropIfEmpty(_)
             | Self::Lock { .. }
             | Self::Schedule(ScheduleCommand::Cancel(_))
             | Self::Lease(_) => false,
@@ -127,6 +131,7 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
+            | Self::DropIfEmpty(_)
             | Self::Jobs(_)
             | Self::Schedule(_)
             | Self::Lease(_) => {}
@@ -153,6 +158,7 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
+            | Self::DropIfEmpty(_)
             | Self::Jobs(_)
             | Self::Schedule(_)
             | Self::Lease(_) => None,

@@ -172,6 +172,7 @@ impl Operation {
             | CollectionCommand::Create(_)
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
+            | CollectionCommand::DropIfEmpty(_)
             | CollectionCommand::ExpiringMap { .. }
             | CollectionCommand::Lock { .. }
             | CollectionCommand::Jobs(_)

@@ -88,6 +88,22 @@ impl MapCommand {
         })
     }
 
+    /// Returns the entries in the command that it may write.
+    pub(crate) fn written(&self) -> &[KeyValue] {
+        match self {
+            Self::Set(entries) | Self::Insert(entries) => entries,
+            Self::UpdateIf { entry, .. } | Self::UpdateIfVersion { entry, .. } => {
+                core::slice::from_ref(entry)
+            }
+            Self::Remove(_)
+            | Self::RemoveIf(_)
+            | Self::Delete(_)
+            | Self::Clear
+            | Self::Renew(_)
+            | Self::Add { .. } => &[],
+        }
+    }
+
     pub(super) fn size(&self) -> u64 {
         match self {
             Self::Set(entries) | Self::Insert(entries) => size_of_entries(entries),

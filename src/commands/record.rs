@@ -24,6 +24,15 @@ pub(crate) enum RecordQuery {
 }
 
 impl RecordCommand {
+    /// Returns the fields that the command may write.
+    pub(crate) fn written(&self) -> &[KeyValue] {
+        match self {
+            Self::Set(field) => core::slice::from_ref(field),
+            Self::Insert(fields) | Self::UpdateIf { fields, .. } => fields,
+            Self::Delete { .. } | Self::Clear => &[],
+        }
+    }
+
     pub(super) fn size(&self) -> u64 {
         match self {
             Self::Set(field) => field.len_u64(),

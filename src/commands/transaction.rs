@@ -51,6 +51,14 @@ pub(crate) enum ConditionKind {
     Held(Index),
     /// This attempt at a job has not ended.
     Claimed(JobReceipt),
+    /// A map or a record has a value for this key.
+    HasKey(Bytes),
+    /// A map or a record contains this entry, or its key has the same value in another encoding.
+    ContainsEither { entry: KeyValue, other_form: Bytes },
+    /// Whether the collection exists.
+    Exists(bool),
+    /// The collection exists and is not empty.
+    HasContents,
 }
 
 impl TransactionCommand {
@@ -148,7 +156,8 @@ impl CollectionCommand {
             | Self::RemoteMap(_)
             | Self::Create(_)
             | Self::Import { .. }
-            | Self::Drop(_) => 1,
+            | Self::Drop(_)
+            | Self::DropIfEmpty(_) => 1,
         };
         items.max(1)
     }
@@ -171,7 +180,11 @@ impl CollectionCommand {
             | Self::RemoteMap(_)
             | Self::Create(_)
             | Self::Import { .. }
-            | Self::Drop(_) => None,
+            | Self::Drop(_)
+            | Self::DropIfEmpty(
+                CollectionKind::Lock | CollectionKind::Emitter | CollectionKind::RemoteMap,
+            ) => None,
+            Self::DropIfEmpty(kind) => Some(*kind),
         }
     }
 }
@@ -180,8 +193,9 @@ impl ConditionKind {
     fn size(&self) -> u64 {
         match self {
             Self::Contains(entry) => entry.len_u64(),
-            Self::Lacks(key) | Self::Within { key, .. } => key.len_u64(),
-            Self::Held(_) | Self::Claimed(_) => 0,
+            Self::ContainsEither { entry, other_form } => entry.len_u64() + other_form.len_u64(),
+            Self::Lacks(key) | Self::HasKey(key) | Self::Within { key, .. } => key.len_u64(),
+            Self::Held(_) | Self::Claimed(_) | Self::Exists(_) | Self::HasContents => 0,
         }
     }
 }

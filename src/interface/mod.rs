@@ -11,8 +11,8 @@ mod request;
 mod status;
 
 pub(crate) use self::request::{
-    AdminRequest, CommandId, ExpectedTypes, NodeRequest, OutsideField, Publish, RemoteRead,
-    RequestKind, UsedTypes,
+    AdminRequest, CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Publish,
+    RemoteRead, RequestKind, UsedTypes,
 };
 
 pub use self::event::{Emission, Event, Role};

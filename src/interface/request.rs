@@ -5,7 +5,9 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use crate::commands::{Operation, Query, RemoteQuery, SubscriptionChange};
-use crate::types::{Bytes, HandleTypes, MemberChange, Name, NodeId, Sequence, SessionId, Ticks};
+use crate::types::{
+    Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, Sequence, SessionId, Ticks,
+};
 
 /// A request to a node. Created from a [`Call`](crate::Call).
 #[derive(Clone, Debug, PartialEq)]
@@ -29,6 +31,15 @@ pub(crate) enum ExpectedTypes {
 pub(crate) struct UsedTypes {
     pub(crate) handles: Vec<(Name, HandleTypes)>,
     pub(crate) outside: Vec<OutsideField>,
+    pub(crate) compared: Vec<ComparedValue>,
+}
+
+/// An entry that a request expects in a collection, and the type of its value.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ComparedValue {
+    pub(crate) name: Name,
+    pub(crate) expected: KeyValue,
+    pub(crate) types: HandleTypes,
 }
 
 /// A written field that the struct of its record does not have.

@@ -251,6 +251,7 @@ impl Executor<'_> {
                 Ok(Answer(AnswerData::Nothing))
             }
             CollectionCommand::Drop(kind) => self.drop_collection(name, *kind),
+            CollectionCommand::DropIfEmpty(kind) => self.drop_if_empty(name, *kind),
             CollectionCommand::RemoteMap(_) => unreachable!("operations on remote maps are queued"),
         }
     }
@@ -342,6 +343,17 @@ impl Executor<'_> {
         })??;
         self.store.queued.insert(self.index, name.detached());
         Ok(())
+    }
+
+    fn drop_if_empty(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {
+        // A remote map stores the progress of its external store.
+        let is_needed =
+            |found: CollectionRef<'_>| found.len() > 0 || kind == CollectionKind::RemoteMap;
+        let found = self.store.collection(name.as_str());
+        if found.is_some_and(|found| found.kind() == kind && is_needed(found)) {
+            return Ok(Answer(AnswerData::Flag(false)));
+        }
+        self.drop_collection(name, kind)
     }
 
     fn drop_collection(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {

@@ -8,6 +8,7 @@ mod chunk_builder;
 mod difference;
 mod duplicates;
 mod effects;
+mod older_forms;
 mod removal;
 mod session;
 mod sessions;

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 use super::apply::Executor;
 use super::state::ReplicatedState;
-use crate::commands::{Answer, CollectionCommand, MapCommand, Operation, Query, Refusal};
+use crate::commands::{Answer, Operation, Query, Refusal};
 use crate::interface::ExpectedTypes;
 use crate::tables::CollectionRef;
 use crate::types::{HandleTypes, Name, Shape};
@@ -35,7 +35,10 @@ impl ReplicatedState {
                     .unknown_shape(name, types)
                     .map_or_else(Vec::new, |it| vec![(name.clone(), it)]);
             }
-            ExpectedTypes::OfCollections(types) => types.handles,
+            ExpectedTypes::OfCollections(types) => {
+                self.accept_older_forms(operation, &types);
+                types.handles
+            }
         };
         let mut stated = Vec::new();
         for (name, types) in types {
@@ -55,29 +58,6 @@ impl ReplicatedState {
         match self.shape(name) {
             Some(stored) => types.unless(stored),
             None => (types.shape)(),
-        }
-    }
-
-    /// Replaces the value that a command expects by the stored one, if that is the same value in the
-    /// form of another version of its type. The group only compares bytes.
-    fn accept_older_form(&self, name: &Name, command: &mut CollectionCommand, types: HandleTypes) {
-        let (CollectionCommand::Map(command) | CollectionCommand::ExpiringMap { command, .. }) =
-            command
-        else {
-            return;
-        };
-        let find = |key: &[u8], expected: &[u8]| {
-            let stored = self.collection(name.as_str())?.entry(key)?;
-            let is_other_form = stored.value() != expected
-                && (types.reencode)(stored.value()).is_some_and(|value| value == expected);
-            is_other_form.then(|| stored.clone())
-        };
-        if let MapCommand::UpdateIf { entry, expected } = command {
-            let stored = find(entry.key(), expected);
-            stored.into_iter().for_each(|stored| *expected = stored.value_bytes());
-        } else if let MapCommand::RemoveIf(entry) = command {
-            let stored = find(entry.key(), entry.value());
-            stored.into_iter().for_each(|stored| *entry = stored);
         }
     }
 

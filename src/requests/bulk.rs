@@ -133,6 +133,7 @@ impl Items {
             | CollectionCommand::Create(_)
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
+            | CollectionCommand::DropIfEmpty(_)
             | CollectionCommand::Lock { .. }
             | CollectionCommand::Jobs(_)
             | CollectionCommand::Schedule(_)
@@ -204,6 +205,7 @@ fn part(operation: &Operation, from: u64, limit: u64) -> Option<Operation> {
         | CollectionCommand::Create(_)
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
+        | CollectionCommand::DropIfEmpty(_)
         | CollectionCommand::Lock { .. }
         | CollectionCommand::Jobs(_)
         | CollectionCommand::Schedule(_)

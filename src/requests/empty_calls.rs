@@ -73,6 +73,7 @@ fn of_command(command: &CollectionCommand) -> Option<AnswerData> {
         | CollectionCommand::Create(_)
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
+        | CollectionCommand::DropIfEmpty(_)
         | CollectionCommand::Lock { .. }
         | CollectionCommand::Jobs(_)
         | CollectionCommand::Schedule(_)

@@ -107,7 +107,7 @@ where
             let operation =
                 Operation::Transaction(TransactionCommand { conditions: vec![], commands });
             let handles = vec![(name(), types_of_map::<K, i64, Postcard>())];
-            let types = UsedTypes { handles, outside: vec![] }.into();
+            let types = UsedTypes { handles, ..UsedTypes::default() }.into();
             Request { types, ..self.handle().request(RequestKind::Command { operation, id: None }) }
         });
         Call::of_parts(request, first_value::<i64, Postcard>)

@@ -11,12 +11,12 @@ use super::field::{Field, Fields};
 use super::instance::{EncodedField, to_fields};
 use crate::collections::call::{Call, Decode};
 use crate::collections::codec::sealed::Kinds;
-use crate::collections::codec::{Codec, EncodeError};
+use crate::collections::codec::{Codec, EncodeError, types_of_value};
 use crate::collections::collection::Handle;
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::results::{first_value, flag};
 use crate::commands::{CollectionCommand, Contents, RecordCommand};
-use crate::interface::{OutsideField, UsedTypes};
+use crate::interface::{ComparedValue, OutsideField, UsedTypes};
 use crate::types::KeyValue;
 
 /// The writing calls of a [`Record`](crate::Record) whose struct does not implement `Deserialize`.
@@ -33,6 +33,7 @@ pub(super) struct Writes<'a> {
     handle: &'a Handle,
     check: Option<StructCheck>,
     outside: Vec<OutsideField>,
+    compared: Vec<ComparedValue>,
 }
 
 impl UncheckedRecord {
@@ -90,7 +91,7 @@ impl UncheckedRecord {
 
 impl<'a> Writes<'a> {
     pub(super) fn new(handle: &'a Handle, check: Option<StructCheck>) -> Self {
-        Self { handle, check, outside: Vec::new() }
+        Self { handle, check, outside: Vec::new(), compared: Vec::new() }
     }
 
     pub(super) fn set<V, C: Codec<V>>(
@@ -118,10 +119,10 @@ impl<'a> Writes<'a> {
         expected: impl EncodeAs<V, C>,
     ) -> Call<bool> {
         let command = self.field(field, value).and_then(|new| {
-            Ok(RecordCommand::UpdateIf {
-                fields: [new].into(),
-                expected: [field.to_find(expected)?].into(),
-            })
+            let (name, expected) = (self.handle.to_name(), field.to_find(expected)?);
+            let types = types_of_value::<V, C>();
+            self.compared.push(ComparedValue { name, expected: expected.clone(), types });
+            Ok(RecordCommand::UpdateIf { fields: [new].into(), expected: [expected].into() })
         });
         self.call(command.map(CollectionCommand::Record), flag)
     }
@@ -192,9 +193,11 @@ impl<'a> Writes<'a> {
     ) -> Call<R> {
         let mut request = command.map(|command| self.handle.command(command));
         if let Ok(request) = &mut request
-            && !self.outside.is_empty()
+            && !(self.outside.is_empty() && self.compared.is_empty())
         {
-            request.types = UsedTypes { handles: Vec::new(), outside: self.outside }.into();
+            request.types =
+                UsedTypes { handles: Vec::new(), outside: self.outside, compared: self.compared }
+                    .into();
         }
         Call::encoded(request, decode)
     }

@@ -5,8 +5,10 @@ use core::fmt;
 use super::conditions::Condition;
 use crate::collections::call::{Call, Failure, Ticket};
 use crate::collections::codec::EncodeError;
-use crate::commands::{Answer, AnswerData, MAX_STEPS, Operation, TransactionCommand};
-use crate::interface::{ExpectedTypes, Request, RequestKind, UsedTypes};
+use crate::commands::{
+    Answer, AnswerData, ConditionKind, MAX_STEPS, Operation, TransactionCommand,
+};
+use crate::interface::{ComparedValue, ExpectedTypes, Request, RequestKind, UsedTypes};
 use crate::types::{Bytes, List};
 
 /// Calls on any number of collections that are executed together, or not at all.
@@ -78,8 +80,16 @@ impl Transaction {
 
     /// Adds a condition. If it does not hold, the transaction changes nothing.
     pub fn require(&mut self, condition: Condition) {
-        match condition.0 {
-            Ok(condition) => self.command.conditions.push(condition),
+        match condition.required {
+            Ok(required) => {
+                if let (ConditionKind::Contains(expected), Some(types)) =
+                    (&required.condition, condition.types)
+                {
+                    let (name, expected) = (required.name.clone(), expected.clone());
+                    self.types.compared.push(ComparedValue { name, expected, types });
+                }
+                self.command.conditions.push(required);
+            }
             Err(error) => self.reject(error),
         }
     }
@@ -88,6 +98,7 @@ impl Transaction {
     ///
     /// Reads and calls on emitters, remote maps and locks cannot be part of a transaction, nor can
     /// claims of jobs, and calls that open a lease, or create, import or drop a whole collection.
+    /// [`drop_if_empty`](crate::Collection::drop_if_empty) can.
     pub fn add<R>(&mut self, call: Call<R>) -> Part<R> {
         let (request, ticket) = call.into_request();
         let last_part = ticket.of_last_part();
@@ -125,6 +136,7 @@ impl Transaction {
         if let ExpectedTypes::OfCollections(types) = request.types {
             self.types.handles.extend(types.handles);
             self.types.outside.extend(types.outside);
+            self.types.compared.extend(types.compared);
         }
         Ok(())
     }

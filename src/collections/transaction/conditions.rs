@@ -2,7 +2,7 @@
 
 use core::ops::RangeInclusive;
 
-use crate::collections::codec::{Codec, EncodeError, Postcard};
+use crate::collections::codec::{Codec, EncodeError, Postcard, types_of_value};
 use crate::collections::collection::Collection;
 use crate::collections::encode_as::{EncodeAs, entry_to_find, to_find};
 use crate::collections::jobs::handle::Jobs;
@@ -10,29 +10,56 @@ use crate::collections::jobs::state::is_valid;
 use crate::collections::lock::handle::{Lock, LockRequest};
 use crate::collections::lock::state::holders;
 use crate::collections::map::handle::Map;
+use crate::collections::queue::handle::Queue;
 use crate::collections::record::field::Field;
 use crate::collections::record::handle::Record;
 use crate::commands::{ConditionKind, JobReceipt, NamedCondition};
 use crate::tables::CollectionRef;
+use crate::types::{HandleTypes, KeyValue};
 
 /// What a [`Transaction`](crate::Transaction) requires of a collection.
 ///
-/// [`Map::has`], [`Map::lacks`], [`Map::is_within`], [`Record::has`], [`Lock::is_held_by`] and
-/// [`Jobs::is_valid`] return conditions.
+/// Methods of handles return conditions, such as [`Map::has`], [`Map::has_key`] and [`Record::exists`]. The
+/// [manual](crate::manual::transactions) lists all.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Condition(pub(super) Result<NamedCondition, EncodeError>);
+pub struct Condition {
+    pub(super) required: Result<NamedCondition, EncodeError>,
+    /// The type of the value that it compares.
+    pub(super) types: Option<HandleTypes>,
+}
 
 impl Condition {
     fn new(collection: &impl Collection, condition: Result<ConditionKind, EncodeError>) -> Self {
         let (name, kind) = (collection.handle().to_name(), collection.kind());
-        Self(condition.map(|condition| NamedCondition { name, kind, condition }))
+        Self {
+            required: condition.map(|condition| NamedCondition { name, kind, condition }),
+            types: None,
+        }
+    }
+
+    fn contains<V, C: Codec<V>>(
+        collection: &impl Collection,
+        entry: Result<KeyValue, EncodeError>,
+    ) -> Self {
+        Self {
+            types: Some(types_of_value::<V, C>()),
+            ..Self::new(collection, entry.map(ConditionKind::Contains))
+        }
     }
 }
 
 impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
-    /// The value of `key` equals `value`. Values are compared by their encoding.
+    /// The value of `key` equals `value`. One that [another version of the
+    /// type](crate::manual::changing_types#what-to-watch-out-for) has stored matches if it is read as `value`.
     pub fn has(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Condition {
-        Condition::new(self, entry_to_find::<K, V, C>(key, value).map(ConditionKind::Contains))
+        Condition::contains::<V, C>(self, entry_to_find::<K, V, C>(key, value))
+    }
+
+    /// `key` has a value.
+    ///
+    /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
+    pub fn has_key(&self, key: impl EncodeAs<K, C>) -> Condition {
+        Condition::new(self, to_find::<K, C>(key).map(ConditionKind::HasKey))
     }
 
     /// `key` has no value.
@@ -54,15 +81,63 @@ impl<K> Map<K, i64> {
 }
 
 impl<T> Record<T> {
-    /// The value of `field` equals `value`. Values are compared by their encoding.
+    /// The value of `field` equals `value`. One that [another version of the
+    /// type](crate::manual::changing_types#what-to-watch-out-for) has stored matches if it is read as `value`.
     pub fn has<V, C: Codec<V>>(
         &self,
         field: &Field<V, C>,
         value: impl EncodeAs<V, C>,
     ) -> Condition {
-        Condition::new(self, field.to_find(value).map(ConditionKind::Contains))
+        Condition::contains::<V, C>(self, field.to_find(value))
+    }
+
+    /// `field` has a value.
+    ///
+    /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
+    #[must_use]
+    pub fn has_field<V, C>(&self, field: &Field<V, C>) -> Condition {
+        Condition::new(self, Ok(ConditionKind::HasKey(field.name().as_bytes().into())))
+    }
+
+    /// `field` has no value.
+    #[must_use]
+    pub fn lacks<V, C>(&self, field: &Field<V, C>) -> Condition {
+        Condition::new(self, Ok(ConditionKind::Lacks(field.name().as_bytes().into())))
     }
 }
+
+macro_rules! conditions_on_existence {
+    ($($handle:ident<$($types:ident),*>),*) => {$(
+        impl<$($types),*> $handle<$($types),*> {
+            /// The collection exists, even if it is empty. A command on its contents creates it, also one
+            /// that changes nothing.
+            ///
+            /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
+            #[must_use]
+            pub fn exists(&self) -> Condition {
+                Condition::new(self, Ok(ConditionKind::Exists(true)))
+            }
+
+            /// The collection does not [exist](Self::exists).
+            ///
+            /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
+            #[must_use]
+            pub fn is_missing(&self) -> Condition {
+                Condition::new(self, Ok(ConditionKind::Exists(false)))
+            }
+
+            /// The collection exists and is not empty.
+            ///
+            /// Needs [format version 3](crate::NotExecuted::GroupTooOld).
+            #[must_use]
+            pub fn has_contents(&self) -> Condition {
+                Condition::new(self, Ok(ConditionKind::HasContents))
+            }
+        }
+    )*};
+}
+
+conditions_on_existence!(Map<K, V, C>, Queue<T, C>, Record<T>);
 
 impl<T, C> Lock<T, C> {
     /// This request holds the lock. Then the transaction is not executed after the process has lost
@@ -87,6 +162,11 @@ pub(crate) fn holds(collection: Option<CollectionRef<'_>>, condition: &Condition
     let entry = |key: &[u8]| collection.and_then(|collection| collection.entry(key));
     match condition {
         ConditionKind::Contains(expected) => entry(expected.key()) == Some(expected),
+        ConditionKind::ContainsEither { entry: expected, other_form } => entry(expected.key())
+            .is_some_and(|stored| stored == expected || stored.value() == &**other_form),
+        ConditionKind::Exists(exists) => collection.is_some() == *exists,
+        ConditionKind::HasContents => collection.is_some_and(|collection| collection.len() > 0),
+        ConditionKind::HasKey(key) => entry(key).is_some(),
         ConditionKind::Lacks(key) => entry(key).is_none(),
         ConditionKind::Within { key, limits } => {
             let number =
