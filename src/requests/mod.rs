@@ -55,4 +55,3 @@ mod usage;
 mod versions;
 
 pub(crate) use self::table::Requests;
-pub(crate) use self::usage::WaitsFor;
