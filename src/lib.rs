@@ -25,12 +25,12 @@ pub use crate::collections::{
     BulkResult, Call, Cbor, ClaimedJob, Codec, Collection, Condition, ConditionFailed, Cursor,
     Delivered, Emitted, Emitter, EmitterEvent, EmitterView, EncodeAs, EncodeError, Export, Failure,
     Field, Fields, ImportError, InstanceError, JobStatus, Jobs, JobsEvent, JobsView, LeaseEvent,
-    Leases, LeasesView, Lock, LockEvent, LockHolder, LockRequest, LockView, Map, MapEvent, MapView,
-    Page, Part, Postcard, Queue, QueueEvent, QueueView, Record, RecordEvent, RecordView, RemoteMap,
-    RemoteMapEvent, RemoteMapView, Results, Schedule, ScheduleEvent, ScheduleView, StoredValue,
-    Ticket, Transaction, UncheckedRecord, Unreadable, ValueError, ViewError, change_members,
-    end_process, join, leave, open_session, ready, remove_owned_entries, stop, submit, sync,
-    transfer_leadership,
+    Leases, LeasesView, Lock, LockEvent, LockHolder, LockRequest, LockView, Map, MapEvent,
+    MapPrefix, MapView, Page, Part, Postcard, PrefixPage, Queue, QueueEvent, QueueView, Record,
+    RecordEvent, RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, Results, Schedule,
+    ScheduleEvent, ScheduleView, StoredValue, Ticket, Transaction, TupleCodec, UncheckedRecord,
+    Unreadable, ValueError, ViewError, change_members, end_process, join, leave, open_session,
+    ready, remove_owned_entries, stop, submit, sync, transfer_leadership,
 };
 pub use crate::commands::{
     Answer, Change, CollectionKind, JobClaim, JobFailure, JobId, JobReceipt, JobState, Refusal,

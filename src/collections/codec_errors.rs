@@ -35,6 +35,8 @@ pub enum EncodeError {
         /// Why.
         reason: Unreadable,
     },
+    /// The call would close, reopen or drop a whole map, but its handle is a [prefix](crate::MapPrefix).
+    NeedsWholeMap,
 }
 
 /// Why a value would not be read as it was written. See
@@ -93,6 +95,9 @@ pub enum ValueError {
 impl fmt::Display for EncodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::NeedsWholeMap => {
+                f.write_str("this call affects the whole map; make it on the map, not on a prefix")
+            }
             Self::Unencodable => f.write_str("the codec cannot encode this value"),
             Self::Unreadable { type_name, reason: reason @ Unreadable::RejectedAsCbor } => write!(
                 f,

@@ -61,6 +61,7 @@ pub use self::lease::view::LeasesView;
 pub use self::lock::handle::{Lock, LockEvent, LockRequest};
 pub use self::lock::view::{LockHolder, LockView};
 pub use self::map::handle::{Map, MapEvent};
+pub use self::map::prefix::{MapPrefix, PrefixPage, TupleCodec};
 pub use self::map::view::MapView;
 pub use self::queue::handle::{Queue, QueueEvent};
 pub use self::queue::view::QueueView;

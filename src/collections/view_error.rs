@@ -2,7 +2,7 @@ use core::fmt;
 
 use super::codec::{EncodeError, ValueError};
 use super::record::instance::InstanceError;
-use crate::commands::CollectionKind;
+use crate::commands::{CollectionKind, Refusal};
 
 /// Why a local read has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,8 @@ pub enum ViewError {
         /// Its kind.
         actual: CollectionKind,
     },
+    /// A read of a [prefix](crate::MapPrefix) needs the complete [index](crate::Map::build_index) of its map.
+    NoIndex,
 }
 
 impl From<EncodeError> for ViewError {
@@ -39,6 +41,7 @@ impl fmt::Display for ViewError {
             Self::Encode(error) => error.fmt(f),
             Self::Value(error) => error.fmt(f),
             Self::Instance(error) => error.fmt(f),
+            Self::NoIndex => Refusal::NoIndex.fmt(f),
             Self::WrongKind { actual } => write!(f, "the collection is of another kind: {actual}"),
         }
     }

@@ -9,7 +9,7 @@ use super::jobs::JobsCommand;
 use super::kind::CollectionKind;
 use super::lease::LeaseCommand;
 use super::lock::LockCommand;
-use super::map::{Expiry, MapCommand};
+use super::map::{Expiry, MapCommand, PrefixCommand};
 use super::queue::QueueCommand;
 use super::record::RecordCommand;
 use super::remote_operation::RemoteCommand;
@@ -51,6 +51,7 @@ pub(crate) enum CollectionCommand {
     Lease(LeaseCommand),
     /// Drops the collection if it has no contents and no settings.
     DropIfEmpty(CollectionKind),
+    Prefix(PrefixCommand),
 }
 
 /// The complete contents of a collection.
@@ -75,7 +76,9 @@ impl CollectionCommand {
             Self::Queue(QueueCommand::Pop(_) | QueueCommand::Clear)
             | Self::RemoteMap(RemoteCommand::Adopt)
             | Self::Drop(_)
-            | Self::DropIfEmpty(_) => 0,
+            | Self::DropIfEmpty(_)
+            | Self::Prefix(PrefixCommand::BuildIndex) => 0,
+            Self::Prefix(PrefixCommand::Delete { prefix, .. }) => prefix.len_u64(),
             Self::Lock { command, .. } => command.size(),
             Self::Jobs(command) => command.size(),
             Self::Schedule(command) => command.size(),
@@ -102,6 +105,7 @@ impl CollectionCommand {
             | Self::RemoteMap(_)
             | Self::Drop(_)
             | Self::DropIfEmpty(_)
+            | Self::Prefix(_)
             | Self::Lock { .. }
             | Self::Schedule(ScheduleCommand::Cancel(_))
             | Self::Lease(_) => false,
@@ -132,6 +136,7 @@ impl CollectionCommand {
             | Self::Import { .. }
             | Self::Drop(_)
             | Self::DropIfEmpty(_)
+            | Self::Prefix(_)
             | Self::Jobs(_)
             | Self::Schedule(_)
             | Self::Lease(_) => {}
@@ -159,6 +164,7 @@ impl CollectionCommand {
             | Self::Import { .. }
             | Self::Drop(_)
             | Self::DropIfEmpty(_)
+            | Self::Prefix(_)
             | Self::Jobs(_)
             | Self::Schedule(_)
             | Self::Lease(_) => None,

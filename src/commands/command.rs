@@ -173,6 +173,7 @@ impl Operation {
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
             | CollectionCommand::DropIfEmpty(_)
+            | CollectionCommand::Prefix(_)
             | CollectionCommand::ExpiringMap { .. }
             | CollectionCommand::Lock { .. }
             | CollectionCommand::Jobs(_)

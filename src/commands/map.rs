@@ -35,6 +35,15 @@ pub(crate) enum MapCommand {
     },
 }
 
+/// An operation that needs the index of a map.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum PrefixCommand {
+    /// Creates the index, or adds a limited number of keys that it lacks.
+    BuildIndex,
+    /// Removes the first entries whose keys begin with these bytes.
+    Delete { prefix: Bytes, limit: u64 },
+}
+
 /// When an entry expires after it was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Expiry {
@@ -52,6 +61,11 @@ pub(crate) enum Expiry {
 pub(crate) enum MapQuery {
     Get(Vec<Bytes>),
     Len,
+    /// The first entries whose keys begin with `prefix` and follow `after`.
+    WithPrefix {
+        prefix: Bytes,
+        after: Option<Bytes>,
+    },
 }
 
 /// A change of one entry, or the removal of all entries.

@@ -32,7 +32,7 @@ pub(crate) use self::emitter::{EmitterChange, EmitterQuery, SubscriptionChange};
 pub(crate) use self::jobs::{JobOptions, JobsChange, JobsCommand, MAX_CLAIMED};
 pub(crate) use self::lease::{LeaseChange, LeaseCommand};
 pub(crate) use self::lock::{LockChange, LockCommand};
-pub(crate) use self::map::{EntryChange, Expiry, MapCommand, MapQuery};
+pub(crate) use self::map::{EntryChange, Expiry, MapCommand, MapQuery, PrefixCommand};
 pub(crate) use self::query::Query;
 pub(crate) use self::queue::{QueueChange, QueueCommand, QueueQuery};
 pub(crate) use self::record::{RecordCommand, RecordQuery};

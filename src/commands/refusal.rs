@@ -58,6 +58,8 @@ pub enum Refusal {
     TooManyLeases,
     /// A collection of leases cannot be dropped while some are open.
     LeasesOpen,
+    /// A call on a [prefix](crate::MapPrefix) needs the complete [index](crate::Map::build_index) of its map.
+    NoIndex,
 }
 
 impl fmt::Display for Refusal {
@@ -84,6 +86,9 @@ impl fmt::Display for Refusal {
             Self::ProcessEnded => f.write_str("the group removes what this process has owned"),
             Self::LeaseEnded => f.write_str("the lease has ended"),
             Self::TooManyLeases => f.write_str("too many leases are open"),
+            Self::NoIndex => {
+                f.write_str("the map has no index; call `build_index` until it returns false")
+            }
             Self::LeasesOpen => f.write_str("some leases are open"),
         }
     }

@@ -8,7 +8,7 @@ use super::collection_command::CollectionCommand;
 use super::jobs::{JobReceipt, JobsCommand, MAX_CLAIMED};
 use super::kind::CollectionKind;
 use super::lease::LeaseCommand;
-use super::map::{Expiry, MapCommand};
+use super::map::{Expiry, MapCommand, PrefixCommand};
 use super::queue::QueueCommand;
 use super::record::RecordCommand;
 use super::schedule::ScheduleCommand;
@@ -145,6 +145,7 @@ impl CollectionCommand {
             }
             Self::Queue(QueueCommand::Push(values)) => values.len() as u64,
             Self::Queue(QueueCommand::Pop(count)) => *count,
+            Self::Prefix(PrefixCommand::Delete { limit, .. }) => *limit,
             Self::Jobs(JobsCommand::Release(_)) => MAX_CLAIMED,
             Self::Record(_)
             | Self::Queue(_)
@@ -157,7 +158,8 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
-            | Self::DropIfEmpty(_) => 1,
+            | Self::DropIfEmpty(_)
+            | Self::Prefix(PrefixCommand::BuildIndex) => 1,
         };
         items.max(1)
     }
@@ -167,7 +169,9 @@ impl CollectionCommand {
     /// own.
     pub(crate) fn kind_in_transaction(&self) -> Option<CollectionKind> {
         match self {
-            Self::Map(_) | Self::ExpiringMap { .. } => Some(CollectionKind::Map),
+            Self::Map(_)
+            | Self::ExpiringMap { .. }
+            | Self::Prefix(PrefixCommand::Delete { .. }) => Some(CollectionKind::Map),
             Self::Queue(_) => Some(CollectionKind::Queue),
             Self::Record(_) => Some(CollectionKind::Record),
             Self::Jobs(JobsCommand::Claim { .. }) => None,
@@ -175,6 +179,7 @@ impl CollectionCommand {
             Self::Schedule(_) => Some(CollectionKind::Schedule),
             Self::Lease(LeaseCommand::End(_)) => Some(CollectionKind::Leases),
             Self::Lease(LeaseCommand::Open { .. })
+            | Self::Prefix(PrefixCommand::BuildIndex)
             | Self::Lock { .. }
             | Self::Emitter { .. }
             | Self::RemoteMap(_)

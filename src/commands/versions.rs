@@ -46,7 +46,7 @@ impl CollectionCommand {
             | Self::Jobs(_)
             | Self::Schedule(ScheduleCommand::Cancel(_))
             | Self::Lease(_) => OLDEST_VERSION,
-            Self::DropIfEmpty(_) => 3,
+            Self::DropIfEmpty(_) | Self::Prefix(_) => 3,
         }
     }
 }

@@ -83,7 +83,7 @@ impl Engine {
             return size;
         }
         let mut emit = |event| raft.output(Output::Event(event));
-        let cost = size + CHANGE_COST * applied.changes.len() as u64;
+        let cost = size + CHANGE_COST * (applied.changes.len() as u64 + applied.indexed);
         if applied.unreadable {
             emit(Event::CommandUnreadable { index });
         }

@@ -12,7 +12,8 @@ impl Engine {
     pub(super) fn end_silent_owners(&mut self) {
         let store = self.state.store();
         let processes = store.owners().filter(|process| !store.has_ended(*process));
-        let processes = self.raft.ended_owners(processes, store.lock_timeout());
+        let is_worker = |process| store.is_worker(process);
+        let processes = self.raft.ended_owners(processes, is_worker, store.lock_timeout());
         let is_open = |lease| store.time_of(lease).is_some();
         let leases = self.raft.silent_leases(|latest| store.leases_after(latest), is_open);
         let processes = processes.into_iter().map(Owner::Process);

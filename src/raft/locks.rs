@@ -37,7 +37,7 @@
 
 use alloc::vec::Vec;
 
-use super::ownership::{Owners, PendingRound};
+use super::ownership::{Owners, PendingRound, PostponedEnd};
 use super::state::{Raft, Role};
 use crate::types::{Bytes, Identity, Index, Owner, Peer};
 use crate::wire::Proposal;
@@ -87,6 +87,7 @@ impl Raft {
     pub(crate) fn ended_owners(
         &mut self,
         owners: impl Iterator<Item = Identity> + Clone,
+        is_worker: impl Fn(Identity) -> bool,
         timeout: u64,
     ) -> Vec<Identity> {
         let Role::Leader(leader) = &mut self.role else { return Vec::new() };
@@ -112,9 +113,38 @@ impl Raft {
             };
             now.saturating_sub(last_contact) > timeout
         };
-        let ended = owners.clone().filter(has_ended).collect();
+        let mut ended: Vec<Identity> = owners.clone().filter(has_ended).collect();
         departed.retain(|departed, _| owners.clone().any(|owner| owner == *departed));
+        if self.version() >= ENDS_WORKERS_TOGETHER_FROM_VERSION
+            && self.waits_for_workers(owners.filter(|owner| is_worker(*owner)), &ended, timeout)
+        {
+            ended.retain(|owner| !is_worker(*owner));
+        }
         ended
+    }
+
+    /// Returns whether to postpone the end of workers, because others may have stopped, too. A job would
+    /// otherwise go to their waiting claims, and lose an attempt with each. A later end is always safe.
+    fn waits_for_workers(
+        &mut self,
+        mut workers: impl Iterator<Item = Identity> + Clone,
+        ended: &[Identity],
+        timeout: u64,
+    ) -> bool {
+        let Role::Leader(leader) = &mut self.role else { return false };
+        let Owners { postponed, removals, .. } = &mut leader.owners;
+        postponed.take_if(|it| !ended.contains(&it.worker));
+        let Some(worker) = workers.clone().find(|it| ended.contains(it)) else { return false };
+        let longest = self.config.election_timeout.get().saturating_mul(LONGEST_POSTPONEMENT);
+        let until = self.now.saturating_add(longest.min(timeout / 2));
+        let end = *postponed.get_or_insert(PostponedEnd { worker, round: leader.round, until });
+        let is_known = |other: Identity| {
+            other == self.me
+                || ended.contains(&other)
+                || removals.contains_key(&other.into())
+                || leader.progress.get(&other.peer).is_some_and(|it| it.acked_round >= end.round)
+        };
+        self.now < end.until && !workers.all(is_known)
     }
 
     /// Returns how many owners a command can end without being too large.
@@ -191,6 +221,9 @@ impl Raft {
     }
 }
 
+const ENDS_WORKERS_TOGETHER_FROM_VERSION: u8 = 3;
+/// How long the end of a worker waits for other workers, in election timeouts.
+const LONGEST_POSTPONEMENT: u64 = 3;
 /// The most bytes that an owner needs in a command.
 const OWNER_BYTES: u64 = 40;
 /// The part of the timeout for which a confirmation is valid: (1 − 0.3) / (1 + 0.3).

@@ -18,6 +18,16 @@ pub(super) struct Owners {
     pub(super) departed: BTreeMap<Identity, u64>,
     /// Whether to look for owners that have ended.
     pub(super) check_is_due: bool,
+    pub(super) postponed: Option<PostponedEnd>,
+}
+
+/// The end of a worker, which waits until it is known whether the other workers still run.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PostponedEnd {
+    pub(super) worker: Identity,
+    /// A reply to this round of heartbeats shows that a worker runs.
+    pub(super) round: u64,
+    pub(super) until: u64,
 }
 
 /// A round of heartbeats that a quorum has not answered yet.

@@ -18,8 +18,8 @@ use crate::collections::record::state as record;
 use crate::collections::remote_map::state as remote_map;
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, Command, Contents,
-    JobsCommand, LeaseCommand, LockCommand, Operation, ProcessCommand, Refusal, RemoteCommand,
-    RemoteOutcome,
+    JobsCommand, LeaseCommand, LockCommand, Operation, PrefixCommand, ProcessCommand, Refusal,
+    RemoteCommand, RemoteOutcome,
 };
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
@@ -218,13 +218,7 @@ impl Executor<'_> {
                 self.edit(name, CollectionKind::Jobs, |jobs| jobs::apply(jobs, command))
             }
             CollectionCommand::Schedule(command) => self.edit_schedule(name, command),
-            CollectionCommand::Lease(command) => {
-                let len = self.store.collection(name.as_str()).map_or(0, CollectionRef::len);
-                if matches!(command, LeaseCommand::Open { .. }) && len >= MAX_LEASES {
-                    return Err(Refusal::TooManyLeases);
-                }
-                self.edit(name, CollectionKind::Leases, |leases| lease::apply(leases, command))
-            }
+            CollectionCommand::Lease(command) => self.edit_leases(name, command),
             CollectionCommand::Record(command) => {
                 self.edit(name, CollectionKind::Record, |record| record::apply(record, command))
             }
@@ -252,6 +246,7 @@ impl Executor<'_> {
             }
             CollectionCommand::Drop(kind) => self.drop_collection(name, *kind),
             CollectionCommand::DropIfEmpty(kind) => self.drop_if_empty(name, *kind),
+            CollectionCommand::Prefix(command) => self.edit_prefix(name, command),
             CollectionCommand::RemoteMap(_) => unreachable!("operations on remote maps are queued"),
         }
     }
@@ -270,6 +265,38 @@ impl Executor<'_> {
             }
             Some(_) | None => Ok(()),
         }
+    }
+
+    fn edit_prefix(&mut self, name: &Name, command: &PrefixCommand) -> Result<Answer, Refusal> {
+        match command {
+            PrefixCommand::BuildIndex => {
+                self.applied.indexed = map::MAX_INDEXED;
+                self.edit(name, CollectionKind::Map, map::build_index)
+            }
+            PrefixCommand::Delete { prefix, limit } => {
+                self.check_index(name)?;
+                self.edit(name, CollectionKind::Map, |it| map::delete_prefix(it, prefix, *limit))
+            }
+        }
+    }
+
+    /// Refuses anything but a map with a complete index. No part of a transaction removes an index.
+    pub(super) fn check_index(&self, name: &Name) -> Result<(), Refusal> {
+        match self.store.collection(name.as_str()) {
+            Some(found) if found.kind() != CollectionKind::Map => {
+                Err(Refusal::WrongKind { actual: found.kind() })
+            }
+            Some(map) if map.has_complete_index() => Ok(()),
+            Some(_) | None => Err(Refusal::NoIndex),
+        }
+    }
+
+    fn edit_leases(&mut self, name: &Name, command: &LeaseCommand) -> Result<Answer, Refusal> {
+        let len = self.store.collection(name.as_str()).map_or(0, CollectionRef::len);
+        if matches!(command, LeaseCommand::Open { .. }) && len >= MAX_LEASES {
+            return Err(Refusal::TooManyLeases);
+        }
+        self.edit(name, CollectionKind::Leases, |leases| lease::apply(leases, command))
     }
 
     fn edit_lock(
@@ -347,8 +374,9 @@ impl Executor<'_> {
 
     fn drop_if_empty(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {
         // A remote map stores the progress of its external store.
-        let is_needed =
-            |found: CollectionRef<'_>| found.len() > 0 || kind == CollectionKind::RemoteMap;
+        let is_needed = |found: CollectionRef<'_>| {
+            found.len() > 0 || found.has_index() || kind == CollectionKind::RemoteMap
+        };
         let found = self.store.collection(name.as_str());
         if found.is_some_and(|found| found.kind() == kind && is_needed(found)) {
             return Ok(Answer(AnswerData::Flag(false)));

@@ -61,7 +61,7 @@ impl ChunkBuilder {
                 self.positions = Some((first, slot.position));
                 self.first.get_or_insert(slot.entry);
             }
-            Item::Shape(_) => {
+            Item::Shape(_) | Item::IndexedFrom(_) => {
                 let (_, start) = self.collections.last_mut().expect("it belongs to a collection");
                 *start = self.encoded.len();
             }

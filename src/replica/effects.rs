@@ -19,6 +19,8 @@ pub(crate) struct Applied {
     pub(crate) expired: Vec<SessionId>,
     /// The entry contains no valid command and has no effect.
     pub(crate) unreadable: bool,
+    /// The most keys that the entry has added to an index. This takes time, but is no change.
+    pub(crate) indexed: u64,
 }
 
 /// The result of a command for its client.
@@ -43,12 +45,13 @@ pub(crate) enum Effect {
 impl Applied {
     /// Removes the result of the previous entry.
     pub(super) fn clear(&mut self) {
-        let Self { effect, changes, message, expired, unreadable } = self;
+        let Self { effect, changes, message, expired, unreadable, indexed } = self;
         *effect = None;
         changes.clear();
         *message = None;
         expired.clear();
         *unreadable = false;
+        *indexed = 0;
     }
 }
 

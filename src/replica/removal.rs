@@ -2,6 +2,10 @@
 //!
 //! Each log entry removes a limited number of entries. The rest remains until the next one, which the
 //! leader appends at once.
+//!
+//! From format version 3 on, an owner with very many entries delays nothing but the transactions for its own
+//! end. Deadlines have a separate budget, ended owners share theirs, and each loses its locks and jobs first.
+//! In earlier versions there is one budget, and one owner follows the other.
 
 use alloc::vec::Vec;
 
@@ -12,7 +16,7 @@ use crate::collections::lock::state as lock;
 use crate::collections::map::state as map;
 use crate::commands::{Change, CollectionKind};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
-use crate::types::{Index, Lease, Name, Owner, Ticks};
+use crate::types::{Identity, Index, Lease, Name, Owner, Ticks};
 
 impl ReplicatedState {
     /// Advances the committed time, and lets everything expire whose deadline has passed.
@@ -22,7 +26,7 @@ impl ReplicatedState {
         let mut changes = Vec::new();
         let mut left = self.remove_ended(index, &mut changes);
         while left > 0
-            && let Some((deadline, name)) = self.collections.first_deadline().cloned()
+            && let Some((deadline, name)) = self.next_deadline().cloned()
             && deadline < self.time
         {
             let steps = match self.collection(name.as_str()).expect("it is listed").kind() {
@@ -30,7 +34,11 @@ impl ReplicatedState {
                     let due = self.edit(index, &name, &mut changes, |it| it.remove_expired());
                     self.run_scheduled(index, &name, (due, deadline), &mut changes)
                 }
-                CollectionKind::Leases => self.remove_lease(index, &name, left, &mut changes),
+                CollectionKind::Leases => {
+                    let (_, lease) =
+                        self.ended_leases().next().expect("only leases have these keys");
+                    self.remove_lease(index, (&name, lease), left, &mut changes)
+                }
                 CollectionKind::Jobs => {
                     self.edit(index, &name, &mut changes, |jobs| jobs::expire(jobs, left))
                 }
@@ -46,6 +54,16 @@ impl ReplicatedState {
             left = left.saturating_sub(steps);
         }
         changes
+    }
+
+    /// Returns the earliest deadline that [`remove_ended`](Self::remove_ended) does not handle.
+    fn next_deadline(&self) -> Option<&(u64, Name)> {
+        let deadlines = self.collections.deadlines();
+        if self.shares_budget() { deadlines.first_except_leases() } else { deadlines.first() }
+    }
+
+    fn shares_budget(&self) -> bool {
+        self.members.version() >= SHARES_BUDGET_FROM_VERSION
     }
 
     /// Ends these owners, and removes what the processes among them have owned. Leases end with the next
@@ -84,40 +102,84 @@ impl ReplicatedState {
 
     /// Returns a map that contains entries of this owner.
     fn map_of(&self, owner: Owner) -> Option<&Name> {
-        let kind = |name: &Name| self.collection(name.as_str()).map(CollectionRef::kind);
-        let mut names = self.collections.owners().collections_of(owner);
-        names.find(|name| kind(name) == Some(CollectionKind::Map))
+        self.collections.owners().first_collection(owner, CollectionKind::Map)
     }
 
-    /// Removes what the processes have owned that have ended. Returns how many steps are left.
+    /// Removes what ended owners have owned. Returns how many steps are left for deadlines.
     fn remove_ended(&mut self, index: Index, changes: &mut Vec<Change>) -> u64 {
+        if self.shares_budget() {
+            self.remove_in_turns(index, changes);
+            return MAX_REMOVED;
+        }
         let mut left = MAX_REMOVED;
         while left > 0
             && let Some(&process) = self.ended.first()
         {
-            let steps = self.remove_owned(index, process.into(), left, changes);
-            left = left.saturating_sub(steps);
-            if !self.is_owner(process) {
-                self.ended.remove(&process);
-            }
+            left = left.saturating_sub(self.remove_process(index, process, left, changes));
         }
         left
     }
 
-    /// Removes what the first ended lease of a collection owns, and then the lease. Returns the number
-    /// of steps.
+    /// Gives the ended processes and leases equal shares of the budget, and then of what they have not used.
+    fn remove_in_turns(&mut self, index: Index, changes: &mut Vec<Change>) {
+        let mut left = MAX_REMOVED;
+        while left > 0 {
+            let processes: Vec<Identity> = self.ended.iter().copied().collect();
+            let leases: Vec<(Name, Lease)> = self.ended_leases().take(MAX_SHARING_LEASES).collect();
+            let owners = (processes.len() + leases.len()) as u64;
+            if owners == 0 {
+                return;
+            }
+            let share = (left / owners).max(1);
+            for process in processes {
+                let steps = self.remove_process(index, process, share.min(left), changes);
+                left = left.saturating_sub(steps);
+            }
+            for (name, lease) in leases {
+                if left == 0 {
+                    return;
+                }
+                let steps = self.remove_lease(index, (&name, lease), share.min(left), changes);
+                left = left.saturating_sub(steps);
+            }
+        }
+    }
+
+    /// Returns the leases whose removal is due, with their collections.
+    fn ended_leases(&self) -> impl Iterator<Item = (Name, Lease)> {
+        self.collections.deadlines().with_ended_leases(self.time).flat_map(|name| {
+            let leases = self.collection(name.as_str()).expect("it is listed");
+            lease::ended(leases, self.time).map(|lease| (name.clone(), lease))
+        })
+    }
+
+    /// Removes what an ended process owns. Returns the number of steps.
+    fn remove_process(
+        &mut self,
+        index: Index,
+        process: Identity,
+        limit: u64,
+        changes: &mut Vec<Change>,
+    ) -> u64 {
+        let steps = self.remove_owned(index, process.into(), limit, changes);
+        if !self.is_owner(process) {
+            self.ended.remove(&process);
+        }
+        steps
+    }
+
+    /// Removes what an ended lease owns, and then the lease. Returns the number of steps.
     fn remove_lease(
         &mut self,
         index: Index,
-        name: &Name,
-        left: u64,
+        (name, lease): (&Name, Lease),
+        limit: u64,
         changes: &mut Vec<Change>,
     ) -> u64 {
-        let ended = self.edit(index, name, changes, |leases| lease::first_ended(leases));
-        let owner = Owner::Lease(ended.expect("only leases have these keys"));
-        let steps = self.remove_owned(index, owner, left, changes);
+        let owner = Owner::Lease(lease);
+        let steps = self.remove_owned(index, owner, limit, changes);
         if !self.collections.owners().contains(owner) {
-            self.edit(index, name, changes, lease::remove_first_ended);
+            self.edit(index, name, changes, |leases| lease::remove(leases, lease));
         }
         steps.saturating_add(1)
     }
@@ -157,18 +219,17 @@ impl ReplicatedState {
 
     /// Returns a collection that contains entries of this owner, schedules last.
     fn collection_of(&self, owner: Owner) -> Option<(&Name, CollectionKind)> {
-        let names = self.collections.owners().collections_of(owner);
-        let mut all =
-            names.map(|name| (name, self.collection(name.as_str()).expect("it is listed").kind()));
-        let other = all.clone().find(|(_, kind)| *kind != CollectionKind::Schedule);
-        other.or_else(|| all.next())
+        use CollectionKind::{Jobs, Leases, Lock, Map, Schedule};
+
+        let first = |kind| Some((self.collections.owners().first_collection(owner, kind)?, kind));
+        let mut others = [Lock, Jobs, Map, Leases].into_iter().filter_map(first);
+        let other = if self.shares_budget() { others.next() } else { others.min() };
+        other.or_else(|| first(Schedule))
     }
 
     /// Returns the collection that contains this lease, if it is open.
     fn leases_with(&self, lease: Lease) -> Option<&Name> {
-        let kind = |name: &Name| self.collection(name.as_str()).map(CollectionRef::kind);
-        let mut names = self.collections.owners().collections_of(Owner::Lease(lease));
-        names.find(|name| kind(name) == Some(CollectionKind::Leases))
+        self.collections.owners().first_collection(Owner::Lease(lease), CollectionKind::Leases)
     }
 
     /// Returns how long a lease lasts without a renewal, if it is open.
@@ -208,5 +269,9 @@ impl ReplicatedState {
     }
 }
 
-/// The most entries that a log entry removes. Each command of a scheduled transaction counts as one.
+const SHARES_BUDGET_FROM_VERSION: u8 = 3;
+/// The most ended leases that share the budget at a time. Changing it requires a new format version.
+const MAX_SHARING_LEASES: usize = 64;
+/// The most entries that a log entry removes within one budget. Each command of a scheduled transaction
+/// counts as one.
 const MAX_REMOVED: u64 = 256;

@@ -2,8 +2,8 @@
 //!
 //! A chunk is a version byte followed by items in the postcard encoding. The order of the items is
 //! determined by the state: the limits; the time; the sessions by id, each followed by its executed commands;
-//! the collections by name, each followed by its shape and its slots; the digest of the state.
-//! `chunk_builder.rs` determines where a chunk ends.
+//! the collections by name, each followed by its shape, the progress of its index and its slots; the digest of
+//! the state. `chunk_builder.rs` determines where a chunk ends.
 
 use alloc::boxed::Box;
 use core::array;
@@ -33,7 +33,9 @@ enum Stage {
     /// The executed commands of a session, from this number on.
     Executed(Box<Session>, Sequence),
     Collections,
-    Shape(Option<Shape>),
+    /// The shape of a collection, and then the progress of its index.
+    Shape(Option<Shape>, Option<u64>),
+    IndexedFrom(Option<u64>),
     Slots,
     End,
     Done,
@@ -101,7 +103,8 @@ impl SnapshotWriter {
                     }
                     Next::End => (None, Stage::End),
                 },
-                Stage::Shape(shape) => (shape.map(Item::Shape), Stage::Slots),
+                Stage::Shape(shape, from) => (shape.map(Item::Shape), Stage::IndexedFrom(from)),
+                Stage::IndexedFrom(from) => (from.map(Item::IndexedFrom), Stage::Slots),
                 Stage::Slots => match collections.next_frozen_slot(budget) {
                     Next::Some(slot) => (Some(Item::Slot(slot)), Stage::Slots),
                     Next::Later => {
@@ -123,7 +126,10 @@ impl SnapshotWriter {
 
 fn begin_collection(header: FrozenHeader) -> (Option<Item>, Stage) {
     let FrozenHeader { name, metadata, next_position, shape } = header;
-    (Some(Item::Collection { name, metadata, next_position }), Stage::Shape(shape))
+    (
+        Some(Item::Collection { name, metadata, next_position }),
+        Stage::Shape(shape, metadata.indexed_from),
+    )
 }
 
 #[cfg(test)]

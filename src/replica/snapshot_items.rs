@@ -52,6 +52,9 @@ pub(super) enum Item {
     },
     /// The shape of the last collection before it, if it has one. Precedes its slots.
     Shape(Shape),
+    /// The first position that the index of the last map covers, if it has one. Precedes its slots. From
+    /// format version 3 on.
+    IndexedFrom(u64),
 }
 
 /// The result of a command, as it is encoded in snapshots.

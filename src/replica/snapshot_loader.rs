@@ -103,6 +103,9 @@ impl Loader {
             Item::Shape(shape) => {
                 (in_collections && collections.load_shape(shape), Section::Collections)
             }
+            Item::IndexedFrom(from) => {
+                (in_collections && collections.load_index(from), Section::Collections)
+            }
             Item::Slot(slot) => {
                 let is_valid = in_collections && accepts_slot(collections, queued, &slot);
                 (is_valid && collections.load_slot(slot), Section::Collections)

@@ -14,7 +14,7 @@ use crate::collections;
 use crate::collections::emitter::state as emitter;
 use crate::collections::remote_map::state as remote_map;
 use crate::collections::{QueuedOperation, QueuedOperations};
-use crate::commands::{Answer, CollectionKind, Query, Refusal};
+use crate::commands::{Answer, CollectionKind, MapQuery, Query, Refusal};
 use crate::config::{DEFAULT_LOCK_TIMEOUT, RemoteQueueLimits, SessionLimits};
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionRef, Collections, Directory, Discarded, Next, Slot};
@@ -82,6 +82,11 @@ impl ReplicatedState {
         self.collections.owners().contains(process.into())
     }
 
+    /// Returns whether a process run has a claim of jobs, which may be waiting.
+    pub(crate) fn is_worker(&self, process: Identity) -> bool {
+        self.collections.owners().first_collection(process.into(), CollectionKind::Jobs).is_some()
+    }
+
     /// Returns whether the group removes what a process run owns.
     pub(crate) fn has_ended(&self, process: Identity) -> bool {
         self.ended.contains(&process)
@@ -100,13 +105,18 @@ impl ReplicatedState {
     /// Reads the applied state.
     ///
     /// # Errors
-    /// If the collection has another kind than the query expects.
+    /// If the collection has another kind than the query expects, or lacks an index that it needs.
     pub(crate) fn query(&self, query: &Query) -> Result<Answer, Refusal> {
         let collection = query.collection().and_then(|name| self.collection(name.as_str()));
         if let (Some(found), Some(kind)) = (collection.map(CollectionRef::kind), query.kind())
             && found != kind
         {
             return Err(Refusal::WrongKind { actual: found });
+        }
+        if matches!(query, Query::Map { query: MapQuery::WithPrefix { .. }, .. })
+            && collection.is_some_and(|map| !map.has_complete_index())
+        {
+            return Err(Refusal::NoIndex);
         }
         let mut answer = collections::query(collection, &self.members, query);
         answer.detach();
@@ -145,7 +155,7 @@ impl ReplicatedState {
         if !self.ended.is_empty() {
             return Some(0);
         }
-        let deadlines = self.collections.first_deadline();
+        let deadlines = self.collections.deadlines().first();
         let (deadline, _) = deadlines.filter(|(deadline, _)| *deadline < u64::MAX)?;
         Some(deadline.saturating_add(1).saturating_sub(self.time))
     }

@@ -166,6 +166,9 @@ impl Executor<'_> {
             if let CollectionCommand::Lease(LeaseCommand::End(lease)) = command {
                 ended.push(Owner::Lease(*lease));
             }
+            if let CollectionCommand::Prefix(_) = command {
+                self.check_index(name)?;
+            }
             if let CollectionCommand::Schedule(command) = command {
                 scheduled += 1;
                 self.check_schedule(name, scheduled, command)?;

@@ -134,6 +134,7 @@ impl Items {
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
             | CollectionCommand::DropIfEmpty(_)
+            | CollectionCommand::Prefix(_)
             | CollectionCommand::Lock { .. }
             | CollectionCommand::Jobs(_)
             | CollectionCommand::Schedule(_)
@@ -206,6 +207,7 @@ fn part(operation: &Operation, from: u64, limit: u64) -> Option<Operation> {
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
         | CollectionCommand::DropIfEmpty(_)
+        | CollectionCommand::Prefix(_)
         | CollectionCommand::Lock { .. }
         | CollectionCommand::Jobs(_)
         | CollectionCommand::Schedule(_)

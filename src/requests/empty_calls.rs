@@ -74,6 +74,7 @@ fn of_command(command: &CollectionCommand) -> Option<AnswerData> {
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
         | CollectionCommand::DropIfEmpty(_)
+        | CollectionCommand::Prefix(_)
         | CollectionCommand::Lock { .. }
         | CollectionCommand::Jobs(_)
         | CollectionCommand::Schedule(_)

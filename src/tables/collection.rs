@@ -108,7 +108,15 @@ impl Collection {
         self.contents.discard(discarded);
     }
 
-    fn keyed(&self) -> Option<&KeyedSlots> {
+    /// Creates the index of prefixes for the positions from `from` on, which no slot has yet.
+    pub(super) fn begin_index(&mut self, from: u64) {
+        if let Contents::Keyed(slots) = &mut self.contents {
+            slots.begin_index(from);
+            self.metadata.indexed_from = Some(from);
+        }
+    }
+
+    pub(super) fn keyed(&self) -> Option<&KeyedSlots> {
         match &self.contents {
             Contents::Keyed(slots) => Some(slots),
             Contents::Queue { .. } => None,
@@ -161,6 +169,11 @@ impl<'a> CollectionRef<'a> {
         let slots = self.0.keyed().into_iter();
         slots
             .flat_map(|slots| slots.iter().map(|slot| (&slot.entry, slots.lifetime(slot.position))))
+    }
+
+    /// Returns the entries whose deadline is before `time`, ordered by deadline.
+    pub(crate) fn expired(self, time: u64) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
+        self.0.keyed().into_iter().flat_map(move |slots| slots.expired(time))
     }
 
     /// Returns the entries of a kind with keys, ordered by position.
@@ -291,7 +304,11 @@ impl CollectionMut<'_> {
             let position = collection.next_position;
             collection.next_position += 1;
             let lifetime = expiry.lifetime(time, Lifetime::Unlimited);
-            self.owners.on_changed(self.name, Lifetime::Unlimited, lifetime);
+            self.owners.on_changed(
+                (collection.metadata.kind, self.name),
+                Lifetime::Unlimited,
+                lifetime,
+            );
             collection.slots.add(digest(entry.encoded(), version, position, lifetime));
             keyed.push(SnapshotSlot { position, entry, version, lifetime });
             return None;
@@ -303,7 +320,7 @@ impl CollectionMut<'_> {
             frozen.preserve(earlier, position, || before.to_snapshot(replaced));
         }
         let lifetime = expiry.lifetime(time, replaced);
-        self.owners.on_changed(self.name, replaced, lifetime);
+        self.owners.on_changed((collection.metadata.kind, self.name), replaced, lifetime);
         collection.slots.add(digest(entry.encoded(), version, position, lifetime));
         let mut old = keyed.replace(place, entry, version, lifetime);
         collection.slots.remove(digest(old.encoded(), earlier, position, replaced));
@@ -337,10 +354,10 @@ impl CollectionMut<'_> {
     }
 
     fn remove_at(&mut self, place: Place) -> Option<KeyValue> {
-        let Collection { contents, slots, frozen, .. } = &mut *self.collection;
+        let Collection { contents, slots, metadata, frozen, .. } = &mut *self.collection;
         let Contents::Keyed(keyed) = contents else { return None };
         let Removed { mut slot, lifetime, moved_from } = keyed.remove(place);
-        self.owners.on_changed(self.name, lifetime, Lifetime::Unlimited);
+        self.owners.on_changed((metadata.kind, self.name), lifetime, Lifetime::Unlimited);
         slots.remove(digest(slot.entry.encoded(), slot.version, slot.position, lifetime));
         if let Some(frozen) = frozen {
             frozen.preserve(slot.version, slot.position, || slot.to_snapshot(lifetime));
@@ -358,12 +375,15 @@ impl CollectionMut<'_> {
             return 0;
         }
         for owner in collection.contents.owners() {
-            self.owners.remove(owner, self.name);
+            self.owners.remove(owner, (collection.metadata.kind, self.name));
         }
         let (kind, next) = (collection.metadata.kind, collection.next_position);
         let empty = Contents::new(kind, next, collection.hash_seed);
         let contents = core::mem::replace(&mut collection.contents, empty);
         collection.slots = SetDigest::default();
+        if collection.metadata.indexed_from.is_some() {
+            collection.begin_index(0);
+        }
         let unneeded = match &mut collection.frozen {
             Some(frozen) => frozen.on_cleared(contents),
             None => Some(contents),

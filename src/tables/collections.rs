@@ -1,11 +1,12 @@
 //! All collections, by name, and the snapshots of them.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use core::borrow::Borrow;
 use core::ops::Bound;
 
 use super::collection::{Collection, CollectionMut, CollectionRef, Edit};
+use super::deadlines::Deadlines;
 use super::directory::Directory;
 use super::discarded::Discarded;
 use super::frozen::{Moment, Next};
@@ -24,8 +25,7 @@ pub(crate) struct Collections {
     freezes: u64,
     hash_seed: u64,
     digest: SetDigest,
-    /// The collections whose entries expire, by their earliest deadline.
-    by_deadline: BTreeSet<(u64, Name)>,
+    deadlines: Deadlines,
     owners: Owners,
     /// Memory of slots that are no longer in use.
     discarded: Discarded,
@@ -59,7 +59,7 @@ impl Collections {
             freezes: 0,
             hash_seed,
             digest: SetDigest::default(),
-            by_deadline: BTreeSet::new(),
+            deadlines: Deadlines::default(),
             owners: Owners::default(),
             discarded: Discarded::default(),
         }
@@ -90,9 +90,8 @@ impl Collections {
         self.digest.get()
     }
 
-    /// Returns the earliest deadline, and the collection with that entry.
-    pub(crate) fn first_deadline(&self) -> Option<&(u64, Name)> {
-        self.by_deadline.first()
+    pub(crate) fn deadlines(&self) -> &Deadlines {
+        &self.deadlines
     }
 
     /// Returns the process runs that own entries.
@@ -111,7 +110,7 @@ impl Collections {
         edit: Edit<'_>,
         execute: impl FnOnce(&mut CollectionMut<'_>) -> R,
     ) -> Result<R, CollectionKind> {
-        let Self { directory, freeze, digest, by_deadline, owners, discarded, hash_seed, freezes } =
+        let Self { directory, freeze, digest, deadlines, owners, discarded, hash_seed, freezes } =
             self;
         let collection = match directory.get_mut(name) {
             Some(found) => found,
@@ -140,7 +139,7 @@ impl Collections {
         let deadline = collection.contents.first_deadline();
         let result = execute(&mut CollectionMut { collection, discarded, owners, name, edit });
         digest.add(collection.digest());
-        list_deadline(by_deadline, name, deadline, collection.contents.first_deadline());
+        deadlines.replace((kind, name), deadline, collection.contents.first_deadline());
         Ok(result)
     }
 
@@ -149,9 +148,9 @@ impl Collections {
         let Some(mut collection) = self.directory.remove(name) else { return };
         self.digest.remove(collection.digest());
         let deadline = collection.contents.first_deadline();
-        list_deadline(&mut self.by_deadline, name, deadline, None);
+        self.deadlines.replace((collection.metadata.kind, name), deadline, None);
         for owner in collection.contents.owners() {
-            self.owners.remove(owner, name);
+            self.owners.remove(owner, (collection.metadata.kind, name));
         }
         match &mut self.freeze {
             Some(freeze) if freeze.needs(name, &collection) => {
@@ -171,7 +170,7 @@ impl Collections {
     pub(crate) fn discard(mut self, discarded: &mut Discarded) {
         self.unfreeze();
         discarded.append(self.discarded);
-        discarded.add(self.by_deadline);
+        discarded.add(self.deadlines.into_names());
         discarded.add(self.owners.into_names());
         let mut collections = self.directory;
         let mut slots = Discarded::default();
@@ -301,6 +300,21 @@ impl Collections {
         is_valid
     }
 
+    /// Creates the index of the map that was loaded last, which has no slots yet. Returns whether this is
+    /// valid.
+    #[must_use]
+    pub(crate) fn load_index(&mut self, from: u64) -> bool {
+        let Some((_, map)) = self.directory.last_mut() else { return false };
+        let is_new = map.metadata == Metadata::new(CollectionKind::Map) && map.contents.len() == 0;
+        let is_valid = is_new && from <= map.next_position;
+        if is_valid {
+            self.digest.remove(map.digest());
+            map.begin_index(from);
+            self.digest.add(map.digest());
+        }
+        is_valid
+    }
+
     /// Adds a slot to the collection that was loaded last, ordered by position. Returns whether it
     /// is valid.
     #[must_use]
@@ -312,9 +326,9 @@ impl Collections {
         let is_valid = collection.load_slot(slot);
         self.digest.add(collection.digest());
         let loaded = collection.contents.first_deadline();
-        list_deadline(&mut self.by_deadline, name, deadline, loaded);
+        self.deadlines.replace((collection.metadata.kind, name), deadline, loaded);
         if is_valid {
-            self.owners.on_changed(name, Lifetime::Unlimited, lifetime);
+            self.owners.on_changed((collection.metadata.kind, name), Lifetime::Unlimited, lifetime);
         }
         is_valid
     }
@@ -338,26 +352,6 @@ impl Freeze {
     }
 }
 
-/// Replaces the earliest deadline of a collection.
-fn list_deadline(
-    by_deadline: &mut BTreeSet<(u64, Name)>,
-    name: &Name,
-    before: Option<u64>,
-    after: Option<u64>,
-) {
-    if before == after {
-        return;
-    }
-    // The name may share the memory of a large command.
-    let name = name.detached();
-    if let Some(after) = after {
-        by_deadline.insert((after, name.clone()));
-    }
-    if let Some(before) = before {
-        by_deadline.remove(&(before, name));
-    }
-}
-
 fn after(name: Option<&Name>) -> (Bound<&Name>, Bound<&Name>) {
     (name.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)
 }
@@ -367,19 +361,19 @@ impl Collections {
     /// Asserts that digests, lengths and indexes are consistent with the slots.
     pub(crate) fn check(&self) {
         let mut digest = SetDigest::default();
-        let mut by_deadline = BTreeSet::new();
+        let mut deadlines = Deadlines::default();
         let mut owners = Owners::default();
         for (name, CollectionRef(collection)) in self.directory.after(None) {
             collection.check();
             digest.add(collection.digest());
             let deadline = collection.contents.first_deadline();
-            by_deadline.extend(deadline.map(|deadline| (deadline, name.clone())));
+            deadlines.replace((collection.metadata.kind, name), None, deadline);
             for (_, lifetime) in CollectionRef(collection).entries_with_lifetimes() {
-                owners.on_changed(name, Lifetime::Unlimited, lifetime);
+                owners.on_changed((collection.metadata.kind, name), Lifetime::Unlimited, lifetime);
             }
         }
         assert_eq!(self.digest, digest);
-        assert_eq!(self.by_deadline, by_deadline);
+        assert_eq!(self.deadlines, deadlines);
         assert_eq!(self.owners, owners);
     }
 }

@@ -1,11 +1,43 @@
 //! Operations on the entries of maps and records.
 
-use super::collection::CollectionMut;
-use super::contents::Slot;
+use super::collection::{CollectionMut, CollectionRef};
+use super::contents::{Contents, Slot};
 use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry};
-use crate::types::{KeyValue, List};
+use crate::types::{Bytes, KeyValue, List};
+
+impl<'a> CollectionRef<'a> {
+    /// Returns whether the map has an index of prefixes, which may be incomplete.
+    pub(crate) fn has_index(self) -> bool {
+        self.0.metadata.indexed_from.is_some()
+    }
+
+    pub(crate) fn has_complete_index(self) -> bool {
+        self.0.metadata.indexed_from == Some(0)
+    }
+
+    /// Returns the entries in the index whose keys begin with `prefix` and follow `after`, ordered by key.
+    /// O(log n).
+    pub(crate) fn indexed_entries(
+        self,
+        prefix: Bytes,
+        after: Option<&Bytes>,
+    ) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
+        let keys = self.0.keyed().and_then(|slots| Some(slots.prefixes()?.keys(prefix, after)));
+        keys.into_iter().flatten().map(move |key| self.entry(key).expect("indexed keys exist"))
+    }
+}
 
 impl CollectionMut<'_> {
+    /// Adds up to `limit` keys to the index of prefixes, which is created if it does not exist.
+    pub(crate) fn extend_index(&mut self, limit: u64) {
+        if !self.as_ref().has_index() {
+            self.collection.begin_index(self.next_position());
+        }
+        if let Contents::Keyed(slots) = &mut self.collection.contents {
+            self.collection.metadata.indexed_from = slots.extend_index(limit);
+        }
+    }
+
     /// Returns whether the collection contains this entry.
     pub(crate) fn contains(&self, entry: &KeyValue) -> bool {
         self.as_ref().entry(entry.key()) == Some(entry)

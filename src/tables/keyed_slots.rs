@@ -4,6 +4,7 @@
 //! takes its place. Links between them contain the order of insertion. An index finds the slot of a
 //! key.
 
+use alloc::boxed::Box;
 use core::ops::Bound;
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -11,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::lifetimes::Lifetimes;
 use super::paged_map::PagedMap;
 use super::pages::{Pages, Place};
+use super::prefix_index::PrefixIndex;
 use super::snapshot_slot::SnapshotSlot;
 use crate::types::{Bytes, Index, KeyValue, Lifetime, Owner};
 
@@ -22,6 +24,7 @@ pub(super) struct KeyedSlots {
     first: Place,
     last: Place,
     lifetimes: Lifetimes,
+    prefixes: Option<Box<PrefixIndex>>,
 }
 
 /// An entry, and its neighbours.
@@ -76,7 +79,7 @@ impl KeyedSlots {
             KeyIndex::Hashed(Buckets { first: Pages::new(), seed })
         };
         let lifetimes = Lifetimes::default();
-        Self { slots: Pages::new(), index, first: NONE, last: NONE, lifetimes }
+        Self { slots: Pages::new(), index, first: NONE, last: NONE, lifetimes, prefixes: None }
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -112,6 +115,11 @@ impl KeyedSlots {
     /// Returns the earliest deadline, and the place of its slot.
     pub(super) fn first_deadline(&self) -> Option<(u64, Place)> {
         self.lifetimes.first_deadline()
+    }
+
+    /// Returns the entries whose deadline is before `time`, ordered by deadline.
+    pub(super) fn expired(&self, time: u64) -> impl Iterator<Item = &KeyValue> {
+        self.lifetimes.expired(time).map(|place| &self.slots[at(place)].entry)
     }
 
     /// Returns the place of the first slot that belongs to this owner.
@@ -156,6 +164,29 @@ impl KeyedSlots {
                 .take_while(move |(key, _)| key.starts_with(&prefix))
         });
         found.map(|(_, place)| &self.slots[at(*place)])
+    }
+
+    pub(super) fn prefixes(&self) -> Option<&PrefixIndex> {
+        self.prefixes.as_deref()
+    }
+
+    /// Creates the index of prefixes for the positions from `from` on, which no slot has yet.
+    pub(super) fn begin_index(&mut self, from: u64) {
+        self.prefixes = Some(Box::new(PrefixIndex::new(from, self.last)));
+    }
+
+    /// Adds up to `limit` keys to the index of prefixes. Returns the first position that it then covers.
+    pub(super) fn extend_index(&mut self, limit: u64) -> Option<u64> {
+        let prefixes = self.prefixes.as_mut()?;
+        for _ in 0..limit {
+            if prefixes.last_missing == NONE {
+                prefixes.from = 0;
+                break;
+            }
+            let slot = &self.slots[at(prefixes.last_missing)];
+            prefixes.add_missing(slot.entry.key(), slot.position, slot.previous);
+        }
+        Some(prefixes.from)
     }
 
     /// Iterates in the order of insertion.
@@ -220,6 +251,9 @@ impl KeyedSlots {
             }
         };
         self.lifetimes.set(position, place, lifetime);
+        if let Some(prefixes) = &mut self.prefixes {
+            prefixes.on_pushed(entry.key(), position, place);
+        }
         let previous = core::mem::replace(&mut self.last, place);
         *self.next_of(previous) = place;
         self.slots.push(KeyedSlot {
@@ -250,6 +284,9 @@ impl KeyedSlots {
             *self.previous_of(next) = place;
         }
         let slot = self.slots.swap_remove(at(place));
+        if let Some(prefixes) = &mut self.prefixes {
+            prefixes.on_removed(slot.entry.key(), place, previous, moved_from);
+        }
         if let KeyIndex::Hashed(buckets) = &mut self.index
             && buckets.first.len() > 2 * self.slots.len()
         {
@@ -290,6 +327,9 @@ impl KeyedSlots {
 
     /// Frees some slots, and returns how many. The rest is no longer usable.
     pub(super) fn free_some(&mut self) -> Option<u64> {
+        if let Some(freed) = self.prefixes.as_mut().and_then(|it| it.free_some()) {
+            return Some(freed);
+        }
         if let KeyIndex::Ordered(places) = &mut self.index
             && let Some(freed) = places.free_page()
         {

@@ -56,6 +56,13 @@ impl Lifetimes {
         Some((lifetime.deadline()?, *place))
     }
 
+    /// Returns the places of the slots whose deadline is before `time`, ordered by deadline.
+    pub(super) fn expired(&self, time: u64) -> impl Iterator<Item = Place> {
+        self.places.iter().map_while(move |((lifetime, _), place)| {
+            (lifetime.deadline()? < time).then_some(*place)
+        })
+    }
+
     /// Returns the place of the first slot that belongs to this owner.
     pub(super) fn first_of(&self, owner: Owner) -> Option<Place> {
         let ((lifetime, _), place) =

@@ -6,12 +6,15 @@ use serde::{Deserialize as DeriveDeserialize, Serialize, Serializer};
 use crate::commands::CollectionKind;
 use crate::types::{Digest, Index};
 
-/// The kind of a collection and, for a remote map, its progress.
+/// The kind of a collection and the progress of a remote map or an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Metadata {
     pub(crate) kind: CollectionKind,
     /// Zero for other kinds.
     pub(crate) progress: RemoteProgress,
+    /// The first position that the index of a map covers, if it has one. 0 if the index is complete.
+    /// Snapshots contain it as a separate item.
+    pub(crate) indexed_from: Option<u64>,
 }
 
 /// The progress of a remote map through its queue of operations.
@@ -28,13 +31,13 @@ pub(crate) struct RemoteProgress {
 
 impl Metadata {
     pub(crate) fn new(kind: CollectionKind) -> Self {
-        Self { kind, progress: RemoteProgress::default() }
+        Self { kind, progress: RemoteProgress::default(), indexed_from: None }
     }
 
-    /// Adds the progress of a remote map to the digest of a collection.
+    /// Adds the progress of a remote map or an index to the digest of a collection.
     pub(super) fn add_progress(&self, digest: Digest) -> Digest {
         if self.kind != CollectionKind::RemoteMap {
-            return digest;
+            return self.indexed_from.map_or(digest, |from| digest.number(from));
         }
         let RemoteProgress { executed, adopted, queued_bytes } = self.progress;
         digest.number(executed.get()).number(adopted.get()).number(queued_bytes)

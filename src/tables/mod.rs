@@ -11,6 +11,7 @@
 mod collection;
 mod collections;
 mod contents;
+mod deadlines;
 mod directory;
 mod discarded;
 mod frozen;
@@ -21,6 +22,7 @@ pub(crate) mod metadata;
 mod owners;
 mod paged_map;
 mod pages;
+mod prefix_index;
 mod snapshot_slot;
 #[cfg(test)]
 pub(crate) mod testing;

@@ -3,13 +3,14 @@
 use alloc::collections::BTreeMap;
 use core::ops::Bound;
 
+use crate::commands::CollectionKind;
 use crate::types::{Identity, Index, Lease, Lifetime, Name, Owner};
 
 /// The owners of entries.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Owners {
     /// The number of entries in each collection, by owner.
-    entries: BTreeMap<Owner, BTreeMap<Name, u64>>,
+    entries: BTreeMap<Owner, BTreeMap<(CollectionKind, Name), u64>>,
 }
 
 impl Owners {
@@ -35,34 +36,43 @@ impl Owners {
         self.entries.contains_key(&owner)
     }
 
-    /// Returns the collections that contain entries of this owner.
-    pub(crate) fn collections_of(&self, owner: Owner) -> impl Iterator<Item = &Name> + Clone {
-        self.entries.get(&owner).into_iter().flat_map(BTreeMap::keys)
+    /// Returns the first collection of a kind that contains entries of this owner. O(log n).
+    pub(crate) fn first_collection(&self, owner: Owner, kind: CollectionKind) -> Option<&Name> {
+        let first = (kind, Name::new("").expect("it is short"));
+        let ((found, name), _) = self.entries.get(&owner)?.range(first..).next()?;
+        (*found == kind).then_some(name)
     }
 
     /// Records that an entry of a collection has another lifetime, has been added or is removed.
-    pub(super) fn on_changed(&mut self, name: &Name, before: Lifetime, after: Lifetime) {
+    pub(super) fn on_changed(
+        &mut self,
+        (kind, name): (CollectionKind, &Name),
+        before: Lifetime,
+        after: Lifetime,
+    ) {
         if before == after {
             return;
         }
         if let Some(owner) = after.owner() {
             // The name may share the memory of a large command.
-            *self.entries.entry(owner).or_default().entry(name.detached()).or_default() += 1;
+            *self.entries.entry(owner).or_default().entry((kind, name.detached())).or_default() +=
+                1;
         }
         if let Some(owner) = before.owner() {
             let collections = self.entries.get_mut(&owner).expect("owners are listed");
-            let count = collections.get_mut(name).expect("owned entries are counted");
+            let count =
+                collections.get_mut(&(kind, name.clone())).expect("owned entries are counted");
             *count -= 1;
             if *count == 0 {
-                self.remove(owner, name);
+                self.remove(owner, (kind, name));
             }
         }
     }
 
     /// Records that a collection has lost all entries of an owner.
-    pub(super) fn remove(&mut self, owner: Owner, name: &Name) {
+    pub(super) fn remove(&mut self, owner: Owner, (kind, name): (CollectionKind, &Name)) {
         if let Some(collections) = self.entries.get_mut(&owner) {
-            collections.remove(name);
+            collections.remove(&(kind, name.clone()));
             if collections.is_empty() {
                 self.entries.remove(&owner);
             }
@@ -70,6 +80,6 @@ impl Owners {
     }
 
     pub(super) fn into_names(self) -> impl Iterator<Item = Name> {
-        self.entries.into_values().flat_map(BTreeMap::into_keys)
+        self.entries.into_values().flat_map(BTreeMap::into_keys).map(|(_, name)| name)
     }
 }

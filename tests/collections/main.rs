@@ -2,13 +2,18 @@
 
 mod bulk;
 mod changing_types;
+mod conditions;
+mod ended_owners;
 mod expiry;
+mod format_versions;
+mod giving_up;
 mod group;
 mod jobs;
 mod kinds;
 mod leases;
 mod lifecycle;
 mod locks;
+mod prefixes;
 mod published_events;
 mod readable;
 mod record_fields;

@@ -71,16 +71,14 @@ pub(crate) fn end(leases: &mut CollectionMut<'_>, lease: Lease) -> bool {
     is_open
 }
 
-/// Returns the next lease that has ended and is not removed.
-pub(crate) fn first_ended(leases: &CollectionMut<'_>) -> Option<Lease> {
-    lease_of(leases.first_expired()?.key())
+/// Returns the leases that have ended before `time` and are not removed, in the order of their ends.
+pub(crate) fn ended(leases: CollectionRef<'_>, time: u64) -> impl Iterator<Item = Lease> {
+    leases.expired(time).filter_map(|entry| lease_of(entry.key()))
 }
 
-/// Removes the lease that [`first_ended`] returns.
-pub(crate) fn remove_first_ended(leases: &mut CollectionMut<'_>) {
-    let Some(entry) = leases.remove_expired() else { return };
-    if let (Some(lease), Some(Terms { value, .. })) = (lease_of(entry.key()), terms(entry.value()))
-    {
+/// Removes a lease that has ended.
+pub(crate) fn remove(leases: &mut CollectionMut<'_>, lease: Lease) {
+    if let Some(Terms { value, .. }) = leases.remove(&key(lease)).and_then(|it| terms(it.value())) {
         leases.report(ChangeKind::Lease(LeaseChange::Ended { lease, value }));
     }
 }

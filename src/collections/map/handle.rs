@@ -394,7 +394,7 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
         self.call(command, decode)
     }
 
-    fn call<R>(
+    pub(super) fn call<R>(
         &self,
         command: Result<CollectionCommand, EncodeError>,
         decode: Decode<R>,
@@ -402,7 +402,11 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
         self.handle.call(command, decode).with_types(types_of_map::<K, V, C>())
     }
 
-    fn query<R>(&self, query: Result<MapQuery, EncodeError>, decode: Decode<R>) -> Call<R> {
+    pub(super) fn query<R>(
+        &self,
+        query: Result<MapQuery, EncodeError>,
+        decode: Decode<R>,
+    ) -> Call<R> {
         let request = query.map(|query| {
             let query = Query::Map { name: self.handle.to_name(), query };
             self.handle.request(RequestKind::Read(query))

@@ -1,9 +1,11 @@
 //! The replicated state of a map: entries in the order in which their keys were inserted.
 
+use alloc::vec::Vec;
+
 use crate::collections::codec::{Codec, Postcard};
 use crate::commands::{Answer, AnswerData, ChangeKind, Expiry, MapCommand, MapQuery};
 use crate::tables::{CollectionMut, CollectionRef};
-use crate::types::{KeyValue, Owner};
+use crate::types::{Bytes, KeyValue, Owner};
 
 /// Reads a map. One that does not exist reads as empty.
 pub(crate) fn query(map: Option<CollectionRef<'_>>, query: &MapQuery) -> Answer {
@@ -11,6 +13,11 @@ pub(crate) fn query(map: Option<CollectionRef<'_>>, query: &MapQuery) -> Answer 
         MapQuery::Get(keys) => {
             let found = keys.iter().filter_map(|key| map.and_then(|map| map.entry(key)));
             AnswerData::Entries(found.cloned().collect())
+        }
+        MapQuery::WithPrefix { prefix, after } => {
+            let found = map.map(|map| map.indexed_entries(prefix.clone(), after.as_ref()));
+            // One more shows that there is another page.
+            AnswerData::Entries(found.into_iter().flatten().take(PAGE_LEN + 1).cloned().collect())
         }
         MapQuery::Len => AnswerData::Count(map.map_or(0, CollectionRef::len)),
     })
@@ -97,6 +104,28 @@ pub(crate) fn remove_owned(map: &mut CollectionMut<'_>, owner: Owner, limit: u64
     }
     limit
 }
+
+/// Adds keys to the index. The answer is whether any are left.
+pub(crate) fn build_index(map: &mut CollectionMut<'_>) -> Answer {
+    map.extend_index(MAX_INDEXED);
+    Answer(AnswerData::Flag(!map.as_ref().has_complete_index()))
+}
+
+/// Removes the first entries with a prefix. The answer is whether any are left.
+pub(crate) fn delete_prefix(map: &mut CollectionMut<'_>, prefix: &Bytes, limit: u64) -> Answer {
+    let limit = usize::try_from(limit.min(MAX_DELETED)).expect("it is small");
+    let found = map.as_ref().indexed_entries(prefix.clone(), None);
+    let found: Vec<KeyValue> = found.take(limit + 1).cloned().collect();
+    map.remove_entries(found.iter().take(limit).map(KeyValue::key));
+    Answer(AnswerData::Flag(found.len() > limit))
+}
+
+/// The most keys that one command adds to an index. Changing it requires a new format version.
+pub(crate) const MAX_INDEXED: u64 = 1024;
+/// The most entries of a prefix that one command removes. Changing it requires a new format version.
+pub(super) const MAX_DELETED: u64 = 1024;
+/// The most entries of a prefix that one read returns.
+pub(super) const PAGE_LEN: usize = 1024;
 
 #[cfg(test)]
 mod tests {

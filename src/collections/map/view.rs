@@ -79,6 +79,15 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
         }
     }
 
+    /// Returns the map if it exists, and an error if it lacks a complete index.
+    pub(super) fn indexed(&self) -> Result<Option<CollectionRef<'a>>, ViewError> {
+        match self.wrong_kind {
+            Some(actual) => Err(ViewError::WrongKind { actual }),
+            None if self.map.is_none_or(CollectionRef::has_complete_index) => Ok(self.map),
+            None => Err(ViewError::NoIndex),
+        }
+    }
+
     fn slots(&self) -> impl DoubleEndedIterator<Item = Slot> + use<'a, K, V, C> {
         self.map.into_iter().flat_map(CollectionRef::slots)
     }

@@ -1,0 +1,58 @@
+//! The collections whose entries expire.
+
+use alloc::collections::BTreeSet;
+
+use crate::commands::CollectionKind;
+use crate::types::Name;
+
+/// The collections whose entries expire, by their earliest deadline.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Deadlines {
+    /// They are separate, because an ended lease remains until all of its entries are removed.
+    leases: BTreeSet<(u64, Name)>,
+    others: BTreeSet<(u64, Name)>,
+}
+
+impl Deadlines {
+    /// Returns the earliest deadline, and the collection with that entry.
+    pub(crate) fn first(&self) -> Option<&(u64, Name)> {
+        let other = self.others.first();
+        let Some(lease) = self.leases.first() else { return other };
+        Some(other.map_or(lease, |other| other.min(lease)))
+    }
+
+    pub(crate) fn first_except_leases(&self) -> Option<&(u64, Name)> {
+        self.others.first()
+    }
+
+    /// Returns the collections with leases that have ended before `time`.
+    pub(crate) fn with_ended_leases(&self, time: u64) -> impl Iterator<Item = &Name> {
+        self.leases.iter().map_while(move |(deadline, name)| (*deadline < time).then_some(name))
+    }
+
+    /// Replaces the earliest deadline of a collection.
+    pub(super) fn replace(
+        &mut self,
+        (kind, name): (CollectionKind, &Name),
+        before: Option<u64>,
+        after: Option<u64>,
+    ) {
+        if before == after {
+            return;
+        }
+        let listed =
+            if kind == CollectionKind::Leases { &mut self.leases } else { &mut self.others };
+        // The name may share the memory of a large command.
+        let name = name.detached();
+        if let Some(after) = after {
+            listed.insert((after, name.clone()));
+        }
+        if let Some(before) = before {
+            listed.remove(&(before, name));
+        }
+    }
+
+    pub(super) fn into_names(self) -> impl Iterator<Item = Name> {
+        self.leases.into_iter().chain(self.others).map(|(_, name)| name)
+    }
+}
