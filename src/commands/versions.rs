@@ -65,3 +65,33 @@ impl ConditionKind {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::{CollectionKind, PrefixCommand, ProcessCommand};
+    use crate::types::{Bytes, KeyValue};
+
+    #[track_caller]
+    fn assert_encoding(value: impl serde::Serialize, bytes: &[u8]) {
+        assert_eq!(postcard::to_allocvec(&value).as_deref(), Ok(bytes));
+    }
+
+    #[test]
+    fn the_encoding_of_version_3_is_stable() {
+        let process = |command| Operation::Process { process: None, command };
+        assert_encoding(process(ProcessCommand::End), &[4, 0, 0]);
+        assert_encoding(process(ProcessCommand::RemoveEntries), &[4, 0, 1]);
+        let bytes = || Bytes::copy_from(&[7]);
+        let delete = PrefixCommand::Delete { prefix: bytes(), limit: 9 };
+        assert_encoding(CollectionCommand::DropIfEmpty(CollectionKind::Queue), &[13, 1]);
+        assert_encoding(CollectionCommand::Prefix(PrefixCommand::BuildIndex), &[14, 0]);
+        assert_encoding(CollectionCommand::Prefix(delete), &[14, 1, 1, 7, 9]);
+        let either =
+            ConditionKind::ContainsEither { entry: KeyValue::new(&[2], &[3]), other_form: bytes() };
+        assert_encoding(ConditionKind::HasKey(bytes()), &[5, 1, 7]);
+        assert_encoding(either, &[6, 1, 2, 1, 3, 1, 7]);
+        assert_encoding(ConditionKind::Exists(true), &[7, 1]);
+        assert_encoding(ConditionKind::HasContents, &[8]);
+    }
+}

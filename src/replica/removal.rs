@@ -275,3 +275,37 @@ const MAX_SHARING_LEASES: usize = 64;
 /// The most entries that a log entry removes within one budget. Each command of a scheduled transaction
 /// counts as one.
 const MAX_REMOVED: u64 = 256;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::Expiry;
+    use crate::types::{Incarnation, KeyValue, Life, NodeId, Peer, Versions};
+
+    fn fill(store: &mut ReplicatedState, name: &str, entries: u64, expiry: Expiry) {
+        let (name, changes) = (Name::new(name).expect("it is short"), &mut Vec::new());
+        let edit = Edit { index: Index::new(1), time: 0, ended: &store.ended, changes };
+        let filled = store.collections.edit(&name, CollectionKind::Map, edit, |map| {
+            for key in 0..entries {
+                map.write(KeyValue::new(&key.to_be_bytes(), &[]), expiry);
+            }
+        });
+        filled.expect("it is a map");
+    }
+
+    #[test]
+    fn a_process_with_100_000_entries_delays_no_deadline_from_version_3_on() {
+        let peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
+        let owner = Owner::Process(Identity { peer, life: Life::FIRST });
+        let mut store = ReplicatedState::new(0);
+        fill(&mut store, "owned", 100_000, Expiry::WithOwner(Some(owner)));
+        fill(&mut store, "timed", 1, Expiry::After(0));
+        store.end_owners(Index::new(2), &[owner]);
+        for (index, format, expired) in [(3, 2, 0), (4, 3, 1)] {
+            store.members = store.members.with_versions(Versions { format, schema: 0 }).into();
+            let changes = store.pass_time(Index::new(index), 1);
+            let count = |name| changes.iter().filter(|it| it.collection() == name).count();
+            assert_eq!((count("owned"), count("timed")), (256, expired));
+        }
+    }
+}

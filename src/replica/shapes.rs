@@ -96,7 +96,7 @@ mod tests {
     use alloc::vec;
 
     use super::*;
-    use crate::commands::{Command, QueueCommand};
+    use crate::commands::{CollectionCommand, Command, QueueCommand};
     use crate::interface::Outcome;
     use crate::replica::{Applied, Effect};
     use crate::types::{Identity, Incarnation, Index, Life, NodeId, Peer, Sequence, SessionId};

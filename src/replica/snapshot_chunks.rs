@@ -146,8 +146,8 @@ mod tests {
     use super::*;
     use crate::commands::{
         AnswerData, CollectionCommand, CollectionKind, Command, Contents, Expiry, MapCommand,
-        Operation, QueueCommand, RecordCommand, RemoteAnswer, RemoteCommand, RemoteOperation,
-        RemoteOutcome, StoreError, SubscriptionChange,
+        Operation, PrefixCommand, QueueCommand, RecordCommand, RemoteAnswer, RemoteCommand,
+        RemoteOperation, RemoteOutcome, StoreError, SubscriptionChange,
     };
     use crate::config::{RemoteQueueLimits, SessionLimits};
     use crate::tables::CollectionRef;
@@ -330,6 +330,11 @@ mod tests {
             1 => (any_contents(), any::<bool>())
                 .prop_map(|(contents, events)| CollectionCommand::Import { contents, events }),
             3 => any_kind().prop_map(CollectionCommand::Drop),
+            1 => any_kind().prop_map(CollectionCommand::DropIfEmpty),
+            2 => Just(CollectionCommand::Prefix(PrefixCommand::BuildIndex)),
+            1 => (any_bytes(), 0..3_u64).prop_map(|(prefix, limit)| {
+                CollectionCommand::Prefix(PrefixCommand::Delete { prefix, limit })
+            }),
         ]
     }
 

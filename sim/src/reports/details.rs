@@ -112,6 +112,7 @@ fn plan(lines: &mut Lines, plan: &Plan) {
     options.extend(plan.locks.then(|| "locks".to_owned()));
     options.extend(plan.jobs.then(|| "jobs".to_owned()));
     options.extend(plan.transfers.then(|| "transfers".to_owned()));
+    options.extend(plan.latest_format.then(|| "latest format".to_owned()));
     options.extend(plan.upgrades.then(|| "rolling upgrade".to_owned()));
     options.extend(knobs.demote_after.map(|ticks| format!("demotion after {ticks} ticks")));
     options.extend(knobs.remove_after.map(|ticks| format!("removal after {ticks} ticks")));

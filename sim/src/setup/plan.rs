@@ -31,6 +31,10 @@ pub struct Plan {
     pub last_resort: Option<NodeId>,
     /// Nodes start with old versions and are upgraded one after the other.
     pub upgrades: bool,
+    /// Nodes support the latest format version from their first start. An upgrade then only changes the schema
+    /// version.
+    #[serde(default)]
+    pub latest_format: bool,
     /// The number of clients.
     pub clients: u64,
     /// The minimum duration of the safety phase.
@@ -74,7 +78,7 @@ pub struct Plan {
     /// Workers beside the nodes execute jobs.
     #[serde(default)]
     pub jobs: bool,
-    /// Tasks beside the nodes move money in transactions.
+    /// Tasks beside the nodes move money, and begin and end matches, in transactions.
     #[serde(default)]
     pub transfers: bool,
     /// The codes of invariants that are not checked.
@@ -97,7 +101,7 @@ pub(crate) struct PastRuns {
     pub(crate) replaced: bool,
     /// Its disk belongs to a group. If the group removed it, it asks any member to join again.
     pub(crate) grouped: bool,
-    /// It was upgraded to the next format version and schema version.
+    /// It was upgraded to the latest format version and the next schema version.
     pub(crate) upgraded: bool,
 }
 
@@ -129,6 +133,8 @@ impl Plan {
         plan.jobs = jobs && settings.profile != Profile::Calm && !plan.is_hostile();
         let transfers = draws.rng(Stream::Payment, 0, 0).chance(TRANSFERS);
         plan.transfers = transfers && settings.profile != Profile::Calm;
+        let latest_format = draws.rng(Stream::Format, 0, 0).chance(LATEST_FORMAT);
+        plan.latest_format = latest_format || settings.profile == Profile::Calm;
         plan.draw_locks(settings, &mut draws.rng(Stream::Lock, 0, 0));
         plan.last_resort = plan.last_resort.filter(|id| id.get() <= plan.nodes);
         plan.clients = settings.clients.unwrap_or(plan.clients);
@@ -198,9 +204,10 @@ impl Plan {
         if self.last_resort == Some(id) {
             config.priority = Priority::Low;
         }
-        if past.upgraded {
-            (config.newest_version, config.schema_version) = (2, 1);
+        if past.upgraded || self.latest_format {
+            config.newest_version = Config::LATEST_VERSION;
         }
+        config.schema_version = u32::from(past.upgraded);
         config
     }
 
@@ -239,6 +246,7 @@ impl Plan {
             diskless: false,
             last_resort: None,
             upgrades: !calm,
+            latest_format: false,
             clients: 4,
             time: settings.time,
             operations: settings.operations,
@@ -334,6 +342,8 @@ const DEPARTURES: u32 = 300_000;
 const LOCKS: u32 = 400_000;
 /// The share of runs with [jobs](Plan::jobs), in parts per million.
 const JOBS: u32 = 400_000;
+/// The share of runs that begin with the [latest format](Plan::latest_format), in parts per million.
+const LATEST_FORMAT: u32 = 500_000;
 /// The share of runs with [transfers](Plan::transfers), in parts per million.
 const TRANSFERS: u32 = 400_000;
 /// The share of runs with [leases](Plan::leases), in parts per million.

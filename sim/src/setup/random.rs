@@ -135,6 +135,8 @@ pub enum Stream {
     LateImage = 109,
     Player = 110,
     Version = 111,
+    Match = 120,
+    Format = 121,
 }
 
 impl Draws {
@@ -224,6 +226,7 @@ impl RandomEvent {
                 | Stream::Lock
                 | Stream::Job
                 | Stream::Payment
+                | Stream::Match
                 | Stream::Player
                 | Stream::Version
         )

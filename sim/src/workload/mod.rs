@@ -15,6 +15,7 @@ mod instant;
 mod jobs;
 mod leases;
 mod locks;
+mod matches;
 mod pending_call;
 mod players;
 mod rounds;
@@ -31,7 +32,7 @@ pub use context::Context;
 pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
-pub(crate) const INVARIANTS: [Invariant; 11] = [
+pub(crate) const INVARIANTS: [Invariant; 12] = [
     clients::VALID_REPLIES,
     emitter_tasks::DELIVERY,
     event_copies::EVENTS_COMPLETE,
@@ -40,6 +41,7 @@ pub(crate) const INVARIANTS: [Invariant; 11] = [
     leases::EXPIRY,
     locks::EXCLUSIVE,
     locks::ORDERED,
+    matches::CONSISTENT,
     players::LASTING,
     transfers::ATOMIC,
     versions::ONE_TYPE,

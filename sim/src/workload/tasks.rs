@@ -6,6 +6,7 @@ use super::context::Context;
 use super::jobs::{self, Workers};
 use super::leases::{self, Leases};
 use super::locks::{self, Locks};
+use super::matches::{self, Matches};
 use super::players::{self, Players};
 use super::transfers::{self, Transfers};
 use super::versions::{self, Versions};
@@ -21,6 +22,7 @@ pub(super) struct Tasks {
     transfers: Transfers,
     versions: Versions,
     players: Players,
+    matches: Matches,
 }
 
 impl Tasks {
@@ -36,6 +38,7 @@ impl Tasks {
         self.transfers.on_start(context);
         self.versions.on_start(context);
         self.players.on_start(context);
+        self.matches.on_start(context);
     }
 
     pub(super) fn on_reply(
@@ -45,7 +48,9 @@ impl Tasks {
         reply: Reply,
         tally: &mut Tally,
     ) {
-        if let Some(id) = players::ROUNDS.node_of(client) {
+        if let Some(node) = matches::ROUNDS.node_of(client) {
+            self.matches.on_reply(node, token, reply, tally);
+        } else if let Some(id) = players::ROUNDS.node_of(client) {
             self.players.on_reply(context, (id, token), reply, tally);
         } else if let Some(node) = versions::ROUNDS.node_of(client) {
             self.versions.on_reply(node, token, reply, tally);
@@ -66,7 +71,9 @@ impl Tasks {
         client: u64,
         tally: &mut Tally,
     ) {
-        if let Some(id) = players::ROUNDS.node_of(client) {
+        if let Some(node) = matches::ROUNDS.node_of(client) {
+            self.matches.on_pause_ended(context, node, tally);
+        } else if let Some(id) = players::ROUNDS.node_of(client) {
             self.players.on_pause_ended(context, id, tally);
         } else if let Some(node) = versions::ROUNDS.node_of(client) {
             self.versions.on_pause_ended(context, node, tally);
@@ -88,6 +95,7 @@ impl Tasks {
         self.transfers.on_event(context, node, event);
         self.versions.on_event(context, node, event);
         self.players.on_event(context, node, event);
+        self.matches.on_event(context, node, event);
     }
 
     /// The group has recovered from the faults.
@@ -102,7 +110,7 @@ impl Tasks {
     }
 
     /// Returns the first violation that each task has found.
-    pub(super) fn violations(&mut self, context: &Context<'_>) -> [Option<Violation>; 6] {
+    pub(super) fn violations(&mut self, context: &Context<'_>) -> [Option<Violation>; 7] {
         [
             self.leases.on_end(context).err(),
             self.locks.on_end(context).err(),
@@ -110,6 +118,7 @@ impl Tasks {
             self.transfers.on_end().err(),
             self.versions.on_end().err(),
             self.players.on_end(context).err(),
+            self.matches.on_end().err(),
         ]
     }
 }
