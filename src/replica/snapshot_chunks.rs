@@ -512,15 +512,14 @@ mod tests {
         assert_eq!(left.digest(), right.digest());
         assert_eq!(left.sessions(), right.sessions());
         assert!(left.collections().eq(right.collections()));
-        for (name, kind, len) in left.collections() {
+        for (name, _, len) in left.collections() {
             let [ours, theirs] = [left, right].map(|store| store.collection(name.as_str()));
             let slots = |map: Option<CollectionRef<'_>>| -> Vec<(Bytes, Bytes, Index)> {
                 let slots = map.into_iter().flat_map(CollectionRef::slots);
                 slots.map(|slot| (slot.key.clone(), slot.value.clone(), slot.version)).collect()
             };
             let held = slots(ours);
-            let active = ours.into_iter().flat_map(CollectionRef::slots);
-            assert_eq!(active.filter(|slot| left.is_active(kind, slot)).count() as u64, len);
+            assert_eq!(held.len() as u64, len);
             assert_eq!(held, slots(theirs));
             for (key, value, _) in held.iter().filter(|(key, ..)| !key.is_empty()) {
                 for found in [ours, theirs].map(|it| it.and_then(|it| it.get(key))) {
@@ -565,7 +564,7 @@ mod tests {
             prop_assert!(!store.is_frozen());
 
             let mut loaded = load(&written).expect("a valid snapshot");
-            loaded.set_members(log.last, reference.members().clone());
+            loaded.set_members(log.last, (**reference.members()).clone());
             assert_equal(&loaded, &reference);
             prop_assert_eq!(&chunks(&mut reference, chunk_bytes), &written);
             prop_assert_eq!(&chunks(&mut loaded, chunk_bytes), &written);

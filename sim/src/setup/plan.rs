@@ -81,6 +81,9 @@ pub struct Plan {
     /// Tasks beside the nodes move money, and begin and end matches, in transactions.
     #[serde(default)]
     pub transfers: bool,
+    /// Programs beside the nodes use retries, guards, workers and streams.
+    #[serde(default)]
+    pub application: bool,
     /// The codes of invariants that are not checked.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unchecked: BTreeSet<String>,
@@ -136,6 +139,8 @@ impl Plan {
         let latest_format = draws.rng(Stream::Format, 0, 0).chance(LATEST_FORMAT);
         plan.latest_format = latest_format || settings.profile == Profile::Calm;
         plan.draw_locks(settings, &mut draws.rng(Stream::Lock, 0, 0));
+        plan.application =
+            draws.rng(Stream::Application, 0, 0).chance(APPLICATIONS) && !plan.is_hostile();
         plan.last_resort = plan.last_resort.filter(|id| id.get() <= plan.nodes);
         plan.clients = settings.clients.unwrap_or(plan.clients);
         plan
@@ -262,6 +267,7 @@ impl Plan {
             departure: false,
             leases: false,
             locks: false,
+            application: false,
             jobs: false,
             transfers: false,
             unchecked: settings.unchecked.clone(),
@@ -338,6 +344,8 @@ impl Plan {
 
 /// The share of runs with a [departure](Plan::departure), in parts per million.
 const DEPARTURES: u32 = 300_000;
+/// The share of runs with an [application](Plan::application), in parts per million.
+const APPLICATIONS: u32 = 250_000;
 /// The share of runs with [locks](Plan::locks), in parts per million.
 const LOCKS: u32 = 400_000;
 /// The share of runs with [jobs](Plan::jobs), in parts per million.

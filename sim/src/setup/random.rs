@@ -135,8 +135,9 @@ pub enum Stream {
     LateImage = 109,
     Player = 110,
     Version = 111,
-    Match = 120,
-    Format = 121,
+    Match = 112,
+    Format = 113,
+    Application = 120,
 }
 
 impl Draws {
