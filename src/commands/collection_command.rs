@@ -9,7 +9,7 @@ use super::jobs::JobsCommand;
 use super::kind::CollectionKind;
 use super::lease::LeaseCommand;
 use super::lock::LockCommand;
-use super::map::{Expiry, MapCommand};
+use super::map::{Expiry, MapCommand, PrefixCommand};
 use super::queue::QueueCommand;
 use super::record::RecordCommand;
 use super::remote_operation::RemoteCommand;
@@ -49,6 +49,9 @@ pub(crate) enum CollectionCommand {
     Jobs(JobsCommand),
     Schedule(ScheduleCommand),
     Lease(LeaseCommand),
+    /// Drops the collection if it has no contents and no settings.
+    DropIfEmpty(CollectionKind),
+    Prefix(PrefixCommand),
 }
 
 /// The complete contents of a collection.
@@ -72,7 +75,10 @@ impl CollectionCommand {
             Self::Create(contents) | Self::Import { contents, .. } => contents.size(),
             Self::Queue(QueueCommand::Pop(_) | QueueCommand::Clear)
             | Self::RemoteMap(RemoteCommand::Adopt)
-            | Self::Drop(_) => 0,
+            | Self::Drop(_)
+            | Self::DropIfEmpty(_)
+            | Self::Prefix(PrefixCommand::BuildIndex) => 0,
+            Self::Prefix(PrefixCommand::Delete { prefix, .. }) => prefix.len_u64(),
             Self::Lock { command, .. } => command.size(),
             Self::Jobs(command) => command.size(),
             Self::Schedule(command) => command.size(),
@@ -98,6 +104,8 @@ impl CollectionCommand {
             | Self::Emitter { .. }
             | Self::RemoteMap(_)
             | Self::Drop(_)
+            | Self::DropIfEmpty(_)
+            | Self::Prefix(_)
             | Self::Lock { .. }
             | Self::Schedule(ScheduleCommand::Cancel(_))
             | Self::Lease(_) => false,
@@ -127,6 +135,8 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
+            | Self::DropIfEmpty(_)
+            | Self::Prefix(_)
             | Self::Jobs(_)
             | Self::Schedule(_)
             | Self::Lease(_) => {}
@@ -153,6 +163,8 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
+            | Self::DropIfEmpty(_)
+            | Self::Prefix(_)
             | Self::Jobs(_)
             | Self::Schedule(_)
             | Self::Lease(_) => None,

@@ -172,6 +172,8 @@ impl Operation {
             | CollectionCommand::Create(_)
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
+            | CollectionCommand::DropIfEmpty(_)
+            | CollectionCommand::Prefix(_)
             | CollectionCommand::ExpiringMap { .. }
             | CollectionCommand::Lock { .. }
             | CollectionCommand::Jobs(_)

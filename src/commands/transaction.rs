@@ -8,7 +8,7 @@ use super::collection_command::CollectionCommand;
 use super::jobs::{JobReceipt, JobsCommand, MAX_CLAIMED};
 use super::kind::CollectionKind;
 use super::lease::LeaseCommand;
-use super::map::{Expiry, MapCommand};
+use super::map::{Expiry, MapCommand, PrefixCommand};
 use super::queue::QueueCommand;
 use super::record::RecordCommand;
 use super::schedule::ScheduleCommand;
@@ -51,6 +51,14 @@ pub(crate) enum ConditionKind {
     Held(Index),
     /// This attempt at a job has not ended.
     Claimed(JobReceipt),
+    /// A map or a record has a value for this key.
+    HasKey(Bytes),
+    /// A map or a record contains this entry, or its key has the same value in another encoding.
+    ContainsEither { entry: KeyValue, other_form: Bytes },
+    /// Whether the collection exists.
+    Exists(bool),
+    /// The collection exists and is not empty.
+    HasContents,
 }
 
 impl TransactionCommand {
@@ -137,6 +145,7 @@ impl CollectionCommand {
             }
             Self::Queue(QueueCommand::Push(values)) => values.len() as u64,
             Self::Queue(QueueCommand::Pop(count)) => *count,
+            Self::Prefix(PrefixCommand::Delete { limit, .. }) => *limit,
             Self::Jobs(JobsCommand::Release(_)) => MAX_CLAIMED,
             Self::Record(_)
             | Self::Queue(_)
@@ -148,7 +157,9 @@ impl CollectionCommand {
             | Self::RemoteMap(_)
             | Self::Create(_)
             | Self::Import { .. }
-            | Self::Drop(_) => 1,
+            | Self::Drop(_)
+            | Self::DropIfEmpty(_)
+            | Self::Prefix(PrefixCommand::BuildIndex) => 1,
         };
         items.max(1)
     }
@@ -158,7 +169,9 @@ impl CollectionCommand {
     /// own.
     pub(crate) fn kind_in_transaction(&self) -> Option<CollectionKind> {
         match self {
-            Self::Map(_) | Self::ExpiringMap { .. } => Some(CollectionKind::Map),
+            Self::Map(_)
+            | Self::ExpiringMap { .. }
+            | Self::Prefix(PrefixCommand::Delete { .. }) => Some(CollectionKind::Map),
             Self::Queue(_) => Some(CollectionKind::Queue),
             Self::Record(_) => Some(CollectionKind::Record),
             Self::Jobs(JobsCommand::Claim { .. }) => None,
@@ -166,12 +179,17 @@ impl CollectionCommand {
             Self::Schedule(_) => Some(CollectionKind::Schedule),
             Self::Lease(LeaseCommand::End(_)) => Some(CollectionKind::Leases),
             Self::Lease(LeaseCommand::Open { .. })
+            | Self::Prefix(PrefixCommand::BuildIndex)
             | Self::Lock { .. }
             | Self::Emitter { .. }
             | Self::RemoteMap(_)
             | Self::Create(_)
             | Self::Import { .. }
-            | Self::Drop(_) => None,
+            | Self::Drop(_)
+            | Self::DropIfEmpty(
+                CollectionKind::Lock | CollectionKind::Emitter | CollectionKind::RemoteMap,
+            ) => None,
+            Self::DropIfEmpty(kind) => Some(*kind),
         }
     }
 }
@@ -180,8 +198,9 @@ impl ConditionKind {
     fn size(&self) -> u64 {
         match self {
             Self::Contains(entry) => entry.len_u64(),
-            Self::Lacks(key) | Self::Within { key, .. } => key.len_u64(),
-            Self::Held(_) | Self::Claimed(_) => 0,
+            Self::ContainsEither { entry, other_form } => entry.len_u64() + other_form.len_u64(),
+            Self::Lacks(key) | Self::HasKey(key) | Self::Within { key, .. } => key.len_u64(),
+            Self::Held(_) | Self::Claimed(_) | Self::Exists(_) | Self::HasContents => 0,
         }
     }
 }

@@ -12,8 +12,8 @@ mod request;
 mod status;
 
 pub(crate) use self::request::{
-    AdminRequest, CommandId, ExpectedTypes, NodeRequest, OutsideField, Publish, RemoteRead,
-    RequestKind, UsedTypes,
+    AdminRequest, CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Publish,
+    RemoteRead, RequestKind, UsedTypes,
 };
 
 pub use self::demand::{Demand, WaitsFor};

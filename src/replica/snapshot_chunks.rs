@@ -2,8 +2,8 @@
 //!
 //! A chunk is a version byte followed by items in the postcard encoding. The order of the items is
 //! determined by the state: the limits; the time; the sessions by id, each followed by its executed commands;
-//! the collections by name, each followed by its shape and its slots; the digest of the state.
-//! `chunk_builder.rs` determines where a chunk ends.
+//! the collections by name, each followed by its shape, the progress of its index and its slots; the digest of
+//! the state. `chunk_builder.rs` determines where a chunk ends.
 
 use alloc::boxed::Box;
 use core::array;
@@ -33,7 +33,9 @@ enum Stage {
     /// The executed commands of a session, from this number on.
     Executed(Box<Session>, Sequence),
     Collections,
-    Shape(Option<Shape>),
+    /// The shape of a collection, and then the progress of its index.
+    Shape(Option<Shape>, Option<u64>),
+    IndexedFrom(Option<u64>),
     Slots,
     End,
     Done,
@@ -101,7 +103,8 @@ impl SnapshotWriter {
                     }
                     Next::End => (None, Stage::End),
                 },
-                Stage::Shape(shape) => (shape.map(Item::Shape), Stage::Slots),
+                Stage::Shape(shape, from) => (shape.map(Item::Shape), Stage::IndexedFrom(from)),
+                Stage::IndexedFrom(from) => (from.map(Item::IndexedFrom), Stage::Slots),
                 Stage::Slots => match collections.next_frozen_slot(budget) {
                     Next::Some(slot) => (Some(Item::Slot(slot)), Stage::Slots),
                     Next::Later => {
@@ -123,7 +126,10 @@ impl SnapshotWriter {
 
 fn begin_collection(header: FrozenHeader) -> (Option<Item>, Stage) {
     let FrozenHeader { name, metadata, next_position, shape } = header;
-    (Some(Item::Collection { name, metadata, next_position }), Stage::Shape(shape))
+    (
+        Some(Item::Collection { name, metadata, next_position }),
+        Stage::Shape(shape, metadata.indexed_from),
+    )
 }
 
 #[cfg(test)]
@@ -140,8 +146,8 @@ mod tests {
     use super::*;
     use crate::commands::{
         AnswerData, CollectionCommand, CollectionKind, Command, Contents, Expiry, MapCommand,
-        Operation, QueueCommand, RecordCommand, RemoteAnswer, RemoteCommand, RemoteOperation,
-        RemoteOutcome, StoreError, SubscriptionChange,
+        Operation, PrefixCommand, QueueCommand, RecordCommand, RemoteAnswer, RemoteCommand,
+        RemoteOperation, RemoteOutcome, StoreError, SubscriptionChange,
     };
     use crate::config::{RemoteQueueLimits, SessionLimits};
     use crate::tables::CollectionRef;
@@ -324,6 +330,11 @@ mod tests {
             1 => (any_contents(), any::<bool>())
                 .prop_map(|(contents, events)| CollectionCommand::Import { contents, events }),
             3 => any_kind().prop_map(CollectionCommand::Drop),
+            1 => any_kind().prop_map(CollectionCommand::DropIfEmpty),
+            2 => Just(CollectionCommand::Prefix(PrefixCommand::BuildIndex)),
+            1 => (any_bytes(), 0..3_u64).prop_map(|(prefix, limit)| {
+                CollectionCommand::Prefix(PrefixCommand::Delete { prefix, limit })
+            }),
         ]
     }
 
@@ -501,15 +512,14 @@ mod tests {
         assert_eq!(left.digest(), right.digest());
         assert_eq!(left.sessions(), right.sessions());
         assert!(left.collections().eq(right.collections()));
-        for (name, kind, len) in left.collections() {
+        for (name, _, len) in left.collections() {
             let [ours, theirs] = [left, right].map(|store| store.collection(name.as_str()));
             let slots = |map: Option<CollectionRef<'_>>| -> Vec<(Bytes, Bytes, Index)> {
                 let slots = map.into_iter().flat_map(CollectionRef::slots);
                 slots.map(|slot| (slot.key.clone(), slot.value.clone(), slot.version)).collect()
             };
             let held = slots(ours);
-            let active = ours.into_iter().flat_map(CollectionRef::slots);
-            assert_eq!(active.filter(|slot| left.is_active(kind, slot)).count() as u64, len);
+            assert_eq!(held.len() as u64, len);
             assert_eq!(held, slots(theirs));
             for (key, value, _) in held.iter().filter(|(key, ..)| !key.is_empty()) {
                 for found in [ours, theirs].map(|it| it.and_then(|it| it.get(key))) {

@@ -133,6 +133,8 @@ impl Items {
             | CollectionCommand::Create(_)
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
+            | CollectionCommand::DropIfEmpty(_)
+            | CollectionCommand::Prefix(_)
             | CollectionCommand::Lock { .. }
             | CollectionCommand::Jobs(_)
             | CollectionCommand::Schedule(_)
@@ -204,6 +206,8 @@ fn part(operation: &Operation, from: u64, limit: u64) -> Option<Operation> {
         | CollectionCommand::Create(_)
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
+        | CollectionCommand::DropIfEmpty(_)
+        | CollectionCommand::Prefix(_)
         | CollectionCommand::Lock { .. }
         | CollectionCommand::Jobs(_)
         | CollectionCommand::Schedule(_)

@@ -73,6 +73,8 @@ fn of_command(command: &CollectionCommand) -> Option<AnswerData> {
         | CollectionCommand::Create(_)
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
+        | CollectionCommand::DropIfEmpty(_)
+        | CollectionCommand::Prefix(_)
         | CollectionCommand::Lock { .. }
         | CollectionCommand::Jobs(_)
         | CollectionCommand::Schedule(_)

@@ -135,6 +135,8 @@ pub enum Stream {
     LateImage = 109,
     Player = 110,
     Version = 111,
+    Match = 112,
+    Format = 113,
     Application = 120,
 }
 
@@ -225,6 +227,7 @@ impl RandomEvent {
                 | Stream::Lock
                 | Stream::Job
                 | Stream::Payment
+                | Stream::Match
                 | Stream::Player
                 | Stream::Version
         )

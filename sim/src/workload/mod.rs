@@ -16,6 +16,7 @@ mod instant;
 mod jobs;
 mod leases;
 mod locks;
+mod matches;
 mod pending_call;
 mod players;
 mod rounds;
@@ -32,7 +33,7 @@ pub use context::Context;
 pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
-pub(crate) const INVARIANTS: [Invariant; 12] = [
+pub(crate) const INVARIANTS: [Invariant; 13] = [
     application::RELIABLE,
     clients::VALID_REPLIES,
     emitter_tasks::DELIVERY,
@@ -42,6 +43,7 @@ pub(crate) const INVARIANTS: [Invariant; 12] = [
     leases::EXPIRY,
     locks::EXCLUSIVE,
     locks::ORDERED,
+    matches::CONSISTENT,
     players::LASTING,
     transfers::ATOMIC,
     versions::ONE_TYPE,
