@@ -9,12 +9,13 @@ use std::task::{Context, Poll, ready};
 use futures_util::Stream;
 use hamok::{
     Change, Codec, Collection, Emission, Emitted, Emitter, EmitterEvent, Event, Index, Jobs,
-    JobsEvent, LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, Queue, QueueEvent, Record,
-    RecordEvent, RemoteMap, RemoteMapEvent, Schedule, ScheduleEvent, ValueError,
+    JobsEvent, LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, MapPrefix, Queue, QueueEvent,
+    Record, RecordEvent, RemoteMap, RemoteMapEvent, Schedule, ScheduleEvent, ValueError,
 };
 
 use crate::feed::{Feed, Gap};
 use crate::shared::Shared;
+use crate::subscribers::Filter;
 use crate::watch::locked;
 
 /// The changes of a collection, in the order in which all nodes apply them. Returned by
@@ -83,6 +84,12 @@ pub trait Observe: Collection + Clone {
     /// # Errors
     /// If a key or value cannot be decoded.
     fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>>;
+
+    /// Selects the changes that wait for a reader, so that others cannot make it lag.
+    #[doc(hidden)]
+    fn stream_filter(&self) -> Option<Filter<Change>> {
+        None
+    }
 }
 
 impl<C> Changes<C> {
@@ -90,7 +97,8 @@ impl<C> Changes<C> {
     where
         C: Observe,
     {
-        let feed = locked(&shared.subscribers).changes(collection.name());
+        let feed =
+            locked(&shared.subscribers).changes(collection.name(), collection.stream_filter());
         Self { collection, feed, skipped: shared.applied(), shared }
     }
 
@@ -235,20 +243,27 @@ impl Stream for Events {
     }
 }
 
-impl<K, V, C: Codec<K> + Codec<V>> Observe for Map<K, V, C> {
-    type Event = MapEvent<K, V>;
+macro_rules! observe {
+    ($([$($generics:tt)*] $collection:ty => $event:ty;)*) => {$(
+        impl<$($generics)*> Observe for $collection {
+            type Event = $event;
 
-    fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
-        self.event(change)
-    }
+            fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
+                self.event(change)
+            }
+        }
+    )*};
 }
 
-impl<T, C: Codec<T>> Observe for Queue<T, C> {
-    type Event = QueueEvent<T>;
-
-    fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
-        self.event(change)
-    }
+observe! {
+    [K, V, C: Codec<K> + Codec<V>] Map<K, V, C> => MapEvent<K, V>;
+    [K, V, C: Codec<K> + Codec<V>] RemoteMap<K, V, C> => RemoteMapEvent<K, V>;
+    [E, M, C: Codec<M>] Emitter<E, M, C> => EmitterEvent<M>;
+    [T, C: Codec<T>] Queue<T, C> => QueueEvent<T>;
+    [T, C: Codec<T>] Lock<T, C> => LockEvent<T>;
+    [T, C: Codec<T>] Jobs<T, C> => JobsEvent<T>;
+    [T, C: Codec<T>] Leases<T, C> => LeaseEvent<T>;
+    [K, C: Codec<K>] Schedule<K, C> => ScheduleEvent<K>;
 }
 
 impl<T> Observe for Record<T> {
@@ -259,51 +274,15 @@ impl<T> Observe for Record<T> {
     }
 }
 
-impl<E, M, C: Codec<M>> Observe for Emitter<E, M, C> {
-    type Event = EmitterEvent<M>;
+impl<K, V, C: Codec<K> + Codec<V>> Observe for MapPrefix<K, V, C> {
+    type Event = MapEvent<K, V>;
 
     fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
         self.event(change)
     }
-}
 
-impl<K, V, C: Codec<K> + Codec<V>> Observe for RemoteMap<K, V, C> {
-    type Event = RemoteMapEvent<K, V>;
-
-    fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
-        self.event(change)
-    }
-}
-
-impl<T, C: Codec<T>> Observe for Lock<T, C> {
-    type Event = LockEvent<T>;
-
-    fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
-        self.event(change)
-    }
-}
-
-impl<T, C: Codec<T>> Observe for Jobs<T, C> {
-    type Event = JobsEvent<T>;
-
-    fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
-        self.event(change)
-    }
-}
-
-impl<K, C: Codec<K>> Observe for Schedule<K, C> {
-    type Event = ScheduleEvent<K>;
-
-    fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
-        self.event(change)
-    }
-}
-
-impl<T, C: Codec<T>> Observe for Leases<T, C> {
-    type Event = LeaseEvent<T>;
-
-    fn decode(&self, change: &Change) -> Option<Result<Self::Event, ValueError>> {
-        self.event(change)
+    fn stream_filter(&self) -> Option<Filter<Change>> {
+        Some(self.change_filter())
     }
 }
 

@@ -7,86 +7,88 @@ use hamok::{Change, Emission, Event};
 
 use crate::feed::Feed;
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Subscribers {
     changes: Topics<Change>,
     emissions: Topics<Emission>,
-    events: Vec<Arc<Feed<Event>>>,
+    events: Topic<Event>,
     capacity: usize,
     is_closed: bool,
 }
 
-/// The feeds by the name of their collection.
-type Topics<T> = BTreeMap<String, Vec<Arc<Feed<T>>>>;
+/// By the name of the collection.
+type Topics<T> = BTreeMap<String, Topic<T>>;
+type Topic<T> = Vec<(Arc<Feed<T>>, Option<Filter<T>>)>;
+pub(crate) type Filter<T> = Box<dyn Fn(&T) -> bool + Send + Sync>;
 
 impl Subscribers {
     pub(crate) fn new(capacity: usize) -> Self {
         Self { capacity: capacity.max(1), ..Self::default() }
     }
 
-    pub(crate) fn changes(&mut self, collection: &str) -> Arc<Feed<Change>> {
-        self.add(|subscribers| subscribers.changes.entry(collection.to_owned()).or_default())
+    pub(crate) fn changes(
+        &mut self,
+        name: &str,
+        filter: Option<Filter<Change>>,
+    ) -> Arc<Feed<Change>> {
+        self.add(filter, |all| all.changes.entry(name.to_owned()).or_default())
     }
 
     pub(crate) fn emissions(&mut self, emitter: &str) -> Arc<Feed<Emission>> {
-        self.add(|subscribers| subscribers.emissions.entry(emitter.to_owned()).or_default())
+        self.add(None, |all| all.emissions.entry(emitter.to_owned()).or_default())
     }
 
     pub(crate) fn events(&mut self) -> Arc<Feed<Event>> {
-        self.add(|subscribers| &mut subscribers.events)
+        self.add(None, |all| &mut all.events)
     }
 
-    /// Passes an event to the feeds that it concerns.
     pub(crate) fn publish(&mut self, event: &Event) {
         if let Event::Changed(change) = event {
-            for feed in active(self.changes.get_mut(change.collection())) {
-                feed.push(change.clone());
-            }
-            return;
+            return push(self.changes.get_mut(change.collection()), change);
         }
         if let Event::Emitted(emission) = event {
-            for feed in active(self.emissions.get_mut(emission.emitter())) {
-                feed.push(emission.clone());
-            }
-            return;
+            return push(self.emissions.get_mut(emission.emitter()), emission);
         }
         if let Event::Restored { collection, .. } = event {
-            active(self.changes.get_mut(collection)).for_each(Feed::restore);
+            self.changes.get(collection).into_iter().flatten().for_each(|(feed, _)| feed.restore());
         }
-        for feed in active(Some(&mut self.events)) {
-            feed.push(event.clone());
-        }
+        push(Some(&mut self.events), event);
     }
 
     /// Ends all feeds, and those of later subscribers.
     pub(crate) fn close(&mut self) {
         self.is_closed = true;
-        self.changes.values().flatten().for_each(|feed| feed.close());
-        self.emissions.values().flatten().for_each(|feed| feed.close());
-        self.events.iter().for_each(|feed| feed.close());
+        self.changes.values().flatten().for_each(|(feed, _)| feed.close());
+        self.emissions.values().flatten().for_each(|(feed, _)| feed.close());
+        self.events.iter().for_each(|(feed, _)| feed.close());
     }
 
-    fn add<T>(&mut self, list: impl FnOnce(&mut Self) -> &mut Vec<Arc<Feed<T>>>) -> Arc<Feed<T>> {
-        self.remove_unused();
+    fn add<T>(
+        &mut self,
+        filter: Option<Filter<T>>,
+        topic: impl FnOnce(&mut Self) -> &mut Topic<T>,
+    ) -> Arc<Feed<T>> {
+        self.changes.retain(|_, topic| !active(topic).is_empty());
+        self.emissions.retain(|_, topic| !active(topic).is_empty());
         let feed = Arc::new(Feed::new(self.capacity));
         if self.is_closed {
             feed.close();
         }
-        list(self).push(Arc::clone(&feed));
+        topic(self).push((Arc::clone(&feed), filter));
         feed
-    }
-
-    /// Removes the feeds whose subscribers no longer exist.
-    fn remove_unused(&mut self) {
-        self.changes.retain(|_, feeds| active(Some(feeds)).next().is_some());
-        self.emissions.retain(|_, feeds| active(Some(feeds)).next().is_some());
     }
 }
 
-/// Returns the feeds whose subscribers still exist, and removes the others.
-fn active<T>(feeds: Option<&mut Vec<Arc<Feed<T>>>>) -> impl Iterator<Item = &Feed<T>> {
-    feeds.into_iter().flat_map(|feeds| {
-        feeds.retain(|feed| Arc::strong_count(feed) > 1);
-        feeds.iter().map(|feed| &**feed)
-    })
+fn push<T: Clone>(topic: Option<&mut Topic<T>>, item: &T) {
+    for (feed, filter) in topic.into_iter().flat_map(active) {
+        if filter.as_ref().is_none_or(|selects| selects(item)) {
+            feed.push(item.clone());
+        }
+    }
+}
+
+/// Removes the feeds whose subscribers no longer exist.
+fn active<T>(topic: &mut Topic<T>) -> &Topic<T> {
+    topic.retain(|(feed, _)| Arc::strong_count(feed) > 1);
+    topic
 }

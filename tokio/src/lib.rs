@@ -142,7 +142,7 @@ pub use hamok;
 pub use hamok::{
     Call, Cbor, Codec, Emitter, EmitterEvent, EncodeError, Failure, Fence, Field, Fields, GroupId,
     JobClaim, JobId, JobReceipt, Jobs, JobsEvent, Lease, LeaseEvent, Leases, Lock, LockEvent,
-    LockRequest, Map, MapEvent, MemberChange, MemberRole, NodeId, NotExecuted, Problem,
+    LockRequest, Map, MapEvent, MapPrefix, MemberChange, MemberRole, NodeId, NotExecuted, Problem,
     ProblemKind, Queue, QueueEvent, Record, RecordEvent, Refusal, RemoteMap, RemoteMapEvent,
     RunningNode, Schedule, ScheduleEvent, Status, Ticks, Transaction, Unknown, ValueError,
     ViewError,

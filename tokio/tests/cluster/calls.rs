@@ -187,6 +187,17 @@ async fn calls_that_wait_for_a_silent_store_time_out_and_delay_no_others() {
     assert_eq!(other, Ok(Ok(None)));
 }
 
+#[tokio::test]
+async fn the_stream_of_a_prefix_does_not_lag_because_of_other_keys() {
+    const SEATS: Map<(u64, u64), ()> = Map::new("seats");
+    let node = alone(|it| it).await;
+    let mut changes = node.changes(&SEATS.prefix(7).expect("it is a number"));
+    for game in 7..13 {
+        node.retry(SEATS.set_all((0..1000).map(|seat| ((game, seat), ())))).await.expect("it runs");
+    }
+    assert_eq!(changes.next().await, Some(Ok(MapEvent::Insert { key: (7, 0), value: () })));
+}
+
 /// A store that panics at the first call.
 #[derive(Default)]
 struct Unreliable {
