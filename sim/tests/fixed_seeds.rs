@@ -30,6 +30,13 @@ fn many_leases_end_together() {
     assert!(report.passed(), "{report}");
 }
 
+/// The leader's disk is still slow after the recovery, so the leader rightly transfers its leadership.
+#[test]
+fn the_last_stage_waits_for_delayed_writes() {
+    let (report, _) = run(49, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn groups_of_any_size_survive_storms() {
     for nodes in 1..=7 {

@@ -133,7 +133,9 @@ impl Run<'_> {
         let overdue = now >= liveness.deadline;
         // Running calls may complete, so that few outcomes stay unknown.
         let is_busy = !self.workload.is_idle() || self.world.has_admin_requests();
-        let waits = is_busy && now < liveness.deadline.plus(PATIENCE);
+        // A write that a fault has delayed would let the leader step down in the last stage.
+        let is_writing = self.world.leader().is_some_and(|it| it.load.unconfirmed_writes > 0);
+        let waits = (is_busy || is_writing) && now < liveness.deadline.plus(PATIENCE);
         let healthy = liveness.healthy.clone();
         self.phases.liveness = Some(liveness);
         self.world.client_gate = self.phases.client_gate();

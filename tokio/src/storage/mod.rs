@@ -6,6 +6,7 @@ mod log;
 use std::io;
 use std::iter;
 use std::path::PathBuf;
+use std::sync::mpsc::RecvTimeoutError::Timeout;
 use std::sync::{Arc, Once, mpsc as blocking};
 use std::thread;
 use std::time::Duration;
@@ -35,6 +36,8 @@ pub(crate) enum Storage {
         unconfirmed: Option<(WriteId, Instant)>,
         /// Logs once that the disk is late with its next confirmation.
         warning: Once,
+        /// Whether a wait for the disk has timed out since its last confirmation.
+        is_hung: bool,
     },
 }
 
@@ -69,7 +72,7 @@ impl Storage {
             // If the driver has stopped waiting, this unlocks the folder.
             let _ = end.send(folder);
         });
-        Self::Disk { writes, path, ended, unconfirmed: None, warning: Once::new() }
+        Self::Disk { writes, path, ended, unconfirmed: None, warning: Once::new(), is_hung: false }
     }
 
     /// Requests a write. Returns its id if it needs no confirmation from the disk.
@@ -78,13 +81,14 @@ impl Storage {
     pub(crate) fn persist(&mut self, write: Write, blocks: bool) -> Option<WriteId> {
         match self {
             Self::Memory => Some(write.id()),
-            Self::Disk { writes, unconfirmed, .. } => {
+            Self::Disk { writes, unconfirmed, is_hung, .. } => {
                 let since = unconfirmed.map_or_else(Instant::now, |(_, since)| since);
                 *unconfirmed = Some((write.id(), since));
-                let (done, written) = blocks.then(blocking::channel).unzip();
+                let (done, written) = (blocks && !*is_hung).then(blocking::channel).unzip();
                 // If the thread has failed, its message is on the way to the driver.
                 let _ = writes.send((write, done));
-                let _ = written.map(|written| written.recv_timeout(SLOW_WRITE_TIME));
+                *is_hung |=
+                    written.is_some_and(|it| it.recv_timeout(SLOW_WRITE_TIME) == Err(Timeout));
                 None
             }
         }
@@ -93,7 +97,8 @@ impl Storage {
     /// Restarts the time that the disk has for its next confirmation: it has confirmed a write, or
     /// the process was paused.
     pub(crate) fn restart_timeout(&mut self, confirmed: Option<WriteId>) {
-        if let Self::Disk { unconfirmed, warning, .. } = self {
+        if let Self::Disk { unconfirmed, warning, is_hung, .. } = self {
+            *is_hung &= confirmed.is_none();
             *warning = Once::new();
             let waiting = unconfirmed.filter(|(last, _)| Some(*last) != confirmed);
             *unconfirmed = waiting.map(|(last, _)| (last, Instant::now()));
@@ -126,7 +131,7 @@ impl Storage {
         // In real time, even if a test has paused the time of the runtime.
         let folder = match spawn_blocking(move || ended.recv_timeout(MAX_CLOSE_TIME)).await {
             Ok(Ok(folder)) => folder,
-            Ok(Err(blocking::RecvTimeoutError::Timeout)) => {
+            Ok(Err(Timeout)) => {
                 return Err(StopError::Storage {
                     path,
                     error: Arc::new(io::ErrorKind::TimedOut.into()),
