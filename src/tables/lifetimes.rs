@@ -58,7 +58,7 @@ impl Lifetimes {
 
     /// Returns the places of the slots whose deadline is before `time`, ordered by deadline.
     pub(super) fn expired(&self, time: u64) -> impl Iterator<Item = Place> {
-        self.places.iter_from(Bound::Unbounded).map_while(move |((lifetime, _), place)| {
+        self.places.iter().map_while(move |((lifetime, _), place)| {
             (lifetime.deadline()? < time).then_some(*place)
         })
     }
