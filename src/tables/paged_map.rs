@@ -51,7 +51,6 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         Arc::make_mut(self.pages.last_mut()?).last_mut().map(|(key, value)| (&*key, value))
     }
 
-    #[cfg(test)]
     pub(super) fn iter(&self) -> impl Iterator<Item = &(K, V)> {
         self.pages.iter().flat_map(|page| page.iter())
     }
