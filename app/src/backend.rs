@@ -36,7 +36,11 @@ pub struct Backend {
     arrived: Vec<Submitted>,
     /// When a node without handles stops at the latest.
     stops_at: Option<Duration>,
+    /// Until when the first events are kept, unless a call comes earlier.
+    start_ends_at: Option<Duration>,
 }
+
+const START: Duration = Duration::from_millis(100);
 
 impl Backend {
     /// Returns the backend of a node, and the handle for its application.
@@ -47,8 +51,8 @@ impl Backend {
             shared.spawn(watch_application(Arc::clone(&shared), limit));
         }
         let (calls, node) = (Calls::new(Arc::clone(&shared)), AppNode::new(Arc::clone(&shared)));
-        let tasks = FuturesUnordered::new();
-        (Self { shared, calls, tasks, arrived: Vec::new(), stops_at: None }, node)
+        let (tasks, start_ends_at) = (FuturesUnordered::new(), Some(shared.host.now() + START));
+        (Self { shared, calls, tasks, arrived: Vec::new(), stops_at: None, start_ends_at }, node)
     }
 
     /// Does what is due, and returns the requests for the node. Wakes `waker` when there is more to do.
@@ -66,6 +70,9 @@ impl Backend {
         let context = &mut Context::from_waker(waker);
         while self.tasks.poll_next_unpin(context) == Poll::Ready(Some(())) {}
         mem::swap(&mut locked(&self.shared.inbox).calls, &mut self.arrived);
+        if self.start_ends_at.take_if(|end| *end <= now || !self.arrived.is_empty()).is_some() {
+            locked(&self.shared.subscribers).first_events = None;
+        }
         self.calls.advance(now, self.arrived.drain(..));
         self.calls.outgoing.drain(..)
     }

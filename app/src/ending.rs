@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::future::join;
 use hamok::{CollectionKind, Failure, end_process, remove_owned_entries};
 
 use crate::holding::{End, Holding};
@@ -27,9 +28,13 @@ impl Drop for WoundDown {
 
 /// How long a node that stops waits for a group that does not respond.
 pub(crate) const RELEASE_TIME: Duration = Duration::from_secs(2);
+/// How long it waits for the guards of the task that stops it.
+const OWN_PATIENCE: Duration = Duration::from_millis(500);
 /// The number of checks within the limit for a stuck application. Unlike its time, they do not pass
 /// while the whole process is paused.
 const ROUNDS: u32 = 8;
+/// The format version that has [`end_process`].
+const ENDS_FROM_VERSION: u8 = 3;
 
 pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> WoundDown {
     shared.process.update(|process| process.closing += 1);
@@ -39,40 +44,38 @@ pub(crate) async fn wind_down(shared: &Arc<Shared>, patience: Duration) -> Wound
         holding.state.get().is_revoked |= !holding.is_claim();
         holding.withdraw();
     }
-    // The caller cannot drop its guards while it waits here.
+    // The caller cannot drop its guards while it waits here, unless its task runs other futures.
     let task = shared.host.task();
-    let is_own =
-        |it: &&Arc<Holding>| !it.is_claim() && task.is_some() && it.state.get().task == task;
-    let (own, others): (Vec<_>, Vec<_>) = holdings.iter().partition(is_own);
-    let unused = async {
-        for holding in &others {
-            holding.state.wait_for(|state| state.end.is_some()).await;
-        }
-    };
-    if shared.timeout(patience, unused).await.is_none() {
-        for holding in others.iter().filter(|it| is_in_use(it)) {
-            let name = holding.subject.name();
-            tracing::warn!(
-                "{name:?} is still in use after {patience:?}, and is left to its timeout"
-            );
-        }
-    }
+    let is_own = |it: &Arc<Holding>| !it.is_claim() && task.is_some() && it.is_used_by(task);
+    let (own, others): (Vec<_>, Vec<_>) = holdings.into_iter().partition(is_own);
+    join(
+        shared.timeout(patience, unused(&others)),
+        shared.timeout(patience.min(OWN_PATIENCE), unused(&own)),
+    )
+    .await;
     // A job in the same task may be the one that uses them.
-    if !others.iter().any(|it| is_in_use(it) && it.state.get().task == task) {
+    if !others.iter().any(|it| it.is_used_by(task)) {
         own.iter().for_each(|holding| holding.end(End::Release));
+    }
+    for holding in others.iter().filter(|it| it.state.get().end.is_none()) {
+        let name = holding.subject.name();
+        tracing::warn!("{name:?} is still in use after {patience:?}, and is left to its timeout");
     }
     shared.timeout(RELEASE_TIME, release(shared)).await;
     wound_down
 }
 
-fn is_in_use(holding: &Holding) -> bool {
-    holding.state.get().end.is_none()
+async fn unused(holdings: &[Arc<Holding>]) {
+    for holding in holdings {
+        holding.state.wait_for(|state| state.end.is_some()).await;
+    }
 }
 
 async fn release(shared: &Arc<Shared>) {
     await_removals(shared).await;
-    // A claim without a worker may belong to a job that still runs.
-    if shared.holdings().is_empty() && !owns(shared, &[CollectionKind::Jobs]) {
+    // A claim without a worker, or a lock without a guard, may still be in use.
+    if shared.holdings().is_empty() && !owns(shared, &[CollectionKind::Jobs, CollectionKind::Lock])
+    {
         end(shared).await;
     } else if owns(shared, &[CollectionKind::Map]) {
         while let Ok(true) | Err(Failure::Unknown(_)) =
@@ -105,7 +108,7 @@ async fn end(shared: &Arc<Shared>) {
     if may_end {
         let task = Arc::clone(shared);
         shared.spawn(async move {
-            // A group with servers of an earlier version refuses it. Its timeout then ends the process.
+            // A group with servers of an earlier version refuses it.
             while let Err(Failure::Unknown(_)) = task.call(end_process(), Always).await {}
             task.process.update(|process| process.ending -= 1);
         });
@@ -133,7 +136,12 @@ pub(crate) async fn watch_application(shared: Arc<Shared>, limit: Duration) {
         }
         let rounds = shared.silent_rounds.fetch_add(1, Ordering::Relaxed);
         if rounds == ROUNDS {
-            tracing::warn!("no sign of life for {limit:?}; giving up what this process owns");
+            let action = if shared.host.status().version >= ENDS_FROM_VERSION {
+                "giving up what this process owns"
+            } else {
+                "restart this process, since the format of the group is too old to give up its entries"
+            };
+            tracing::warn!("no sign of life for {limit:?}; {action}");
         }
         if rounds >= ROUNDS {
             end(&shared).await;

@@ -63,6 +63,11 @@ impl Holding {
         matches!(self.subject, Subject::Jobs(_))
     }
 
+    pub(crate) fn is_used_by(&self, task: Option<u64>) -> bool {
+        let state = self.state.get();
+        state.is_taken && state.end.is_none() && state.task == task
+    }
+
     /// Lets the keeper remove it. The first end counts.
     pub(crate) fn end(&self, end: End) {
         self.state.update(|state| state.end_with(end));

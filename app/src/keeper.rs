@@ -7,7 +7,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Call, Failure, Index, JobClaim, JobReceipt, Jobs, NotExecuted, Unknown, sync};
+use hamok::{
+    Call, Failure, Index, JobClaim, JobReceipt, Jobs, NotExecuted, Refusal, Unknown, sync,
+};
 
 use crate::holding::{End, Holding, Subject};
 use crate::retry::Persistence::Always;
@@ -68,19 +70,29 @@ impl Held {
 }
 
 /// Adds a holding to the process, unless the node stops.
+///
+/// The caller waits for the end of a shutdown, since a program that ends with its failure would interrupt
+/// the shutdown. A job or a holder of a lock fails at once, since the shutdown waits for it.
 async fn register(shared: &Shared, holding: &Arc<Holding>) -> Option<u64> {
+    let task = shared.host.task();
+    let is_awaited =
+        || !holding.is_claim() && shared.holdings().iter().any(|it| it.is_used_by(task));
     loop {
         let changed = shared.process.changed();
-        {
+        let is_closing = {
             let mut process = shared.process.get();
             if process.is_open() {
                 process.last_holding += 1;
                 let id = process.last_holding;
                 process.holdings.insert(id, Arc::clone(holding));
                 return Some(id);
-            } else if process.closing > 0 || process.is_stopped {
+            } else if process.is_stopped {
                 return None;
             }
+            process.closing > 0
+        };
+        if is_closing && is_awaited() {
+            return None;
         }
         changed.await;
     }
@@ -114,6 +126,10 @@ impl Keeper {
             match result {
                 Ok(index) => return index,
                 Err(Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable)) => {}
+                // The group is still removing what the process has owned.
+                Err(Failure::Refused(Refusal::ProcessEnded)) => {
+                    self.shared.sleep(CONFIRMATION_INTERVAL).await
+                }
                 Err(failure) => self.fail(failure),
             }
         }
@@ -223,7 +239,7 @@ impl Keeper {
     async fn remove(&self, index: Index, mut end: End) {
         while self.shared.inspect(|node| self.holding.subject.contains(node, index)) {
             match (self.call(self.last_call(index, &end)).await, &mut end) {
-                (Ok(_), _) => return,
+                (Ok(_) | Err(Failure::Refused(Refusal::ProcessEnded)), _) => return,
                 (Err(Failure::Unknown(_)), _) => {}
                 (
                     Err(Failure::NotExecuted(NotExecuted::TooLarge { .. })),

@@ -104,11 +104,8 @@ impl Wanted {
         let (name, here) = (self.lock.name(), self.place);
         let Some(task) = waiting.shared.host.task() else { return };
         for other in waiting.shared.holdings().iter().filter(|other| other.subject.name() == name) {
-            let is_own = {
-                let state = other.state.get();
-                state.is_taken && state.end.is_none() && state.task == Some(task)
-            };
-            if let (Subject::Lock(_, there), true) = (&other.subject, is_own) {
+            if let (Subject::Lock(_, there), true) = (&other.subject, other.is_used_by(Some(task)))
+            {
                 tracing::warn!(
                     "a task waits at {here} for the lock {name:?}, which it has locked at {there}; \
                      release the first guard"

@@ -208,8 +208,8 @@ impl AppNode {
     ///
     /// A job may compute without awaiting, since the node extends its attempt. But it then delays the
     /// other tasks of its thread. On tokio, use `spawn_blocking` for more than a few milliseconds. Such
-    /// a computation continues if the future is dropped, so stop its worker with
-    /// [`work_until`](AppNode::work_until).
+    /// a computation continues if the future is dropped, possibly beside the next attempt. So stop its worker
+    /// with [`work_until`](AppNode::work_until), and protect resources with the [fence](Job::fence).
     ///
     /// ```
     /// # async fn example(node: hamok_app::AppNode) -> Result<(), hamok::Failure> {
@@ -282,6 +282,8 @@ impl AppNode {
 
     /// Returns what happens in the group from now on, such as a new leader. Changes of collections
     /// and emitted events have separate streams.
+    ///
+    /// A call right after the start of the node also gets the events since that start.
     #[must_use]
     pub fn events(&self) -> Events {
         Events::new(locked(&self.shared().subscribers).events())
@@ -316,7 +318,7 @@ impl AppNode {
     /// |---|---|
     /// | a job, as a failed attempt | its worker is not polled, for example because the job computes |
     /// | a lock | [`fence`](LockGuard::fence) is not called, and no task that can run awaits [`lost`](LockGuard::lost) |
-    /// | its owned entries | none of this happens, nor a call, a read or `keep_alive` |
+    /// | its owned entries, from format version 3 on | none of this happens, nor a call, a read or `keep_alive` |
     ///
     /// A job that awaits something forever is not detected; limit it with [`timeout`](AppNode::timeout).
     /// An application that continues later can take jobs and locks again, and must write its entries again.
@@ -327,14 +329,19 @@ impl AppNode {
     /// Gives up what this process holds, before its node stops. `shutdown` and `leave` of `hamok-tokio`
     /// call this.
     ///
-    /// 1. Guards and fences become invalid. Workers take no new jobs, and `lock` fails.
+    /// 1. Guards and fences become invalid. The process takes no new jobs or locks.
     /// 2. It waits up to `patience` for running jobs, and until other tasks drop their guards. A job that
     ///    returns an error meanwhile returns to its queue, and its attempt does not count.
     /// 3. The group releases the locks and the owned entries at once. A job that still runs and a guard
     ///    that another task still has are left to their timeout. [Leases](hamok::Leases) stay open.
     ///
-    /// A guard belongs to the task that has last called one of `lock`, `fence` and `lost`. Step 3 waits up
-    /// to two seconds for the group.
+    /// **Guards of the calling task are released after half a second**, even if they still exist. A guard
+    /// belongs to the task that has last called `lock`, `fence` or `lost`; outside tokio, to that thread.
+    /// So call `fence` after you move a guard to another task.
+    ///
+    /// Step 3 waits up to two seconds for the group. Locks and claims without a guard or a worker are left
+    /// to their timeout, and so are owned entries before format version 3. A job that calls this method
+    /// waits for itself, until `patience` has passed.
     pub async fn wind_down(&self, patience: Duration) -> WoundDown {
         ending::wind_down(self.shared(), patience).await
     }

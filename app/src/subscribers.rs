@@ -12,6 +12,8 @@ pub(crate) struct Subscribers {
     changes: Topics<Change>,
     emissions: Topics<Emission>,
     events: Topic<Event>,
+    /// The events since the start. The node does not wait until the application has subscribed.
+    pub(crate) first_events: Option<Arc<Feed<Event>>>,
     capacity: usize,
     is_closed: bool,
 }
@@ -23,7 +25,9 @@ pub(crate) type Filter<T> = Box<dyn Fn(&T) -> bool + Send + Sync>;
 
 impl Subscribers {
     pub(crate) fn new(capacity: usize) -> Self {
-        Self { capacity: capacity.max(1), ..Self::default() }
+        let mut all = Self { capacity: capacity.max(1), ..Self::default() };
+        all.first_events = Some(all.events());
+        all
     }
 
     pub(crate) fn changes(
@@ -39,7 +43,7 @@ impl Subscribers {
     }
 
     pub(crate) fn events(&mut self) -> Arc<Feed<Event>> {
-        self.add(None, |all| &mut all.events)
+        self.first_events.take().unwrap_or_else(|| self.add(None, |all| &mut all.events))
     }
 
     pub(crate) fn publish(&mut self, event: &Event) {

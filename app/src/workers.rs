@@ -67,14 +67,9 @@ where
 async fn next_job(shared: &Arc<Shared>, name: &str) -> Result<(Held, JobReceipt), Failure> {
     let jobs = Jobs::named(name.to_owned()).expect("the name has the right length");
     loop {
-        // A worker outlasts a shutdown: a program that ends with it would interrupt the shutdown.
-        shared.process.wait_for(|process| process.is_open() || process.is_stopped).await;
         let claim = jobs.claim(1, shared.settings.ticks(shared.settings.attempt));
         let subject = Subject::Jobs(jobs.clone());
-        let held = match Held::request(shared, subject, claim, |claim| Some(claim.index())).await {
-            Err(_) if !shared.process.get().is_stopped => continue,
-            held => held?,
-        };
+        let held = Held::request(shared, subject, claim, |claim| Some(claim.index())).await?;
         loop {
             let changed = held.state.changed();
             if !held.touch() {

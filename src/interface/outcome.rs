@@ -119,6 +119,9 @@ pub enum NotExecuted {
         /// The format version that the call needs.
         needed: u8,
     },
+    /// A codec panicked while the node compared types or values. See
+    /// [`Node::guard_codecs`](crate::Node::guard_codecs).
+    CodecPanicked,
 }
 
 /// Why the result of a command is unknown.
@@ -189,6 +192,9 @@ impl fmt::Display for NotExecuted {
                 "the call needs format version {needed}, but the group uses {version}; \
                  upgrade all members, and start or remove those that are down"
             ),
+            Self::CodecPanicked => {
+                f.write_str("the codec panicked while types or values were compared")
+            }
             Self::Declined(reason) => write!(f, "declined: {reason}"),
             Self::Closed => f.write_str("the collection is closed on this node"),
             Self::Stopped => f.write_str("this node was stopped"),

@@ -326,6 +326,14 @@ impl Node {
         self.0.owns_any(kind)
     }
 
+    /// Lets a panic in a codec fail one request, instead of the step.
+    ///
+    /// The node calls codecs to compare types, and to compare stored values with those of conditions.
+    /// `guard` must call its argument, and catch a panic with `std::panic::catch_unwind`.
+    pub fn guard_codecs(&mut self, guard: fn(&mut dyn FnMut())) {
+        self.engine().requests.codec_guard = Some(guard);
+    }
+
     /// Returns the current state, which other threads can read while the node continues.
     #[must_use]
     pub fn view(&self) -> NodeView {

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::pending::{PendingKind, RequestKey};
 use super::table::{OwnSession, Requests};
-use crate::interface::{CommandId, Outcome, Unknown};
+use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::replica::{Effect, ReplicatedState};
 use crate::types::{EntryId, Index, List};
 
@@ -46,9 +46,11 @@ impl Requests {
             self.reads.pop_first();
             match self.pending.get(&key).map(|pending| &pending.kind) {
                 Some(PendingKind::Read(read)) => {
-                    let outcome = match store.query_types(&read.query, read.types) {
-                        Ok(answer) => Outcome::Done { index: applied, answer },
-                        Err(reason) => Outcome::Refused { index: applied, reason },
+                    let outcome = match self.guarded(|| store.query_types(&read.query, read.types))
+                    {
+                        Some(Ok(answer)) => Outcome::Done { index: applied, answer },
+                        Some(Err(reason)) => Outcome::Refused { index: applied, reason },
+                        None => Outcome::NotExecuted(NotExecuted::CodecPanicked),
                     };
                     self.finish(key, outcome);
                 }

@@ -43,7 +43,10 @@ impl Requests {
                 if let ExpectedTypes::OfCollections(types) = &types {
                     self.report_outside_fields(&types.outside);
                 }
-                let shapes = store.compare_types(&mut operation, types);
+                let Some(shapes) = self.guarded(|| store.compare_types(&mut operation, types))
+                else {
+                    return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
+                };
                 match self.command(operation, command_id) {
                     Ok(command) => PendingKind::Command(PendingCommand { shapes, ..command }),
                     Err(reason) => return self.reply(id, Outcome::NotExecuted(reason)),

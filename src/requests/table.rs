@@ -38,6 +38,8 @@ pub(crate) struct Requests {
     pub(super) remote_reads: RemoteReads,
     /// The events whose acknowledgement is outstanding.
     pub(super) send_windows: SendWindows<RequestKey>,
+    /// Runs what calls a codec of the application.
+    pub(crate) codec_guard: Option<CodecGuard>,
     /// The collections that are closed on this node.
     pub(super) closed: Arc<BTreeSet<Name>>,
     /// The fields that were reported. Their names are constants of the program, so their number is bounded.
@@ -116,6 +118,8 @@ pub(crate) struct EventCounters {
     pub(crate) refused: u64,
 }
 
+type CodecGuard = fn(&mut dyn FnMut());
+
 impl Requests {
     pub(crate) fn new(config: &Config, me: Identity) -> Self {
         Self {
@@ -132,6 +136,7 @@ impl Requests {
             remote_operations: BTreeSet::new(),
             remote_reads: RemoteReads::default(),
             send_windows: SendWindows::new(config),
+            codec_guard: None,
             closed: Arc::default(),
             outside_fields: BTreeSet::new(),
             is_stopped: false,
@@ -203,6 +208,15 @@ impl Requests {
     pub(super) fn count_busy(&mut self, waits_for: WaitsFor) {
         self.refused_busy += 1;
         self.event_counters.refused += u64::from(waits_for == WaitsFor::Subscribers);
+    }
+
+    /// Runs a function that calls a codec and changes no state. Returns `None` if it has panicked.
+    #[inline]
+    pub(super) fn guarded<R>(&self, run: impl FnOnce() -> R) -> Option<R> {
+        let Some(guard) = self.codec_guard else { return Some(run()) };
+        let (mut run, mut result) = (Some(run), None);
+        guard(&mut || result = run.take().map(|run| run()));
+        result
     }
 
     pub(crate) fn event_counters(&self) -> EventCounters {

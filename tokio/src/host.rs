@@ -27,7 +27,7 @@ pub(crate) struct Host {
 }
 
 /// How long the drop of the last handle waits for the node.
-const MAX_DROP_TIME: Duration = Duration::from_secs(1);
+const MAX_DROP_TIME: Duration = Duration::from_secs(3);
 
 // No code of the application runs while it is changed.
 impl RefUnwindSafe for Host {}

@@ -51,7 +51,8 @@
 //! A node has one thread for its timers and its network, and one for its disk. So the application can
 //! block all of its threads without causing an election or losing a lock. To limit how long a stuck
 //! application keeps its jobs, locks and owned entries, set [`Builder::stuck_after`]. The node does call
-//! the subscriber for `tracing`, so that must not block for long.
+//! the subscriber for `tracing`, and it calls codecs to compare types and the values of conditions. Neither
+//! may block for long or use the node. A codec that panics there only fails its call.
 //!
 //! The futures run on any executor; a tokio runtime that starts a node needs timers. Threads without an
 //! executor use [`Node::blocking_call`] and the methods beside it.

@@ -51,7 +51,7 @@ use crate::host::Host;
 ///
 /// Cloning is cheap, and all clones are handles of the same node. It stops when
 /// [`shutdown`](Node::shutdown) is called or the last handle is dropped.
-/// That drop waits up to a second, until the address and the folder are free.
+/// That drop waits up to three seconds, until the address and the folder are free.
 ///
 /// It dereferences to [`AppNode`], which has further methods, such as [`try_lock`](AppNode::try_lock).
 #[derive(Clone, Debug)]
@@ -221,6 +221,8 @@ impl Node {
     /// [time to end](Builder::shutdown_timeout), and its locks and owned entries are released. A leader
     /// then transfers its leadership, so that the group continues without an election timeout. Pending
     /// calls fail.
+    ///
+    /// Await it before `main` returns. [`LockGuard::lost`] returns when the shutdown begins.
     ///
     /// # Errors
     /// If the node had already stopped because of a failure, or the disk does not respond for five

@@ -1,5 +1,6 @@
 //! The core node, which the driver and the handles share.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -40,11 +41,12 @@ impl Replica {
 }
 
 impl Shared {
-    pub(crate) fn new(node: hamok::Node) -> Arc<Self> {
+    pub(crate) fn new(mut node: hamok::Node) -> Arc<Self> {
+        node.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
         Arc::new(Self(Mutex::new(Replica { node, locks_until: Instant::now(), view: None })))
     }
 
-    /// Locks the node for a short time, in which no code of the application may run.
+    /// Locks the node for a short time.
     ///
     /// If the node panicked, its state can still be read.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Replica> {

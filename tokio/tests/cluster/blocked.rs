@@ -3,8 +3,8 @@
 use std::thread;
 use std::time::Instant;
 
-use hamok_tokio::hamok::{JobFailure, JobState};
-use hamok_tokio::{Jobs, Lock, Map, MapEvent, Node};
+use hamok_tokio::hamok::{Event, JobFailure, JobState};
+use hamok_tokio::{Cbor, Failure, Jobs, Lock, Map, MapEvent, Node, NotExecuted};
 use tokio::time::{sleep, timeout};
 
 use crate::support::{Places, SECOND, alone, wait_until, within};
@@ -111,4 +111,35 @@ async fn a_stuck_application_gives_up_everything_and_an_idle_one_nothing() {
     let state = node.read(|view| view.jobs(&JOBS).get(job)).map(|job| job.state);
     assert_eq!(state, Some(JobState::Failed(reason)));
     assert!(node.try_lock(&MATCH, ()).await.expect("it continues").is_some());
+}
+
+#[derive(serde::Serialize, serde::Deserialize)]
+#[serde(from = "u64")]
+struct Even(u64);
+
+impl From<u64> for Even {
+    fn from(number: u64) -> Self {
+        assert!(number.is_multiple_of(2), "this is part of the test");
+        Self(number)
+    }
+}
+
+#[tokio::test]
+async fn a_codec_that_panics_on_a_stored_value_only_fails_its_call() {
+    let node = alone(|it| it).await;
+    node.call(Map::<u64, u64, Cbor>::new("numbers").set(1, 7)).await.expect("it runs");
+    let call = Map::<u64, Even, Cbor>::new("numbers").update_if(1, Even(2), Even(4));
+    assert_eq!(node.call(call).await, Err(Failure::NotExecuted(NotExecuted::CodecPanicked)));
+    assert_eq!(node.call(SCORES.set(1, 1)).await, Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscriber_right_after_the_start_gets_the_first_events() {
+    let node = Node::builder("127.0.0.1:0").in_memory().start().await.expect("it starts");
+    wait_until("the node is faster", || node.status().group.is_some()).await;
+    let mut events = node.events();
+    while !matches!(
+        within("it is founded", events.next()).await,
+        Some(Ok(Event::GroupFounded { .. }))
+    ) {}
 }

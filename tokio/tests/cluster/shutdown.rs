@@ -101,3 +101,25 @@ async fn the_last_voter_keeps_its_locks_when_it_tries_to_leave() {
     node.leave().await.expect_err("the group needs it");
     assert!(guard.fence().is_some());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_task_that_waits_for_a_lock_fails_only_when_the_shutdown_is_complete() {
+    let node = alone(|it| it).await;
+    node.call(MATCH.acquire(())).await.expect("it is free");
+    let (standby, start) = (node.clone(), Instant::now());
+    let standby = tokio::spawn(async move {
+        (standby.lock(&MATCH, ()).await.is_err(), start.elapsed().as_secs())
+    });
+    shut_down_during_job(&node, 3).await;
+    assert_eq!(standby.await.expect("no panic"), (true, 3));
+    assert_eq!(node.read(|view| view.lock(&MATCH).own_requests().count()), 1, "it has no guard");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_process_that_is_being_ended_waits_for_a_lock_instead_of_failing() {
+    let node = alone(|it| it).await;
+    node.call(ONLINE.set_all((0..20_000).map(|key| (key, ())))).await.expect("it runs");
+    node.retry(hamok::end_process()).await.expect("it runs");
+    assert!(node.read(|view| view.map(&ONLINE).len()) > 10_000);
+    node.lock(&MATCH, ()).await.expect("the removal ends");
+}

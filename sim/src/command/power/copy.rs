@@ -53,6 +53,7 @@ pub(super) fn planted_sources(
             let mutant = mutants.iter().find(|mutant| Some(mutant.id.as_str()) == bug);
             Error::file(mutant.map_or(root, |mutant| &mutant.path), &reason)
         })?;
+        let planted = format!("#![allow(warnings)]\n{planted}");
         let planted = if file == LIBRARY { add_switch(&planted) } else { planted };
         sources.insert(PathBuf::from(file), planted);
     }

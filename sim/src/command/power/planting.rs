@@ -39,7 +39,7 @@ pub(super) fn plant(text: &str, edits: &[(&str, &Edit)]) -> Result<String, Mispl
 
 /// Adds the function that reads the switch to the root of the library.
 pub(super) fn add_switch(root: &str) -> String {
-    format!("#![allow(warnings)]\n{root}{SWITCH}")
+    format!("{root}{SWITCH}")
 }
 
 /// Writes the part `range` of `text`. The original code of an edit may contain that of others.
