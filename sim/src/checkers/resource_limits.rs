@@ -35,7 +35,7 @@ impl Checker for ResourceLimits {
         let before = &step.before.load;
         let excess = above_limit(config, &step.after.load)
             .or_else(|| too_many_sessions(config, &step.after.load).filter(|_| !self.hostile))
-            .or_else(|| grown_above_limit(config, before, &without_exceptions(step)))
+            .or_else(|| grown_above_limit(config, before, &without_exceptions(cluster, step)))
             .or_else(|| too_long_message(config, step.outputs));
         let Some((what, value, limit)) = excess else { return Ok(()) };
         let text = format!("{what}: {value}, the limit is {limit}");
@@ -95,12 +95,20 @@ fn max_log_bytes(config: &Config, load: &Load) -> u64 {
 
 /// Returns the load after the step without the exceptions: a single command or message, a
 /// configuration, and the uncommitted entries of a new leader.
-fn without_exceptions(step: &Step<'_>) -> Load {
+fn without_exceptions(cluster: &Cluster<'_>, step: &Step<'_>) -> Load {
     let mut load = step.after.load;
     if step.before.configuration_index != step.after.configuration_index {
         load.uncommitted_bytes = 0;
     }
-    if !stays_leader(step) || step.after.last.index.since(step.after.committed) <= 1 {
+    // A command that starts a deadline cannot be appended without the time entry before it.
+    let is_single = match (
+        step.after.last.index.since(step.after.committed),
+        cluster.node(step.node).issued.entries(),
+    ) {
+        (2, [.., time, _]) => time.id().index > step.before.last.index && time.command().is_none(),
+        (uncommitted, _) => uncommitted <= 1,
+    };
+    if !stays_leader(step) || is_single {
         load.uncommitted_bytes = 0;
     }
     let single = |count: u64, bytes: u64| if count <= 1 { 0 } else { bytes };

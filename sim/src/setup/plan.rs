@@ -345,7 +345,7 @@ impl Plan {
 /// The share of runs with a [departure](Plan::departure), in parts per million.
 const DEPARTURES: u32 = 300_000;
 /// The share of runs with an [application](Plan::application), in parts per million.
-const APPLICATIONS: u32 = 250_000;
+const APPLICATIONS: u32 = 200_000;
 /// The share of runs with [locks](Plan::locks), in parts per million.
 const LOCKS: u32 = 400_000;
 /// The share of runs with [jobs](Plan::jobs), in parts per million.

@@ -13,6 +13,8 @@ use crate::setup::SimTime;
 pub(super) struct Ledger {
     pub(super) now: SimTime,
     pub(super) stage: Stage,
+    /// When the group recovered from its faults. All clocks are accurate from then on.
+    pub(super) recovered: Option<SimTime>,
     /// Whether all clocks are as accurate as locks require.
     pub(super) has_good_clocks: bool,
     /// The processes that may still push jobs or request the lock.
@@ -35,7 +37,7 @@ pub(super) struct Ledger {
 pub(super) enum Stage {
     #[default]
     Faults,
-    /// The group has recovered. Only the workers continue, and all jobs succeed.
+    /// Only the workers continue, and all jobs succeed.
     Finishing,
     Finished,
 }
@@ -143,7 +145,11 @@ impl Ledger {
                 (Some(true), _) | (None, None) => {}
             }
         }
-        for (node, from, to, text) in self.suspicions.iter().filter(|_| self.has_good_clocks) {
+        let is_timed = |from| {
+            self.has_good_clocks
+                || self.recovered.is_some_and(|at| second(at) + AFTERMATH < second(from))
+        };
+        for (node, from, to, text) in self.suspicions.iter().filter(|it| is_timed(it.1)) {
             let around =
                 (*node, second(*from).saturating_sub(AFTERMATH))..=(*node, second(*to) + 1);
             if self.disturbed.range(around).next().is_none() && second(*to) + 1 < second(self.now) {

@@ -22,9 +22,7 @@ use crate::setup::{SimTime, Stream};
 pub(super) struct Application {
     /// The mutex only keeps [`Clients`](super::Clients) `Sync`.
     processes: Option<Mutex<Processes<App>>>,
-    /// When the group recovered from the faults.
-    settled: Option<SimTime>,
-    /// What was last found to remain after that, and when.
+    /// What was last found to remain after the recovery, and when.
     remains: Option<(&'static str, SimTime)>,
 }
 
@@ -33,7 +31,9 @@ pub(super) const RELIABLE: Invariant = Invariant::new(
     "workers execute each job, and repeat it only after a failure; guards and workers leave no request",
 );
 /// The time limit for all jobs and requests to end after the recovery, in microseconds.
-const DONE_WITHIN: u64 = 100_000_000;
+const DONE_WITHIN: u64 = 150_000_000;
+/// How long the application continues in the healthy group, where no disturbance excuses a mistake.
+const HEALTHY: u64 = 25_000_000;
 /// The time in which all nodes apply the last change.
 const SPREAD: u64 = 2_000_000;
 
@@ -96,8 +96,8 @@ impl Application {
 
     pub(super) fn on_settled(&mut self, context: &Context<'_>) {
         let Some(processes) = self.processes(context) else { return };
-        processes.program.ledger().stage = Stage::Finishing;
-        (self.settled, self.remains) = (Some(context.now()), Some(("everything", context.now())));
+        processes.program.ledger().recovered = Some(context.now());
+        self.remains = Some(("everything", context.now()));
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -105,13 +105,16 @@ impl Application {
     }
 
     pub(super) fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
-        if let Some(((what, at), settled)) = self.remains.zip(self.settled)
-            && at.since(settled) > DONE_WITHIN
-        {
-            return Err(RELIABLE.violated(None, format!("{what} remains after the recovery")));
-        }
+        let remains = self.remains;
         let Some(processes) = self.processes(context) else { return Ok(()) };
-        processes.program.ledger().check().map_err(|text| RELIABLE.violated(None, text))
+        let mut ledger = processes.program.ledger();
+        let result = match remains.zip(ledger.recovered) {
+            Some(((what, at), recovered)) if at.since(recovered) > DONE_WITHIN => {
+                Err(format!("{what} remains after the recovery"))
+            }
+            Some(_) | None => ledger.check(),
+        };
+        result.map_err(|text| RELIABLE.violated(None, text))
     }
 }
 
@@ -120,7 +123,11 @@ fn remainder(context: &Context<'_>, app: &App) -> Option<&'static str> {
     let Some(latest) = context.latest_member() else { return Some("a group without members") };
     let members = || context.plan().node_ids().filter_map(|id| context.member(id));
     let mut ledger = app.ledger();
-    if ledger.stage == Stage::Finishing {
+    if ledger.recovered.is_some_and(|at| context.now().since(at) < HEALTHY) {
+        return Some("everything");
+    }
+    if ledger.stage != Stage::Finished {
+        ledger.stage = Stage::Finishing;
         if latest.jobs(&JOBS).iter().next().is_some() {
             return Some("a job");
         }

@@ -80,6 +80,10 @@ impl Program for App {
         settings.stuck_after = self.may_end.then_some(STUCK_AFTER);
     }
 
+    fn loses_reply(&self) -> bool {
+        self.rng().chance(50_000)
+    }
+
     fn start(&self, node: SimulatedNode) -> Self::Task {
         let it = Server { app: self.clone(), node, shutdowns: 0.into(), has_blocked: false.into() };
         Box::pin(async move {

@@ -24,6 +24,11 @@ pub(crate) trait Program {
     fn start(&self, node: SimulatedNode) -> Self::Task;
 
     fn configure(&self, _: &mut Settings) {}
+
+    /// Returns whether the next reply is lost, so that the outcome of its request is unknown.
+    fn loses_reply(&self) -> bool {
+        false
+    }
 }
 
 pub(crate) struct Processes<P: Program> {
@@ -212,6 +217,7 @@ impl<P: Program> Workload for Processes<P> {
     }
 
     fn on_reply(&mut self, context: &mut Context<'_>, client: u64, token: u64, reply: Reply) {
+        let arrives = !self.program.loses_reply();
         self.update(context, NodeId::new(client - P::FIRST_CLIENT), |process| {
             // The token of an earlier process run results in no pending id.
             let id = RequestId::new(token ^ process.start << 32);
@@ -220,7 +226,7 @@ impl<P: Program> Workload for Processes<P> {
                     reply.outcome(),
                     Outcome::Done { .. } | Outcome::Unknown(Unknown::SessionExpired)
                 );
-                process.backend.on_reply(id, Some(reply));
+                process.backend.on_reply(id, arrives.then_some(reply));
             }
         });
     }
