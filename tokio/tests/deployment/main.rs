@@ -3,6 +3,7 @@
 mod addresses;
 mod copies;
 mod founding;
+mod log;
 mod problems;
 mod random;
 mod seats;

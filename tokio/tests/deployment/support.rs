@@ -1,6 +1,5 @@
 //! Addresses, load balancers, and the log of the servers of one test.
 
-use std::cell::RefCell;
 use std::path::Path;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
@@ -11,6 +10,8 @@ use hamok_tokio::{Builder, Failure, Map, Node, ProblemKind};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
+
+use crate::log::Log;
 
 const DATA: Map<u64, u64> = Map::new("data");
 
@@ -48,8 +49,7 @@ pub(crate) fn copy_of(original: impl AsRef<Path>) -> TempDir {
 
 /// Configures a server without a disk.
 pub(crate) fn server(address: &str, seeds: &[String]) -> Builder {
-    // Another test may have done this before.
-    let _ = tracing_subscriber::fmt().with_ansi(false).with_writer(|| Log).try_init();
+    Log::of_this_thread();
     Node::builder(address).seeds(seeds).in_memory().tick(Duration::from_millis(20))
 }
 
@@ -207,26 +207,6 @@ async fn forward(mut client: TcpStream, targets: Vec<String>, turn: usize) {
     }
 }
 
-thread_local! {
-    /// All servers of a test run on its thread.
-    static LINES: RefCell<String> = const { RefCell::new(String::new()) };
-}
-
-struct Log;
-
-impl io::Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let line = String::from_utf8_lossy(bytes);
-        print!("{}: {line}", std::thread::current().name().unwrap_or_default());
-        LINES.with_borrow_mut(|lines| lines.push_str(&line));
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 pub(crate) fn is_logged(text: &str) -> bool {
-    LINES.with_borrow(|lines| lines.contains(text))
+    Log::of_this_thread().text().contains(text)
 }

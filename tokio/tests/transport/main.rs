@@ -9,6 +9,8 @@
 
 mod certificates;
 mod damage;
+#[path = "../deployment/log.rs"]
+mod log;
 #[cfg(target_os = "linux")]
 mod names;
 #[cfg(target_os = "linux")]

@@ -1,16 +1,16 @@
 //! Nodes that each have a thread, and their logs.
 
-use std::collections::BTreeMap;
-use std::io::{self, Write};
 use std::net::TcpListener;
-use std::sync::{Mutex, mpsc};
-use std::thread::{self, ThreadId};
+use std::sync::mpsc;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use hamok_tokio::{Builder, Map, Node};
 use tokio::runtime::{self, Handle};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
+
+use crate::log::Log;
 
 const VALUES: Map<u8, String> = Map::new("values");
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -19,21 +19,19 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) struct Server {
     pub(crate) node: Node,
     pub(crate) runtime: Handle,
-    thread: ThreadId,
+    log: Log,
     _end: oneshot::Sender<()>,
 }
 
 impl Server {
     /// Starts a node in the network namespace of this thread.
     pub(crate) fn start(builder: Builder) -> Self {
-        // Another test may have done this before.
-        let _ = tracing_subscriber::fmt().with_ansi(false).with_writer(|| Log).try_init();
         let (started, server) = mpsc::channel();
         let run = async move {
+            let (runtime, log) = (Handle::current(), Log::of_this_thread());
             let node = builder.in_memory().start().await.expect("it starts");
             let (_end, ended) = oneshot::channel();
-            let (runtime, thread) = (Handle::current(), thread::current().id());
-            started.send(Self { node, runtime, thread, _end }).expect("the test waits");
+            started.send(Self { node, runtime, log, _end }).expect("the test waits");
             let _ = ended.await;
         };
         let runtime = runtime::Builder::new_current_thread().enable_all().build();
@@ -52,20 +50,15 @@ impl Server {
 
     pub(crate) fn wait_for_warning(&self, text: &str) {
         let begun = Instant::now();
-        while !self.log().lines().any(|line| line.contains("WARN") && line.contains(text)) {
-            assert!(begun.elapsed() < PATIENCE, "no warning {text:?} in:\n{}", self.log());
+        while !self.log.text().lines().any(|line| line.contains("WARN") && line.contains(text)) {
+            assert!(begun.elapsed() < PATIENCE, "no warning {text:?} in:\n{}", self.log.text());
             thread::sleep(Duration::from_millis(10));
         }
     }
 
     pub(crate) fn within<T>(&self, what: &str, future: impl Future<Output = T>) -> T {
         let result = self.runtime.block_on(async { timeout(PATIENCE, future).await });
-        result.unwrap_or_else(|_| panic!("timed out waiting until {what}:\n{}", self.log()))
-    }
-
-    fn log(&self) -> String {
-        let logs = LOGS.lock().expect("no thread panicked");
-        logs.get(&format!("{:?}", self.thread)).cloned().unwrap_or_default()
+        result.unwrap_or_else(|_| panic!("timed out waiting until {what}:\n{}", self.log.text()))
     }
 }
 
@@ -79,22 +72,4 @@ pub(crate) async fn write(node: &Node, bytes: usize) {
 pub(crate) fn free_addresses<const N: usize>() -> [String; N] {
     let listeners = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port is free"));
     listeners.map(|listener| listener.local_addr().expect("it is bound").to_string())
-}
-
-/// The log of each thread.
-static LOGS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
-
-struct Log;
-
-impl Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let mut logs = LOGS.lock().expect("no thread panicked");
-        let log = logs.entry(format!("{:?}", thread::current().id())).or_default();
-        log.push_str(&String::from_utf8_lossy(bytes));
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }
