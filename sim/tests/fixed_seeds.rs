@@ -45,6 +45,13 @@ fn one_command_and_its_time_entry_may_exceed_the_limit_of_uncommitted_bytes() {
     assert!(report.passed(), "{report}");
 }
 
+/// Only one node applies the completion of a job, and it crashes between its snapshot and its events.
+#[test]
+fn workloads_see_changes_that_only_a_snapshot_contains() {
+    let (report, _) = run(1487, Profile::Radioactive, None);
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn groups_of_any_size_survive_storms() {
     for nodes in 1..=7 {

@@ -261,6 +261,11 @@ impl World {
     /// Carries out the outputs in order, up to a crash.
     fn carry_out_all(&mut self, id: NodeId, outputs: Vec<Output>) {
         let crash = self.crash_position(id, &outputs);
+        // If the snapshot of this step survives the crash, no node may ever report its last changes. The
+        // models of the workloads need them.
+        let is_image = |output: &Output| matches!(output, Output::Persist(it) if it.starts_file());
+        let hides_changes =
+            crash.is_some_and(|(_, first_lost)| outputs[..first_lost].iter().any(is_image));
         for (position, output) in outputs.into_iter().enumerate() {
             let lost = crash.is_some_and(|(_, first_lost)| position >= first_lost);
             let encoded = match &output {
@@ -275,6 +280,11 @@ impl World {
                     recorder.output(&output, &self.machines[&id].pending);
                 }
                 self.carry_out(id, output, encoded);
+            } else if hides_changes
+                && let Output::Event(event) = output
+                && !matches!(event, Event::Emitted(_))
+            {
+                self.emitted.push((id, event));
             }
         }
         if let Some((fault, _)) = crash {
