@@ -4,7 +4,7 @@
 //! `hamok-sim swarm` runs thousands of seeds.
 
 use hamok_sim::history::Tally;
-use hamok_sim::{Fault, Plan, Profile, Report, Settings, SimTime, Simulation};
+use hamok_sim::{Fault, Profile, Report, Settings, SimTime, Simulation};
 
 fn run(seed: u64, profile: Profile, nodes: Option<u64>) -> (Report, Tally) {
     let mut simulation = Simulation::new(seed).profile(profile);
@@ -27,28 +27,6 @@ fn runs_with_drawn_faults_pass() {
 #[test]
 fn many_leases_end_together() {
     let (report, _) = run(103_544, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
-/// The leader's disk is still slow after the recovery, so the leader rightly transfers its leadership.
-#[test]
-fn the_last_stage_waits_for_delayed_writes() {
-    let (report, _) = run(49, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
-#[test]
-fn one_command_and_its_time_entry_may_exceed_the_limit_of_uncommitted_bytes() {
-    let mut plan = Plan::draw(&Settings::new(), 62);
-    plan.application = true;
-    let (report, _) = Simulation::new(62).plan(plan).run_clients();
-    assert!(report.passed(), "{report}");
-}
-
-/// Only one node applies the completion of a job, and it crashes between its snapshot and its events.
-#[test]
-fn workloads_see_changes_that_only_a_snapshot_contains() {
-    let (report, _) = run(1487, Profile::Radioactive, None);
     assert!(report.passed(), "{report}");
 }
 

@@ -70,6 +70,11 @@ async fn calls_continue_after_the_runtime_of_another_one_has_ended() {
 async fn calls_of_a_removed_node_fail() {
     let places = Places::new(3);
     let nodes = places.start(3).await;
+    // A node announces its address with a request to join, which would add it again.
+    wait_until("the addresses are published", || {
+        nodes[2].status().configuration.members().all(|(_, member)| !member.metadata.is_empty())
+    })
+    .await;
     let _held = within("it is free", nodes[0].lock(&MATCH, 1)).await.expect("granted");
     let removed = nodes[2].clone();
     let waiting = tokio::spawn(async move { removed.lock(&MATCH, 2).await.map(drop) });
