@@ -1,4 +1,4 @@
-//! What becomes of jobs, locks and owned entries when their node stops.
+//! Tests how a node that stops ends its jobs, locks and owned entries.
 
 use hamok_tokio::hamok::{JobState, sync};
 use hamok_tokio::{Job, Jobs, Leases, Lock, Map, Node};
