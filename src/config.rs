@@ -249,6 +249,7 @@ impl Config {
     /// |---|---|
     /// | 1 | those of the first release |
     /// | 2 | [`Schedule::every`](crate::Schedule::every) keeps the rhythm of the transaction that it replaces |
+    /// | 3 | [`end_process`](crate::end_process), prefixes, conditions on existence and `drop_if_empty`; ended owners do not delay deadlines |
     pub const LATEST_VERSION: u8 = 3;
 
     /// Creates a configuration with default values.

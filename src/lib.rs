@@ -42,9 +42,9 @@ pub use crate::config::{
     Admission, Bootstrap, Config, ConfigError, Priority, RemoteQueueLimits, SessionLimits,
 };
 pub use crate::interface::{
-    CollectionStatus, Counters, Demand, DropCounts, DropReason, Emission, Event, Input, Load,
-    Membership, NotExecuted, Outcome, Output, Problem, ProblemKind, ProtocolViolation, Reply,
-    Request, Role, Status, Unknown, VoteRefusal, WaitsFor,
+    AdminRequest, CollectionStatus, Counters, Demand, DropCounts, DropReason, Emission,
+    EntryContent, Event, Input, Load, Membership, NotExecuted, Outcome, Output, Problem,
+    ProblemKind, ProtocolViolation, Reply, Request, Role, Status, Unknown, VoteRefusal, WaitsFor,
 };
 pub use crate::log::{Entry, RestoreError, SnapshotHead, Stored, Write};
 pub use crate::node::{Node, NodeView};

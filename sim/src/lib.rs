@@ -32,7 +32,8 @@
 //!    clocks.
 //! 3. In most runs, the healthy group is then disturbed once more. A follower is isolated and
 //!    returns, sometimes with an old copy of its disk or over slow links. Or leadership is
-//!    transferred under load. Or a follower must catch up over slow links, also under load.
+//!    transferred under load. Or a follower must catch up over slow links, also under load. Or the group must
+//!    serve calls during one ordinary fault.
 //!
 //! Clients use maps, queues, records and remote maps at the same time and record a
 //! [history], which must be linearizable. Each seed draws its own configuration, load and
@@ -87,16 +88,16 @@ mod world;
 pub use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe};
 
 pub use check::{check, check_with};
-pub use coverage::{Coverage, Mark, Reached};
+pub use coverage::{Coverage, Mark, Reached, Usage};
 pub use exploration::{Bounds, Exploration, ExplorationReport, ExplorationVerdict, PathStep};
 pub use observation::{
     CatchUpResult, Checker, Cluster, EndOfRun, Invariant, LivenessResult, LoadResult, NodeState,
-    Phase, RejoinResult, Step, TransferResult, Violation,
+    Phase, RejoinResult, Step, Subject, TransferResult, Violation,
 };
 pub use recording::Recording;
 pub use setup::{
-    Fault, Knobs, Load, Moment, Override, Plan, Profile, RandomEvent, Settings, SimTime, Stream,
-    UnknownProfile,
+    Fault, Knobs, Load, Moment, Options, Override, Plan, Profile, RandomEvent, Settings, SimTime,
+    Stream, UnknownProfile,
 };
 pub use simulation::{
     Expected, Report, RunSize, RunVerdict, SHRINK_STEPS, Schedule, ScheduleError, SeedResult,

@@ -2,6 +2,7 @@
 //! outcomes, events, and the status of a node. Begin with `io.rs`.
 
 mod demand;
+mod entry_content;
 mod event;
 mod event_text;
 mod io;
@@ -12,15 +13,16 @@ mod request;
 mod status;
 
 pub(crate) use self::request::{
-    AdminRequest, CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Publish,
-    RemoteRead, RequestKind, UsedTypes,
+    CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Publish, RemoteRead,
+    RequestKind, UsedTypes,
 };
 
 pub use self::demand::{Demand, WaitsFor};
+pub use self::entry_content::EntryContent;
 pub use self::event::{Emission, Event, Role};
 pub use self::io::{Input, Output};
 pub use self::outcome::{NotExecuted, Outcome, Reply, Unknown};
 pub use self::problem::{Problem, ProblemKind};
 pub use self::reasons::{DropReason, ProtocolViolation, VoteRefusal};
-pub use self::request::Request;
+pub use self::request::{AdminRequest, Request};
 pub use self::status::{CollectionStatus, Counters, DropCounts, Load, Membership, Status};

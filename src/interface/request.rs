@@ -105,12 +105,20 @@ pub(crate) enum NodeRequest {
     Stop,
 }
 
-/// A request to change the members or the leader.
+/// A request to change the members or the leader. Returned by [`Request::administration`].
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum AdminRequest {
+#[non_exhaustive]
+pub enum AdminRequest {
+    /// See [`change_members`](crate::change_members).
     Change(Vec<MemberChange>),
-    Join { voter: bool },
+    /// See [`join`](crate::join).
+    Join {
+        /// Whether the node becomes a voter.
+        voter: bool,
+    },
+    /// See [`leave`](crate::leave).
     Leave,
+    /// See [`transfer_leadership`](crate::transfer_leadership).
     Transfer(Option<NodeId>),
 }
 
@@ -137,6 +145,12 @@ impl Request {
 
     pub(crate) const fn admin_request(admin_request: AdminRequest) -> Self {
         Self::new(RequestKind::AdminRequest(admin_request))
+    }
+
+    /// Returns the requested change of the members or the leader, if this is one.
+    #[must_use]
+    pub fn administration(&self) -> Option<&AdminRequest> {
+        if let RequestKind::AdminRequest(request) = &self.kind { Some(request) } else { None }
     }
 
     /// Sets the timeout. The default is

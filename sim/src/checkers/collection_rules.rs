@@ -4,7 +4,7 @@ use hamok::{Event, Index, RemoteCall, RemoteResult};
 
 use super::steps::{events, stops};
 use crate::collections::{self, CollectionRule};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Passes the reports of all nodes to a rule.
 struct RuleChecker {
@@ -31,6 +31,10 @@ impl Checker for RuleChecker {
 
     fn on_call(&mut self, call: &RemoteCall, result: &RemoteResult) -> Result<(), Violation> {
         self.rule.on_call(call, result).map_err(|text| self.invariant().violated(None, text))
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Collections
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

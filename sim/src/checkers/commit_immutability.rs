@@ -6,7 +6,7 @@ use hamok::{Entry, EntryId, Index, NodeId, Stored, Term};
 
 use super::committed_log::newly_committed;
 use super::steps::{writes, writes_its_log};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Compares the log of each node with all committed entries, from its start or its snapshot on.
 #[derive(Clone, Debug, Default, Hash)]
@@ -76,6 +76,10 @@ impl Checker for CommitImmutability {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -8,7 +8,7 @@ use hamok::{Configuration, EntryId, Event, Index, NodeId, Peer, Role, Stored};
 
 use super::committed_log::CommittedLog;
 use super::steps::{events, is_quorum};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Examines the disk of each member. Only the incarnation in the configuration counts.
 ///
@@ -72,6 +72,10 @@ impl Checker for CommitQuorum {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

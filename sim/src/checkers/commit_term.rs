@@ -3,7 +3,7 @@
 
 use super::committed_log::CommittedLog;
 use super::steps::stays_leader;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Examines the entry at the new commit index of a leader.
 #[derive(Clone, Debug, Default, Hash)]
@@ -18,6 +18,10 @@ impl Checker for CommitTerm {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

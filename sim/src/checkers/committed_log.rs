@@ -16,7 +16,11 @@ pub(super) struct CommittedLog {
 
 impl CommittedLog {
     /// Adds the entries that this step is the first to commit.
+    #[inline]
     pub(super) fn update(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) {
+        if step.after.committed.get() <= self.terms.len() as u64 {
+            return;
+        }
         let more = newly_committed(cluster, step, self.terms.len() as u64);
         self.terms.extend(more.map(|entry| entry.id().term));
         let committed_in =

@@ -12,7 +12,7 @@ use hamok::{Configuration, EntryId, Index, NodeId, Peer, Role, Status, Stored};
 
 use super::committed_log::CommittedLog;
 use super::steps::{writes, writes_its_log};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Finds the configurations in each log, and compares them with the status of the node.
 #[derive(Debug, Default)]
@@ -140,6 +140,10 @@ impl Checker for ConfigurationSafety {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

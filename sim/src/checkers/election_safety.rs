@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hamok::{Identity, Input, NodeId, Peer, Role, Status, Term};
 
 use super::steps::{elections, is_quorum};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers the leader of each term. A restarted node counts as another one, because it cannot win
 /// the same term twice.
@@ -59,6 +59,10 @@ impl Checker for ElectionSafety {
 
     fn on_group_lost(&mut self) {
         self.leaders.clear();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

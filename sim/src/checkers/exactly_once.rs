@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Input, NodeId, Output, RequestId};
+use hamok::{NodeId, RequestId};
 
 use super::reported_changes::{ReportedChange, ReportedChanges};
+use super::steps::{replies, requests};
 use crate::collections::Kind;
 use crate::history::{Call, CallId, CallOutcome, History};
 use crate::observation::{Checker, Cluster, EndOfRun, Invariant, LivenessResult, Step, Violation};
@@ -24,30 +25,15 @@ impl ExactlyOnce {
     /// Counts requests and replies, and compares the number of pending requests with the status of
     /// the node.
     fn count(&mut self, step: &Step<'_>) -> Result<(), Violation> {
-        let replies = || step.outputs.iter().filter(|output| matches!(output, Output::Reply(_)));
-        let requests = || {
-            step.inputs.iter().filter_map(|input| match input {
-                Input::Request(id, _) => Some(*id),
-                Input::Tick(_)
-                | Input::Resumed
-                | Input::PeerEnded(_)
-                | Input::Receive(_)
-                | Input::Persisted(_)
-                | Input::PersistFailed(_)
-                | Input::Remote(..) => None,
-            })
-        };
-        if requests().next().is_none() && replies().next().is_none() {
+        if requests(step).next().is_none() && replies(step).next().is_none() {
             return Ok(());
         }
         let pending = self.pending.entry(step.node).or_default();
-        for id in requests() {
+        for (id, _) in requests(step) {
             pending.entry(id).or_insert(step.moment.at);
         }
-        for output in replies() {
-            if let Output::Reply(reply) = output
-                && pending.remove(&reply.id()).is_none()
-            {
+        for reply in replies(step) {
+            if pending.remove(&reply.id()).is_none() {
                 let text = format!("a reply without a pending request: {reply}");
                 return Err(INVARIANT.violated(Some(step.node), text));
             }

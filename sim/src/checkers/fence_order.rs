@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use hamok::{Fence, FenceCheck, GroupId, Role, Status, Term};
 
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers the fence of each term.
 #[derive(Clone, Debug, Default, Hash)]
@@ -38,6 +38,10 @@ impl FenceOrder {
 impl Checker for FenceOrder {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

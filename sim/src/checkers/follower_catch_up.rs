@@ -1,6 +1,8 @@
 //! Checks that a slow follower catches up although the load never pauses (Raft thesis §5.1.3, §6.2).
 
-use crate::observation::{CatchUpResult, Checker, Cluster, EndOfRun, Invariant, Step, Violation};
+use crate::observation::{
+    CatchUpResult, Checker, Cluster, EndOfRun, Invariant, Step, Subject, Violation,
+};
 
 /// Examines the follower that was cut off until it needed a snapshot.
 #[derive(Debug)]
@@ -9,6 +11,10 @@ pub(super) struct FollowerCatchUp;
 impl Checker for FollowerCatchUp {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Nothing
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {

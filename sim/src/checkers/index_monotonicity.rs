@@ -5,7 +5,7 @@ use hamok::{EntryId, Index, Status};
 
 use super::committed_log::CommittedLog;
 use super::steps::writes_its_log;
-use crate::observation::{Checker, Cluster, Invariant, NodeState, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, NodeState, Step, Subject, Violation};
 
 /// Compares the positions in a status with each other, with the previous status, and with the disk.
 #[derive(Clone, Debug, Default, Hash)]
@@ -20,6 +20,10 @@ impl Checker for IndexMonotonicity {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

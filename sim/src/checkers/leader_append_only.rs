@@ -4,7 +4,7 @@ use hamok::Event;
 
 use super::committed_log::CommittedLog;
 use super::steps::{events, stays_leader, writes};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Checks that the leader's last entry stays in its log. By log matching, earlier entries cannot
 /// change without it.
@@ -20,6 +20,10 @@ impl Checker for LeaderAppendOnly {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -1,7 +1,7 @@
 //! Checks that a leadership transfer succeeds in a healthy group (Raft thesis §3.10), and that no
 //! write fails or waits for longer than the transfer may take.
 
-use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Step, Subject, Violation};
 
 /// Examines the result of the transfer.
 #[derive(Debug, Default)]
@@ -10,6 +10,10 @@ pub(super) struct LeadershipTransfer;
 impl Checker for LeadershipTransfer {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Nothing
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {

@@ -5,7 +5,7 @@
 
 use super::reported_changes::ReportedChanges;
 use crate::linearizability::witness;
-use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Step, Subject, Violation};
 
 /// Collects all changes, and compares them with the history at the end of the run.
 #[derive(Debug, Default)]
@@ -20,6 +20,10 @@ impl Checker for Linearizability {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Collections
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -1,6 +1,9 @@
 //! The list of all checkers.
 
 use super::acknowledgement_durability::AcknowledgementDurability;
+use super::administration::Administration;
+use super::admissions::Admissions;
+use super::answers::Answers;
 use super::bounded_exchanges::BoundedExchanges;
 use super::collection_rules;
 use super::commit_immutability::CommitImmutability;
@@ -8,10 +11,12 @@ use super::commit_quorum::CommitQuorum;
 use super::commit_term::CommitTerm;
 use super::configuration_safety::ConfigurationSafety;
 use super::election_safety::ElectionSafety;
+use super::election_timing::ElectionTiming;
 use super::exactly_once::ExactlyOnce;
 use super::fence_order::FenceOrder;
 use super::follower_catch_up::FollowerCatchUp;
 use super::fork::Fork;
+use super::group_time::GroupTime;
 use super::heartbeat_rate::HeartbeatRate;
 use super::index_monotonicity::IndexMonotonicity;
 use super::leader_append_only::LeaderAppendOnly;
@@ -26,6 +31,7 @@ use super::needless_snapshots::NeedlessSnapshots;
 use super::rejoin_stability::RejoinStability;
 use super::repeated_parts::RepeatedParts;
 use super::resource_limits::ResourceLimits;
+use super::silent_members::SilentMembers;
 use super::snapshot_correctness::SnapshotCorrectness;
 use super::state_machine_safety::StateMachineSafety;
 use super::term_monotonicity::TermMonotonicity;
@@ -35,6 +41,7 @@ use super::vote_uniqueness::VoteUniqueness;
 use super::voter_caught_up::VoterCaughtUp;
 use crate::observation::{Checker, Invariant};
 use crate::workload;
+use crate::world::PROMISE;
 
 /// Returns all checkers for one run.
 #[must_use]
@@ -71,6 +78,12 @@ pub fn all() -> Vec<Box<dyn Checker>> {
         Box::new(HeartbeatRate::default()),
         Box::new(NeedlessSnapshots::default()),
         Box::new(ResourceLimits::default()),
+        Box::new(Administration::default()),
+        Box::new(Admissions::default()),
+        Box::new(Answers::default()),
+        Box::new(ElectionTiming::default()),
+        Box::new(GroupTime::default()),
+        Box::new(SilentMembers::default()),
     ];
     checkers.extend(collection_rules::checkers());
     checkers
@@ -81,7 +94,8 @@ pub fn all() -> Vec<Box<dyn Checker>> {
 #[must_use]
 pub fn invariants() -> Vec<Invariant> {
     let of_checkers = all().into_iter().map(|checker| checker.invariant());
-    let mut invariants: Vec<Invariant> = of_checkers.chain(workload::INVARIANTS).collect();
+    let mut invariants: Vec<Invariant> =
+        of_checkers.chain(workload::INVARIANTS).chain([Invariant::SERVICE, PROMISE]).collect();
     invariants.sort_by_key(|invariant| invariant.code);
     invariants
 }

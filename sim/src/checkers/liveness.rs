@@ -1,7 +1,9 @@
 //! Checks that the group recovers after the faults end: within 20 maximum election timeouts the
 //! nodes agree, and the group serves writes and reads.
 
-use crate::observation::{Checker, Cluster, EndOfRun, Invariant, LivenessResult, Step, Violation};
+use crate::observation::{
+    Checker, Cluster, EndOfRun, Invariant, LivenessResult, Step, Subject, Violation,
+};
 use crate::setup::SimTime;
 
 /// Examines the result of the liveness phase.
@@ -11,6 +13,10 @@ pub(super) struct Liveness;
 impl Checker for Liveness {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Nothing
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {

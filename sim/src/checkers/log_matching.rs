@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use hamok::{Entry, EntryId, GroupId, Index, NodeId, Stored, Term};
 
 use super::steps::writes;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers the content of each entry and the term of the previous one. If all entries of all logs
 /// agree on these, then by induction over the index all common prefixes are equal.
@@ -107,6 +107,10 @@ impl LogMatching {
 impl Checker for LogMatching {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -8,19 +8,26 @@
 //! Rules that concern one kind of collection are in [`collections`](crate::collections).
 
 mod acknowledgement_durability;
+mod administration;
+mod admissions;
+mod answers;
 mod bounded_exchanges;
 mod collection_rules;
 mod commit_immutability;
 mod commit_quorum;
 mod commit_term;
 mod committed_log;
+mod committed_members;
 mod configuration_safety;
+mod contacts;
 mod determinism;
 mod election_safety;
+mod election_timing;
 mod exactly_once;
 mod fence_order;
 mod follower_catch_up;
 mod fork;
+mod group_time;
 mod heartbeat_rate;
 mod index_monotonicity;
 mod leader_append_only;
@@ -37,6 +44,7 @@ mod rejoin_stability;
 mod repeated_parts;
 mod reported_changes;
 mod resource_limits;
+mod silent_members;
 mod snapshot_correctness;
 mod state_machine_safety;
 mod steps;

@@ -2,7 +2,9 @@
 //! nor the leader (Raft thesis §4.2.3, §9.6). If it returns with an old copy of its disk, it must go
 //! out of service.
 
-use crate::observation::{Checker, Cluster, EndOfRun, Invariant, RejoinResult, Step, Violation};
+use crate::observation::{
+    Checker, Cluster, EndOfRun, Invariant, RejoinResult, Step, Subject, Violation,
+};
 
 /// Examines the result of the isolation.
 #[derive(Debug)]
@@ -11,6 +13,10 @@ pub(super) struct RejoinStability;
 impl Checker for RejoinStability {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Nothing
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {

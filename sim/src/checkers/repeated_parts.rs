@@ -74,8 +74,8 @@ impl Contacts {
     /// Returns the latest step of `peer` that `node` had seen in its step `at`.
     fn seen_by(&self, node: NodeId, peer: NodeId, at: u64) -> u64 {
         let Some(seen) = self.seen.get(&(node, peer)) else { return 0 };
-        let count = seen.partition_point(|(step, _)| *step <= at);
-        count.checked_sub(1).map_or(0, |last| seen[last].1)
+        // Most messages are recent.
+        seen.iter().rfind(|(step, _)| *step <= at).map_or(0, |(_, latest)| *latest)
     }
 
     fn answered(&self, node: NodeId, peer: NodeId) -> u64 {
@@ -133,7 +133,9 @@ impl Checker for RepeatedParts {
             self.contacts.receive((node, step.moment.step), envelope.from().peer.id, sent);
         }
         if step.after.role != Role::Leader {
-            self.streams.retain(|(leader, _), _| *leader != node);
+            if step.before.role == Role::Leader {
+                self.streams.retain(|(leader, _), _| *leader != node);
+            }
             return Ok(());
         }
         for envelope in envelopes(step) {

@@ -7,7 +7,7 @@ use hamok::{Configuration, EntryId, Event, Index, NodeId, SnapshotHead, Stored};
 
 use super::committed_log::newly_committed;
 use super::steps::events;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers the digest of the first node that applied each entry, and all committed
 /// configurations. Compares each snapshot when it is first written, and the state of each node that
@@ -105,6 +105,10 @@ impl Checker for SnapshotCorrectness {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

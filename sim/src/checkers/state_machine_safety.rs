@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use hamok::{EntryId, Event, Index, NodeId, Status};
 
 use super::steps::{events, stops};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers the effects of each entry on the first node that applied it. Needs verbose events.
 #[derive(Clone, Debug, Default, Hash)]
@@ -136,6 +136,10 @@ impl Checker for StateMachineSafety {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Collections
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -1,10 +1,11 @@
 //! Questions that several checkers ask about a step.
 
 use hamok::{
-    Configuration, DurabilityClaim, Envelope, Event, Membership, Output, Peer, Role, Status, Term,
+    Configuration, DurabilityClaim, Entry, Envelope, Event, Index, Input, Membership, Output, Peer,
+    Reply, Request, RequestId, Role, Status, Term, Ticks,
 };
 
-use crate::observation::Step;
+use crate::observation::{Cluster, Step};
 
 /// Returns whether the step has a write, and may therefore have changed the log.
 pub(super) fn writes(step: &Step<'_>) -> bool {
@@ -70,4 +71,39 @@ pub(super) fn elections<'a>(step: &Step<'a>) -> impl Iterator<Item = Term> {
 pub(super) fn stays_leader(step: &Step<'_>) -> bool {
     let leads = |role| role == Role::Leader;
     leads(step.before.role) && leads(step.after.role) && step.before.term == step.after.term
+}
+
+/// Returns the requests among the inputs of a step.
+pub(super) fn requests<'a>(step: &Step<'a>) -> impl Iterator<Item = (RequestId, &'a Request)> {
+    step.inputs.iter().filter_map(|input| {
+        let Input::Request(id, request) = input else { return None };
+        Some((*id, request))
+    })
+}
+
+/// Returns the replies of a step.
+pub(super) fn replies<'a>(step: &Step<'a>) -> impl Iterator<Item = &'a Reply> {
+    step.outputs
+        .iter()
+        .filter_map(|it| if let Output::Reply(reply) = it { Some(reply) } else { None })
+}
+
+/// Returns the entries by which the log has grown. `None` for those that no write contains.
+pub(super) fn appended<'a>(
+    cluster: &'a Cluster<'_>,
+    step: &'a Step<'_>,
+) -> impl Iterator<Item = Option<&'a Entry>> {
+    (step.before.last.index.get()..step.after.last.index.get()).map(|index| {
+        let log = Some(&cluster.node(step.node).issued).filter(|log| log.last() == step.after.last);
+        log?.entry(Index::new(index).next())
+    })
+}
+
+/// Returns a tick that the node had reached before it did anything in this step. A node with work left may
+/// not have processed its ticks.
+pub(super) fn earliest_tick(cluster: &Cluster<'_>, step: &Step<'_>) -> u64 {
+    let ticks = |input: &Input| if let Input::Tick(ticks) = input { ticks.get() } else { 0 };
+    let later = step.inputs.iter().map(ticks).sum::<u64>().saturating_sub(1);
+    let reached = cluster.node(step.node).ticks.saturating_sub(later);
+    if step.before.idle_ticks == Ticks::ZERO { 0 } else { reached }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use hamok::{NodeId, Peer, Stored, Term};
 
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers the last durable term and vote of every node, over restarts. A new incarnation starts
 /// from nothing.
@@ -47,6 +47,10 @@ impl TermMonotonicity {
 impl Checker for TermMonotonicity {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::Log
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -12,11 +12,13 @@ use hamok_sim::collections::Kind;
 use hamok_sim::reports::Format;
 use hamok_sim::{Bounds, Exploration, Fault, Profile, Settings, SimTime};
 
+use super::values::{duration, number, seeds, shard};
+
 /// Runs hamok clusters in simulated time, injects faults, and checks every step
 ///
 /// Exit codes: 0 passed, 1 violation, 2 wrong usage, 3 unknown (a budget was exhausted), 4 two
 /// equal runs differ, 5 a planted bug survived, 6 a required situation was not reached, 70 internal
-/// error.
+/// error, 130 interrupted.
 #[derive(Debug, Parser)]
 #[command(version, max_term_width = 100, after_help = "Example: hamok-sim swarm --seeds 1000")]
 pub(super) struct Arguments {
@@ -88,6 +90,9 @@ pub(super) struct SwarmArguments {
     /// Fail if the runs miss a situation that --verbose lists
     #[arg(long)]
     pub(super) require_coverage: bool,
+    /// Fail if the runs miss a call or a setting of the library, or write sim/USAGE.md first
+    #[arg(long, value_name = "MODE", value_parser = ["check", "write"])]
+    pub(super) usage: Option<String>,
     #[command(flatten)]
     pub(super) shrinking: ShrinkingArguments,
     #[command(flatten)]
@@ -168,10 +173,19 @@ pub(super) struct PowerArguments {
     /// The text that selects the sample, such as the id of a commit
     #[arg(long, value_name = "TEXT", requires = "sample")]
     pub(super) sample_key: Option<String>,
-    /// The maximum number of seeds for each bug, from 0 on
+    /// The first seed for each bug
+    #[arg(long, value_name = "SEED", value_parser = number, default_value = "0")]
+    pub(super) first_seed: u64,
+    /// Try these profiles in order, until a bug is detected often enough
+    #[arg(long, value_name = "A,B", value_delimiter = ',', conflicts_with = "profile")]
+    pub(super) profiles: Vec<Profile>,
+    /// Start no more runs of a bug after this time. If the last one hangs, the bug counts as detected
+    #[arg(long, value_name = "TIME", value_parser = duration, default_value = "20m")]
+    pub(super) time_limit: Duration,
+    /// The maximum number of seeds for each bug and profile
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..), default_value = "2000")]
     pub(super) seeds: u64,
-    /// Stop with a bug after this number of detections, each with seeds of its own
+    /// Stop with a bug after this number of detections, each with separate seeds
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..), default_value = "20")]
     pub(super) detections: u64,
     /// The number of bugs that are tried at the same time [default: all cores]
@@ -183,7 +197,7 @@ pub(super) struct PowerArguments {
     /// Update the results beside the planted bugs, and the table in their README
     #[arg(long, conflicts_with = "without")]
     pub(super) write: bool,
-    /// The folder for the copy, which later calls reuse [default: a temporary folder]
+    /// Keep the copy in this folder, so that later calls are faster [default: a temporary folder]
     #[arg(long, value_name = "DIR")]
     pub(super) dir: Option<PathBuf>,
     /// The folder with the planted bugs [default: sim/mutants]
@@ -437,49 +451,6 @@ fn bound() -> RangedI64ValueParser<u8> {
 /// Returns the duration in microseconds.
 pub(super) fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
-}
-
-fn number(text: &str) -> Result<u64, String> {
-    let parsed = match text.strip_prefix("0x") {
-        Some(digits) => u64::from_str_radix(digits, 16),
-        None => text.parse(),
-    };
-    parsed.map_err(|error| format!("{error}; use a decimal number, or 0x and hexadecimal digits"))
-}
-
-fn seeds(text: &str) -> Result<Range<u64>, String> {
-    let range = match text.split_once("..") {
-        Some((first, end)) => number(first)?..number(end)?,
-        None => 0..number(text)?,
-    };
-    if range.is_empty() { Err("the range is empty".to_owned()) } else { Ok(range) }
-}
-
-fn shard(text: &str) -> Result<(u64, u64), String> {
-    let (part, parts) = text.split_once('/').ok_or("use K/N, such as 2/8")?;
-    let (part, parts) = (number(part)?, number(parts)?);
-    if (1..=parts).contains(&part) {
-        Ok((part - 1, parts))
-    } else {
-        Err(format!("part {part} of {parts} does not exist"))
-    }
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (count, unit) = text.split_at(digits);
-    let count: u64 =
-        count.parse().map_err(|_| "use a number and a unit, such as 90s".to_owned())?;
-    let micros = match unit {
-        "us" => 1,
-        "ms" => 1_000,
-        "" | "s" => 1_000_000,
-        "m" => 60_000_000,
-        "h" => 3_600_000_000,
-        _ => return Err(format!("unknown unit {unit:?}; use us, ms, s, m or h")),
-    };
-    let whole = count.checked_mul(micros).ok_or("the time is too long")?;
-    Ok(Duration::from_micros(whole))
 }
 
 #[cfg(test)]

@@ -9,6 +9,8 @@ mod power;
 mod runs;
 mod showing;
 mod swarms;
+mod usage;
+mod values;
 
 use std::fs::File;
 use std::io::BufReader;

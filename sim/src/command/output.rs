@@ -24,10 +24,7 @@ pub(super) enum Exit {
 #[derive(Debug)]
 pub(super) struct Error {
     text: String,
-    /// The arguments are wrong.
-    usage: bool,
-    /// The reader of standard output has closed it.
-    closed: bool,
+    code: u8,
 }
 
 /// Measures real time since its creation.
@@ -41,9 +38,9 @@ pub(super) struct RealTime {
 pub(super) fn print(text: &str) -> Result<(), Error> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(|error| Error {
-        closed: error.kind() == io::ErrorKind::BrokenPipe,
+        // The reader has all that it needs.
+        code: if error.kind() == io::ErrorKind::BrokenPipe { 0 } else { 70 },
         text: format!("cannot print results: {error}"),
-        usage: false,
     })
 }
 
@@ -93,22 +90,20 @@ impl From<Exit> for ExitCode {
 impl Error {
     /// Returns the error for a file that an argument names.
     pub(super) fn file(path: &Path, reason: &dyn Display) -> Self {
-        Self { text: format!("{}: {reason}", path.display()), usage: true, closed: false }
+        Self { text: format!("{}: {reason}", path.display()), code: 2 }
     }
 
     /// Returns the error for a result that cannot be saved.
     pub(super) fn internal(what: &dyn Display, reason: &dyn Display) -> Self {
-        Self { text: format!("{what}: {reason}"), usage: false, closed: false }
+        Self { text: format!("{what}: {reason}"), code: 70 }
+    }
+
+    pub(super) fn interrupted() -> Self {
+        Self { text: "interrupted".to_owned(), code: 130 }
     }
 
     pub(super) fn exit(&self) -> u8 {
-        if self.closed {
-            0
-        } else if self.usage {
-            2
-        } else {
-            70
-        }
+        self.code
     }
 }
 

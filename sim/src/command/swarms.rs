@@ -8,8 +8,8 @@ use hamok_sim::{RunVerdict, Shrunk, Simulation, Stopwatch, Swarm, SwarmReport};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::arguments::{SwarmArguments, micros};
-use super::failures;
 use super::output::{Error, Exit, RealTime, coloured, print};
+use super::{failures, usage};
 
 pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
     let swarm = Swarm {
@@ -41,7 +41,13 @@ pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
     let (format, verbose) = (arguments.output.format.into(), arguments.output.verbose);
     print(&result.render(Style { format, colour: coloured(), verbose }))?;
     let exit = Exit::of_swarm(&report);
-    let is_covered = !requires_coverage || report.coverage.missing().next().is_none();
+    let gaps = match &arguments.usage {
+        Some(mode) => usage::check(&report.usage, mode == "write")?,
+        None => Vec::new(),
+    };
+    gaps.iter().for_each(|gap| eprintln!("hamok-sim: {gap}"));
+    let is_covered =
+        gaps.is_empty() && (!requires_coverage || report.coverage.missing().next().is_none());
     Ok(if exit == Exit::Pass && !is_covered { Exit::NotReached } else { exit })
 }
 

@@ -5,6 +5,9 @@
 
 mod mark;
 mod observer;
+mod usage;
 
 pub use mark::{Coverage, Mark, Reached};
 pub(crate) use observer::Observer;
+pub use usage::Usage;
+pub(crate) use usage::{Use, counted};

@@ -1,6 +1,6 @@
 //! What faults do to the world.
 
-use hamok::NodeId;
+use hamok::{NodeId, Role};
 
 use super::membership::request_change;
 use crate::world::{Clock, FaultEffect, NOMINAL, ScheduledFault, SimEvent, World};
@@ -13,6 +13,16 @@ pub(crate) fn begin(world: &mut World, mut fault: ScheduledFault) {
     if fault.effect == FaultEffect::IsolateLeader {
         let Some(leader) = world.leader() else { return };
         fault.effect = FaultEffect::Cut(world.links_of(leader.identity.peer.id));
+    }
+    if let FaultEffect::ClockJump { node, by } = &mut fault.effect
+        && let Some(status) = world.nodes[node].status.as_ref().filter(|_| world.plan.locks)
+    {
+        // Locks are safe if a leader detects the jump as a lack of replies. Otherwise its clock is just too fast.
+        if status.configuration.new_voters().nth(1).is_none() {
+            return;
+        } else if status.role == Role::Leader {
+            *by += world.plan.longest_election() + world.plan.tick;
+        }
     }
     if let FaultEffect::Wipe(node) = fault.effect
         && !world.can_lose(&[node].into())
@@ -51,12 +61,8 @@ fn apply(world: &mut World, fault: &ScheduledFault) {
         }
         FaultEffect::Stop(node) => world.stop(*node, duration),
         FaultEffect::Wipe(node) => world.wipe(*node, duration),
-        FaultEffect::Upgrade(node) => {
-            // A node that cannot be restarted now is upgraded when the faults end.
-            if world.crash(*node, Some(duration)) {
-                world.machine(*node).past.upgraded = true;
-            }
-        }
+        FaultEffect::Upgrade(node) => world.change_version(*node, true, duration),
+        FaultEffect::Rollback(node) => world.change_version(*node, false, duration),
         FaultEffect::Request(..) => {}
         FaultEffect::Pause { node, kind } => world.pause(*node, *kind),
         FaultEffect::SlowDisks(nodes) => set_slow(world, nodes, true),
@@ -87,6 +93,7 @@ pub(crate) fn end(world: &mut World, fault: &ScheduledFault) {
         | FaultEffect::Stop(_)
         | FaultEffect::Wipe(_)
         | FaultEffect::Upgrade(_)
+        | FaultEffect::Rollback(_)
         | FaultEffect::Request(..)
         | FaultEffect::ClockJump { .. }
         | FaultEffect::IsolateLeader => {}

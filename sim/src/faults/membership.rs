@@ -38,7 +38,15 @@ fn removal(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeId
     if voters.is_empty() {
         return None;
     }
-    let first = if rng.chance(200_000) { leader.identity.peer.id } else { *rng.pick(&voters) };
+    let mut others = learners.clone();
+    others.extend(leader.configuration.absent().map(|peer| peer.id));
+    let first = if world.plan.options.any_removal && !others.is_empty() && rng.chance(500_000) {
+        *rng.pick(&others)
+    } else if rng.chance(200_000) {
+        leader.identity.peer.id
+    } else {
+        *rng.pick(&voters)
+    };
     let second = rng.chance(250_000).then(|| *rng.pick(&voters));
     let leaving: BTreeSet<NodeId> = [first].into_iter().chain(second).collect();
     if !can_remove(world, &voters, &leaving) {
@@ -71,8 +79,9 @@ fn can_remove(world: &World, voters: &[NodeId], leaving: &BTreeSet<NodeId>) -> b
     let mut all_leaving = world.group.pending_removals(world.now);
     all_leaving.extend(leaving);
     let staying = voters.iter().filter(|id| !all_leaving.contains(id)).count() as u64;
-    staying >= world.plan.nodes.min(FEWEST_VOTERS)
-        && world.keeps_majority(&BTreeSet::new(), leaving)
+    let fewest =
+        if world.plan.options.any_removal && !world.plan.diskless { 1 } else { FEWEST_VOTERS };
+    staying >= world.plan.nodes.min(fewest) && world.keeps_majority(&BTreeSet::new(), leaving)
 }
 
 /// Asks the leader to remove itself. Returns false if too few voters would remain.
@@ -109,7 +118,7 @@ fn addition(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeI
         return Some((receiver, request_of(change_members([change]))));
     }
     // The group only checks the format version of nodes that ask to join.
-    let asks = world.plan.upgrades || rng.chance(500_000);
+    let asks = world.plan.upgrades || world.plan.options.metadata || rng.chance(500_000);
     if membership != Membership::NoGroup && asks {
         return request_of_candidate(world, peer, rng);
     }

@@ -128,6 +128,16 @@ impl Generator<'_> {
         }
         for node in self.plan.node_ids() {
             self.draw(Fault::Wipe, Stream::Wipe, node.get(), |_| FaultEffect::Wipe(node));
+            let rate =
+                if self.plan.upgrades && self.plan.options.rollbacks { ROLLBACKS } else { 0 };
+            if let Some((begins, ends, mut rng)) = self.times(rate, Stream::Rollback, node.get()) {
+                let effect = if rng.chance(400_000) {
+                    FaultEffect::Rollback(node)
+                } else {
+                    FaultEffect::Upgrade(node)
+                };
+                self.faults.push(ScheduledFault { begins, ends, fault: None, effect });
+            }
             let due = self.draws.between(1, LAST_UPGRADE, Stream::Upgrade, node.get(), 0);
             if self.plan.upgrades && due == self.window {
                 let begins = SimTime::from_micros(self.window * WINDOW);
@@ -226,6 +236,8 @@ fn pairs(ids: &[NodeId]) -> impl Iterator<Item = (Endpoint, Endpoint)> + '_ {
 
 /// The second by which every node is upgraded.
 const LAST_UPGRADE: u64 = 45;
+/// The seconds in which a node changes its versions once more, in parts per million.
+const ROLLBACKS: u32 = 40_000;
 /// The duration of an upgrade.
 const UPGRADE_TAKES: u64 = 500_000;
 /// The minimum duration of a fault.

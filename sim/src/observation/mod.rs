@@ -8,7 +8,7 @@ mod cluster;
 mod phase;
 mod violation;
 
-pub use checker::{Checker, EndOfRun};
+pub use checker::{Checker, EndOfRun, Subject};
 pub use cluster::{Cluster, NodeState, Step};
 pub use phase::{CatchUpResult, LivenessResult, LoadResult, Phase, RejoinResult, TransferResult};
 pub use violation::{Invariant, Violation};

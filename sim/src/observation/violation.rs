@@ -38,6 +38,11 @@ impl Invariant {
     /// Equal inputs have equal outputs.
     pub const DETERMINISM: Self = Self::new("DT", "equal inputs have equal outputs");
 
+    pub(crate) const SERVICE: Self = Self::new(
+        "SV",
+        "during one ordinary fault, calls complete in time and no election is needless",
+    );
+
     /// Returns an invariant.
     #[must_use]
     pub const fn new(code: &'static str, name: &'static str) -> Self {

@@ -6,6 +6,7 @@
 mod fault;
 mod knobs;
 mod load;
+mod options;
 mod plan;
 mod profile;
 mod random;
@@ -17,6 +18,7 @@ mod time;
 pub use fault::Fault;
 pub use knobs::Knobs;
 pub use load::Load;
+pub use options::Options;
 pub(crate) use plan::PastRuns;
 pub use plan::Plan;
 pub use profile::{Profile, UnknownProfile};

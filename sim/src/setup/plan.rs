@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::fault::Fault;
 use super::knobs::Knobs;
 use super::load::Load;
+use super::options::Options;
 use super::profile::Profile;
 use super::random::{Draws, Rng, Stream};
 use super::settings::Settings;
@@ -84,6 +85,9 @@ pub struct Plan {
     /// Programs beside the nodes use retries, guards, workers and streams.
     #[serde(default)]
     pub application: bool,
+    /// Further settings, faults and tasks for the simulator's own clients.
+    #[serde(default)]
+    pub options: Options,
     /// The codes of invariants that are not checked.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unchecked: BTreeSet<String>,
@@ -143,6 +147,11 @@ impl Plan {
             draws.rng(Stream::Application, 0, 0).chance(APPLICATIONS) && !plan.is_hostile();
         plan.last_resort = plan.last_resort.filter(|id| id.get() <= plan.nodes);
         plan.clients = settings.clients.unwrap_or(plan.clients);
+        if settings.profile != Profile::Calm && !plan.is_hostile() {
+            let spare = plan.node_ids().last().filter(|_| plan.spares > 0);
+            plan.options = Options::drawn(spare, &mut draws.rng(Stream::Options, 0, 0));
+            plan.options.clock_jumps *= u32::from(!settings.faults.contains_key(&Fault::ClockJump));
+        }
         plan
     }
 
@@ -172,6 +181,22 @@ impl Plan {
     /// Returns the ids of the founding nodes.
     pub fn founders(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.nodes).map(NodeId::new)
+    }
+
+    /// Returns whether the run checks an invariant that assumes trustworthy members.
+    pub(crate) fn checks(&self, code: &str) -> bool {
+        !self.is_hostile() && !self.unchecked.contains(code)
+    }
+
+    /// Puts options into effect.
+    pub(crate) fn use_options(&mut self, options: Options) {
+        self.options = options;
+        if options.model {
+            (self.leases, self.locks, self.jobs, self.transfers, self.application) =
+                Default::default();
+        } else if self.locks && options.clock_jumps > 0 {
+            self.faults.insert(Fault::ClockJump, options.clock_jumps);
+        }
     }
 
     /// Returns the minimum and maximum latency of a message after the faults have ended.
@@ -206,6 +231,7 @@ impl Plan {
         config.seed = draws.raw(Stream::NodeSeed, id.get(), 0);
         config.verbose = true;
         self.knobs.apply_to(&mut config);
+        self.options.apply_to(&mut config, start, self.node_ids());
         if self.last_resort == Some(id) {
             config.priority = Priority::Low;
         }
@@ -270,6 +296,7 @@ impl Plan {
             application: false,
             jobs: false,
             transfers: false,
+            options: Options::default(),
             unchecked: settings.unchecked.clone(),
             knobs,
             load,

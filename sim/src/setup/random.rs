@@ -138,6 +138,12 @@ pub enum Stream {
     Match = 112,
     Format = 113,
     Application = 120,
+    Options = 121,
+    Model = 122,
+    Script = 123,
+    Service = 124,
+    Rollback = 125,
+    Restart = 126,
 }
 
 impl Draws {
@@ -228,6 +234,8 @@ impl RandomEvent {
                 | Stream::Job
                 | Stream::Payment
                 | Stream::Match
+                | Stream::Model
+                | Stream::Script
                 | Stream::Player
                 | Stream::Version
         )

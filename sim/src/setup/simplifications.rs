@@ -1,11 +1,12 @@
 //! Simpler plans, for the search for a small failing run.
 
 use super::knobs::Knobs;
+use super::options::Options;
 use super::plan::Plan;
 use super::time::SimTime;
 
 /// Changes that each make a plan simpler in one respect, or leave it unchanged.
-pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 28] = [
+pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 30] = [
     |plan| plan.operations = 0,
     |plan| plan.time = SimTime::ZERO,
     // With a short log, few operations lead to a snapshot.
@@ -15,6 +16,8 @@ pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 28] = [
     },
     |plan| plan.load.quiet = 0,
     |plan| plan.load.burst = 0,
+    |plan| plan.options = Options::default(),
+    |plan| plan.options = Options { model: plan.options.model, ..Options::default() },
     |plan| plan.departure = false,
     |plan| plan.application = false,
     |plan| plan.leases = false,

@@ -3,7 +3,8 @@
 //! In the *safety* phase faults occur. Some runs end it with an interrupted removal of the leader.
 //! Then all faults end, and in the *liveness* phase the group must recover within a time limit. Then
 //! a follower is *isolated* and *returns*, which must not disturb the group, or leadership is
-//! *transferred* under load, which must succeed, or a slow follower must *catch up* under load.
+//! *transferred* under load, which must succeed, or a slow follower must *catch up* under load, or the group
+//! must continue its *service* during one ordinary fault.
 
 use std::collections::BTreeSet;
 
@@ -49,6 +50,7 @@ impl Run<'_> {
             | Stage::BeforeTransfer { .. }
             | Stage::CatchUp { .. }
             | Stage::KeepUp { .. } => {}
+            Stage::Service(service) => self.check_service(service),
             Stage::Transfer { leader } => self.check_transfer(leader),
             Stage::Lag { follower, until } => self.check_lag(follower, until),
         }
@@ -93,8 +95,9 @@ impl Run<'_> {
         let (now, Some(liveness)) = (self.world.now, &mut self.phases.liveness) else {
             return false;
         };
-        let is_working =
-            self.phases.settled && self.world.plan.application && !self.workload.is_idle();
+        let is_working = self.phases.settled
+            && (self.world.plan.application || self.world.plan.options.model)
+            && !self.workload.is_idle();
         let waits = is_working && now <= liveness.deadline.min(liveness.began.plus(3 * PATIENCE));
         if waits {
             liveness.deadline = liveness.deadline.max(now.plus(serving_time(&self.world)));
@@ -180,7 +183,9 @@ impl Run<'_> {
             let status = self.world.nodes[&id].status.as_ref()?;
             (status.role == Role::Leader).then_some((id, status.term))
         });
-        if leader.is_some_and(|(leader, _)| self.begin_lag(healthy, leader)) {
+        if leader.is_some_and(|(leader, _)| {
+            self.begin_lag(healthy, leader) || self.begin_service(healthy, leader)
+        }) {
             return;
         }
         let begun = match (leader, self.phases.last_stage) {

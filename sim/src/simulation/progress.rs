@@ -58,10 +58,47 @@ pub(super) enum Stage {
     CatchUp {
         until: SimTime,
     },
+    Service(Service),
     /// The follower must keep up.
     KeepUp {
         until: SimTime,
     },
+}
+
+/// One ordinary fault under load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Service {
+    pub(super) victim: NodeId,
+    pub(super) fault: OrdinaryFault,
+    /// When the victim continues, unless it has done so.
+    pub(super) ends: Option<SimTime>,
+    /// The end of the load.
+    pub(super) until: SimTime,
+    /// The most elections that may be won in the whole run.
+    pub(super) elections: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OrdinaryFault {
+    Down,
+    Pause,
+    Restart,
+    Upgrade,
+    SlowDisk,
+    SlowLinks,
+    SlowNetwork,
+}
+
+impl OrdinaryFault {
+    pub(super) const ALL: [Self; 7] = [
+        Self::Down,
+        Self::Pause,
+        Self::Restart,
+        Self::Upgrade,
+        Self::SlowDisk,
+        Self::SlowLinks,
+        Self::SlowNetwork,
+    ];
 }
 
 /// A request to transfer leadership.
@@ -138,6 +175,7 @@ impl Phases {
                 | Stage::BeforeTransfer { .. }
                 | Stage::Transfer { .. }
                 | Stage::Lag { .. }
+                | Stage::Service(_)
                 | Stage::CatchUp { .. }
                 | Stage::KeepUp { .. },
                 _,

@@ -45,7 +45,9 @@ fn check_outsider(
     let peer = status.identity.peer;
     let is_expected =
         !world.group.was_member(peer) || configuration.absent().any(|absent| absent == peer);
-    if world.machines[&id].rejoins || (is_expected && world.group.returns(peer)) {
+    if world.plan.options.stranger == Some(id) {
+        Ok(())
+    } else if world.machines[&id].rejoins || (is_expected && world.group.returns(peer)) {
         Err(format!("{id} has not joined"))
     } else if status.membership == Membership::Removed {
         Ok(())
@@ -65,6 +67,10 @@ fn check_leader(world: &World, healthy: &BTreeSet<NodeId>, leader: &Status) -> R
             && world.nodes[&peer.id].status.as_ref().is_some_and(|s| s.identity.peer == peer)
     };
     for (peer, member) in configuration.members() {
+        let metadata = &world.nodes[&peer.id].config.metadata;
+        if !metadata.is_empty() && member.metadata != *metadata && is_running(peer) {
+            return Err(format!("the group has old metadata of {peer}"));
+        }
         if matches!(member.role, MemberRole::Learner { promote: true, .. }) && is_running(peer) {
             return Err(format!("{peer} is not promoted"));
         }

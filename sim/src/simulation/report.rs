@@ -1,6 +1,6 @@
 //! The result of a run.
 
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, Usage};
 use crate::history::Tally;
 use crate::observation::{Invariant, Violation};
 use crate::recording::Recording;
@@ -34,6 +34,8 @@ pub struct Report {
     pub counts: Counts,
     /// The situations that the run has reached.
     pub coverage: Coverage,
+    /// The calls and settings that the run has used.
+    pub usage: Usage,
     /// The invariants that were checked.
     pub invariants: Vec<Invariant>,
     /// What happened, if it was [recorded](super::Simulation::record_steps).

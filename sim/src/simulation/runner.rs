@@ -233,6 +233,7 @@ impl Simulation {
             trace_hash,
             counts,
             coverage,
+            usage: world.usage,
             invariants,
             plan,
             recording: recording.unwrap_or_default(),

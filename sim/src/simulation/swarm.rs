@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::report::{Report, RunVerdict};
 use super::runner::Simulation;
 use crate::checkers::same_trace;
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, Usage};
 use crate::history::Tally;
 use crate::setup::{Draws, Settings, Stream};
 use crate::world::Counts;
@@ -47,6 +47,8 @@ pub struct SwarmReport {
     pub coverage: Coverage,
     /// The number of operations by outcome.
     pub tally: Tally,
+    /// The calls and settings that the runs have used.
+    pub usage: Usage,
     /// The trace hash of each seed.
     pub traces: BTreeMap<u64, u64>,
     /// The seeds that violated an invariant.
@@ -128,6 +130,7 @@ impl Swarm {
             simulated: report.ended.at.micros(),
             counts: report.counts.clone(),
             coverage: report.coverage.clone(),
+            usage: report.usage.clone(),
             tally: clients.tally().clone(),
             traces: BTreeMap::from([(seed, report.trace_hash)]),
             slowest: vec![result(String::new())],
@@ -177,6 +180,7 @@ impl SwarmReport {
         self.simulated += other.simulated;
         self.counts += &other.counts;
         self.coverage.add(&other.coverage);
+        self.usage.add(other.usage);
         self.tally += &other.tally;
         self.traces.extend(other.traces);
         self.failures.extend(other.failures);

@@ -86,6 +86,7 @@ impl Run<'_> {
         };
         let is_complete = transfer.led.is_some() && !world.steady_load.has_pending_writes();
         if is_complete || is_late || transfer.load.failure.is_some() {
+            self.phases.transfer.take_if(|_| world.steady_load.has_met_snapshot());
             world.stopped = Some(StopReason::Completed);
         }
     }
@@ -94,7 +95,7 @@ impl Run<'_> {
 /// Whether a leader may send a follower all entries of a round trip before an acknowledgement. If
 /// not, the load makes each follower that is slower than the majority fall behind. It is then no
 /// suitable successor, and its own writes time out.
-fn lets_followers_keep_up(plan: &Plan) -> bool {
+pub(super) fn lets_followers_keep_up(plan: &Plan) -> bool {
     let knobs = &plan.knobs;
     let messages = knobs.max_message_bytes.saturating_mul(knobs.max_inflight_messages);
     knobs.max_inflight_bytes.min(messages) >= LARGE_MESSAGE

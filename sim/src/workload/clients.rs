@@ -5,20 +5,18 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{
-    Event, Failure, NodeId, NotExecuted, Outcome, Reply, Sequence, SessionId, Ticket, Unknown,
-    open_session,
-};
+use hamok::{Event, NodeId, Outcome, Reply, Sequence, open_session};
 
 use super::api::Workload;
 use super::application::Application;
+use super::client::{Activity, Client, NO_REQUEST, Next, RETRY, RunningCall};
 use super::context::Context;
 use super::emitter_tasks::{self, EmitterTasks};
 use super::event_copies::EventCopies;
 use super::exports::Exports;
 use super::rounds::PAUSE_ENDS;
 use super::tasks::Tasks;
-use crate::collections::{ClientOperation, Generator, LastValues};
+use crate::collections::{Generator, LastValues};
 use crate::history::{CallId, CallOutcome, History, Tally};
 use crate::observation::{Invariant, Phase, Violation};
 use crate::setup::Stream;
@@ -37,52 +35,6 @@ pub struct Clients {
     exports: Exports,
     tasks: Tasks,
     application: Application,
-}
-
-#[derive(Debug)]
-struct Client {
-    session: Option<SessionId>,
-    /// The next sequence number in the session.
-    sequence: Sequence,
-    /// The number of requests. Each request uses its number as token.
-    requests: u64,
-    calls: u64,
-    activity: Activity,
-}
-
-#[derive(Debug)]
-enum Activity {
-    Idle,
-    /// Waits for a new session. Contains the token of the request.
-    OpeningSession(u64, Ticket<SessionId>),
-    Calling(Box<RunningCall>),
-}
-
-/// A call that has not completed.
-#[derive(Debug)]
-struct RunningCall {
-    id: CallId,
-    drawn: ClientOperation,
-    /// Its session, its sequence number, and the lowest number that still needs its answer.
-    in_session: Option<(SessionId, Sequence, Sequence)>,
-    attempts: u64,
-    /// The token of the last request, or [`NO_REQUEST`] before a retry.
-    last_request: u64,
-    /// The requests that may have an effect.
-    uncertain: BTreeSet<u64>,
-    /// An attempt has ended with an unknown outcome.
-    unknown: bool,
-}
-
-/// What a client does after a reply.
-enum Next {
-    Complete(CallOutcome),
-    /// Retries, unless the attempts are exhausted.
-    Retry,
-    GiveUp,
-    Wait,
-    /// No call has such a reply.
-    Violation(String),
 }
 
 impl Clients {
@@ -279,6 +231,7 @@ impl Clients {
 
 impl Workload for Clients {
     fn on_start(&mut self, context: &mut Context<'_>) {
+        context.use_options();
         for number in 1..=context.plan().clients {
             self.clients.push(Client::new());
             let first = context.rng(Stream::Think, number, 0).between(0, FIRST_PAUSE);
@@ -351,9 +304,9 @@ impl Workload for Clients {
     }
 
     fn on_phase(&mut self, context: &mut Context<'_>, phase: Phase) {
+        self.tasks.on_phase(context, phase);
         if phase == Phase::Settled {
             self.emitters.on_settled(context);
-            self.tasks.on_settled(context);
             self.application.on_settled(context);
         }
     }
@@ -377,6 +330,7 @@ impl Workload for Clients {
     fn on_end(&mut self, context: &mut Context<'_>) -> Result<(), Violation> {
         (1..=context.plan().clients).for_each(|number| self.give_up(context, number));
         self.event_copies.compare(context);
+        context.count_usage(&self.tally);
         let violations = [
             self.violation.take(),
             self.event_copies.result().err(),
@@ -390,94 +344,6 @@ impl Workload for Clients {
     }
 }
 
-impl Client {
-    fn new() -> Self {
-        let sequence = Sequence::new(1);
-        let activity = Activity::Idle;
-        Self { session: None, sequence, requests: RETRY, calls: 0, activity }
-    }
-
-    /// Returns the session, the next sequence number, and the lowest number that still needs its
-    /// answer: at most `unanswered` below the next one.
-    fn next_in_session(
-        &mut self,
-        drawn: &ClientOperation,
-        unanswered: u64,
-        window: u64,
-    ) -> Option<(SessionId, Sequence, Sequence)> {
-        if drawn.sessionless {
-            return None;
-        }
-        let session = self.session?;
-        let sequence = self.sequence;
-        if drawn.outside_window {
-            let beyond = Sequence::new(sequence.get() + window);
-            return Some((session, beyond, sequence));
-        }
-        self.sequence = sequence.next();
-        let answered = sequence.get().saturating_sub(unanswered).max(1);
-        Some((session, sequence, Sequence::new(answered)))
-    }
-}
-
-impl RunningCall {
-    fn on_failure(&mut self, token: u64, index: Option<u64>, failure: Failure) -> Next {
-        match failure {
-            // The external store rejected the operation. A write has no effect, a read has no
-            // result.
-            Failure::Store(_) if self.drawn.operation.is_read() => {
-                self.uncertain.remove(&token);
-                Next::Complete(CallOutcome::NotExecuted)
-            }
-            Failure::Refused(_) | Failure::Store(_) => {
-                Next::Complete(CallOutcome::Refused { index })
-            }
-            Failure::NotExecuted(NotExecuted::TooLarge { .. }) => {
-                self.uncertain.remove(&token);
-                Next::GiveUp
-            }
-            Failure::NotExecuted(_) => {
-                self.uncertain.remove(&token);
-                self.retry_if_last(token)
-            }
-            Failure::Unknown(Unknown::SessionExpired | Unknown::ResultUnavailable) => {
-                self.unknown = true;
-                Next::GiveUp
-            }
-            Failure::Unknown(_) => {
-                self.unknown = true;
-                self.retry_if_last(token)
-            }
-            Failure::Value(error) => Next::Violation(format!("the result of {}: {error}", self.id)),
-            Failure::WrongReply => {
-                Next::Violation(format!("the result of {} has the wrong type", self.id))
-            }
-            Failure::Partial { .. } | _ => {
-                Next::Violation(format!("{} failed in an unexpected way", self.id))
-            }
-        }
-    }
-
-    fn retry_if_last(&self, token: u64) -> Next {
-        if self.last_request == token { Next::Retry } else { Next::Wait }
-    }
-
-    /// Returns whether a retry cannot execute the operation twice.
-    fn can_retry(&self) -> bool {
-        let had_no_effect = self.uncertain.is_empty() && !self.unknown;
-        self.in_session.is_some() || self.drawn.operation.is_read() || had_no_effect
-    }
-
-    /// Returns the outcome of a call that is given up.
-    fn outcome_without_result(&self) -> CallOutcome {
-        if self.uncertain.is_empty() && !self.unknown {
-            CallOutcome::NotExecuted
-        } else {
-            CallOutcome::Unknown
-        }
-    }
-}
-
 /// Returns the node that a client uses first.
 fn home_node(client: u64, nodes: u64) -> NodeId {
     NodeId::new(client % nodes + 1)
@@ -487,11 +353,6 @@ pub(super) const VALID_REPLIES: Invariant = Invariant::new("RP", "every reply ma
 /// The client number of the comparisons, exports and imports.
 const OBSERVER: u64 = 0;
 const COMPARISON_INTERVAL: u64 = 3_100_000;
-/// The token of the timer before a retry.
-const RETRY: u64 = 1;
-/// The token that no request has.
-const NO_REQUEST: u64 = 0;
-
 const FIRST_PAUSE: u64 = 3_000_000;
 const BURST_PAUSE: u64 = 2_000;
 const QUIET_CHECK: u64 = 200_000;

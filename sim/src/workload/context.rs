@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Config, Identity, Membership, Node, NodeId, Request};
+use hamok::{Config, Identity, Membership, Node, NodeId, Request, Status};
 
-use crate::coverage::Mark;
+use crate::coverage::{Mark, Use};
 use crate::faults;
+use crate::history::Tally;
 use crate::observation::Invariant;
 use crate::recording::Place;
-use crate::setup::{Moment, PastRuns, Plan, Rng, SimTime, Stream};
-use crate::world::{Requester, SimEvent, World};
+use crate::setup::{Fault, Moment, PastRuns, Plan, Rng, SimTime, Stream};
+use crate::world::{AppliedEntry, Requester, SimEvent, World};
 
 /// The access of a workload to the simulated nodes.
 #[derive(Debug)]
@@ -165,9 +166,80 @@ impl<'a> Context<'a> {
 
     /// Returns a running node that is a member of the group.
     pub(crate) fn member(&self, id: NodeId) -> Option<&Node> {
-        self.node(id).filter(|node| {
-            matches!(node.status().membership, Membership::Voter | Membership::Learner)
-        })
+        let is_member =
+            matches!(self.status(id)?.membership, Membership::Voter | Membership::Learner);
+        self.node(id).filter(|_| is_member)
+    }
+
+    /// Returns the status of a running node after its last step.
+    pub(crate) fn status(&self, id: NodeId) -> Option<&Status> {
+        self.world.nodes.get(&id).filter(|node| node.up)?.status.as_ref()
+    }
+
+    /// Returns the ticks that a node has received since its start.
+    pub(crate) fn ticks(&self, id: NodeId) -> u64 {
+        self.world.nodes[&id].ticks
+    }
+
+    pub(crate) fn is_healed(&self) -> bool {
+        self.world.healed
+    }
+
+    /// Returns the number of messages that were sent during the faults and have arrived afterwards.
+    pub(crate) fn late_messages(&self) -> u64 {
+        self.world.late_messages
+    }
+
+    /// Puts the [options](crate::Options) of the run into effect, before any node starts.
+    pub(crate) fn use_options(&mut self) {
+        self.world.plan.use_options(self.world.options);
+    }
+
+    /// Takes the next entry of the committed log, once a node has applied it.
+    pub(crate) fn next_applied(&mut self) -> Option<AppliedEntry> {
+        self.world.applied.entries.pop_front()
+    }
+
+    /// Perhaps crashes a node, in a run with crashes. Returns whether it did.
+    pub(crate) fn restart(&mut self, id: NodeId, downtime: u64) -> bool {
+        let world = &mut *self.world;
+        let rate = if world.healed || world.plan.rate(Fault::Crash) == 0 { 0 } else { 500_000 };
+        world.draws.chance(rate, Stream::Restart, id.get(), world.now.micros())
+            && world.crash(id, Some(downtime))
+    }
+
+    /// Ends the run after an error, unless the invariant is switched off.
+    pub(crate) fn judge(
+        &mut self,
+        invariant: Invariant,
+        id: Option<NodeId>,
+        result: Result<(), String>,
+    ) {
+        if result.is_err() && self.plan().checks(invariant.code) {
+            self.world.report(result.map_err(|text| invariant.violated(id, text)));
+        }
+    }
+
+    /// Counts calls whose results an invariant has judged.
+    pub(crate) fn used(&mut self, uses: &[Use], invariant: Invariant) {
+        self.world.usage.count_uses(uses, invariant.code);
+    }
+
+    /// Counts the settings of the nodes, and the completed calls of the clients and of the emitters.
+    pub(crate) fn count_usage(&mut self, tally: &Tally) {
+        self.world.usage.count_settings(self.world.nodes.values().map(|node| &node.config));
+        for (label, outcomes) in tally.by_operation.iter().filter(|(_, it)| it.done > 0) {
+            let Some((kind, method)) = label.split_once('.') else { continue };
+            let (handle, code) = match kind {
+                "map" => ("Map", "RL"),
+                "queue" => ("Queue", "RL"),
+                "record" => ("Record", "RL"),
+                "remote-map" | "remote_map" => ("RemoteMap", "RL"),
+                "emitter" => ("Emitter", "EM"),
+                _ => continue,
+            };
+            self.world.usage.count(format!("{handle}::{method}"), code, outcomes.done);
+        }
     }
 
     /// Returns the running member that has applied the most entries.

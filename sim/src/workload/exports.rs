@@ -1,7 +1,7 @@
 //! Exports collections from a node, imports them under other names, writes the same values again, and
 //! compares the next exports.
 
-use hamok::{Export, Failure, NodeId, Outcome, Reply, Ticket};
+use hamok::{CollectionKind, Export, Failure, NodeId, Outcome, Reply, Ticket};
 
 use super::context::Context;
 use crate::collections::{CallResult, EXPORTED, Exportable};
@@ -96,6 +96,7 @@ impl Exports {
             self.violation.get_or_insert_with(|| ROUND_TRIP.violated(Some(id), text));
             return;
         }
+        let handle = HANDLES.iter().find(|(kind, _)| *kind == import.export.kind());
         import.token += 1;
         let is_first = token.is_multiple_of(REQUESTS);
         match import.copy.rewrite_request(node).filter(|_| is_first) {
@@ -105,6 +106,7 @@ impl Exports {
             }
             None => context.request_here(client, import.token, id, import.copy.drop_request()),
         }
+        context.used(handle.filter(|_| is_first).map(|it| (it.1, "import")).as_slice(), ROUND_TRIP);
     }
 
     /// Returns the first violation.
@@ -115,6 +117,11 @@ impl Exports {
 
 pub(super) const ROUND_TRIP: Invariant =
     Invariant::new("EX", "an imported collection is exported without differences");
+const HANDLES: [(CollectionKind, &str); 3] = [
+    (CollectionKind::Map, "Map"),
+    (CollectionKind::Queue, "Queue"),
+    (CollectionKind::Record, "Record"),
+];
 /// The maximum number of requests for each export. The first is the import.
 const REQUESTS: u64 = 3;
 /// The label in the counts of operations.

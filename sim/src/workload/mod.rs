@@ -7,6 +7,7 @@
 mod api;
 mod application;
 mod call_log;
+mod client;
 mod clients;
 mod context;
 mod emitter_tasks;
@@ -17,9 +18,11 @@ mod jobs;
 mod leases;
 mod locks;
 mod matches;
+mod model;
 mod pending_call;
 mod players;
 mod rounds;
+mod scripts;
 mod servers;
 mod tasks;
 mod transfers;
@@ -33,7 +36,7 @@ pub use context::Context;
 pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
-pub(crate) const INVARIANTS: [Invariant; 13] = [
+pub(crate) const INVARIANTS: [Invariant; 15] = [
     application::RELIABLE,
     clients::VALID_REPLIES,
     emitter_tasks::DELIVERY,
@@ -44,7 +47,9 @@ pub(crate) const INVARIANTS: [Invariant; 13] = [
     locks::EXCLUSIVE,
     locks::ORDERED,
     matches::CONSISTENT,
+    model::PREDICTED,
     players::LASTING,
+    scripts::EXPECTED,
     transfers::ATOMIC,
     versions::ONE_TYPE,
 ];

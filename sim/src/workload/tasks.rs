@@ -1,5 +1,7 @@
 //! The tasks that each use one kind of collection. Most run in the processes of the nodes.
 
+use std::panic::AssertUnwindSafe;
+
 use hamok::{Event, NodeId, Reply};
 
 use super::context::Context;
@@ -7,11 +9,13 @@ use super::jobs::{self, Workers};
 use super::leases::{self, Leases};
 use super::locks::{self, Locks};
 use super::matches::{self, Matches};
+use super::model::{self, Model};
 use super::players::{self, Players};
+use super::scripts::{self, Scripts};
 use super::transfers::{self, Transfers};
 use super::versions::{self, Versions};
 use crate::history::Tally;
-use crate::observation::Violation;
+use crate::observation::{Phase, Violation};
 
 /// All tasks. Each has its own client numbers, in this order.
 #[derive(Debug, Default)]
@@ -23,6 +27,8 @@ pub(super) struct Tasks {
     versions: Versions,
     players: Players,
     matches: Matches,
+    model: AssertUnwindSafe<Model>,
+    scripts: AssertUnwindSafe<Scripts>,
 }
 
 impl Tasks {
@@ -39,16 +45,22 @@ impl Tasks {
         self.versions.on_start(context);
         self.players.on_start(context);
         self.matches.on_start(context);
+        self.model.on_start(context);
+        self.scripts.on_start(context);
     }
 
     pub(super) fn on_reply(
         &mut self,
-        context: &Context<'_>,
+        context: &mut Context<'_>,
         (client, token): (u64, u64),
         reply: Reply,
         tally: &mut Tally,
     ) {
-        if let Some(node) = matches::ROUNDS.node_of(client) {
+        if let Some(node) = scripts::ROUNDS.node_of(client) {
+            self.scripts.on_reply(context, node, token, reply);
+        } else if let Some(node) = model::ROUNDS.node_of(client) {
+            self.model.on_reply(context, node, token, reply);
+        } else if let Some(node) = matches::ROUNDS.node_of(client) {
             self.matches.on_reply(node, token, reply, tally);
         } else if let Some(id) = players::ROUNDS.node_of(client) {
             self.players.on_reply(context, (id, token), reply, tally);
@@ -71,7 +83,11 @@ impl Tasks {
         client: u64,
         tally: &mut Tally,
     ) {
-        if let Some(node) = matches::ROUNDS.node_of(client) {
+        if let Some(node) = scripts::ROUNDS.node_of(client) {
+            self.scripts.on_pause_ended(context, node);
+        } else if let Some(node) = model::ROUNDS.node_of(client) {
+            self.model.on_pause_ended(context, node);
+        } else if let Some(node) = matches::ROUNDS.node_of(client) {
             self.matches.on_pause_ended(context, node, tally);
         } else if let Some(id) = players::ROUNDS.node_of(client) {
             self.players.on_pause_ended(context, id, tally);
@@ -96,17 +112,25 @@ impl Tasks {
         self.versions.on_event(context, node, event);
         self.players.on_event(context, node, event);
         self.matches.on_event(context, node, event);
+        self.model.on_event(context, node, event);
+        self.scripts.on_event(context, node, event);
     }
 
-    /// The group has recovered from the faults.
-    pub(super) fn on_settled(&mut self, context: &Context<'_>) {
+    pub(super) fn on_phase(&mut self, context: &Context<'_>, phase: Phase) {
+        self.model.on_phase(phase);
+        if phase != Phase::Settled {
+            return;
+        }
         self.leases.on_settled(context);
         self.locks.on_settled(context);
         self.players.on_settled(context);
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.leases.is_idle() && self.locks.is_idle() && self.players.is_idle()
+        self.leases.is_idle()
+            && self.locks.is_idle()
+            && self.players.is_idle()
+            && self.model.is_idle()
     }
 
     /// Returns the first violation that each task has found.

@@ -1,6 +1,6 @@
 //! The queue of future events, ordered by simulated time.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use hamok::{NodeId, RemoteCall, RemoteCallId, RemoteResult, Reply, Request, WriteId};
@@ -12,7 +12,10 @@ use crate::setup::SimTime;
 /// Future events. Events at the same time keep the order in which they were added.
 #[derive(Debug, Default)]
 pub(crate) struct EventQueue {
-    heap: BinaryHeap<Reverse<Entry>>,
+    /// The time, the number and the place of each event. Small items are moved faster.
+    heap: BinaryHeap<Reverse<(SimTime, u64, usize)>>,
+    events: Vec<Option<SimEvent>>,
+    free: Vec<usize>,
     count: u64,
 }
 
@@ -101,6 +104,8 @@ pub(crate) struct Message {
     pub(crate) exchanged: u64,
     /// The number of the step that sent it.
     pub(crate) sent: u64,
+    /// The tick of its sender at that time, if it is known.
+    pub(crate) tick: Option<u64>,
 }
 
 /// The sender of a request, who gets the reply.
@@ -122,41 +127,21 @@ pub(crate) enum Requester {
     AdminJoin,
 }
 
-#[derive(Debug)]
-struct Entry {
-    at: SimTime,
-    order: u64,
-    event: SimEvent,
-}
-
 impl EventQueue {
     pub(crate) fn push(&mut self, at: SimTime, event: SimEvent) {
         self.count += 1;
-        self.heap.push(Reverse(Entry { at, order: self.count, event }));
+        let place = self.free.pop().unwrap_or_else(|| {
+            self.events.push(None);
+            self.events.len() - 1
+        });
+        self.events[place] = Some(event);
+        self.heap.push(Reverse((at, self.count, place)));
     }
 
     pub(crate) fn pop(&mut self) -> Option<(SimTime, SimEvent)> {
-        self.heap.pop().map(|Reverse(entry)| (entry.at, entry.event))
-    }
-}
-
-impl PartialEq for Entry {
-    fn eq(&self, other: &Self) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-
-impl Eq for Entry {}
-
-impl PartialOrd for Entry {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Entry {
-    fn cmp(&self, other: &Self) -> Ordering {
-        (self.at, self.order).cmp(&(other.at, other.order))
+        let Reverse((at, _, place)) = self.heap.pop()?;
+        self.free.push(place);
+        Some((at, self.events[place].take()?))
     }
 }
 

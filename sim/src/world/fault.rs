@@ -31,6 +31,8 @@ pub(crate) enum FaultEffect {
     Wipe(NodeId),
     /// Restarts a node with the next format version.
     Upgrade(NodeId),
+    /// Restarts a node with its former versions.
+    Rollback(NodeId),
     /// Asks the group to change its members or its leader. The generator draws the nodes when the
     /// fault begins.
     Request(GroupRequest, Rng),
@@ -62,6 +64,7 @@ impl FaultEffect {
             Self::Stop(node)
             | Self::Wipe(node)
             | Self::Upgrade(node)
+            | Self::Rollback(node)
             | Self::DiskBurst(node)
             | Self::ClockStall(node)
             | Self::Pause { node, .. }

@@ -196,7 +196,9 @@ impl World {
             self.counts.count_fault(fault);
             self.machine(id).past.wiped |= is_damaged;
         }
-        self.report_end(id, start);
+        if self.reports_ends {
+            self.report_end(id, start);
+        }
         let state = self.node_mut(id);
         state.up = false;
         state.confirmed = left.image;
@@ -206,6 +208,17 @@ impl World {
         let back = self.now.plus(downtime.unwrap_or_else(drawn));
         if !self.healed {
             self.queue.push(back, SimEvent::Start { node: id, start });
+        }
+    }
+
+    /// Restarts a node with the next versions, or with its former ones. The manual allows the latter while the
+    /// group has not changed to the next ones.
+    pub(crate) fn change_version(&mut self, id: NodeId, upgraded: bool, downtime: u64) {
+        let mut statuses = self.nodes.values().filter_map(|node| node.status.as_ref());
+        let is_allowed = upgraded || statuses.all(|it| it.configuration.schema_version() == 0);
+        // A node that cannot be restarted now is upgraded when the faults end.
+        if is_allowed && self.crash(id, Some(downtime)) {
+            self.machine(id).past.upgraded = upgraded;
         }
     }
 

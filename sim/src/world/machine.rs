@@ -39,6 +39,8 @@ pub(crate) struct Machine {
     pub(crate) elections: u64,
     /// The number of the last step in which the node stored, committed or delivered something new.
     pub(crate) progress: u64,
+    /// The latest tick in which the node has sent a message that arrived.
+    pub(super) arrived: u64,
 }
 
 /// An input that has reached a node.
@@ -77,6 +79,7 @@ impl Machine {
             mixed_steps: 0,
             elections: 0,
             progress: 0,
+            arrived: 0,
         }
     }
 
@@ -84,6 +87,7 @@ impl Machine {
     pub(crate) fn run(&mut self, now: SimTime, node: Node) {
         self.node = Some(node);
         self.starts += 1;
+        self.arrived = 0;
         self.clock.skip(now);
         self.wake = None;
     }

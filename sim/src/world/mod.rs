@@ -4,6 +4,7 @@
 //! and a run passes them to it one after the other. Begin with [`World`], then read how a node
 //! takes a step (`step`) and how it starts and crashes (`lifecycle`).
 
+mod applied;
 mod clock;
 mod counts;
 mod cuts;
@@ -16,7 +17,9 @@ mod link;
 mod machine;
 mod members;
 mod network;
+mod outputs;
 mod panics;
+mod promises;
 mod quorum;
 mod recorder;
 mod records;
@@ -27,6 +30,7 @@ mod step;
 mod trace_hash;
 mod writes;
 
+pub(crate) use applied::AppliedEntry;
 pub(crate) use clock::{Clock, FASTEST, NOMINAL};
 pub use counts::Counts;
 pub(crate) use events::{Requester, SimEvent};
@@ -35,6 +39,7 @@ pub(crate) use external_store::ExternalStore;
 pub(crate) use fault::{FaultEffect, GroupRequest, PauseKind, ScheduledFault};
 pub(crate) use link::{Endpoint, Link};
 pub(crate) use panics::catch_panic;
+pub(crate) use promises::PROMISE;
 pub(crate) use quorum::FEWEST_VOTERS;
 pub(crate) use recorder::Recorder;
 #[cfg(test)]

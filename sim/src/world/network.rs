@@ -109,10 +109,10 @@ impl Network {
         link: Link,
         (kind, bytes): (&'static str, &[u8]),
     ) {
-        let Some(state) = self.links.get_mut(&link) else { return };
-        if plan.rate(Fault::Replay) == 0 {
+        if self.healed || plan.rate(Fault::Replay) == 0 {
             return;
         }
+        let Some(state) = self.links.get_mut(&link) else { return };
         let (run, position) = ((state.sent - 1) / RUN, (state.sent - 1) % RUN);
         if position == 0 {
             let place = draws.between(0, RUNS - 1, Stream::KeptMessage, link.key(), run);
@@ -124,7 +124,7 @@ impl Network {
             }
         }
         state.sample[state.last_run].push(bytes.to_vec());
-        state.last_of_kind.insert(kind, bytes.to_vec());
+        bytes.clone_into(state.last_of_kind.entry(kind).or_default());
     }
 
     /// Returns messages that were sent on a link: some runs of consecutive messages from all times, and

@@ -42,7 +42,10 @@ impl World {
             let leaving = remaining.clone().filter(|peer| leaving.contains(&peer.id)).count();
             let knobs = &self.plan.knobs;
             let loses_silent = knobs.demote_after.or(knobs.remove_after).is_some();
-            let demoted = usize::from(loses_silent && voters.len() > 3);
+            let demoted = usize::from(
+                loses_silent
+                    && voters.len() as u64 > self.plan.options.min_voters.unwrap_or(FEWEST_VOTERS),
+            );
             let (remaining, all) = (remaining.count(), voters.len() + promoted);
             let gone = leaving + demoted;
             all == 0 || remaining.saturating_sub(gone) > all.saturating_sub(gone) / 2

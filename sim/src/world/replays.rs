@@ -56,7 +56,16 @@ impl World {
 
 impl Message {
     fn replayed(from: NodeId, to: NodeId, bytes: Vec<u8>) -> Self {
-        Self { from, to, bytes, sent_during_faults: true, damaged: false, exchanged: 1, sent: 0 }
+        Self {
+            from,
+            to,
+            bytes,
+            sent_during_faults: true,
+            damaged: false,
+            exchanged: 1,
+            sent: 0,
+            tick: None,
+        }
     }
 }
 

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use hamok::{
-    Envelope, Event, Input, Node, NodeId, Outcome, Reply, Request, Role, Status, Stored, join,
+    AdminRequest, Envelope, Event, Input, Node, NodeId, Outcome, Reply, Request, Role, Status,
+    Stored,
 };
 
+use super::applied::AppliedLog;
 use super::clock::Clock;
 use super::counts::Counts;
 use super::events::{EventQueue, Message, Requester, SimEvent};
@@ -18,14 +20,23 @@ use super::panics::catch_panic;
 use super::recorder::Recorder;
 use super::steady_load::SteadyLoad;
 use super::trace_hash::TraceHash;
-use crate::coverage::Observer;
-use crate::observation::{Checker, Invariant, NodeState, Violation};
+use crate::coverage::{Observer, Usage};
+use crate::observation::{Checker, Invariant, NodeState, Subject, Violation};
 use crate::recording::Place;
-use crate::setup::{Draws, Fault, Moment, PastRuns, Plan, SimTime, request_of};
+use crate::setup::{Draws, Fault, Moment, Options, PastRuns, Plan, SimTime};
 
 /// The state of the world.
 pub(crate) struct World {
     pub(crate) plan: Plan,
+    /// The options of the plan. They only apply if the workload uses them.
+    pub(crate) options: Options,
+    pub(crate) usage: Usage,
+    /// Only kept in runs with a model.
+    pub(crate) applied: AppliedLog,
+    /// The number of messages that were sent during the faults and have arrived afterwards.
+    pub(crate) late_messages: u64,
+    /// Whether nodes may detect the end of a process, rightly or wrongly.
+    pub(crate) reports_ends: bool,
     pub(crate) draws: Draws,
     pub(crate) now: SimTime,
     pub(crate) queue: EventQueue,
@@ -34,6 +45,8 @@ pub(crate) struct World {
     /// What checkers see of each node.
     pub(crate) nodes: BTreeMap<NodeId, NodeState>,
     pub(crate) checkers: Vec<Box<dyn Checker>>,
+    /// The subject of each checker.
+    pub(super) subjects: Vec<Subject>,
     pub(crate) trace: TraceHash,
     /// Only set if the run is shown.
     pub(crate) recorder: Option<Recorder>,
@@ -95,8 +108,8 @@ pub(crate) enum StopReason {
 
 impl World {
     /// Returns a world in which no node has started.
-    pub(crate) fn new(plan: Plan, draws: Draws, checkers: Vec<Box<dyn Checker>>) -> Self {
-        let now = SimTime::ZERO;
+    pub(crate) fn new(mut plan: Plan, draws: Draws, checkers: Vec<Box<dyn Checker>>) -> Self {
+        let (now, options) = (SimTime::ZERO, std::mem::take(&mut plan.options));
         let clock = Clock::new(now, plan.tick);
         let machines = plan.node_ids().map(|id| (id, Machine::new(clock.clone()))).collect();
         let nodes = plan.node_ids().map(|id| {
@@ -107,12 +120,18 @@ impl World {
         let nodes = nodes.collect();
         Self {
             plan,
+            options,
+            usage: Usage::default(),
+            applied: AppliedLog::default(),
+            late_messages: 0,
+            reports_ends: true,
             draws,
             now,
             queue: EventQueue::default(),
             network: Network::default(),
             machines,
             nodes,
+            subjects: checkers.iter().map(|checker| checker.subject()).collect(),
             checkers,
             trace: TraceHash::new(),
             recorder: None,
@@ -192,6 +211,7 @@ impl World {
             recorder.send_envelope(from, envelope, &delivery);
         }
         let (exchanged, sent) = (self.exchanged + 1, self.counts.steps);
+        let tick = Some(self.nodes[&from].ticks);
         let message = |bytes, damaged| Message {
             from,
             to,
@@ -200,6 +220,7 @@ impl World {
             damaged,
             exchanged,
             sent,
+            tick,
         };
         if let Some((after, forged)) = self.network.forge(&self.plan, &self.draws, link, &bytes) {
             self.counts.count_fault(Fault::Forge);
@@ -252,7 +273,7 @@ impl World {
 
     /// A message arrives at a node.
     pub(crate) fn deliver(&mut self, message: &Message) {
-        let Message { from, to, ref bytes, damaged, sent_during_faults, exchanged, sent } =
+        let Message { from, to, ref bytes, damaged, sent_during_faults, exchanged, sent, tick } =
             *message;
         let link = Link::new(Endpoint::node(from), Endpoint::node(to));
         if self.network.is_cut(link) || self.machine(to).node.is_none() {
@@ -269,6 +290,8 @@ impl World {
             Ok(Ok(envelope)) if sent_during_faults && self.healed && moves_leader(&envelope) => {}
             Ok(Ok(envelope)) => {
                 self.counts.delivered += 1;
+                self.late_messages += u64::from(sent_during_faults && self.healed);
+                self.on_arrival(&envelope, tick);
                 let is_stuck = self.machine(to).progress < sent;
                 let exchanged = if is_stuck { exchanged } else { 0 };
                 self.sent = (sent > 0).then_some(sent);
@@ -311,9 +334,17 @@ impl World {
         if machine.node.is_none() {
             return false;
         }
-        let joins = request == request_of(join(true));
+        let name = match request.administration() {
+            Some(AdminRequest::Change(_)) => "change_members",
+            Some(AdminRequest::Join { .. }) => "join",
+            Some(AdminRequest::Leave) => "leave",
+            Some(AdminRequest::Transfer(_)) => "transfer_leadership",
+            Some(_) | None => "stop",
+        };
+        let joins = name == "join";
         let id = machine.add_request(if joins { Requester::AdminJoin } else { Requester::Admin });
         self.counts.requests += 1;
+        self.usage.count_uses(&[("hamok", name)], if name == "stop" { "EO" } else { "AD" });
         self.group.on_request(node, id);
         self.feed(node, Input::Request(id, request));
         true

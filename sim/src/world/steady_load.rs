@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Map, NodeId, Outcome, Reply, Unknown};
+use hamok::{Map, NodeId, Outcome, Reply, Ticks, Unknown};
 
 use super::events::{Requester, SimEvent};
 use crate::observation::LoadResult;
@@ -20,6 +20,10 @@ pub(crate) struct SteadyLoad {
     /// The writes without a reply: the times when they were sent.
     pending: BTreeMap<u64, SimTime>,
     is_stopped: bool,
+    /// The timeout of the calls, if every second one is a read.
+    mixed: Option<Ticks>,
+    nodes: Vec<NodeId>,
+    has_met_snapshot: bool,
     /// Earlier writes, and the time until then, do not count.
     measured_from: SimTime,
     result: LoadResult,
@@ -34,6 +38,7 @@ impl SteadyLoad {
         nodes: &[NodeId],
         concurrent: u64,
     ) -> Vec<(SimTime, SimEvent)> {
+        self.nodes = nodes.to_vec();
         self.writers = concurrent * nodes.len() as u64;
         let nodes = (0..concurrent).flat_map(|_| nodes);
         nodes.map(|&node| self.write(node, now)).collect()
@@ -43,9 +48,30 @@ impl SteadyLoad {
         self.sent += 1;
         let number = self.sent;
         self.pending.insert(number, at);
-        let request = Box::new(request_of(WRITTEN.set(0, number)));
+        let request = Box::new(request_of(match self.mixed {
+            Some(timeout) if (number / self.writers).is_multiple_of(2) => {
+                WRITTEN.read(0).with_timeout(timeout)
+            }
+            Some(timeout) => WRITTEN.set(0, number).with_timeout(timeout),
+            None => WRITTEN.set(0, number),
+        }));
         let requester = Requester::SteadyLoad { number };
         (at, SimEvent::Request { node, requester, request })
+    }
+
+    /// Replaces half of the writes by reads. Both must complete within this time.
+    pub(crate) fn add_reads(&mut self, timeout: Ticks) {
+        self.mixed = Some(timeout);
+    }
+
+    pub(super) fn on_snapshot(&mut self, receiver: NodeId) {
+        self.has_met_snapshot |= self.nodes.contains(&receiver);
+    }
+
+    /// Whether a node with load has needed a snapshot. Its calls wait for all chunks, which no bound covers.
+    /// Another checker decides whether the snapshot was needless.
+    pub(crate) fn has_met_snapshot(&self) -> bool {
+        self.has_met_snapshot
     }
 
     /// Begins a new result.

@@ -14,11 +14,13 @@ use crate::setup::SimTime;
 /// the platform.
 pub(crate) struct TraceHash {
     hash: Xxh3,
+    /// What is not hashed yet. Many small updates would be slower.
+    buffer: Vec<u8>,
 }
 
 impl TraceHash {
     pub(crate) fn new() -> Self {
-        Self { hash: Xxh3::new() }
+        Self { hash: Xxh3::new(), buffer: Vec::new() }
     }
 
     /// An input of a node. The bytes of an envelope were hashed when it was sent; here its sender
@@ -52,6 +54,10 @@ impl TraceHash {
     pub(crate) fn state(&mut self, status: &Status) {
         let Status { term, committed, applied, last, durable, digest, .. } = status;
         (12_u8, term, committed, applied, last, durable, digest, status.idle_ticks).hash(self);
+        if self.buffer.len() > 2_000 {
+            self.hash.update(&self.buffer);
+            self.buffer.clear();
+        }
     }
 
     /// The hash of everything so far.
@@ -61,8 +67,9 @@ impl TraceHash {
 }
 
 impl Hasher for TraceHash {
+    #[inline]
     fn write(&mut self, bytes: &[u8]) {
-        self.hash.update(bytes);
+        self.buffer.extend_from_slice(bytes);
     }
 
     fn write_u16(&mut self, number: u16) {
@@ -82,6 +89,8 @@ impl Hasher for TraceHash {
     }
 
     fn finish(&self) -> u64 {
-        self.hash.digest()
+        let mut hash = self.hash.clone();
+        hash.update(&self.buffer);
+        hash.digest()
     }
 }

@@ -5,14 +5,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use xxhash_rust::xxh3::xxh3_64;
+use tempfile::TempDir;
 
+use super::child;
 use super::mutant::{Edit, Mutant};
 use super::planting::{Misplaced, add_switch, plant};
 use crate::command::output::Error;
 
 /// Returns the root of the workspace from which this program was built.
-pub(super) fn source_tree() -> Result<PathBuf, Error> {
+pub(crate) fn source_tree() -> Result<PathBuf, Error> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
     let root = root.filter(|root| root.join("sim/mutants").is_dir() && root.join(LIBRARY).exists());
     root.map(Path::to_owned).ok_or_else(|| {
@@ -22,12 +23,11 @@ pub(super) fn source_tree() -> Result<PathBuf, Error> {
     })
 }
 
-/// Returns the default folder for the copy. Each source tree has its own.
-pub(super) fn default_folder(root: &Path) -> PathBuf {
-    #[expect(clippy::disallowed_methods, reason = "the place of the copy has no effect on results")]
-    let folder = std::env::temp_dir();
-    let hash = xxh3_64(root.as_os_str().as_encoded_bytes());
-    folder.join(format!("hamok-sim-power-{hash:016x}"))
+/// Creates a folder that is removed when it is dropped, also after an interruption.
+pub(super) fn temporary_folder() -> Result<TempDir, Error> {
+    child::catch_signals()?;
+    TempDir::with_prefix("hamok-sim-power-")
+        .map_err(|error| Error::internal(&"a temporary folder", &error))
 }
 
 /// Applies the bugs to the sources of the library. Returns the changed files, by path relative to
@@ -67,6 +67,7 @@ pub(super) fn build(
     folder: &Path,
     sources: &BTreeMap<PathBuf, String>,
 ) -> Result<PathBuf, Error> {
+    let folder = &std::path::absolute(folder).map_err(|error| Error::file(folder, &error))?;
     if folder.starts_with(root) {
         return Err(Error::file(folder, &"the copy must be outside the source tree"));
     }
@@ -75,14 +76,13 @@ pub(super) fn build(
     eprintln!("note: building the planted bugs in {}", folder.display());
     let mut command = Command::new("cargo");
     command.args(["build", "--quiet", "--release", "--package", "hamok-sim", "--target-dir"]);
-    let status = command.arg(&target).current_dir(folder).status();
-    match status.map_err(|error| Error::internal(&"cargo", &error))? {
-        status if status.success() => {
-            let program = format!("release/hamok-sim{}", std::env::consts::EXE_SUFFIX);
-            Ok(target.join(program))
-        }
-        _ => Err(Error::internal(&folder.display(), &"a planted bug does not compile")),
+    // The temporary files of the linker are removed with the folder, too.
+    let ended =
+        child::run(command.arg(&target).current_dir(folder).env("TMPDIR", folder), u64::MAX)?;
+    if ended.status.is_some_and(|status| status.success()) {
+        return Ok(target.join(format!("release/hamok-sim{}", std::env::consts::EXE_SUFFIX)));
     }
+    Err(Error::internal(&"a planted bug does not compile", &ended.errors))
 }
 
 /// Copies a folder of the source tree, without build results and hidden files. Files that are equal

@@ -7,9 +7,9 @@ use std::time::Duration;
 use hamok_sim::Exploration;
 use serde_json::Value;
 
-use super::copy;
 use super::measurement::Time;
 use super::mutant::{Mutant, select};
+use super::{child, copy};
 use crate::command::arguments::micros;
 use crate::command::output::{Error, Exit, print};
 
@@ -25,7 +25,8 @@ pub(crate) fn explore(
     let mutants = Mutant::read_all(&folder)?;
     let selected = select(&folder, &mutants, bugs)?;
     let sources = copy::planted_sources(&root, &mutants)?;
-    let program = copy::build(&root, &copy::default_folder(&root), &sources)?;
+    let temporary = copy::temporary_folder()?;
+    let program = copy::build(&root, temporary.path(), &sources)?;
     let mut line = exploration.command_line().replacen("hamok-sim ", "", 1);
     line.push_str(" --format json");
     line.extend(limit.map(|limit| format!(" --for {}us", micros(limit))));
@@ -54,12 +55,9 @@ pub(crate) fn explore(
 fn run(program: &Path, bug: &str, line: &str) -> Result<Value, Error> {
     let failed = |reason: &dyn std::fmt::Display| Error::internal(&program.display(), reason);
     let mut command = Command::new(program);
-    let output = command.env("HAMOK_PLANTED", bug).args(line.split(' ')).output();
-    let output = output.map_err(|error| failed(&error))?;
-    serde_json::from_slice(&output.stdout).map_err(|error| {
-        let errors = String::from_utf8_lossy(&output.stderr);
-        failed(&format!("`{line}` with bug {bug:?}: {error}\n{errors}"))
-    })
+    let ended = child::run(command.env("HAMOK_PLANTED", bug).args(line.split(' ')), u64::MAX)?;
+    serde_json::from_str(&ended.output)
+        .map_err(|error| failed(&format!("`{line}` with bug {bug:?}: {error}\n{}", ended.errors)))
 }
 
 fn describe(mutant: &Mutant, result: &Value) -> String {

@@ -1,6 +1,7 @@
 //! Measures what the simulator can detect: plants known bugs in a copy of the library, and runs
 //! seeds until a checker objects to each.
 
+mod child;
 mod copy;
 mod exploration;
 mod measurement;
@@ -16,14 +17,15 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use hamok_sim::reports::Format;
-use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
+use rayon::iter::{IndexedParallelIterator, IntoParallelRefIterator, ParallelIterator};
 
+pub(super) use self::copy::source_tree;
 pub(super) use self::exploration::explore;
 use self::measurement::Measurement;
 use self::mutant::Mutant;
 use self::results::Results;
 use self::trial::{BrokenControl, Trials};
-use super::arguments::PowerArguments;
+use super::arguments::{PowerArguments, micros};
 use super::output::{Error, Exit, print};
 
 pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
@@ -38,16 +40,16 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
         _ => mutant::select(folder, &mutants, &arguments.bugs)?,
     };
     let sources = copy::planted_sources(&root, &mutants)?;
-    let copied = arguments.dir.clone().unwrap_or_else(|| copy::default_folder(&root));
-    let program = copy::build(&root, &copied, &sources)?;
-    let line = arguments.settings.settings().command_line(0);
+    let temporary = copy::temporary_folder()?;
+    let copied = arguments.dir.as_deref().unwrap_or(temporary.path());
     let trials = Trials {
-        program: &program,
+        program: &copy::build(&root, copied, &sources)?,
         failures: &copied.join("failures"),
-        seeds: arguments.seeds,
+        seeds: arguments.first_seed..arguments.first_seed.saturating_add(arguments.seeds),
         detections: arguments.detections,
         shrink_steps: arguments.shrinking.shrink_steps,
-        settings: line.trim_start_matches("hamok-sim run --seed 0"),
+        limit: (micros(arguments.time_limit), LONGEST_RUN),
+        settings: &settings(arguments),
     };
     let writing = Mutex::new(());
     let done = |mutant: &Mutant, measurement: &Measurement| {
@@ -68,6 +70,20 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
     print_results(arguments, folder, &selected, &results)?;
     let survived = selected.iter().any(|mutant| table::survived(mutant, &results));
     Ok(if survived { Exit::Survived } else { Exit::Pass })
+}
+
+/// A run hangs if it takes longer, in microseconds.
+const LONGEST_RUN: u64 = 120_000_000;
+
+/// Returns the options of the simulator for each profile.
+fn settings(arguments: &PowerArguments) -> Vec<String> {
+    let mut settings = arguments.settings.settings();
+    let single = arguments.profiles.is_empty().then_some(settings.profile);
+    let options = |profile| {
+        settings.profile = profile;
+        settings.command_line(0).replacen("hamok-sim run --seed 0", "", 1)
+    };
+    arguments.profiles.iter().copied().chain(single).map(options).collect()
 }
 
 fn print_results(
@@ -96,7 +112,7 @@ fn try_all(
     jobs: Option<usize>,
     done: &(dyn Fn(&Mutant, &Measurement) -> Result<(), Error> + Sync),
 ) -> Result<Result<Results, BrokenControl>, Error> {
-    if let Some(broken) = trials.control(0..trials.seeds.min(trial::CONTROLS))? {
+    if let Some(broken) = trials.first_control()? {
         return Ok(Err(broken));
     }
     let threads = rayon::ThreadPoolBuilder::new().num_threads(jobs.unwrap_or(0)).build();
@@ -110,7 +126,7 @@ fn try_all(
     };
     let written: Vec<&&Mutant> = mutants.iter().filter(|it| !it.edits.is_empty()).collect();
     let measured: Result<Vec<_>, Error> =
-        threads.install(|| written.par_iter().map(measure).collect());
+        threads.install(|| written.par_iter().with_max_len(1).map(measure).collect());
     Ok(measured?.into_iter().collect())
 }
 

@@ -4,26 +4,29 @@ use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::child;
 use super::measurement::{Detection, Measurement, Smallest};
 use super::mutant::Mutant;
 use crate::command::output::Error;
 
 /// The simulator that contains the planted bugs, and the runs to make.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct Trials<'a> {
     pub(super) program: &'a Path,
     /// The folder for the files about failing runs.
     pub(super) failures: &'a Path,
-    /// The maximum number of seeds for each bug, from 0 on.
-    pub(super) seeds: u64,
+    /// The seeds for each bug and profile.
+    pub(super) seeds: Range<u64>,
+    /// The microseconds in which runs of a bug start, and those that the last one may take in addition.
+    pub(super) limit: (u64, u64),
     /// The number of detections after which a bug needs no more seeds.
     pub(super) detections: u64,
     /// The number of steps in the search for a smaller run after the first detection.
     pub(super) shrink_steps: u64,
-    /// The options for the settings of the runs.
-    pub(super) settings: &'a str,
+    /// The options for the settings of the runs, for each profile.
+    pub(super) settings: &'a [String],
 }
 
 /// A run that violates an invariant without any planted bug.
@@ -41,9 +44,15 @@ struct Failure {
 }
 
 impl Trials<'_> {
-    /// Runs the seeds without a bug. Returns the first violation.
-    pub(super) fn control(&self, seeds: Range<u64>) -> Result<Option<BrokenControl>, Error> {
-        let report = self.run("", seeds, 0)?;
+    /// Runs the first seeds of each profile without a bug. Returns the first violation.
+    pub(super) fn first_control(&self) -> Result<Option<BrokenControl>, Error> {
+        let seeds = self.seeds.start..self.seeds.end.min(self.seeds.start.saturating_add(CONTROLS));
+        let control = |settings: &String| self.control(settings, seeds.clone()).transpose();
+        self.settings.iter().find_map(control).transpose()
+    }
+
+    fn control(&self, settings: &str, seeds: Range<u64>) -> Result<Option<BrokenControl>, Error> {
+        let report = self.run(("", settings), seeds, 0, self.limit.0)?;
         let broken = |Failure { seed, text, .. }| BrokenControl { seed, text };
         Ok(Failure::first(&report).map(broken))
     }
@@ -53,48 +62,58 @@ impl Trials<'_> {
         &self,
         mutant: &Mutant,
     ) -> Result<Result<Measurement, BrokenControl>, Error> {
-        let (mut next, mut run, mut smallest) = (0, 0, None);
+        let (mut run, mut smallest, mut left) = (0, None, self.limit.0);
         let mut detections = Vec::new();
-        while next < self.seeds && (detections.len() as u64) < self.detections {
-            let shrink_steps = if detections.is_empty() { self.shrink_steps } else { 0 };
-            let report = self.run(&mutant.id, next..self.seeds, shrink_steps)?;
-            let count = |name: &str| report[name].as_u64().unwrap_or_default();
-            run += count("seeds");
-            let Some(Failure { seed, code, .. }) = Failure::first(&report) else { break };
-            if seed >= CONTROLS
-                && let Some(broken) = self.control(seed..seed + 1)?
-            {
-                return Ok(Err(broken));
+        for settings in self.settings {
+            let mut seeds = self.seeds.clone();
+            while !seeds.is_empty() && (detections.len() as u64) < self.detections && left > 0 {
+                let shrink_steps = if detections.is_empty() { self.shrink_steps } else { 0 };
+                let report = self.run((&mutant.id, settings), seeds.clone(), shrink_steps, left)?;
+                let count = |name: &str| report[name].as_u64().unwrap_or_default();
+                let (simulated, real) = (count("simulated_micros"), count("wall_micros"));
+                (run, left) = (run + count("seeds"), left.saturating_sub(real));
+                let Some(Failure { seed, code, .. }) = Failure::first(&report) else { break };
+                if let Some(broken) = self.control(settings, seed..seed + 1)? {
+                    return Ok(Err(broken));
+                }
+                smallest =
+                    smallest.or(serde_json::from_value::<Smallest>(report["smaller"].clone()).ok());
+                detections.push(Detection { code, seeds: count("seeds"), simulated, real });
+                seeds.start = seed + 1;
             }
-            smallest =
-                smallest.or(serde_json::from_value::<Smallest>(report["smaller"].clone()).ok());
-            let (simulated, real) = (count("simulated_micros"), count("wall_micros"));
-            detections.push(Detection { code, seeds: count("seeds"), simulated, real });
-            next = seed + 1;
         }
         Ok(Ok(Measurement::new(run, &detections, smallest)))
     }
 
-    /// Runs seeds up to the first failing one, with a bug, or without one if `bug` is empty.
-    /// Returns the result of the simulator.
-    fn run(&self, bug: &str, seeds: Range<u64>, shrink_steps: u64) -> Result<Value, Error> {
+    /// Runs seeds up to the first failing one, with a bug, or without one if `bug` is empty. Returns the
+    /// result of the simulator. If it hangs or crashes, that counts as a violation in the last seed.
+    fn run(
+        &self,
+        (bug, settings): (&str, &str),
+        Range { start, end }: Range<u64>,
+        shrink_steps: u64,
+        limit: u64,
+    ) -> Result<Value, Error> {
         let swarm = format!(
-            "swarm --seeds {}..{} --jobs 1 --fail-fast --shrink-steps {shrink_steps} --format json",
-            seeds.start, seeds.end
+            "swarm --seeds {start}..{end} --for {limit}us --jobs 1 --fail-fast --format json \
+             --shrink-steps {shrink_steps} {settings}"
         );
         let mut program = Command::new(self.program);
-        program.env("HAMOK_PLANTED", bug).args(swarm.split(' '));
-        program.args(self.settings.split_whitespace()).arg("--out");
-        let output = program.arg(self.failures.join(if bug.is_empty() { "control" } else { bug }));
-        let output = output.output().map_err(|error| self.failed(&error))?;
-        serde_json::from_slice(&output.stdout).map_err(|error| {
-            let errors = String::from_utf8_lossy(&output.stderr);
-            self.failed(&format!("`{swarm}` with bug {bug:?}: {error}\n{errors}"))
-        })
-    }
-
-    fn failed(&self, reason: &dyn std::fmt::Display) -> Error {
-        Error::internal(&self.program.display(), reason)
+        program.env("HAMOK_PLANTED", bug).args(swarm.split_whitespace()).arg("--out");
+        program.arg(self.failures.join(if bug.is_empty() { "control" } else { bug }));
+        let ended = child::run(&mut program, limit.saturating_add(self.limit.1))?;
+        let code = match (serde_json::from_str(&ended.output), ended.status.map(|it| it.code())) {
+            (Ok(report), _) => return Ok(report),
+            (Err(_), None) => "hang",
+            (Err(_), Some(None | Some(101))) => "crash",
+            (Err(error), Some(_)) => {
+                let reason = format!("`{swarm}` with bug {bug:?}: {error}\n{}", ended.errors);
+                return Err(Error::internal(&self.program.display(), &reason));
+            }
+        };
+        let failure =
+            json!({ "seed": end - 1, "code": code, "text": format!("{code}: {}", ended.errors) });
+        Ok(json!({ "seeds": end - start, "wall_micros": ended.micros, "violations": [failure] }))
     }
 }
 
@@ -115,13 +134,48 @@ impl Failure {
 }
 
 /// The first seeds must pass without a planted bug before any is tried.
-pub(super) const CONTROLS: u64 = 50;
+const CONTROLS: u64 = 50;
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    /// Measures a bug with a shell script in the place of the simulator.
+    #[cfg(unix)]
+    fn measure(script: &str) -> Measurement {
+        let folder = tempfile::tempdir().expect("it can be created");
+        let program = folder.path().join("simulator");
+        // Written by another process, so that no child of another test inherits the open file.
+        let text = format!("#!/bin/sh\n[ -z $HAMOK_PLANTED ] || {script}\necho '{{\"seeds\": 5}}'");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", r#"printf %s "$1" >"$0"; chmod +x "$0""#]).arg(&program).arg(text);
+        assert!(shell.status().is_ok_and(|status| status.success()));
+        let trials = Trials {
+            program: &program,
+            failures: folder.path(),
+            seeds: 7..12,
+            limit: (2_000_000, 0),
+            detections: 1,
+            shrink_steps: 0,
+            settings: &["--profile calm".into(), "--profile storm".into()],
+        };
+        let text = "X1: a\nHarm: b\nBreaks: SM\nNeeds: c\n\n--- src/a.rs\n-a\n+b\n";
+        let mutant = Mutant::parse(Path::new("X1.diff"), text).expect("it is valid");
+        trials.measure(&mutant).expect("it runs").expect("the control passes")
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_bug_that_hangs_is_detected() {
+        assert_eq!(measure("sleep 60").codes(), "hang");
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn each_profile_begins_with_the_first_seed() {
+        let measured = measure(r#"case "$*" in *7..12*storm*) kill -9 $$;; esac"#);
+        assert_eq!((measured.codes().as_str(), measured.seeds), ("crash", 10));
+    }
 
     #[test]
     fn the_first_failure_is_a_violation_or_a_difference() {

@@ -1,0 +1,34 @@
+//! The committed configurations.
+
+use hamok::{Configuration, Index, MemberRole, Peer};
+
+use crate::observation::{Cluster, Step};
+
+#[derive(Debug, Default)]
+pub(super) struct CommittedMembers {
+    committed: Index,
+    all: Vec<(Index, Configuration)>,
+}
+
+impl CommittedMembers {
+    pub(super) fn update(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) {
+        while self.committed < step.after.committed {
+            self.committed = self.committed.next();
+            let logs = [&cluster.node(step.node).issued].into_iter().chain(step.replaced);
+            let entry = logs.filter_map(|log| log.entry(self.committed)).next();
+            let configuration = entry.and_then(hamok::Entry::configuration);
+            self.all.extend(configuration.map(|it| (self.committed, it.clone())));
+        }
+    }
+
+    /// Returns the configuration at an index, if the index is committed.
+    pub(super) fn at(&self, index: Index) -> Option<&Configuration> {
+        let found = self.all.iter().rfind(|(at, _)| *at <= index && index <= self.committed);
+        found.map(|(_, configuration)| configuration)
+    }
+
+    /// Returns the last role that an incarnation has had.
+    pub(super) fn last_role(&self, peer: Peer) -> Option<MemberRole> {
+        self.all.iter().rev().find_map(|(_, it)| it.member(peer)).map(|member| member.role)
+    }
+}

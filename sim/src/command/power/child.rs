@@ -1,0 +1,72 @@
+//! Runs other programs, so that none outlasts its time or an interruption.
+
+use std::fs::File;
+use std::io::{self, Seek};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use hamok_sim::Stopwatch;
+
+use crate::command::output::{Error, RealTime};
+
+/// How a program has ended.
+pub(super) struct Ended {
+    /// `None` if it was killed at its time limit.
+    pub(super) status: Option<ExitStatus>,
+    pub(super) output: String,
+    pub(super) errors: String,
+    pub(super) micros: u64,
+}
+
+static IS_INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+
+/// From now on, a signal lets [`run`] fail, so that its callers can remove their files.
+pub(super) fn catch_signals() -> Result<(), Error> {
+    let mut signals = signal_hook::consts::TERM_SIGNALS.to_vec();
+    #[cfg(unix)]
+    signals.push(signal_hook::consts::SIGHUP);
+    let register = |signal| signal_hook::flag::register(signal, IS_INTERRUPTED.clone()).map(drop);
+    signals.into_iter().try_for_each(register).map_err(|error| Error::internal(&"signals", &error))
+}
+
+/// Runs a program for at most `limit` microseconds.
+pub(super) fn run(command: &mut Command, limit: u64) -> Result<Ended, Error> {
+    let ended = wait(command, limit);
+    if IS_INTERRUPTED.load(Ordering::Relaxed) {
+        return Err(Error::interrupted());
+    }
+    ended.map_err(|error| Error::internal(&command.get_program().display(), &error))
+}
+
+fn wait(command: &mut Command, limit: u64) -> io::Result<Ended> {
+    let (output, errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
+    #[cfg(unix)]
+    std::os::unix::process::CommandExt::process_group(command, 0);
+    command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(errors.try_clone()?);
+    let (mut child, time) = (command.spawn()?, RealTime::start());
+    let status = loop {
+        if let Some(status) = child.try_wait()? {
+            break Some(status);
+        }
+        if time.micros() > limit || IS_INTERRUPTED.load(Ordering::Relaxed) {
+            kill(&mut child)?;
+            break None;
+        }
+        #[expect(clippy::disallowed_methods, reason = "it waits for another program")]
+        std::thread::sleep(Duration::from_millis(5));
+    };
+    let read = |mut file: File| file.rewind().and_then(|()| io::read_to_string(file));
+    Ok(Ended { status, output: read(output)?, errors: read(errors)?, micros: time.micros() })
+}
+
+/// Kills a program and those that it has started.
+fn kill(child: &mut Child) -> io::Result<()> {
+    #[cfg(unix)]
+    {
+        use rustix::process::{Pid, Signal, kill_process_group};
+        kill_process_group(Pid::from_child(child), Signal::KILL)?;
+    }
+    child.kill().and_then(|()| child.wait()).map(drop)
+}

@@ -1,0 +1,47 @@
+//! Parses the values of arguments.
+
+use std::ops::Range;
+use std::time::Duration;
+
+pub(super) fn number(text: &str) -> Result<u64, String> {
+    let parsed = match text.strip_prefix("0x") {
+        Some(digits) => u64::from_str_radix(digits, 16),
+        None => text.parse(),
+    };
+    parsed.map_err(|error| format!("{error}; use a decimal number, or 0x and hexadecimal digits"))
+}
+
+pub(super) fn seeds(text: &str) -> Result<Range<u64>, String> {
+    let range = match text.split_once("..") {
+        Some((first, end)) => number(first)?..number(end)?,
+        None => 0..number(text)?,
+    };
+    if range.is_empty() { Err("the range is empty".to_owned()) } else { Ok(range) }
+}
+
+pub(super) fn shard(text: &str) -> Result<(u64, u64), String> {
+    let (part, parts) = text.split_once('/').ok_or("use K/N, such as 2/8")?;
+    let (part, parts) = (number(part)?, number(parts)?);
+    if (1..=parts).contains(&part) {
+        Ok((part - 1, parts))
+    } else {
+        Err(format!("part {part} of {parts} does not exist"))
+    }
+}
+
+pub(super) fn duration(text: &str) -> Result<Duration, String> {
+    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    let (count, unit) = text.split_at(digits);
+    let count: u64 =
+        count.parse().map_err(|_| "use a number and a unit, such as 90s".to_owned())?;
+    let micros = match unit {
+        "us" => 1,
+        "ms" => 1_000,
+        "" | "s" => 1_000_000,
+        "m" => 60_000_000,
+        "h" => 3_600_000_000,
+        _ => return Err(format!("unknown unit {unit:?}; use us, ms, s, m or h")),
+    };
+    let whole = count.checked_mul(micros).ok_or("the time is too long")?;
+    Ok(Duration::from_micros(whole))
+}

@@ -1,0 +1,103 @@
+//! The parts of a plan that only runs of the simulator's own clients use.
+
+use hamok::{Admission, Bootstrap, Config, NodeId, Priority, Ticks};
+use serde::{Deserialize, Serialize};
+
+use super::random::Rng;
+
+/// Further settings, faults and tasks of a run with [`Clients`](crate::Clients). The default has none.
+///
+/// Other workloads run without them, since an application relies on its own settings.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Options {
+    /// Tasks mix all calls with deadlines and owners, and a model predicts each result and event. They
+    /// replace the other tasks with deadlines and owners.
+    pub model: bool,
+    /// Tasks make bulk calls and rare calls on collections that no other task uses.
+    pub scripts: bool,
+    /// [`Config::max_keys`].
+    pub max_keys: u64,
+    /// [`Config::max_values`].
+    pub max_values: u64,
+    /// [`Config::min_voters`], unless it is the default.
+    pub min_voters: Option<u64>,
+    /// The queues of remote maps are short, and their calls are repeated late.
+    pub short_remote_queues: bool,
+    /// The only node that [`Admission::Only`] does not list.
+    pub stranger: Option<NodeId>,
+    /// The administrator admits each node: [`Admission::Manual`].
+    pub manual_admission: bool,
+    /// A node that joins as a learner.
+    pub learner: Option<NodeId>,
+    /// The nodes with even ids have a low priority.
+    pub low_priorities: bool,
+    /// Each start of a node has other metadata.
+    pub metadata: bool,
+    /// The administrator also removes learners and absent members, and all voters but one.
+    pub any_removal: bool,
+    /// Upgrades are undone while the group still has the old versions.
+    pub rollbacks: bool,
+    /// The rate of [`Fault::ClockJump`](crate::Fault::ClockJump) in a run with locks.
+    pub clock_jumps: u32,
+    /// The run ends with one ordinary fault, during which the group must serve reads and writes.
+    pub ordinary_fault: bool,
+}
+
+impl Options {
+    /// Draws the options of a run. `spare` is a node that joins later.
+    pub(super) fn drawn(spare: Option<NodeId>, rng: &mut Rng) -> Self {
+        let (tasks, admission) = (rng.between(0, 19), rng.between(0, 9));
+        let scripts = tasks >= 17;
+        // Calls of the other tasks have at most four items.
+        let [max_keys, max_values] =
+            [(); 2].map(|()| if scripts { *rng.pick(&[0, 4, 5, 7]) } else { 0 });
+        Self {
+            model: tasks < 6,
+            scripts,
+            max_keys,
+            max_values,
+            min_voters: *rng.pick(&[None, None, Some(2), Some(4), Some(5)]),
+            short_remote_queues: rng.chance(150_000),
+            stranger: spare.filter(|_| admission == 0),
+            manual_admission: admission == 1,
+            learner: spare.filter(|_| rng.chance(400_000)),
+            low_priorities: rng.chance(120_000),
+            metadata: admission >= 8,
+            any_removal: rng.chance(400_000),
+            rollbacks: rng.chance(500_000),
+            clock_jumps: *rng.pick(&[0, 20_000]),
+            ordinary_fault: rng.chance(300_000),
+        }
+    }
+
+    /// Changes the configuration of a node for its `start`-th start.
+    pub(super) fn apply_to(
+        &self,
+        config: &mut Config,
+        start: u64,
+        nodes: impl Iterator<Item = NodeId>,
+    ) {
+        (config.max_keys, config.max_values) = (self.max_keys, self.max_values);
+        config.min_voters = self.min_voters.unwrap_or(config.min_voters);
+        if self.short_remote_queues {
+            (config.remote_queue.operations, config.remote_queue.bytes) = (3, 2_000);
+            config.remote_retry = Ticks::new(5);
+        }
+        if let Some(stranger) = self.stranger {
+            config.admission = Admission::Only(nodes.filter(|id| *id != stranger).collect());
+        } else if self.manual_admission {
+            config.admission = Admission::Manual;
+        }
+        if let Bootstrap::Join { voter, .. } = &mut config.bootstrap {
+            *voter = self.learner != Some(config.id);
+        }
+        if self.low_priorities && config.id.get().is_multiple_of(2) {
+            config.priority = Priority::Low;
+        }
+        if self.metadata {
+            config.metadata = format!("{}:{start}", config.id).into_bytes().into();
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Applies the committed log to the model, and compares each entry with the events of a node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hamok::{EntryContent, Index, Lease, LeaseEvent, Sequence, SessionId};
+
+use super::state::{Answer, Changed, Effect, State};
+use super::timing::Timing;
+use super::views::same;
+use crate::coverage::Use;
+use crate::observation::Invariant;
+use crate::workload::context::Context;
+use crate::workload::instant::Instant;
+use crate::world::AppliedEntry;
+
+pub(in crate::workload) const PREDICTED: Invariant = Invariant::new(
+    "RF",
+    "results, events and local reads equal those of a model, and nothing is early or late",
+);
+
+#[derive(Default)]
+pub(super) struct Follower {
+    pub(super) state: State,
+    pub(super) timing: Timing,
+    pub(super) calls: BTreeMap<(SessionId, Sequence), SentCall>,
+    pub(super) expired: BTreeSet<SessionId>,
+    answered_below: BTreeMap<SessionId, Sequence>,
+    /// All leases, in order.
+    pub(super) leases: Vec<Lease>,
+}
+
+pub(super) struct SentCall {
+    pub(super) effect: Effect,
+    pub(super) sent: Instant,
+    pub(super) uses: Vec<Use>,
+    pub(super) is_recent: bool,
+    /// A node has answered that it will never be executed.
+    pub(super) is_excluded: bool,
+    /// The result of a command, or those of a read from each of these indexes on.
+    pub(super) answers: Vec<(Index, Answer)>,
+}
+
+impl Follower {
+    /// Returns whether the entry may have changed the collections of the model.
+    pub(super) fn apply(
+        &mut self,
+        context: &mut Context<'_>,
+        AppliedEntry { entry, changes, expired }: AppliedEntry,
+    ) -> Result<bool, String> {
+        self.expired.extend(expired);
+        let state = &mut self.state;
+        (state.now.index, state.now.has_armed) = (entry.id().index, false);
+        state.reported = changes.iter().filter_map(Changed::decode).collect();
+        if let Some(configuration) = entry.configuration() {
+            state.version = configuration.version();
+            state.members = configuration.peers().collect();
+        }
+        let mut call = None;
+        match entry.content() {
+            Some(EntryContent::Time(ticks)) => {
+                state.pass_time(ticks.get());
+                self.timing.on_time(context, state)?;
+            }
+            Some(EntryContent::End { processes, leases }) => {
+                for lease in leases.iter().filter(|lease| state.is_open(**lease)) {
+                    self.timing.on_lease(context, *lease, None)?;
+                }
+                state.end_owners(&processes, &leases);
+                call = Some(Vec::new());
+            }
+            Some(EntryContent::Call { session, sequence, answered_below }) => {
+                call = self.execute(context, (session, sequence), answered_below)?;
+            }
+            Some(_) | None => {}
+        }
+        let state = &mut self.state;
+        let has_changed = call.is_some() || !state.expected.is_empty();
+        same("the events", state.reported.drain(..), state.expected.drain(..))
+            .map_err(|text| format!("{text}; entry {entry} {:?}", call.unwrap_or_default()))?;
+        Ok(has_changed)
+    }
+
+    /// Executes a call of the tasks, unless it is a duplicate or outdated. Returns the names of its methods.
+    fn execute(
+        &mut self,
+        context: &mut Context<'_>,
+        (session, sequence): (SessionId, Sequence),
+        answered_below: Sequence,
+    ) -> Result<Option<Vec<&'static str>>, String> {
+        let is_valid = sequence >= answered_below && !self.expired.contains(&session);
+        let Some(call) = self.calls.get_mut(&(session, sequence)).filter(|_| is_valid) else {
+            return Ok(None);
+        };
+        let below = self.answered_below.entry(session).or_insert(answered_below);
+        *below = answered_below.max(*below);
+        if sequence < *below || !call.answers.is_empty() {
+            return Ok(None);
+        }
+        let (state, methods) = (&mut self.state, call.methods());
+        if call.is_excluded || call.is_recent && state.version < 3 {
+            let reason = if call.is_excluded { "its reply" } else { "the format version" };
+            return Err(format!("executed despite {reason}: {methods:?} at {}", state.now.index));
+        }
+        call.answers.push((state.now.index, state.execute(&call.effect)));
+        context.used(&call.uses, PREDICTED);
+        if state.now.has_armed {
+            self.timing.on_armed(context, call.sent, state.now.time);
+        }
+        if let [Changed::Lease(LeaseEvent::Opened { lease, value })] = state.expected[..] {
+            self.leases.push(lease);
+            self.timing.on_opened(context, lease, value, call.sent);
+        }
+        Ok(Some(methods))
+    }
+}
+
+impl SentCall {
+    pub(super) fn methods(&self) -> Vec<&'static str> {
+        self.uses.iter().map(|(_, method)| *method).filter(|it| *it != "with_timeout").collect()
+    }
+}

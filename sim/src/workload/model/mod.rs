@@ -1,0 +1,217 @@
+//! Tasks that mix all calls with deadlines and owners, and a model that predicts what they do.
+//!
+//! The model follows the committed log. It finds each call there by its session and sequence number, so it needs
+//! no search, and unknown outcomes hide nothing. It predicts every result, event and local read. To add a call,
+//! [pair](draw::pair) it with its effect.
+
+mod draw;
+mod follower;
+mod jobs;
+mod maps;
+mod owners;
+mod removal;
+mod state;
+mod table;
+mod task;
+mod timing;
+mod transactions;
+mod views;
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use hamok::{Event, JobReceipt, Jobs, NodeId, Reply};
+
+use self::draw::{Draw, Operation};
+pub(super) use self::follower::PREDICTED;
+use self::follower::{Follower, SentCall};
+use self::table::Owner;
+pub(super) use self::task::ROUNDS;
+use self::task::{Pending, Task};
+use super::context::Context;
+use super::instant::Instant;
+use super::rounds::PAUSE_ENDS;
+use crate::observation::Phase;
+use crate::setup::Stream;
+
+#[derive(Default)]
+pub(super) struct Model {
+    follower: Follower,
+    tasks: BTreeMap<NodeId, Task>,
+    /// The kinds of calls in this run. With few, their rare combinations are frequent.
+    kinds: Vec<Kind>,
+    /// Whether the tasks rest for long times, so that the group has no deadline.
+    rests: bool,
+    receipts: Vec<JobReceipt>,
+    /// Whether no node was compared with the latest state.
+    is_changed: bool,
+    phase: Option<Phase>,
+    /// Whether the recovered group has yet to end something.
+    awaits_ends: bool,
+}
+
+type Kind = fn(&mut Draw<'_>) -> Option<Operation>;
+
+/// A run has all or none of a family.
+const FAMILIES: [&[Kind]; 8] = [
+    &[|it| it.map_write(), |it| it.map_change(), |it| it.map_read()],
+    &[|it| it.whole_map()],
+    &[|it| it.crowd(), |it| it.process_end()],
+    &[|it| it.lock(), |it| it.lock(), |it| it.process_end()],
+    &[|it| it.lease(), |it| it.lease()],
+    &[|it| it.job_push(), |it| it.job_claim(), |it| it.job_attempt(), |it| it.job_change()],
+    &[|it| it.transaction(), |it| it.transaction()],
+    &[|it| it.schedule()],
+];
+
+impl Model {
+    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
+        if !context.plan().options.model {
+            return;
+        }
+        let mut rng = context.rng(Stream::Model, 0, 0);
+        self.kinds =
+            FAMILIES.into_iter().filter(|_| rng.chance(600_000)).flatten().copied().collect();
+        self.kinds.push(FAMILIES[0][0]);
+        self.rests = rng.chance(200_000);
+        self.tasks = ROUNDS.start(context);
+    }
+
+    pub(super) fn on_pause_ended(&mut self, context: &mut Context<'_>, id: NodeId) {
+        self.follow(context);
+        let state = &self.follower.state;
+        let is_running = |owner| match owner {
+            Owner::Process(it) => context.status(it.peer.id).is_some_and(|s| s.identity == it),
+            Owner::Lease(_) => false,
+        };
+        // Regular transactions would never let the nodes agree for long.
+        let has_regular = state.schedule.0.iter().any(|slot| slot.value.0 > 0);
+        let is_settled = self.phase == Some(Phase::Settled);
+        self.awaits_ends = is_settled && (has_regular || !state.owners().all(is_running));
+        let cleans_up = is_settled && has_regular && context.member(id).is_some();
+        let rests = self.rests && (context.now().micros() / REST).is_multiple_of(2);
+        let Some(task) = self.tasks.get_mut(&id) else { return };
+        task.rounds += 1;
+        let round = task.rounds;
+        // The node gets the refused number again before it has replayed its log.
+        if std::mem::take(&mut task.was_refused) && context.restart(id, DOWNTIME) {
+            return context.timer(ROUNDS.client_of(id), PAUSE_ENDS, DOWNTIME);
+        }
+        let is_active = context.node(id).is_some() && !rests && !context.is_quiet();
+        let may_send = cleans_up || is_active && context.happens(Stream::Model, id.get(), round);
+        if task.proceed(context, id, may_send) {
+            self.send(context, id, cleans_up);
+        }
+        ROUNDS.pause(context, id, round);
+    }
+
+    fn send(&mut self, context: &mut Context<'_>, id: NodeId, cleans_up: bool) {
+        let (Some(node), Some(task)) = (context.node(id), self.tasks.get_mut(&id)) else { return };
+        let Follower { state, leases, .. } = &self.follower;
+        let jobs = node.jobs(&Jobs::<i64>::new(state::JOBS));
+        self.receipts.drain(..self.receipts.len().saturating_sub(2));
+        let attempts = state.claims.0.iter().flat_map(|claim| jobs.claimed(claim.key));
+        self.receipts.extend(attempts.map(|job| job.receipt));
+        let mut draw = Draw {
+            rng: context.rng(Stream::Model, id.get(), task.rounds),
+            state,
+            node,
+            process: context.identity(id).expect("it runs"),
+            knobs: context.plan().knobs,
+            leases: &leases[leases.len().saturating_sub(3)..],
+            receipts: &self.receipts,
+            id: ((task.rounds * 100 + id.get()) * 100).cast_signed(),
+            is_scheduled: false,
+            uses: Vec::new(),
+            is_recent: false,
+            renews: None,
+        };
+        let Operation { call, effect } = match cleans_up {
+            true => Draw::schedule_drop(),
+            false => draw.retry(|draw| draw.any(&self.kinds)?(draw)),
+        };
+        let Draw { uses, is_recent, renews, .. } = draw;
+        let (sent, answers) = (Instant::now(context), Vec::new());
+        let sent = SentCall { effect, sent, uses, is_recent, is_excluded: false, answers };
+        task.begin((context, &mut self.follower), id, call.into_request(), (sent, renews));
+    }
+
+    pub(super) fn on_reply(
+        &mut self,
+        context: &mut Context<'_>,
+        id: NodeId,
+        token: u64,
+        reply: Reply,
+    ) {
+        self.follow(context);
+        self.note_renewals();
+        let Some(task) = self.tasks.get_mut(&id) else { return };
+        let result = task.on_reply((context, &mut self.follower), token, reply);
+        context.judge(PREDICTED, Some(id), result);
+    }
+
+    pub(super) fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
+        if self.tasks.is_empty() {
+            return;
+        }
+        self.follow(context);
+        let mut result = Ok(());
+        if let Event::Heartbeat { leader } = event {
+            if leader.peer.id == id && self.phase <= Some(Phase::Settled) {
+                self.note_renewals();
+                result = self.follower.timing.on_heartbeat(context, &self.follower.state, id);
+            }
+        } else if (self.is_changed || matches!(event, Event::SnapshotLoaded { .. }))
+            && let (Some(node), Some(status)) = (context.node(id), context.status(id))
+            && status.applied == self.follower.state.now.index
+        {
+            self.is_changed = false;
+            result = self.follower.state.compare(node, status);
+        }
+        context.judge(PREDICTED, Some(id), result);
+    }
+
+    pub(super) fn on_phase(&mut self, phase: Phase) {
+        self.phase = Some(phase);
+        self.awaits_ends = phase == Phase::Settled && !self.tasks.is_empty();
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        !self.awaits_ends
+    }
+
+    fn note_renewals(&mut self) {
+        for task in self.tasks.values() {
+            if let Some(Pending::Read { renews: Some(lease), .. }) = task.pending {
+                self.follower.timing.on_renewing(lease);
+            }
+        }
+    }
+
+    /// Applies the new entries, and evaluates the pending reads after each change.
+    fn follow(&mut self, context: &mut Context<'_>) {
+        while let Some(entry) = context.next_applied() {
+            let result = self.follower.apply(context, entry);
+            if result != Ok(true) {
+                context.judge(PREDICTED, None, result.map(drop));
+                continue;
+            }
+            self.is_changed = true;
+            let state = &mut self.follower.state;
+            for task in self.tasks.values_mut() {
+                if let Some(Pending::Read { call, .. }) = &mut task.pending {
+                    call.answers.push((state.now.index, state.execute(&call.effect)));
+                }
+            }
+        }
+    }
+}
+
+impl fmt::Debug for Model {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Model").field("now", &self.follower.state.now).finish_non_exhaustive()
+    }
+}
+
+const REST: u64 = 20_000_000;
+const DOWNTIME: u64 = 20_000;

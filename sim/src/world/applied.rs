@@ -1,0 +1,48 @@
+//! The committed log with its events, for a model that follows it.
+
+use std::collections::VecDeque;
+
+use hamok::{Change, Entry, Event, Index, Output, SessionId};
+
+use crate::observation::{Cluster, Step};
+
+/// The entries that some node has applied, and that the model has not taken yet.
+#[derive(Debug, Default)]
+pub(crate) struct AppliedLog {
+    last: Index,
+    pub(crate) entries: VecDeque<AppliedEntry>,
+}
+
+/// An entry, with the events of the first node that has applied it.
+#[derive(Debug)]
+pub(crate) struct AppliedEntry {
+    pub(crate) entry: Entry,
+    pub(crate) changes: Vec<Change>,
+    pub(crate) expired: Vec<SessionId>,
+}
+
+impl AppliedLog {
+    pub(super) fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) {
+        // A node that stops does not report all changes.
+        let stops = |output: &Output| matches!(output, Output::Event(Event::Stopped));
+        if step.after.applied <= self.last || step.outputs.iter().any(stops) {
+            return;
+        }
+        let (mut changes, mut expired) = (Vec::new(), Vec::new());
+        for output in step.outputs {
+            if let Output::Event(Event::Changed(change)) = output {
+                changes.push(change.clone());
+            } else if let Output::Event(Event::SessionExpired { session }) = output {
+                expired.push(*session);
+            } else if let Output::Event(Event::Applied { entry: id, .. }) = output {
+                let (changes, expired) = (changes.split_off(0), expired.split_off(0));
+                let logs = cluster.nodes.values().map(|node| &node.issued).chain(step.replaced);
+                let entry = logs.filter_map(|log| log.entry(id.index)).find(|it| it.id() == *id);
+                if let Some(entry) = entry.filter(|_| id.index == self.last.next()) {
+                    self.last = id.index;
+                    self.entries.push_back(AppliedEntry { entry: entry.clone(), changes, expired });
+                }
+            }
+        }
+    }
+}
