@@ -74,3 +74,28 @@ fn the_readme_lists_the_tests() {
         assert!(exists, "README.md mentions `{name}`, which does not exist");
     }
 }
+
+/// Transcripts do not show whether a node is ready.
+#[test]
+fn a_repeated_snapshot_does_not_make_a_follower_ready() {
+    let mut cluster = Cluster::new();
+    cluster.play(
+        "group 3 log-entries=4 trailing-bytes=0
+        crash 3
+        request 1 set a 1
+        request 1 set b 2
+        settle
+        restart 3",
+    );
+    let id = hamok::NodeId::new(3);
+    for _ in 0..10 {
+        if cluster.status(id).counters.snapshots_installed == 0 {
+            cluster.play("deliver 3 1\n duplicate 1 3\n deliver 1 3");
+        }
+    }
+    cluster.play("release\n deliver 1 3 InstallSnapshot");
+    let status = cluster.status(id);
+    assert!(status.applied.get() == 4 && !status.ready, "entry 5 is committed: {status:?}");
+    cluster.play("run 4");
+    assert!(cluster.status(id).ready);
+}

@@ -75,7 +75,8 @@ impl Raft {
         if id.last.index <= self.commit_index || self.log.holds(id.last) {
             // The log contains all entries that the snapshot covers, and they are committed.
             self.matched = self.matched.max(id.last.index);
-            self.on_leader_commit(id.last.index);
+            // The leader may have committed much more, so this node has not caught up.
+            self.commit_to(id.last.index);
             return self.acknowledge(from, id.last.index);
         }
         let term = self.hard.term;

@@ -58,6 +58,9 @@ impl Run<'_> {
         let ends = world.now.plus(rng.between(election / 4, 3 * election));
         let (until, elections) = (ends.plus(2 * election), world.counts.elections + elections);
         members.retain(|id| *id != victim);
+        members.truncate(
+            usize::try_from(world.plan.knobs.max_pending_reads / 2).unwrap_or(usize::MAX),
+        );
         // As on connections.
         world.network.keep_order();
         world.steady_load.add_reads(Ticks::new(timeouts * world.plan.knobs.election_timeout + 1));

@@ -58,7 +58,11 @@ impl Raft {
             self.drop_envelope(from, DropReason::Unexpected);
             return;
         };
-        let role = discovery.join_as().unwrap_or(JoinRole::Voter);
+        // A request that only announces metadata must not undo a removal or change the role.
+        let role = match self.hard.join_requested {
+            true => discovery.join_as().unwrap_or(JoinRole::Voter),
+            false => JoinRole::Former,
+        };
         match group {
             Some(group) => {
                 if is_new {

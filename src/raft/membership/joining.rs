@@ -51,7 +51,7 @@ impl Raft {
 
     /// Sends this node's metadata to the group, which has an older version.
     pub(crate) fn announce_metadata(&mut self) {
-        self.begin_group_discovery(JoinRole::Learner);
+        self.begin_group_discovery(JoinRole::Former);
     }
 
     /// Starts to join again in the former role, since the group removed this node only because it

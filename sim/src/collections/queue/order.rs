@@ -9,13 +9,16 @@ use crate::collections::rule::CollectionRule;
 /// The contents of each queue, by the changes that the first node to apply each entry reported.
 #[derive(Debug, Default)]
 pub(crate) struct QueueOrder {
-    queues: BTreeMap<String, Contents>,
+    /// `None` for a queue that does not contain text.
+    queues: BTreeMap<String, Option<Contents>>,
 }
 
 #[derive(Debug, Default)]
 struct Contents {
     values: VecDeque<String>,
     removed: BTreeSet<String>,
+    /// Whether `NotEmpty` was reported, and `Empty` not since.
+    is_announced: bool,
 }
 
 impl CollectionRule for QueueOrder {
@@ -33,9 +36,11 @@ impl CollectionRule for QueueOrder {
         }
         let name = change.collection();
         let queue = Queue::<String>::named(name.to_owned());
-        // The clients only push text.
-        let Ok(Some(Ok(event))) = queue.map(|queue| queue.event(change)) else { return Ok(()) };
-        let contents = self.queues.entry(name.to_owned()).or_default();
+        let event = queue.ok().and_then(|queue| queue.event(change)?.ok());
+        let contents =
+            self.queues.entry(name.to_owned()).or_insert_with(|| Some(Contents::default()));
+        contents.take_if(|_| event.is_none());
+        let (Some(contents), Some(event)) = (contents, event) else { return Ok(()) };
         contents.apply(event).map_err(|text| format!("{change}: {text}"))
     }
 
@@ -68,7 +73,11 @@ impl Contents {
             QueueEvent::Empty if !self.values.is_empty() => {
                 return Err(format!("the queue contains {} values", self.values.len()));
             }
-            QueueEvent::NotEmpty | QueueEvent::Empty | _ => {}
+            QueueEvent::NotEmpty if self.is_announced => {
+                return Err("no event has reported that it was empty".to_owned());
+            }
+            QueueEvent::NotEmpty | QueueEvent::Empty => self.is_announced = !self.values.is_empty(),
+            _ => {}
         }
         Ok(())
     }
