@@ -2,6 +2,7 @@
 #![doc = include_str!("../README.md")]
 #![no_std]
 
+pub mod backup;
 mod cluster;
 mod collections;
 mod commands;

@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use hamok::{Event, Failure, Reply, Request, RequestId, Unknown};
 
+use crate::caller::Caller;
 use crate::calls::Calls;
 use crate::ending::{RELEASE_TIME, watch_application};
 use crate::holding::End;
@@ -110,6 +111,12 @@ impl Backend {
             shared.keep_alive();
             !shared.process.get().is_stopped
         }
+    }
+
+    /// Returns a handle for the calls of the program that runs the node.
+    #[must_use]
+    pub fn caller(&self) -> Caller {
+        Caller(Arc::clone(&self.shared))
     }
 
     /// Returns whether the node may stop: it has no handles, and its locks and claims are released.

@@ -9,6 +9,7 @@
 
 mod acquisitions;
 mod backend;
+mod caller;
 mod calls;
 mod changes;
 mod ending;
@@ -28,6 +29,7 @@ mod watch;
 mod workers;
 
 pub use crate::backend::Backend;
+pub use crate::caller::Caller;
 pub use crate::changes::{Changes, EmittedEvents, Events, Missed, Observe};
 pub use crate::ending::WoundDown;
 pub use crate::host::{Host, Settings};

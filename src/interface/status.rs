@@ -158,6 +158,9 @@ pub struct Load {
     pub log_bytes: u64,
     /// Bytes of the current snapshot, and of a new one that is being taken.
     pub snapshot_bytes: u64,
+    /// Bytes of the current snapshot alone. Other nodes only accept it within their
+    /// [`Config::max_snapshot_bytes`](crate::Config).
+    pub state_bytes: u64,
     /// Bytes received of a snapshot that the leader is sending. Limit:
     /// [`Config::max_snapshot_bytes`](crate::Config).
     pub incoming_snapshot_bytes: u64,

@@ -209,4 +209,4 @@ const HEADER: usize = 13;
 /// The last byte of a frame. A single flipped bit does not make it zero.
 const LAST: u8 = u8::MAX;
 /// The smallest unit that a disk writes completely or not at all.
-const SECTOR: usize = 512;
+pub(super) const SECTOR: usize = 512;

@@ -6,6 +6,7 @@
 mod entries;
 mod file_format;
 mod memory;
+mod reader;
 mod restore_error;
 mod snapshot;
 mod snapshot_assembly;
@@ -15,12 +16,13 @@ pub(crate) mod testing;
 mod write;
 
 pub(crate) use self::entries::{Founding, LogSlice, Payload};
-pub(crate) use self::file_format::{AutomaticReturn, HardState, Record};
+pub(crate) use self::file_format::{AutomaticReturn, HardState, Record, frame};
 pub(crate) use self::memory::{Added, Log};
 pub(crate) use self::snapshot::{ChunkSum, Snapshot, SnapshotId};
 pub(crate) use self::snapshot_assembly::{ChunkOutcome, IncomingSnapshot, OutgoingSnapshot};
 
 pub use self::entries::Entry;
+pub use self::reader::{FileReader, Outline};
 pub use self::restore_error::RestoreError;
 pub use self::snapshot::SnapshotHead;
 pub use self::stored::Stored;

@@ -35,7 +35,7 @@ struct IncompleteSnapshot {
 }
 
 /// A record does not match the records before it.
-struct OutOfOrder;
+pub(super) struct OutOfOrder;
 
 impl Stored {
     /// Creates the state of an empty disk.
@@ -221,7 +221,12 @@ impl Stored {
         Ok(self)
     }
 
-    fn latest_configuration(&self) -> Configuration {
+    /// Frees the chunks of a snapshot that is being read. Their sum remains.
+    pub(super) fn drop_incomplete_chunks(&mut self) {
+        self.incomplete.iter_mut().for_each(|incomplete| incomplete.snapshot.chunks.clear());
+    }
+
+    pub(super) fn latest_configuration(&self) -> Configuration {
         let in_log = self.entries.iter().rev().find_map(Entry::configuration);
         in_log.or(self.snapshot().map(SnapshotHead::configuration)).cloned().unwrap_or_default()
     }
@@ -235,7 +240,7 @@ impl Stored {
         }
     }
 
-    fn apply_record(&mut self, record: &Record) -> Result<(), OutOfOrder> {
+    pub(super) fn apply_record(&mut self, record: &Record) -> Result<(), OutOfOrder> {
         if let Some(incomplete) = self.incomplete.take() {
             return self.add_chunk(incomplete, record);
         }

@@ -3,6 +3,7 @@
 mod apply;
 mod deployment;
 mod engine;
+mod image;
 mod locks;
 mod source;
 mod status;

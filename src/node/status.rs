@@ -64,6 +64,7 @@ impl Engine {
             log_entries,
             log_bytes,
             snapshot_bytes: self.raft.snapshot_bytes() + self.state.taking_bytes(),
+            state_bytes: self.raft.snapshot_bytes(),
             incoming_snapshot_bytes: self.raft.incoming_snapshot_bytes(),
             sessions: self.state.store().sessions(),
             queued_operations: self.state.store().queued_operations(),

@@ -4,6 +4,7 @@
 //! Start with `state_machine.rs`. This folder does not depend on consensus.
 
 mod apply;
+mod backup;
 mod chunk_builder;
 mod difference;
 mod duplicates;
@@ -20,6 +21,7 @@ mod state;
 mod state_machine;
 mod transactions;
 
+pub(crate) use self::backup::SavedState;
 pub(crate) use self::difference::Difference;
 pub(crate) use self::effects::{Applied, Effect};
 pub(crate) use self::state::ReplicatedState;

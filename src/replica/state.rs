@@ -125,6 +125,11 @@ impl ReplicatedState {
 
     /// Returns a digest of the state. It is equal on all nodes that have applied the same entries.
     pub(crate) fn digest(&self) -> u64 {
+        self.digest_with(self.sessions.digest())
+    }
+
+    /// Returns the digest of the state if its sessions have this one.
+    pub(super) fn digest_with(&self, sessions: u64) -> u64 {
         let SessionLimits { max_sessions, window, max_reply_bytes, lifetime_entries } =
             self.sessions.limits();
         let RemoteQueueLimits { operations, bytes } = self.remote_queue;
@@ -140,7 +145,7 @@ impl ReplicatedState {
             .number(self.lock_timeout)
             .number(self.time)
             .number(self.sessions.time_entries())
-            .number(self.sessions.digest())
+            .number(sessions)
             .number(self.collections.digest())
             .get()
     }
@@ -292,15 +297,20 @@ impl ReplicatedState {
     /// If a snapshot is being written.
     pub(crate) fn freeze(&mut self, at: Index) {
         assert!(!self.is_frozen(), "a snapshot is already being written");
+        self.writer = Some(SnapshotWriter::new(self.first_items(), self.digest()));
+        self.sessions.freeze();
+        self.collections.freeze(at);
+    }
+
+    /// Returns the items with which a snapshot begins.
+    pub(super) fn first_items(&self) -> [Item; 2] {
         let limits = Item::Limits(self.sessions.limits(), self.remote_queue, self.lock_timeout);
         let time = Item::Time {
             time: self.time,
             entries: self.sessions.time_entries(),
             ended: self.ended.iter().copied().collect(),
         };
-        self.writer = Some(SnapshotWriter::new([limits, time], self.digest()));
-        self.sessions.freeze();
-        self.collections.freeze(at);
+        [limits, time]
     }
 
     /// Returns whether a snapshot is being written.

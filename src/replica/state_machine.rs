@@ -112,6 +112,14 @@ impl StateMachine {
         &self.store
     }
 
+    pub(crate) fn into_store(self) -> ReplicatedState {
+        self.store
+    }
+
+    pub(crate) fn last_applied(&self) -> EntryId {
+        self.applied
+    }
+
     /// Returns the digest of the state.
     pub(crate) fn digest(&self) -> u64 {
         self.digest.unwrap_or_else(|| self.store.digest())

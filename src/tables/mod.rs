@@ -23,6 +23,7 @@ mod owners;
 mod paged_map;
 mod pages;
 mod prefix_index;
+mod saved;
 mod snapshot_slot;
 #[cfg(test)]
 pub(crate) mod testing;

@@ -1,5 +1,6 @@
 //! Job queues: jobs that workers claim, and that return if a worker fails.
 
+pub(crate) mod backup;
 pub(crate) mod handle;
 #[cfg(test)]
 mod model;

@@ -1,0 +1,153 @@
+//! All collections at one log entry.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::fmt;
+
+use super::contents::Contents;
+use crate::config::{Bootstrap, Config};
+use crate::log::{ChunkSum, HardState, Record, RestoreError, SnapshotHead, Stored, frame};
+use crate::replica::{Applied, ReplicatedState, SavedState, SnapshotError, StateMachine};
+use crate::types::{Configuration, EntryId, GroupId, GroupVersion, Index, Peer};
+
+/// All collections at one log entry. Returned by [`Node::image`](crate::Node::image).
+///
+/// It shares the memory of its node, as a [`NodeView`](crate::NodeView) does.
+#[derive(Clone, Debug)]
+pub struct Image {
+    group: GroupId,
+    peer: Peer,
+    /// [`NEVER_STARTS`], or 0 for the first node of a new group.
+    life: u32,
+    last: EntryId,
+    configuration: Configuration,
+    state: SavedState,
+}
+
+/// Why stored data yields no [`Image`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ImageError {
+    /// The data is empty or inconsistent.
+    Stored(RestoreError),
+    /// The snapshot does not describe a valid state.
+    InvalidSnapshot,
+    /// The group uses a later version than this library supports.
+    Unsupported(GroupVersion),
+}
+
+impl Image {
+    /// Applies all stored entries, even those that may not be committed.
+    ///
+    /// # Errors
+    /// See [`ImageError`].
+    pub fn of_stored(stored: Stored) -> Result<Self, ImageError> {
+        Ok(replay(stored)?.0)
+    }
+
+    /// Applies all stored entries, and makes the result the data of a new group with one member.
+    /// `group` and the incarnation of `first` must be new random numbers.
+    ///
+    /// - Sessions, subscriptions, locks, leases and owned entries end. The transactions that are scheduled
+    ///   for the end of a process or a lease are executed. One tick passes.
+    /// - Claimed jobs return to their queues, and their attempts do not count.
+    /// - The queued operations of remote maps are dropped. The new group must
+    ///   [adopt](crate::RemoteMap::adopt) each map.
+    /// - The log continues 10¹² entries later. So the sessions, claims and requests that the former group
+    ///   has created after this data match nothing in the new one.
+    ///
+    /// # Errors
+    /// See [`ImageError`].
+    pub fn for_new_group(stored: Stored, group: GroupId, first: Peer) -> Result<Self, ImageError> {
+        let (last, mut state) = replay(stored).map(|(image, state)| (image.last, state))?;
+        let index = Index::try_from(last.index.get() + SKIPPED_ENTRIES)
+            .map_err(|_| ImageError::InvalidSnapshot)?;
+        let index = state.end_all_owners(index);
+        state.set_members(index, state.members().with_voters([first]));
+        Ok(Self { life: 0, ..Self::new(group, first, EntryId::new(index, last.term), &state) })
+    }
+
+    pub(crate) fn new(group: GroupId, peer: Peer, last: EntryId, state: &ReplicatedState) -> Self {
+        let configuration = (**state.members()).clone();
+        Self { group, peer, life: NEVER_STARTS, last, configuration, state: state.save() }
+    }
+
+    /// Returns the last entry that is applied.
+    #[must_use]
+    pub fn last(&self) -> EntryId {
+        self.last
+    }
+
+    /// Iterates over the collections, sorted by name.
+    pub fn collections(&self) -> impl Iterator<Item = Contents<'_>> {
+        let (all, time) = (self.state.directory.after(None), self.state.time);
+        all.map(move |(name, collection)| Contents { name: name.as_str(), collection, time })
+    }
+
+    /// Encodes the image as the file of a node, in small buffers. Reads all data once before it returns.
+    ///
+    /// [`Node::restore`](crate::Node::restore) only accepts the file of an image
+    /// [for a new group](Self::for_new_group). Any other would be a second copy of a member.
+    pub fn frames(&self) -> impl Iterator<Item = Vec<u8>> {
+        let mut sum = ChunkSum::default();
+        self.state.chunks().for_each(|chunk| sum.add(&chunk));
+        let Self { group, peer, life, last, .. } = *self;
+        let head = SnapshotHead {
+            last,
+            group,
+            configuration_index: last.index,
+            configuration: self.configuration.clone(),
+            chunks: sum.chunks,
+            bytes: sum.bytes,
+            checksum: sum.checksum,
+            digest: self.state.digest,
+        };
+        let hard = HardState { group: Some(group), life, term: last.term, ..HardState::default() };
+        [Record::Identity(peer), Record::HardState(hard), Record::Snapshot(Box::new(head))]
+            .into_iter()
+            .chain(self.state.chunks().map(Record::SnapshotChunk))
+            .map(|record| frame(&record, Vec::new()))
+    }
+}
+
+fn replay(stored: Stored) -> Result<(Image, ReplicatedState), ImageError> {
+    stored.validate().map_err(ImageError::Stored)?;
+    let last = stored.last();
+    let owner = stored.peer().zip(stored.group()).filter(|_| last != EntryId::ZERO);
+    let (peer, group) = owner.ok_or(ImageError::Stored(RestoreError::Empty))?;
+    let mut config = Config::new(peer.id, peer.incarnation, Bootstrap::Found);
+    (config.newest_version, config.schema_version) = (Config::LATEST_VERSION, u32::MAX);
+    (config.max_log_bytes, config.max_log_entries) = (u64::MAX, u64::MAX);
+    let mut machine = StateMachine::new(&config);
+    if let Some(snapshot) = stored.snapshot {
+        machine.begin_loading(snapshot);
+        let mut budget = u64::MAX;
+        match machine.load(&mut budget) {
+            Some(Ok(_)) => {}
+            Some(Err(SnapshotError::Unsupported(it))) => return Err(ImageError::Unsupported(it)),
+            Some(Err(SnapshotError::Damaged)) | None => return Err(ImageError::InvalidSnapshot),
+        }
+    }
+    let mut applied = Applied::default();
+    for entry in stored.entries {
+        machine.apply(&entry, &mut applied).map_err(ImageError::Unsupported)?;
+        machine.free_discarded();
+    }
+    Ok((Image::new(group, peer, last, machine.store()), machine.into_store()))
+}
+
+impl fmt::Display for ImageError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Stored(error) => error.fmt(f),
+            Self::InvalidSnapshot => f.write_str("the snapshot does not describe a valid state"),
+            Self::Unsupported(version) => write!(f, "{version} is not supported; upgrade hamok"),
+        }
+    }
+}
+
+impl core::error::Error for ImageError {}
+
+/// A life that has no successor.
+const NEVER_STARTS: u32 = u32::MAX;
+const SKIPPED_ENTRIES: u64 = 1_000_000_000_000;
