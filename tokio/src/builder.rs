@@ -123,6 +123,9 @@ impl Builder {
     /// received are lost**; see [`hamok::Node::recover`].
     ///
     /// The new group has another id, so this setting has no effect on later starts.
+    ///
+    /// Prefer `hamok recover` or [`Recovery`](crate::admin::Recovery). They choose the newest folder, check
+    /// that the group has stopped, and end what its processes owned.
     pub fn recover(mut self, lost: GroupId) -> Self {
         self.recover = Some(lost);
         self

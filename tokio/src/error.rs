@@ -74,7 +74,8 @@ pub enum StartError {
     /// [`max_servers`](crate::Builder::max_servers) allows several servers, but there are no
     /// [seeds](crate::Builder::seeds).
     NoSeeds,
-    /// Another process has the address of this node, or runs from a copy of its data. See
+    /// Another process has the address of this node, or runs from a copy of its data. Or the folder is
+    /// newly restored, and a seed has another group. See
     /// [`identity`](crate::identity).
     Conflict(Problem),
     /// The operating system did not provide a thread or its runtime.

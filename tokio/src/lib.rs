@@ -82,7 +82,7 @@
 //! | move a server | Move its data folder, and start the program with the new address. |
 //! | replace a lost disk | Start the program with the same address and an empty folder. |
 //! | use a service name as the seed | Set [`Builder::max_servers`]. |
-//! | continue after most disks are lost | Start one server with [`Builder::recover`]. |
+//! | back up, restore, or continue after most disks are lost | Use [the command `hamok`](hamok::manual::operation), or [`admin`]. |
 //! | find out why a server is not ready | Read its log, or [`Status::problem`]. |
 //! | make another server the leader | Call [`transfer_leadership`]. |
 //!
@@ -105,23 +105,20 @@
 //! # Log and metrics
 //!
 //! The crate logs with [`tracing`]. At the level `INFO`, it only writes a few lines when the leader
-//! or the members change. It reports these values to the recorder that the program installs for
-//! [`metrics`]:
-//!
-//! | name | value |
-//! |---|---|
-//! | `hamok_call_seconds` | duration of calls, by `outcome`: `done`, `refused`, `not_executed`, `unknown` or `failed` |
-//! | `hamok_write_seconds` | duration of writes to the disk; each contains all changes that were waiting |
-//! | `hamok_log_bytes` | size of the log file |
-//! | `hamok_dropped_messages_total` | messages dropped because their receiver was slow |
+//! or the members change. A healthy group causes no warnings. The crate also reports to the recorder
+//! that the program installs for [`metrics`]. [The manual](hamok::manual::operation) lists all
+//! warnings and metrics.
 //!
 //! [`Node::status`] returns the role, the progress, the sizes of all queues, and more counters.
 
+pub mod admin;
 mod blocking;
 mod builder;
 mod clock;
+mod disk_wait;
 mod driver;
 mod error;
+mod health;
 mod host;
 pub mod identity;
 mod listen;

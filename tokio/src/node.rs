@@ -14,6 +14,7 @@ use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Observe
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::admin::Admin;
 use crate::builder::Builder;
 use crate::driver::Ending;
 use crate::error::StopError;
@@ -57,6 +58,7 @@ use crate::host::Host;
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(crate) app: AppNode,
+    pub(crate) admin: Admin,
     pub(crate) host: Arc<Host>,
     pub(crate) stop: CancellationToken,
     pub(crate) ending: watch::Receiver<Ending>,
@@ -200,6 +202,12 @@ impl Node {
             is_leader: status.leader == Some(peer.id),
         });
         members.collect()
+    }
+
+    /// Returns the handle for backups and [administration](crate::admin).
+    #[must_use]
+    pub fn admin(&self) -> &Admin {
+        &self.admin
     }
 
     /// Waits until the node has stopped.

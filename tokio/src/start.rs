@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use hamok::{Bootstrap, Config, GroupId, Incarnation, NodeId, Status, Ticks};
-use hamok_app::{Backend, Settings};
+use hamok_app::{AppNode, Backend, Settings};
 use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
@@ -15,16 +15,18 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::admin::server;
 use crate::builder::{Builder, OnDamage, Place};
 use crate::clock::{Clock, is_paused};
 use crate::driver::{Application, Driver, Ending, MAX_MESSAGES, Work};
 use crate::error::StartError;
+use crate::health::monitor;
 use crate::host::Host;
 use crate::identity::card::{Profile, fingerprint};
-use crate::identity::claims;
 use crate::identity::own::Own;
 use crate::identity::seats::{Vacancies, inherited_id};
 use crate::identity::survey::Survey;
+use crate::identity::{claims, diagnosis};
 use crate::listen;
 use crate::network::{Context, Network, Seeds, Watch};
 use crate::node::Node;
@@ -41,6 +43,8 @@ struct Core {
     folder: Option<Folder>,
     /// Whether its id has never been used.
     is_new: bool,
+    /// Whether this is the first start of a folder that an operator has restored or recovered.
+    is_restored: bool,
 }
 
 /// How long a node waits until a competing process that is also starting has given up.
@@ -88,7 +92,7 @@ impl Builder {
         let (sender, messages) = mpsc::channel(MAX_MESSAGES);
         let context = Arc::new(Context::new((own, address), cluster, tls, sender.clone()));
         context.addresses().members_changed(&status.configuration);
-        let mut network = Network::start(Arc::clone(&context), listener);
+        let (mut network, operators) = Network::start(Arc::clone(&context), listener);
         let survey = match core.claim(&context, &seeds).await {
             Ok(survey) => survey,
             Err(error) => {
@@ -98,7 +102,7 @@ impl Builder {
         };
 
         let Core { node, config, folder, .. } = core;
-        let shared = Shared::new(node);
+        let shared = Arc::clone(context.node.get_or_init(|| Shared::new(node)));
         Watch::start(&context, Arc::clone(&shared), seeds, &survey);
         // This node may have a new address.
         status.configuration.peers().for_each(|peer| network.connect(peer.id));
@@ -106,12 +110,10 @@ impl Builder {
         let (closing, closed) = std::sync::mpsc::channel();
         let (test, started) = (OnceLock::new(), Instant::now());
         let host = Arc::new(Host { shared, context, test, started, closed: closed.into() });
-        let mut settings = Settings::new(config.clone(), tick);
-        settings.stuck_after = self.stuck_after;
-        let (backend, app) = Backend::new(host.clone(), settings);
-        if let Some((caller, limit)) = caller.as_ref().zip(self.stuck_after) {
-            caller.spawn(repeat(backend.sign_of_life(), limit / 4));
-        }
+        let settings = Settings::new(config.clone(), tick);
+        let (backend, app) = application(&host, settings, self.stuck_after, caller.as_ref());
+        let admin = server::start(&host, backend.caller(), operators);
+        monitor::start(&host, &config, tick, folder.as_ref().map(|it| it.path().to_owned()));
         let driver = Driver {
             host: Arc::clone(&host),
             application: Application::new(backend),
@@ -127,7 +129,7 @@ impl Builder {
             work: Work::default(),
         };
         let ending = run(driver, thread, caller.as_ref(), closing);
-        Ok(Node { app, host, stop, ending, shutdown_timeout: self.shutdown_timeout })
+        Ok(Node { app, admin, host, stop, ending, shutdown_timeout: self.shutdown_timeout })
     }
 
     /// Checks the seeds, and returns whether the program asks for a group of one.
@@ -173,6 +175,8 @@ impl Builder {
         }
         (config.id, config.incarnation, config.bootstrap) = (id, incarnation, bootstrap);
         config.metadata = self.address.as_bytes().into();
+        let is_restored =
+            stored.as_ref().is_some_and(|it| it.group().is_some() && it.life().number() == 0);
         let restored = match (&folder, stored) {
             (Some(folder), Some(stored)) => folder.restore(&config, stored, on_damage)?,
             (_, None) | (None, _) => None,
@@ -181,7 +185,7 @@ impl Builder {
             Some(node) => node,
             None => hamok::Node::new(config.clone()).map_err(StartError::Config)?,
         };
-        Ok(Core { node, config, folder, is_new: id == new_id })
+        Ok(Core { node, config, folder, is_new: id == new_id, is_restored })
     }
 
     fn profile(&self, status: &Status, has_disk: bool) -> Result<Profile, StartError> {
@@ -206,7 +210,8 @@ impl Core {
         let (me, begun) = (context.card(), Instant::now());
         let survey = loop {
             let survey = seeds.survey(context).await;
-            if let Some(problem) = claims::conflict(&me, &survey) {
+            let second_group = diagnosis::of_restored(&me, &survey).filter(|_| self.is_restored);
+            if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
                 return Err(StartError::Conflict(problem));
             }
             // A competitor may have completed its survey before this process listened.
@@ -232,6 +237,21 @@ impl Core {
         own.profile.is_running = true;
         Ok(survey)
     }
+}
+
+/// Creates the application layer. The runtime that has started the node provides its signs of life.
+fn application(
+    host: &Arc<Host>,
+    mut settings: Settings,
+    stuck_after: Option<Duration>,
+    caller: Option<&Handle>,
+) -> (Backend, AppNode) {
+    settings.stuck_after = stuck_after;
+    let (backend, app) = Backend::new(host.clone(), settings);
+    if let Some((caller, limit)) = caller.zip(stuck_after) {
+        caller.spawn(repeat(backend.sign_of_life(), limit / 4));
+    }
+    (backend, app)
 }
 
 /// Runs a driver in the background, and returns how it ends. `closing` is dropped then.

@@ -2,13 +2,15 @@
 
 use std::fmt;
 use std::io;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use tokio::io::AsyncWriteExt;
@@ -35,6 +37,29 @@ pub struct Tls(Arc<Mutex<Endpoints>>);
 struct Endpoints {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
+    /// The authority of the members.
+    roots: Arc<RootCertStore>,
+    /// Distinguish members from operators, in this order. Empty if only members are accepted.
+    verifiers: Vec<(Access, Arc<dyn ClientCertVerifier>)>,
+}
+
+/// What is known about the other side of an accepted connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// It has the certificate of a member, and may only act as a node.
+    Member,
+    /// It has the certificate of an operator, and may only administer.
+    Operator,
+    /// Without TLS, from this machine. It may do both.
+    Loopback,
+    /// Without TLS, from another address. It may only act as a node.
+    Unencrypted,
+}
+
+impl Access {
+    pub(crate) fn without_tls(from: IpAddr) -> Self {
+        if from.to_canonical().is_loopback() { Self::Loopback } else { Self::Unencrypted }
+    }
 }
 
 /// Why certificates cannot be used.
@@ -52,6 +77,8 @@ pub enum TlsError {
     Authority(VerifierBuilderError),
     /// The certificates or the key are not valid, or do not belong together.
     Certificate(rustls::Error),
+    /// The authority of the operators is that of the nodes.
+    SameAuthority,
 }
 
 impl Tls {
@@ -82,7 +109,8 @@ impl Tls {
         let provider = provider();
         let servers =
             WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
-        let clients = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(&provider));
+        let clients =
+            WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()
             .map_err(TlsError::Certificate)?
@@ -96,7 +124,47 @@ impl Tls {
             .with_single_cert(chain, key)
             .map_err(TlsError::Certificate)?;
         let (connector, acceptor) = (Arc::new(client).into(), Arc::new(server).into());
-        Ok(Self(Arc::new(Mutex::new(Endpoints { connector, acceptor }))))
+        Ok(Self(Arc::new(Mutex::new(Endpoints {
+            connector,
+            acceptor,
+            roots,
+            verifiers: Vec::new(),
+        }))))
+    }
+
+    /// Returns certificates with which a node also accepts [operators](crate::admin::Client), if this
+    /// authority has signed theirs. Call it on renewed certificates, too.
+    ///
+    /// Operators can read all data and change the members, but cannot act as a node. They need a separate
+    /// authority: everything that leads to the authority of the nodes counts as a member.
+    ///
+    /// # Errors
+    /// See [`TlsError`].
+    pub fn with_operators(self, authority: impl AsRef<[u8]>) -> Result<Self, TlsError> {
+        let mut endpoints = self.endpoints();
+        let (members, mut operators) = ((*endpoints.roots).clone(), RootCertStore::empty());
+        for certificate in certificates_in(authority.as_ref(), "authority of the operators")? {
+            operators.add(certificate).map_err(TlsError::Certificate)?;
+        }
+        if operators.roots.iter().any(|root| members.roots.contains(root)) {
+            return Err(TlsError::SameAuthority);
+        }
+        let before = Arc::clone(endpoints.acceptor.config());
+        let provider = || Arc::clone(before.crypto_provider());
+        let verifier = |roots: RootCertStore| {
+            let builder = WebPkiClientVerifier::builder_with_provider(roots.into(), provider());
+            builder.build().map_err(TlsError::Authority)
+        };
+        let both = members.roots.iter().chain(&operators.roots).cloned().collect();
+        let server = ServerConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .map_err(TlsError::Certificate)?
+            .with_client_cert_verifier(verifier(both)?)
+            .with_cert_resolver(Arc::clone(&before.cert_resolver));
+        endpoints.acceptor = Arc::new(server).into();
+        endpoints.verifiers =
+            vec![(Access::Member, verifier(members)?), (Access::Operator, verifier(operators)?)];
+        Ok(Self(Arc::new(Mutex::new(endpoints))))
     }
 
     /// Uses other certificates for all new connections. Existing connections continue.
@@ -121,12 +189,24 @@ impl Tls {
         or_close(self.endpoints().connector.connect(name, stream).into_fallible().await).await
     }
 
-    /// Encrypts a connection from another node.
+    /// Encrypts a connection from another node or an operator.
     pub(crate) async fn accept(
         &self,
         stream: TcpStream,
-    ) -> io::Result<tokio_rustls::server::TlsStream<TcpStream>> {
-        or_close(self.endpoints().acceptor.accept(stream).into_fallible().await).await
+    ) -> io::Result<(tokio_rustls::server::TlsStream<TcpStream>, Access)> {
+        let Endpoints { acceptor, verifiers, .. } = self.endpoints();
+        let stream = or_close(acceptor.accept(stream).into_fallible().await).await?;
+        if verifiers.is_empty() {
+            return Ok((stream, Access::Member));
+        }
+        let chain = stream.get_ref().1.peer_certificates().and_then(<[_]>::split_first);
+        let now = UnixTime::now();
+        let found = verifiers.iter().find(|(_, verifier)| {
+            chain.is_some_and(|(own, rest)| verifier.verify_client_cert(own, rest, now).is_ok())
+        });
+        // A resumed session outlasts its certificate.
+        let expired = || io::Error::other(rustls::Error::from(CertificateError::Expired));
+        Ok((stream, found.ok_or_else(expired)?.0))
     }
 }
 
@@ -237,6 +317,7 @@ impl fmt::Display for TlsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Pem { expected, error } => write!(f, "no valid {expected}: {error}"),
+            Self::SameAuthority => f.write_str("operators need another authority than the nodes"),
             Self::Authority(error) => write!(f, "unusable authority: {error}"),
             Self::Certificate(error) => write!(f, "unusable certificate or key: {error}"),
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use hamok::{GroupId, Incarnation, NodeId};
+use hamok::{GroupId, Incarnation, NodeId, Peer};
 use serde::{Deserialize, Serialize};
 
 /// The description of a server. Its encoding is fixed, since all versions exchange it.
@@ -49,9 +49,26 @@ pub(crate) struct Profile {
     pub(crate) disks: Vec<(NodeId, bool)>,
     /// In a reply: another process that runs in the seat of the receiver.
     pub(crate) rival: Option<String>,
+    /// In a reply. Follows at the end of the frame.
+    #[serde(skip)]
+    pub(crate) progress: Option<Progress>,
+}
+
+/// How far a server follows its group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    /// The last entry that is durable and applied.
+    pub(crate) index: u64,
+    pub(crate) is_ready: bool,
 }
 
 impl Card {
+    /// Whether it has the seat and the data of a member.
+    pub(crate) fn is_of(&self, peer: Peer) -> bool {
+        let has_data = |it: &Profile| it.data == Some(peer.incarnation);
+        self.id == peer.id && self.profile.as_ref().map_or(self.has_group, has_data)
+    }
+
     pub(crate) fn process(&self) -> Option<u64> {
         self.profile.as_ref().map(|profile| profile.process)
     }

@@ -52,14 +52,27 @@ pub(crate) fn of_founder(me: &Card, survey: &Survey, claimants: &[Card]) -> Opti
     (is_shared && !is_reached).then(|| same_address(me, "another one"))
 }
 
+/// Returns why a restored or recovered server must not start its new group: the deployment has another one.
+///
+/// Of two such servers, at least one detects the other, since each listens before it asks.
+pub(crate) fn of_restored(me: &Card, survey: &Survey) -> Option<Problem> {
+    let other = survey.deployment(me).find(|card| card.is_foreign_to(me))?;
+    let text = format!(
+        "this folder was restored or recovered as the new {}, but {} belongs to {}; keep the data \
+         of one group, and start all other servers with empty data folders",
+        me.group_name(),
+        other.address,
+        other.group_name(),
+    );
+    Some(Problem::new(ProblemKind::SecondGroup, text))
+}
+
 fn has_leader(member: &Card, survey: &Survey) -> bool {
     survey.cards().any(|card| card.is_in_group_of(member) && card.reports(|it| it.has_leader))
 }
 
 fn is_present(peer: Peer, survey: &Survey) -> bool {
-    survey.cards().filter(|card| card.id == peer.id).any(|card| {
-        card.profile.as_ref().map_or(card.has_group, |it| it.data == Some(peer.incarnation))
-    })
+    survey.cards().any(|card| card.is_of(peer))
 }
 
 /// Whether a server without the data of a voter has succeeded it. Silence alone proves nothing.
@@ -137,11 +150,15 @@ fn recovery(survivor: &Card) -> String {
     let address = &survivor.address;
     match survivor.profile.as_ref().filter(|it| it.has_disk).and_then(|it| it.group) {
         Some(group) => format!(
-            "restart one server that has data, such as {address}, with \
-             `recover(GroupId::new({:#018x}))`, and the others with empty data folders",
+            "stop all servers and run `hamok recover FOLDER` on one that has data, such as \
+             {address}, or restart it with `recover(GroupId::new({:#018x}))`; then start the others \
+             with empty data folders",
             group.get()
         ),
-        None => format!("export the data on {address}, stop all servers, and start them again"),
+        None => format!(
+            "export the data on {address} or save it with `hamok backup --local`, stop all servers, \
+             and start them again"
+        ),
     }
 }
 

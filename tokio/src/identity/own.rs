@@ -1,9 +1,9 @@
 //! The identity of this process, and the servers that have connected to it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use hamok::{NodeId, Problem};
+use hamok::{Configuration, NodeId, Peer, Problem};
 use tokio::time::Instant;
 
 use super::card::{Card, Profile};
@@ -17,6 +17,10 @@ pub(crate) struct Own {
     pub(crate) problem: Option<Problem>,
     /// The processes that have claimed this seat or address since this node last had a leader.
     pub(crate) claimants: Vec<Card>,
+    /// The replies to the last survey.
+    pub(crate) surveyed: Vec<Card>,
+    /// The members that have not replied, and the first survey without them.
+    pub(crate) missing_since: BTreeMap<Peer, Instant>,
     /// Servers that no seed may lead to, and when they last connected. The latest is first.
     visitors: VecDeque<(Card, Instant)>,
 }
@@ -27,7 +31,22 @@ const VISITOR_TIME: Duration = Duration::from_secs(8);
 
 impl Own {
     pub(crate) fn new(id: NodeId, profile: Profile) -> Self {
-        Self { id, profile, problem: None, claimants: Vec::new(), visitors: VecDeque::new() }
+        Self {
+            id,
+            profile,
+            problem: None,
+            claimants: Vec::new(),
+            surveyed: Vec::new(),
+            missing_since: BTreeMap::new(),
+            visitors: VecDeque::new(),
+        }
+    }
+
+    pub(crate) fn record_survey(&mut self, cards: Vec<Card>, members: &Configuration) {
+        let missing = members.peers().filter(|peer| !cards.iter().any(|card| card.is_of(*peer)));
+        let since = |peer| self.missing_since.get(&peer).copied().unwrap_or_else(Instant::now);
+        self.missing_since = missing.map(|peer| (peer, since(peer))).collect();
+        self.surveyed = cards;
     }
 
     /// Records that a server has connected. Returns whether it is new, or has made progress towards

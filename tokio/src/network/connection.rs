@@ -26,7 +26,7 @@ pub(crate) struct Connection {
 }
 
 /// TCP, with or without TLS.
-pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
@@ -43,7 +43,7 @@ const READ_BYTES: usize = 32 << 10;
 const KEPT_BYTES: usize = 256 << 10;
 
 impl Connection {
-    pub(super) fn new(stream: impl Duplex + 'static) -> Self {
+    pub(crate) fn new(stream: impl Duplex + 'static) -> Self {
         Self {
             stream: Box::new(stream),
             input: BytesMut::new(),
@@ -55,7 +55,7 @@ impl Connection {
     }
 
     /// Allows frames that are large enough for envelopes.
-    pub(super) fn allow_envelopes(&mut self) {
+    pub(crate) fn allow_envelopes(&mut self) {
         self.max_frame_bytes = MAX_ENVELOPE_BYTES;
     }
 
@@ -64,7 +64,7 @@ impl Connection {
     }
 
     /// Returns the next frame. Cancel-safe.
-    pub(super) async fn receive(&mut self) -> io::Result<BytesMut> {
+    pub(crate) async fn receive(&mut self) -> io::Result<BytesMut> {
         loop {
             if let Some(length) = self.input.first_chunk().copied().map(u32::from_be_bytes) {
                 if u64::from(length) > self.max_frame_bytes {
@@ -80,7 +80,7 @@ impl Connection {
     }
 
     /// Sends frames with as few writes as possible.
-    pub(super) async fn send(
+    pub(crate) async fn send(
         &mut self,
         frames: impl IntoIterator<Item = Vec<u8>>,
     ) -> io::Result<()> {

@@ -1,7 +1,8 @@
 //! The state that all connections of a node use.
 
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
 
 use hamok::Status;
 use tokio::sync::{Notify, Semaphore, mpsc};
@@ -9,10 +10,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::addresses::Addresses;
 use super::link;
-use crate::identity::card::{Card, Profile};
+use crate::disk_wait::DiskWait;
+use crate::identity::card::{Card, Profile, Progress};
 use crate::identity::own::Own;
 use crate::message::Message;
 use crate::problems::ends_with_leader;
+use crate::replica::Shared;
 use crate::tls::Tls;
 
 /// What the tasks of the network share.
@@ -34,12 +37,17 @@ pub(crate) struct Context {
     /// Notifies tasks that wait to reconnect that another node has connected.
     pub(super) arrival: Notify,
     pub(crate) links: link::Links,
+    /// The core node, once it runs.
+    pub(crate) node: OnceLock<Arc<Shared>>,
+    disk_wait: Mutex<DiskWait>,
     /// Ends all tasks.
     pub(super) ended: CancellationToken,
 }
 
 /// The most KiB of received messages that wait for the driver. Beyond it, connections wait.
 pub(super) const MAX_WAITING_KIB: u32 = 64 << 10;
+/// A member whose disk takes longer does not count as ready.
+const HUNG_DISK: Duration = Duration::from_secs(5);
 
 impl Context {
     pub(crate) fn new(
@@ -60,6 +68,8 @@ impl Context {
             incoming: Arc::new(Semaphore::new(MAX_WAITING_KIB as usize)),
             arrival: Notify::new(),
             links: link::Links::default(),
+            node: OnceLock::new(),
+            disk_wait: Mutex::default(),
             ended: CancellationToken::new(),
         }
     }
@@ -85,6 +95,22 @@ impl Context {
         Card { id: own.id, address, has_group, members, profile: Some(profile) }
     }
 
+    pub(crate) fn disk_wait(&self) -> MutexGuard<'_, DiskWait> {
+        self.disk_wait.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns how this node describes itself in a reply. Locks the core node.
+    pub(crate) fn card_with_progress(&self) -> Card {
+        let status = self.node.get().map(|shared| shared.lock().node.status());
+        let progress = status.map_or_else(Progress::default, |it| Progress {
+            index: it.applied.min(it.durable).get(),
+            is_ready: it.ready && !it.halted && self.disk_wait().current() < HUNG_DISK,
+        });
+        let mut card = self.card();
+        card.profile.iter_mut().for_each(|profile| profile.progress = Some(progress));
+        card
+    }
+
     /// Adds the result of the last survey to the status of the core node.
     pub(crate) fn with_problem(&self, mut status: Status) -> Status {
         let found = self
@@ -97,7 +123,7 @@ impl Context {
     }
 
     /// Runs a task until it completes or the network ends.
-    pub(super) fn spawn(
+    pub(crate) fn spawn(
         &self,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> tokio::task::AbortHandle {

@@ -22,10 +22,11 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) async fn welcome(
     connection: &mut Connection,
     context: &Context,
+    frame: &[u8],
 ) -> Result<Hello, HandshakeError> {
-    let (hello, visitor) = receive_hello(connection, context).await?;
+    let (hello, visitor) = receive_hello(connection, context, frame).await?;
     let verdict = check(context, &visitor, hello.purpose).await;
-    let mut card = context.card();
+    let mut card = context.card_with_progress();
     if let (Err(HandshakeError::SeatTaken { by }), Some(profile)) = (&verdict, &mut card.profile) {
         profile.rival = Some(by.clone());
     }

@@ -1,7 +1,7 @@
 //! The first frame in each direction. It identifies both nodes and their cluster.
 //!
-//! Each frame ends with the features of the transport and an [`Extension`]. Servers of the first
-//! release send neither, and ignore both.
+//! Each frame ends with the features of the transport, an [`Extension`] and the progress of the server.
+//! Servers of the first release send none of them, and ignore them.
 
 use std::fmt;
 use std::io::{self, ErrorKind};
@@ -20,6 +20,9 @@ use crate::identity::survey::Cause;
 const VERSION: u8 = 1;
 /// The first bytes of each handshake, in all versions. The version follows.
 const MAGIC: &[u8] = b"hamok";
+/// The first bytes of the handshake of an operator. Its purpose is in the place of the version, since servers
+/// of the first release reply to an unknown version, but not to an unknown [`Purpose`].
+pub(crate) const FOR_OPERATORS: &[u8] = b"hamok\x81";
 
 /// What the node that opened the connection sends.
 #[derive(Debug, Serialize, Deserialize)]
@@ -82,6 +85,8 @@ pub(super) enum HandshakeError {
         by: String,
     },
     Refused(Refusal),
+    /// The other side acts as a node, with the certificate of an operator.
+    Operator,
 }
 
 /// Introduces this node to the one that accepted the connection.
@@ -95,7 +100,8 @@ pub(super) async fn introduce(
     let (cluster, address) = (context.cluster.clone(), context.address.clone());
     let extension = Extension { profile: me.profile.clone(), is_probe };
     send(connection, &Hello { cluster, id: me.id, address, purpose }, extension).await?;
-    let (reply, extension) = receive::<Result<Welcome, Refusal>>(connection).await?;
+    let frame = connection.receive().await?;
+    let (reply, extension) = decode::<Result<Welcome, Refusal>>(connection, &frame)?;
     let mut welcome =
         Card { profile: extension.profile, ..reply.map_err(HandshakeError::Refused)? };
     if welcome.address.len() > MAX_ADDRESS_BYTES {
@@ -113,12 +119,13 @@ pub(super) async fn introduce(
     Ok(welcome)
 }
 
-/// Receives the first frame of a connection, and refuses other versions and clusters.
+/// Reads the first frame of a connection, and refuses other versions and clusters.
 pub(super) async fn receive_hello(
     connection: &mut Connection,
     context: &Context,
+    frame: &[u8],
 ) -> Result<(Hello, Card), HandshakeError> {
-    let hello = receive::<Hello>(connection).await;
+    let hello = decode::<Hello>(connection, frame);
     if let Err(HandshakeError::OtherVersion { .. }) = hello {
         // The start of each handshake contains the version.
         send(connection, &(), Extension::default()).await?;
@@ -156,15 +163,16 @@ async fn send<T: Serialize>(
 ) -> Result<(), HandshakeError> {
     let start = [MAGIC, &[VERSION]].concat();
     // Nodes ignore the bytes after those that they can decode.
-    let message = (message, FEATURES, extension);
+    let progress = extension.profile.as_ref().and_then(|profile| profile.progress);
+    let message = (message, FEATURES, extension, progress);
     let bytes = postcard::to_extend(&message, start).map_err(|_| HandshakeError::NotHamok)?;
     Ok(connection.send([bytes]).await?)
 }
 
-async fn receive<T: for<'a> Deserialize<'a>>(
+fn decode<T: for<'a> Deserialize<'a>>(
     connection: &mut Connection,
+    bytes: &[u8],
 ) -> Result<(T, Extension), HandshakeError> {
-    let bytes = connection.receive().await?;
     let (found, body) =
         bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(HandshakeError::NotHamok)?;
     if *found != VERSION {
@@ -176,7 +184,12 @@ async fn receive<T: for<'a> Deserialize<'a>>(
     if rest.is_empty() {
         return Ok((message, Extension::default()));
     }
-    Ok((message, postcard::from_bytes(rest).map_err(|_| HandshakeError::NotHamok)?))
+    let (mut extension, rest): (Extension, _) =
+        postcard::take_from_bytes(rest).map_err(|_| HandshakeError::NotHamok)?;
+    if let Some(profile) = &mut extension.profile {
+        profile.progress = postcard::from_bytes(rest).unwrap_or(None);
+    }
+    Ok((message, extension))
 }
 
 impl HandshakeError {
@@ -190,6 +203,7 @@ impl HandshakeError {
             | Self::OtherVersion { .. }
             | Self::OtherNode { .. }
             | Self::OtherGroup
+            | Self::Operator
             | Self::SeatTaken { .. } => Cause::Incompatible,
         }
     }
@@ -222,6 +236,9 @@ impl fmt::Display for HandshakeError {
             }
             Self::OtherNode { expected, found } => {
                 write!(f, "the address belongs to {found}, not to {expected}")
+            }
+            Self::Operator => {
+                f.write_str("its certificate is that of an operator, not of a member")
             }
             Self::OtherGroup => f.write_str("it belongs to another group"),
             Self::SeatTaken { by } => write!(f, "{by} already runs as the same member"),

@@ -10,16 +10,18 @@ use std::time::Duration;
 use bytes::BytesMut;
 use hamok::{Envelope, NodeId};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{Connection, MAX_STALL};
 use super::context::{Context, MAX_WAITING_KIB};
 use super::gate::welcome;
-use super::handshake::{HandshakeError, Purpose};
+use super::handshake::{FOR_OPERATORS, HandshakeError, Purpose};
 use super::link::receiver::{Receiver, Stream};
 use super::link::{STREAMS, plain};
 use crate::message::Message;
+use crate::tls::Access;
 
 /// The most connections without a completed handshake. Beyond it, the oldest one is closed.
 const MAX_HANDSHAKES: usize = 128;
@@ -33,8 +35,9 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60 * 60);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The nodes that are connected, and the strangers that were refused.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Visitors {
+    operators: mpsc::Sender<OperatorVisit>,
     connected: Mutex<BTreeMap<NodeId, Visitor>>,
     /// When each reason to refuse a host was logged as a warning.
     refused: Mutex<BTreeMap<(IpAddr, String), Instant>>,
@@ -47,14 +50,28 @@ struct Visitor {
     stream: Arc<tokio::sync::Mutex<Stream>>,
 }
 
+/// A connection for administration. It has no seat, so it never replaces that of a node.
+pub(crate) struct OperatorVisit {
+    pub(crate) connection: Connection,
+    pub(crate) request: BytesMut,
+    /// Not checked yet.
+    pub(crate) access: Access,
+    pub(crate) from: SocketAddr,
+}
+
 /// A connection on which messages arrive.
 enum Source {
     Stream(Receiver),
     Plain(Connection),
 }
 
-pub(super) async fn accept(context: Arc<Context>, listener: TcpListener) {
-    let visitors = Arc::new(Visitors::default());
+pub(super) async fn accept(
+    context: Arc<Context>,
+    listener: TcpListener,
+    operators: mpsc::Sender<OperatorVisit>,
+) {
+    let visitors =
+        Arc::new(Visitors { operators, connected: Mutex::default(), refused: Mutex::default() });
     let mut handshakes: VecDeque<AbortHandle> = VecDeque::new();
     let mut is_failing = false;
     loop {
@@ -90,17 +107,31 @@ async fn visit(
 ) {
     let handshake = async {
         stream.set_nodelay(true)?;
-        let mut connection = match &context.tls {
-            Some(tls) => Connection::new(tls.accept(stream).await.map_err(HandshakeError::Tls)?),
-            None => Connection::new(stream),
+        let (mut connection, access) = match &context.tls {
+            Some(tls) => {
+                let (stream, access) = tls.accept(stream).await.map_err(HandshakeError::Tls)?;
+                (Connection::new(stream), access)
+            }
+            None => (Connection::new(stream), Access::without_tls(from.ip())),
         };
-        let hello = welcome(&mut connection, &context).await?;
-        Ok::<_, HandshakeError>((connection, hello))
+        let request = connection.receive().await?;
+        if request.starts_with(FOR_OPERATORS) {
+            // This fails if the node has stopped.
+            let _ =
+                visitors.operators.send(OperatorVisit { connection, request, access, from }).await;
+            return Ok(None);
+        }
+        if access == Access::Operator {
+            return Err(HandshakeError::Operator);
+        }
+        let hello = welcome(&mut connection, &context, &request).await?;
+        Ok(Some((connection, hello)))
     };
     let result = timeout(HANDSHAKE_TIMEOUT, handshake).await;
     let (mut connection, hello) =
         match result.unwrap_or_else(|late| Err(HandshakeError::Io(late.into()))) {
-            Ok(welcomed) => welcomed,
+            Ok(Some(welcomed)) => welcomed,
+            Ok(None) => return,
             Err(error) => return visitors.report(&error, from),
         };
     context.arrival.notify_waiters();

@@ -39,12 +39,16 @@ use std::sync::Arc;
 
 use hamok::{Envelope, NodeId};
 use tokio::net::TcpListener;
+use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio_util::sync::DropGuard;
 
+pub(crate) use self::connection::Connection;
 pub(crate) use self::context::Context;
+pub(crate) use self::handshake::FOR_OPERATORS;
+pub(crate) use self::incoming::OperatorVisit;
 use self::outgoing::Peer;
-pub(crate) use self::seeds::Seeds;
+pub(crate) use self::seeds::{Seeds, probe_members};
 pub(crate) use self::watch::Watch;
 
 /// Sends the messages of a node. When it is dropped, all connections end.
@@ -58,12 +62,16 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Starts to accept connections.
-    pub(crate) fn start(context: Arc<Context>, listener: TcpListener) -> Self {
-        let accept = incoming::accept(Arc::clone(&context), listener);
+    /// Starts to accept connections, and returns those of operators.
+    pub(crate) fn start(
+        context: Arc<Context>,
+        listener: TcpListener,
+    ) -> (Self, mpsc::Receiver<OperatorVisit>) {
+        let (operators, visits) = mpsc::channel(1);
+        let accept = incoming::accept(Arc::clone(&context), listener, operators);
         let acceptor = tokio::spawn(context.ended.clone().run_until_cancelled_owned(accept));
         let end = context.ended.clone().drop_guard();
-        Self { context, peers: BTreeMap::new(), acceptor, end }
+        (Self { context, peers: BTreeMap::new(), acceptor, end }, visits)
     }
 
     /// Ends all connections, and waits until another node can listen at the address.

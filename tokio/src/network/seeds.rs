@@ -6,12 +6,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::net::lookup_host;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::timeout;
 
 use super::context::Context;
-use super::dialing::dial_at;
+use super::dialing::{dial, dial_at};
 use super::handshake::{HandshakeError, Purpose};
 use super::stopwatch::Stopwatch;
 use crate::identity::card::Card;
@@ -154,6 +155,17 @@ impl Round<'_> {
             (address, reply.map(|(_, card)| Step::Replied(Box::new(card), again)))
         });
     }
+}
+
+/// Returns the replies of the other members, or `None` if this node has stopped.
+pub(crate) async fn probe_members(context: Arc<Context>) -> Option<Vec<Card>> {
+    let me = context.card();
+    let mut probes = Vec::new();
+    for (_, address) in me.members.iter().filter(|(id, _)| *id != me.id) {
+        probes.push(timeout(2 * TIMEOUT, dial(&context, address, Purpose::Probe)));
+    }
+    let replies = context.ended.run_until_cancelled(join_all(probes)).await?;
+    Some(replies.into_iter().flatten().flatten().map(|(_, card)| card).collect())
 }
 
 async fn resolve(address: String, resolver: Option<Resolver>) -> io::Result<Vec<SocketAddr>> {

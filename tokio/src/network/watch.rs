@@ -119,6 +119,8 @@ impl Watch {
 
     fn plan_as_member(&self, me: &Card, survey: &Survey) -> Plan {
         let status = self.shared.lock().node.status();
+        let cards = survey.cards().filter(|card| !card.is_foreign_to(me)).cloned().collect();
+        self.context.own().record_survey(cards, &status.configuration);
         let claimants = self.context.own().claimants.clone();
         let problem = diagnosis::of_member(me, &status, survey, &claimants);
         // A founder enters the group with its first message from another one.

@@ -1,0 +1,145 @@
+//! Changes the data folder of a stopped server.
+//!
+//! Files are renamed within the folder, since the folder itself is often a mount point. No log is deleted.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind, Write};
+use std::path::{Path, PathBuf};
+
+use hamok::backup::{FileReader, Image, Outline};
+use hamok::{GroupId, Incarnation, NodeId, Peer, Stored};
+
+use super::error::{AdminError, FileFault, io_at};
+use super::inspection::{LOG, Scan, open};
+
+/// The result of a restore or a recovery.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NewGroup {
+    /// The id of the new group.
+    pub group: GroupId,
+    /// The folder of its first server. Start that one, and then the others with empty folders.
+    pub folder: PathBuf,
+    /// The new names of the former logs. No server reads them.
+    pub retired: Vec<PathBuf>,
+}
+
+/// A folder from which no server can start until this value is dropped.
+#[derive(Debug)]
+pub(super) struct Locked {
+    path: PathBuf,
+    lock: File,
+}
+
+/// Returns a new group with this data.
+pub(super) fn found(stored: Stored) -> Result<(GroupId, Image), AdminError> {
+    let random =
+        || getrandom::u64().map_err(|it| AdminError::System(io::Error::other(it.to_string())));
+    let first = Peer { id: NodeId::new(random()?), incarnation: Incarnation::new(random()?) };
+    let group = GroupId::new(random()?);
+    Ok((group, Image::for_new_group(stored, group, first).map_err(FileFault::Unusable)?))
+}
+
+impl Locked {
+    pub(super) fn new(path: &Path) -> Result<Self, AdminError> {
+        let name = path.join("lock");
+        let lock = File::open(&name).or_else(|_| create(&name)).map_err(io_at(path))?;
+        match lock.try_lock() {
+            Ok(()) => Ok(Self { path: path.to_owned(), lock }),
+            Err(TryLockError::WouldBlock) => Err(AdminError::FolderInUse(path.to_owned())),
+            Err(TryLockError::Error(error)) => Err(io_at(&name)(error)),
+        }
+    }
+
+    /// Checks the log. Returns `None` if the folder has no data of a group.
+    pub(super) fn outline(&self) -> Result<Option<Outline>, AdminError> {
+        match self.read(&mut Scan(FileReader::without_data())) {
+            Err(AdminError::File { fault: FileFault::Empty, .. }) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
+    pub(super) fn read(&self, scan: &mut Scan) -> Result<Outline, AdminError> {
+        let (path, log) = open(&self.path)?;
+        scan.read_log(log).map_err(|fault| fault.at(&path))
+    }
+
+    /// Writes the next log under a name that no server reads.
+    pub(super) fn prepare(&self, image: &Image) -> Result<(), AdminError> {
+        let path = self.path.join(PREPARED);
+        let write = || {
+            remove(&path)?;
+            let mut file = create(&path)?;
+            image.frames().try_for_each(|frame| file.write_all(&frame))?;
+            file.sync_all()
+        };
+        write().inspect_err(|_| drop(remove(&path))).map_err(io_at(&path))
+    }
+
+    /// Replaces the log by the prepared one, in one step. Returns the new name of the former log.
+    pub(super) fn switch(&self) -> Result<Option<PathBuf>, AdminError> {
+        let keep = |log: &Path, to: &Path| {
+            // Some file systems have no links.
+            fs::hard_link(log, to)
+                .or_else(|_| fs::copy(log, to).and_then(|_| File::open(to)?.sync_all()))
+        };
+        let switch = || {
+            let retired = self.set_aside(keep)?;
+            fs::rename(self.path.join(PREPARED), self.path.join(LOG))?;
+            sync_folder(&self.path).map(|()| retired)
+        };
+        switch().map_err(io_at(&self.path))
+    }
+
+    /// Makes the folder that of a new server. Returns the new name of its log.
+    pub(super) fn retire(&self) -> Result<Option<PathBuf>, AdminError> {
+        self.set_aside(|log, to| fs::rename(log, to)).map_err(io_at(&self.path))
+    }
+
+    fn set_aside(
+        &self,
+        keep: impl FnOnce(&Path, &Path) -> io::Result<()>,
+    ) -> io::Result<Option<PathBuf>> {
+        // Without this file, a server takes its id from the log, whichever that is.
+        remove(&self.path.join("id"))?;
+        let log = self.path.join(LOG);
+        let mut names = (1_u64..).map(|number| log.with_extension(format!("retired-{number}")));
+        let retired = if log.try_exists()? { names.find(|name| !name.exists()) } else { None };
+        retired.as_ref().map_or(Ok(()), |retired| keep(&log, retired))?;
+        sync_folder(&self.path).map(|()| retired)
+    }
+}
+
+impl Drop for Locked {
+    fn drop(&mut self) {
+        // Closing the file is not enough while another thread starts a process, which inherits it.
+        let _ = self.lock.unlock();
+    }
+}
+
+/// Creates a private file. It belongs to the owner of its folder, so the server can use what root has restored.
+fn create(path: &Path) -> io::Result<File> {
+    let mut options = File::options();
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let file = options.write(true).create_new(true).open(path)?;
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::{MetadataExt, fchown};
+        let folder = fs::metadata(path.with_file_name("."))?;
+        // Only root may do this.
+        let _ = fchown(&file, Some(folder.uid()), Some(folder.gid()));
+    }
+    Ok(file)
+}
+
+fn remove(path: &Path) -> io::Result<()> {
+    fs::remove_file(path)
+        .or_else(|it| if it.kind() == ErrorKind::NotFound { Ok(()) } else { Err(it) })
+}
+
+pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
+    File::open(folder)?.sync_all()
+}
+
+const PREPARED: &str = "log.partial";

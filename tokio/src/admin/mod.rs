@@ -1,0 +1,48 @@
+//! Backups, recovery and administration, as the command `hamok` does them.
+//!
+//! [The manual](hamok::manual::operation) describes the procedures.
+//!
+//! | to | use |
+//! |---|---|
+//! | see who leads and who is missing; change members | [`Node::admin`](crate::Node::admin), or a [`Client`] in another process |
+//! | back up a working group | [`Admin::backup`], [`Client::backup`] |
+//! | back up a data folder | [`Backup::of_folder`] |
+//! | look into a folder or a backup | [`inspect`] |
+//! | start a new group from a backup | [`Restoration`] |
+//! | continue after the loss of a majority | [`Recovery`] |
+//!
+//! The functions that read or write files block their thread. The futures run on any executor.
+//!
+//! ```no_run
+//! # async fn example(node: hamok_tokio::Node) -> Result<(), Box<dyn std::error::Error>> {
+//! let backup = node.admin().backup().await?;
+//! let saved = tokio::task::spawn_blocking(|| backup.save("monday.hamok")).await??;
+//! println!("saved entry {}", saved.outline.last);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Backups are streamed. [`inspect`], [`Restoration`] and [`Recovery`] load the data once, as a server does.
+
+mod archive;
+mod backup;
+mod client;
+mod error;
+mod folder;
+mod inspection;
+mod local;
+mod protocol;
+mod recovery;
+mod restoration;
+pub(crate) mod server;
+
+pub use self::archive::{Origin, Taken};
+pub use self::backup::{Backup, Saved};
+pub use self::client::Client;
+pub use self::error::{AdminError, FileFault, Rejection};
+pub use self::folder::NewGroup;
+pub use self::inspection::{Inspection, inspect};
+pub use self::local::{Admin, MemberAction};
+pub use self::recovery::{Recovery, Survivor};
+pub use self::restoration::Restoration;
+pub use crate::health::group::{GroupStatus, Health, MemberState, MemberStatus};

@@ -1,0 +1,92 @@
+//! Serves the operators that connect to a node.
+
+use std::sync::Arc;
+use std::{io, thread};
+
+use hamok::backup::Image;
+use hamok_app::Caller;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc};
+
+use super::archive::BLOCK_BYTES;
+use super::error::Rejection;
+use super::local::Admin;
+use super::protocol::{Request, Task, decode, encode};
+use crate::host::Host;
+use crate::network::{Connection, OperatorVisit};
+use crate::tls::Access;
+
+/// The most requests that are served at a time.
+const MAX_REQUESTS: usize = 16;
+
+/// Serves operators until the node ends. Returns the same access for this process.
+pub(crate) fn start(
+    host: &Arc<Host>,
+    caller: Caller,
+    mut visits: mpsc::Receiver<OperatorVisit>,
+) -> Admin {
+    let local = Admin { host: Arc::clone(host), caller, runtime: Handle::current() };
+    let (admin, places) = (local.clone(), Arc::new(Semaphore::new(MAX_REQUESTS)));
+    host.context.spawn(async move {
+        while let Some(visit) = visits.recv().await {
+            let (server, place) = (admin.clone(), Arc::clone(&places).try_acquire_owned());
+            admin.host.context.spawn(async move {
+                if let Err(error) = serve(&server, visit, place.is_ok()).await {
+                    tracing::debug!(%error, "the connection of an operator ended");
+                }
+            });
+        }
+    });
+    local
+}
+
+async fn serve(admin: &Admin, visit: OperatorVisit, has_place: bool) -> io::Result<()> {
+    let OperatorVisit { mut connection, request, access, from } = visit;
+    let Some(Request { cluster, task }) = decode(&request) else {
+        // A reply without a result shows that the versions differ.
+        return connection.send([encode(&())]).await;
+    };
+    let own = &admin.host.context.cluster;
+    let rejection = match access {
+        Access::Unencrypted => Some(Rejection::NotLoopback),
+        Access::Member => Some(Rejection::NotAnOperator),
+        Access::Loopback | Access::Operator if cluster.as_ref().is_some_and(|it| it != own) => {
+            Some(Rejection::OtherCluster(own.clone()))
+        }
+        Access::Loopback | Access::Operator => (!has_place).then_some(Rejection::Busy),
+    };
+    if let Some(rejection) = rejection {
+        tracing::debug!(%from, "refused an operator: {rejection}");
+        return connection.send([encode(&Err::<(), _>(rejection))]).await;
+    }
+    if task != Task::Status {
+        tracing::info!(%from, ?task, "request of an operator");
+    }
+    let reply = match task {
+        Task::Status => encode(&admin.status().await),
+        Task::Change(id, action) => encode(&admin.change_member(id, action).await),
+        Task::Transfer(to) => encode(&admin.transfer(to).await),
+        Task::Backup { is_local } => match admin.image(is_local).await {
+            Ok(image) => return send_backup(connection, image).await,
+            Err(rejection) => encode(&Err::<(), _>(rejection)),
+        },
+    };
+    connection.send([reply]).await
+}
+
+/// Encodes on another thread, so that the node continues. The thread ends with the connection.
+async fn send_backup(mut connection: Connection, image: Box<Image>) -> io::Result<()> {
+    let (sender, mut pieces) = mpsc::channel(8);
+    thread::Builder::new().name("hamok-backup".into()).spawn(move || {
+        for frame in image.frames() {
+            frame.chunks(BLOCK_BYTES).try_for_each(|piece| sender.blocking_send(piece.to_vec()))?;
+        }
+        sender.blocking_send(Vec::new())
+    })?;
+    connection.send([encode(&Ok::<_, Rejection>(()))]).await?;
+    while let Some(piece) = pieces.recv().await {
+        connection.send([piece]).await?;
+        tokio::task::yield_now().await;
+    }
+    Ok(())
+}

@@ -1,0 +1,90 @@
+//! The metrics that describe the state of a node. `measure.rs` has those of single calls and writes.
+
+use std::time::Duration;
+
+use hamok::{Config, Role, Status};
+use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
+
+use super::disk::Space;
+use super::group::{GroupStatus, MemberState};
+
+/// Descriptions are repeated with each value, since the program may install its recorder late.
+fn set(name: &'static str, help: &'static str, value: u64) {
+    describe_gauge!(name, help);
+    // Exact up to 2^53.
+    gauge!(name).set(value as f64);
+}
+
+pub(super) fn of_node(status: &Status) {
+    let Status { last, committed, applied, counters, .. } = status;
+    of_leader(status.leader.is_some(), Some(status.role));
+    set("hamok_term", "The current term.", status.term.get());
+    let lag = last.index.get().saturating_sub(committed.get());
+    set("hamok_commit_lag_entries", "Entries in the log that are not committed.", lag);
+    let lag = committed.get().saturating_sub(applied.get());
+    set("hamok_apply_lag_entries", "Committed entries that are not applied.", lag);
+    for (name, help, value) in [
+        ("hamok_entries_total", "Entries appended to the log.", counters.entries_appended),
+        (
+            "hamok_elections_total",
+            "Elections that this node has started.",
+            counters.elections_started,
+        ),
+    ] {
+        describe_counter!(name, help);
+        counter!(name).absolute(value);
+    }
+    describe_histogram!("hamok_call_seconds", "The duration of calls.");
+    describe_histogram!("hamok_write_seconds", "The duration of writes to the disk.");
+    describe_gauge!("hamok_log_bytes", "The size of the log file.");
+    describe_counter!("hamok_dropped_messages_total", "Messages dropped for a slow receiver.");
+    // A rate needs the value before the first drop.
+    counter!("hamok_dropped_messages_total").increment(0);
+}
+
+/// A node that has stopped has no role.
+pub(super) fn of_leader(is_known: bool, role: Option<Role>) {
+    set("hamok_has_leader", "1 if this node has a leader.", is_known.into());
+    describe_gauge!("hamok_role", "1 for the current role of this node.");
+    for (name, has_it) in [
+        ("leader", role == Some(Role::Leader)),
+        ("follower", role == Some(Role::Follower)),
+        ("candidate", matches!(role, Some(Role::PreCandidate | Role::Candidate))),
+    ] {
+        gauge!("hamok_role", "role" => name).set(u8::from(has_it));
+    }
+}
+
+pub(super) fn of_group(group: &GroupStatus) {
+    describe_gauge!("hamok_members", "The members by their state, as this node finds it.");
+    for state in [MemberState::Ready, MemberState::NotReady, MemberState::Missing] {
+        let count = group.members.iter().filter(|member| member.state == state).count();
+        gauge!("hamok_members", "state" => state.as_str()).set(count as f64);
+    }
+    describe_gauge!("hamok_spare_voters", "How many more voters may fail.");
+    gauge!("hamok_spare_voters").set(group.may_fail as f64);
+}
+
+pub(super) fn of_limits(status: &Status, config: &Config) {
+    let load = &status.load;
+    set("hamok_state_bytes", "The size of the latest snapshot.", load.state_bytes);
+    describe_gauge!("hamok_limit_usage_ratio", "The used part of each limit.");
+    for (name, used, limit) in [
+        ("max_snapshot_bytes", load.state_bytes, config.max_snapshot_bytes),
+        ("max_uncommitted_bytes", load.uncommitted_bytes, config.max_uncommitted_bytes),
+        ("max_pending_requests", load.pending_requests, config.max_pending_requests),
+        ("max_pending_bytes", load.pending_bytes, config.max_pending_bytes),
+        ("max_sessions", load.sessions, config.sessions.max_sessions),
+    ] {
+        gauge!("hamok_limit_usage_ratio", "limit" => name).set(used as f64 / limit as f64);
+    }
+}
+
+pub(super) fn of_disk(space: Option<Space>, wait: Duration) {
+    describe_gauge!("hamok_disk_wait_seconds", "The longest wait for the disk in the last second.");
+    gauge!("hamok_disk_wait_seconds").set(wait);
+    if let Some(space) = space {
+        set("hamok_disk_free_bytes", "The free space for the data folder.", space.free);
+        set("hamok_disk_needed_bytes", "The space that should be free.", space.needed());
+    }
+}
