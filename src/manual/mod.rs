@@ -59,6 +59,10 @@ pub mod failures {}
 pub mod group {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("operation.md")]
+pub mod operation {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("embedding.md")]
 pub mod embedding {}
 

@@ -1,0 +1,61 @@
+# Three servers. The image contains your program and `hamok`.
+apiVersion: v1
+kind: Service
+metadata: {name: players}
+spec:
+  clusterIP: None
+  # The servers must find each other to become ready. Give clients another service.
+  publishNotReadyAddresses: true
+  selector: {app: players}
+  ports: [{name: hamok, port: 7401}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: players}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: players}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: players}
+spec:
+  serviceName: players
+  replicas: 3
+  # No server becomes ready alone. Updates still replace one at a time.
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {app: players}}
+  template:
+    metadata: {labels: {app: players}}
+    spec:
+      securityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: players}}}
+      containers:
+        - name: players
+          image: players:1
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          args:
+            - --address=$(POD).players:7401
+            - --listen=0.0.0.0:7401
+            - --seeds=players-0.players:7401,players-1.players:7401,players-2.players:7401
+            - --data=/data
+            - --http=0.0.0.0:8401
+            - --tls=/tls
+          ports: [{name: hamok, containerPort: 7401}, {name: http, containerPort: 8401}]
+          startupProbe: {httpGet: {path: /live, port: http}, periodSeconds: 2, failureThreshold: 150}
+          livenessProbe: {httpGet: {path: /live, port: http}, timeoutSeconds: 5}
+          readinessProbe: {httpGet: {path: /ready, port: http}, periodSeconds: 3, timeoutSeconds: 3}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tls, mountPath: /tls, readOnly: true}
+      volumes:
+        - {name: tls, secret: {secretName: players-tls}}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 10Gi}}

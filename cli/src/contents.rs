@@ -1,0 +1,128 @@
+//! `inspect` and `dump`.
+
+use std::io::{self, BufWriter, Write, stdout};
+use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
+
+use hamok::backup::{Contents, Image, Outline};
+use hamok::{CollectionKind, Shape, Ticks};
+use hamok_tokio::admin::{self, AdminError, Inspection, Origin, Taken};
+use serde_json::{Value, json};
+
+use crate::console::{Console, list, table, unless_closed};
+use crate::exit::{Code, Result};
+use crate::readable::Type;
+
+/// The fields of [`describe`], in the order in which they are shown.
+pub(crate) const FIELDS: &[&str] = &[
+    "file",
+    "taken",
+    "group",
+    "server",
+    "last_term",
+    "last_index",
+    "format_version",
+    "schema_version",
+    "valid_bytes",
+    "contains",
+    "damage",
+];
+
+pub(crate) fn describe(file: &Path, outline: &Outline, taken: Option<Taken>) -> Value {
+    // Later years than 9999 cannot be formatted.
+    let time = |it: Taken| UNIX_EPOCH + Duration::from_secs(it.unix_time.min(1 << 37));
+    json!({
+        "file": file.to_string_lossy(),
+        "taken": taken.map(|it| humantime::format_rfc3339(time(it)).to_string()),
+        "group": outline.group.map(|group| group.to_string()),
+        "server": outline.peer.map(|peer| peer.id.to_string()),
+        "last_term": outline.last.term,
+        "last_index": outline.last.index,
+        "format_version": outline.configuration.version(),
+        "schema_version": outline.configuration.schema_version(),
+        "valid_bytes": outline.valid_bytes,
+        "contains": match taken.map_or(Origin::Folder, |taken| taken.origin) {
+            Origin::Group => "only committed changes, and all that were acknowledged before it began",
+            Origin::Server => "what one server had applied; acknowledged changes may be missing",
+            Origin::Folder => "what one server had stored; it may lag behind the group, and its last \
+                changes may never have been acknowledged",
+        },
+    })
+}
+
+pub(crate) fn inspect(console: Console, path: &Path) -> Result {
+    let Inspection { path, taken, outline, image, fault, .. } = admin::inspect(path)?;
+    let members = outline.configuration.members().map(|(peer, member)| {
+        json!({
+            "id": peer.id.to_string(),
+            "address": str::from_utf8(&member.metadata).ok().filter(|it| !it.is_empty()),
+            "role": if outline.configuration.is_voter(peer) { "voter" } else { "learner" },
+        })
+    });
+    let collections = image.iter().flat_map(Image::collections).map(|it| {
+        json!({
+            "collection": it.name(),
+            "kind": it.kind().to_string(),
+            "items": it.items().count(),
+            "bytes": it.items().map(|item| item.key.len() + item.value.len()).sum::<usize>(),
+            "types": it.shape().map(Shape::as_str),
+        })
+    });
+    let (members, collections): (Vec<_>, Vec<_>) = (members.collect(), collections.collect());
+    let mut all = describe(&path, &outline, taken);
+    all["damage"] = json!(fault.as_ref().map(ToString::to_string));
+    let text = format!(
+        "{}\n{}\n\n{}\n\n{}",
+        list(FIELDS, &all),
+        table(&["address", "role", "id"], &members),
+        table(&["collection", "kind", "items", "bytes", "types"], &collections),
+        fault.as_ref().map_or("No damage.".into(), |it| format!("Not usable: {it}.")),
+    );
+    (all["members"], all["collections"]) = (members.into(), collections.into());
+    console.result(text, &all)?;
+    Ok(fault.as_ref().map_or(Code::Done, Code::of_fault))
+}
+
+/// Of a damaged file, this prints the state before the damage, and then fails.
+pub(crate) fn dump(path: &Path, only: Option<&str>) -> Result {
+    let Inspection { path, image, fault, .. } = admin::inspect(path)?;
+    let all = image.iter().flat_map(Image::collections);
+    let selected: Vec<_> = all.filter(|it| only.is_none_or(|name| it.name() == name)).collect();
+    let mut output = BufWriter::new(stdout().lock());
+    let written = selected.iter().try_for_each(|it| write_items(*it, &mut output));
+    unless_closed(written.and_then(|()| output.flush()))?;
+    match (fault, only.filter(|_| selected.is_empty())) {
+        (Some(fault), _) => Err(AdminError::File { path: Some(path), fault }.into()),
+        (None, Some(name)) => Err(Code::Usage.with(format!("there is no collection {name:?}"))),
+        (None, None) => Ok(Code::Done),
+    }
+}
+
+fn write_items(collection: Contents<'_>, output: &mut impl Write) -> io::Result<()> {
+    let shape = collection.shape().map_or("?", Shape::as_str);
+    let (key, value) = shape.split_once(" => ").unwrap_or(("?", shape));
+    let is_record = collection.kind() == CollectionKind::Record;
+    let (key, value) = (if is_record { Type::Text } else { Type::of(key) }, Type::of(value));
+    for item in collection.items() {
+        let mut line = json!({
+            "collection": collection.name(),
+            "kind": collection.kind().to_string(),
+            "index": item.index,
+            "key_hex": hex::encode(&item.key),
+            "value_hex": hex::encode(&item.value),
+        });
+        for (field, known) in [
+            ("key", key.decode(&item.key)),
+            ("value", value.decode(&item.value)),
+            ("ticks_left", item.time_left.map(Ticks::get).map(Value::from)),
+            ("owned", item.is_owned.then_some(true.into())),
+            ("job", item.job.map(|(id, state)| json!({ "id": id, "state": state }))),
+        ] {
+            if let Some(known) = known {
+                line[field] = known;
+            }
+        }
+        writeln!(output, "{line}")?;
+    }
+    Ok(())
+}

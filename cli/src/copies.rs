@@ -1,0 +1,122 @@
+//! `backup`, `restore` and `recover`.
+
+use std::path::{Path, PathBuf};
+
+use hamok_tokio::admin::{Backup, NewGroup, Recovery, Restoration};
+use pollster::block_on;
+use serde_json::{Value, json};
+
+use crate::arguments::{Access, is_address};
+use crate::console::{Console, list, table};
+use crate::contents::{FIELDS, describe};
+use crate::exit::{Code, Result};
+use crate::group::client;
+
+const WHAT_ENDS: &str = "Locks, sessions, subscriptions, leases and owned entries end. Claimed jobs return \
+    to their queues.\nRemote maps drop their queued operations, and wait for `adopt`.";
+
+pub(crate) fn backup(
+    console: Console,
+    source: &Path,
+    file: &Path,
+    local: bool,
+    access: &Access,
+) -> Result {
+    let address = source.to_str().filter(|text| is_address(text));
+    if local && address.is_none() {
+        return Err(Code::Usage.with("--local needs the address of a server"));
+    }
+    let kind = if address.is_some() { "server" } else { "folder" };
+    console.note(format!(
+        "Saving the data of the {kind} {} to {}.",
+        source.display(),
+        file.display()
+    ));
+    if file.is_file() {
+        console.confirm("The file exists. Replace it?")?;
+    }
+    let backup = match address {
+        Some(address) if local => block_on(client(address, access)?.local_backup())?,
+        Some(address) => block_on(client(address, access)?.backup())?,
+        None => Backup::of_folder(source)?,
+    };
+    let saved = backup.save(file)?;
+    let description = describe(file, &saved.outline, Some(saved.taken));
+    console.result(list(FIELDS, &description).trim_end(), &description)
+}
+
+pub(crate) fn restore(console: Console, file: &Path, folder: &Path, replace: bool) -> Result {
+    let restoration = Restoration::open(file)?;
+    let saved = restoration.backup();
+    let source = describe(file, &saved.outline, Some(saved.taken));
+    console.note(list(FIELDS, &source));
+    console.note(format!(
+        "{} becomes the first server of a new group.\n{WHAT_ENDS}",
+        folder.display()
+    ));
+    let group = if replace {
+        console
+            .confirm("Its present data is set aside. Have all servers of that group stopped?")?;
+        restoration.replace(folder)?
+    } else {
+        restoration.write(folder)?
+    };
+    finish(console, &group, &[source])
+}
+
+pub(crate) fn recover(console: Console, folders: &[PathBuf], reused: &[String]) -> Result {
+    let plan = Recovery::plan(folders, reused)?;
+    let sources: Vec<_> =
+        plan.survivors().iter().map(|it| describe(&it.path, &it.outline, None)).collect();
+    console.note(table(&["file", "group", "server", "last_term", "last_index"], &sources));
+    let newest = plan.survivors()[0].path.display();
+    if plan.is_done() {
+        console.note(format!("\n{newest} is already recovered."));
+    } else {
+        console.note(format!(
+            "\n{newest} is the newest folder, and becomes the first server of a new group.\nThe logs \
+             in all given folders are renamed.\n{}\nIts last changes take effect, even if they were \
+             never acknowledged.\n{WHAT_ENDS}",
+            possible_loss(&plan)
+        ));
+        console.confirm(
+            "Can the other servers never return with their data, and is this the only recovery?",
+        )?;
+    }
+    finish(console, &plan.execute()?, &sources)
+}
+
+fn possible_loss(plan: &Recovery) -> String {
+    if plan.has_majority() {
+        return "These folders are a majority: their servers can simply start again, at any addresses. \
+            Recover only if that fails.".into();
+    }
+    let newest = &plan.survivors()[0].outline;
+    let is_here = |peer| plan.survivors().iter().any(|it| it.outline.peer == Some(peer));
+    let lost = newest.configuration.members().filter(|(peer, _)| !is_here(*peer));
+    let lost = lost.map(|(peer, member)| match String::from_utf8_lossy(&member.metadata) {
+        address if address.is_empty() => format!("{} (address unknown, so not checked)", peer.id),
+        address => address.into_owned(),
+    });
+    format!(
+        "May be lost: acknowledged changes that only reached {}. This log ends at index {}.",
+        lost.collect::<Vec<_>>().join(", "),
+        newest.last.index
+    )
+}
+
+fn finish(console: Console, new: &NewGroup, sources: &[Value]) -> Result {
+    let (group, folder) = (new.group.to_string(), new.folder.to_string_lossy());
+    let retired: Vec<_> = new.retired.iter().map(|path| path.to_string_lossy()).collect();
+    let kept: String =
+        retired.iter().map(|path| format!("A former log is kept as {path}.\n")).collect();
+    let text = format!(
+        "\n{kept}{folder} contains the new group {group}. Next:\n  \
+         1. Start the server that uses this folder.\n  \
+         2. Start the other servers with empty folders. Do not restore, recover or copy there."
+    );
+    console.result(
+        text,
+        &json!({ "group": group, "folder": folder, "retired": retired, "sources": sources }),
+    )
+}

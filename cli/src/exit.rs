@@ -1,0 +1,75 @@
+//! Exit codes.
+
+use std::io;
+
+use hamok_tokio::admin::{AdminError, FileFault, Rejection};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Code {
+    Done = 0,
+    Failed = 1,
+    Usage = 2,
+    Degraded = 3,
+    Unavailable = 4,
+    Refused = 5,
+    BadFile = 6,
+}
+
+pub(crate) const CODES: &str = "Exit codes:
+  0  done; the group is healthy
+  1  a file cannot be read or written
+  2  wrong arguments
+  3  the group works, but is degraded
+  4  the server cannot be reached, or its group does not work
+  5  refused or not confirmed; nothing has changed
+  6  a file is truncated, damaged, foreign, empty or too new";
+
+pub(crate) struct Failure {
+    pub(crate) code: Code,
+    pub(crate) text: String,
+}
+
+pub(crate) type Result<T = Code> = std::result::Result<T, Failure>;
+
+impl Code {
+    pub(crate) fn with(self, text: impl ToString) -> Failure {
+        Failure { code: self, text: text.to_string() }
+    }
+
+    pub(crate) fn of_fault(fault: &FileFault) -> Self {
+        if matches!(fault, FileFault::Io(_)) { Self::Failed } else { Self::BadFile }
+    }
+}
+
+impl From<AdminError> for Failure {
+    fn from(error: AdminError) -> Self {
+        let (code, advice) = match &error {
+            AdminError::File { fault, .. } => (Code::of_fault(fault), ""),
+            AdminError::NoSurvivor => (Code::BadFile, ""),
+            AdminError::Connection { .. }
+            | AdminError::Rejected(Rejection::Unavailable(_) | Rejection::Busy) => {
+                (Code::Unavailable, "")
+            }
+            AdminError::FolderHasData(_) => (Code::Refused, "; pass --replace to set it aside"),
+            AdminError::Rejected(Rejection::MemberIsAlive(_)) => {
+                (Code::Refused, ", or pass --alive")
+            }
+            AdminError::FolderInUse(_)
+            | AdminError::WouldOverwrite(_)
+            | AdminError::DifferentGroups(_)
+            | AdminError::MemberAnswers(_)
+            | AdminError::OtherVersion(_)
+            | AdminError::Rejected(_) => (Code::Refused, ""),
+            AdminError::System(_) => (Code::Failed, ""),
+            // The errors of later versions of the library.
+            _ => (Code::Failed, ""),
+        };
+        code.with(format!("{error}{advice}"))
+    }
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        Code::Failed.with(error)
+    }
+}

@@ -1,0 +1,38 @@
+//! The command `hamok`. It parses arguments, asks and prints; `hamok_tokio::admin` does the work.
+
+mod arguments;
+mod console;
+mod contents;
+mod copies;
+mod exit;
+mod group;
+mod readable;
+
+use std::process::ExitCode;
+
+use clap::Parser;
+
+use crate::arguments::{Arguments, Command};
+use crate::console::Console;
+
+fn main() -> ExitCode {
+    let Arguments { command, json, yes } = Arguments::parse();
+    let console = Console { json, yes };
+    let result = match command {
+        Command::Inspect { path } => contents::inspect(console, &path),
+        Command::Dump { path, collection } => contents::dump(&path, collection.as_deref()),
+        Command::Backup { source, file, local, access } => {
+            copies::backup(console, &source, &file, local, &access)
+        }
+        Command::Restore { file, folder, replace } => {
+            copies::restore(console, &file, &folder, replace)
+        }
+        Command::Recover { folders, reused } => copies::recover(console, &folders, &reused),
+        Command::Status { server, wait, voters } => group::status(console, &server, wait, voters),
+        Command::Members { server, change } => group::members(console, &server, change),
+        Command::Transfer { server, member } => {
+            group::transfer(console, &server, member.as_deref())
+        }
+    };
+    ExitCode::from(result.unwrap_or_else(|failure| console.fail(&failure)) as u8)
+}

@@ -1,0 +1,70 @@
+//! The drills of the chapter work as they are printed.
+
+use crate::support::*;
+
+const ADA: &str = r#"{"ada":{"level":7}}"#;
+
+#[track_caller]
+fn drill(section: &str, last_line: &str) {
+    // A loop that a failure ends must fail the test.
+    let Some(ran) = script("bash", &commands_of(section).replace("|| break", "")) else { return };
+    let output = ran.ends(0, "").output;
+    assert!(output.lines().last().is_some_and(|line| line.contains(last_line)), "{output}");
+}
+
+#[test]
+fn check_the_group() {
+    drill("Check the group", r#""value":{"level":7}"#);
+}
+
+#[test]
+fn restore_at_other_addresses() {
+    drill("Back up and restore", ADA);
+}
+
+#[test]
+fn two_of_three_disks_are_lost() {
+    drill("Recover from a lost majority", ADA);
+}
+
+#[test]
+fn a_dead_server_is_removed() {
+    drill("Remove a dead server", ADA);
+}
+
+#[test]
+fn a_disk_is_replaced() {
+    drill("Replace a disk", ADA);
+}
+
+#[test]
+fn all_machines_are_replaced() {
+    drill("Add and replace machines", ADA);
+}
+
+#[test]
+fn an_upgrade_adds_a_field() {
+    drill("Upgrade", r#"{"ada":{"level":7},"bob":{"level":1,"gold":100}}"#);
+}
+
+#[test]
+fn operators_and_members_cannot_use_each_others_certificates() {
+    let more = "
+        hamok backup 127.0.0.1:7402 file; hamok dump file | grep ada
+        exits 5 hamok backup 127.0.0.1:7401 other --cert tls/server.crt --key tls/server.key
+        new stranger; sign bob stranger
+        exits 5 hamok status 127.0.0.1:7401 --cert bob.crt --key bob.key
+        env -u HAMOK_CA -u HAMOK_CERT -u HAMOK_KEY hamok status 127.0.0.1:7401 2>&1 | grep TLS
+
+        cp -r tls mixed; cp tls/alice.crt mixed/server.crt; cp tls/alice.key mixed/server.key
+        start 4 --tls mixed; logged 1 'that of an operator'
+        cp tls/servers.crt mixed/operators.crt
+        start 5 --tls mixed; logged 5 'operators need another authority'
+
+        cp stranger.crt tls/operators.crt; kill -HUP ${PIDS[1]}
+        until hamok members 127.0.0.1:7401 --cert bob.crt --key bob.key; do sleep 0.2; done
+        exits 5 hamok status 127.0.0.1:7401";
+    if let Some(ran) = script("bash", &[commands_of("Certificates"), more].concat()) {
+        ran.ends(0, "needs the certificate of an operator");
+    }
+}

@@ -1,0 +1,18 @@
+//! The command `hamok`, the functions behind it, and the chapter "Operation".
+//!
+//! Some tests run the example `players`, which `cargo test -p hamok-cli` builds. Those that need another program
+//! are skipped without it, or fail if `HAMOK_REQUIRE_ALL` is set.
+
+#![cfg(target_os = "linux")]
+
+mod drills;
+mod files;
+#[path = "../../../tokio/tests/deployment/log.rs"]
+mod log;
+mod members;
+mod monitoring;
+mod online;
+mod recovery;
+mod restored;
+mod seeded;
+mod support;

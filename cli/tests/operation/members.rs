@@ -1,0 +1,114 @@
+//! Administration over the network.
+
+use std::env;
+use std::process::Command;
+
+use hamok_tokio::admin::{AdminError, Client, MemberAction, Rejection};
+
+use crate::support::*;
+
+#[test]
+fn members_change_only_after_the_effect_is_shown_and_confirmed() -> Result {
+    let (root, [first, second, third], nodes) = group()?;
+    // On a busy machine, an election may interrupt a request.
+    let ask = |line: &str| {
+        let mut attempts = (0..10).map(|_| {
+            hamok(&root, &format!("status {first} --wait 60")).ends(0, "healthy");
+            hamok(&root, &format!("members {first} {line}"))
+        });
+        attempts.find(|ran| ran.code != Some(4)).expect("the group works")
+    };
+    ask("--cluster other").ends(5, "belongs to the cluster \"hamok\"");
+    ask("remove n1 --yes").ends(5, "not a member");
+    ask(&format!("remove {third} --yes")).ends(5, "--alive").ends(5, "1 now, 0 afterwards");
+    ask(&format!("remove {third} --alive")).ends(5, "--yes");
+    let (client, id) = (block_on(Client::new(&first))?, nodes[2].status().identity.peer.id);
+    let refusal = block_on(client.change_member(id, MemberAction::RemoveDead));
+    assert!(matches!(refusal, Err(AdminError::Rejected(Rejection::MemberIsAlive(_)))));
+
+    ask(&format!("demote {id} --yes")).ends(0, "");
+    assert_eq!(ask("--json").json()["members"][2]["role"], "learner");
+    hamok(&root, &format!("status {first} --voters 3")).ends(3, "degraded");
+    hamok(&root, &format!("transfer {first} {third}")).ends(5, "declined");
+    ask(&format!("promote {third}")).ends(0, "0 now, 1 afterwards");
+    wait_until(|| {
+        hamok(&root, &format!("transfer {second} {third} --json")).json()["leader"] == *third
+    });
+    ask(&format!("remove {third} --alive --yes")).ends(0, "");
+    assert_eq!(ask("--json").json()["voters"], 2);
+    Ok(())
+}
+
+#[test]
+fn the_status_and_a_local_backup_need_no_majority() -> Result {
+    let (root, [first, second, third], nodes) = group()?;
+    let status = || hamok(&root, &format!("status {first} --json"));
+    stop(&nodes[2]);
+    wait_until(|| status().code == Some(3) && status().json()["members"][1]["lag"] == 0);
+    assert_eq!(status().json()["members"][2]["state"], "missing");
+    hamok(&root, &format!("status {third}")).ends(4, "refused");
+    hamok(&root, &format!("members {first} remove {second} --alive --yes"))
+        .ends(5, "not be a majority");
+    stop(&nodes[1]);
+    assert_eq!(status().ends(4, "unavailable").json()["lacking_voters"], 1);
+    hamok(&root, &format!("members {first} remove {second} --yes")).ends(4, "needs a leader");
+    hamok(&root, &format!("backup {first} file")).ends(4, "has not replied");
+    hamok(&root, &format!("backup {first} file --local")).ends(0, "may be missing");
+    hamok(&root, "dump file").ends(0, "ada");
+    Ok(())
+}
+
+#[test]
+fn without_tls_operators_need_a_loopback_address() -> Result {
+    if env::var_os("HAMOK_IN_NAMESPACE").is_none() {
+        if can("unshare --net ip link set lo up") {
+            let setup =
+                r#"ip link set lo up && ip address add 192.0.2.1 dev lo && exec "$0" without_tls"#;
+            let mut command = Command::new("unshare");
+            command.args(["--net", "sh", "-c", setup]).arg(env::current_exe()?);
+            run(command.env("HAMOK_IN_NAMESPACE", "1")).ends(0, "1 passed");
+        }
+        return Ok(());
+    }
+    let root = TempDir::new()?;
+    let _node = server("192.0.2.1:7401", &[])
+        .listen("0.0.0.0:7401")
+        .allow_unencrypted()
+        .blocking_start()?;
+    hamok(&root, "status 127.0.0.1:7401 --wait 60").ends(0, "healthy");
+    hamok(&root, "backup 192.0.2.1:7401 file").ends(5, "loopback");
+    Ok(())
+}
+
+#[test]
+fn a_released_server_refuses_operators_and_is_administered_through_a_newer_one() -> Result {
+    if !can(r#"test -x "$HAMOK_RELEASED_SERVER""#) {
+        return Ok(());
+    }
+    let (root, seeds) = (TempDir::new()?, addresses::<2>());
+    let ([old, new], mut command) = (&seeds, Command::new(env::var("HAMOK_RELEASED_SERVER")?));
+    // It ends when its input is closed.
+    let mut released = spawn(command.current_dir(&root).args(["serve", old, "old"]).args(&seeds))?;
+    let node = server(new, &seeds).blocking_start()?;
+    let status =
+        hamok(&root, &format!("status {new} --wait 60 --voters 2 --json")).ends(0, "").json();
+    assert_eq!(
+        (&status["format_version"], &status["members"][0]["lag"]),
+        (&json!(1), &Value::Null)
+    );
+    hamok(&root, &format!("status {old}")).ends(5, "upgrade that server");
+    node.blocking_retry(SCORES.set("ada", 7))?;
+    for source in [new, "old"] {
+        hamok(&root, &format!("backup {source} file --yes")).ends(0, "");
+        hamok(&root, "dump file").ends(0, "ada");
+    }
+    released.wait()?;
+
+    // The release also starts from a restored folder.
+    hamok(&root, "restore file restored").ends(0, "");
+    let ([first, second], mut command) = (addresses(), Command::new(command.get_program()));
+    let mut released = spawn(command.current_dir(&root).args(["serve", &first, "restored"]))?;
+    let node = server(&second, &[first]).blocking_start()?;
+    wait_until(|| node.read(|view| view.map(&SCORES).len()) == 1);
+    Ok(released.wait().map(drop)?)
+}
