@@ -3,28 +3,24 @@
 use std::mem;
 use std::time::Duration;
 
-use hamok::WriteId;
 use tokio::time::Instant;
 
 #[derive(Debug, Default)]
 pub(crate) struct DiskWait {
-    /// The last write, and the time since which the disk has confirmed none.
-    pending: Option<(WriteId, Instant)>,
+    /// The start of the current wait.
+    since: Option<Instant>,
     longest: Duration,
 }
 
 impl DiskWait {
-    pub(crate) fn on_requested(&mut self, write: WriteId) {
-        self.pending = Some((write, self.pending.map_or_else(Instant::now, |(_, since)| since)));
-    }
-
-    pub(crate) fn on_confirmed(&mut self, write: WriteId) {
-        self.longest = self.longest.max(self.current());
-        self.pending = self.pending.filter(|it| it.0 != write).map(|it| (it.0, Instant::now()));
+    pub(crate) fn update(&mut self, since: Option<Instant>) {
+        if since != self.since {
+            (self.longest, self.since) = (self.longest.max(self.current()), since);
+        }
     }
 
     pub(crate) fn current(&self) -> Duration {
-        self.pending.map_or(Duration::ZERO, |(_, since)| since.elapsed())
+        self.since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     /// Returns the longest wait since the last call.

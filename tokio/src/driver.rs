@@ -148,6 +148,7 @@ impl Driver {
             self.check_disk()?;
             idle = self.step();
             self.carry_out()?;
+            self.host.context.disk_wait().update(self.storage.waits_since());
         }
         Ok(())
     }

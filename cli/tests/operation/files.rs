@@ -81,6 +81,15 @@ fn bad_files_are_refused_with_the_reason_and_change_nothing() -> Result {
     Ok(())
 }
 
+/// The recorded file must never change.
+#[test]
+fn a_backup_of_file_version_1_is_restored() -> Result {
+    let root = TempDir::new()?;
+    Restoration::open("tests/operation/version-1.hamok")?.write(&root)?;
+    hamok(&root, "dump .").ends(0, r#""value":{"level":7}"#);
+    Ok(())
+}
+
 #[test]
 fn a_damaged_folder_shows_the_position_and_replaces_no_backup() -> Result {
     let root = TempDir::new()?;

@@ -11,6 +11,7 @@ use hamok::{GroupId, Incarnation, NodeId, Peer, Stored};
 
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{LOG, Scan, open};
+use crate::storage::sync_folder;
 
 /// The result of a restore or a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,10 +137,6 @@ fn create(path: &Path) -> io::Result<File> {
 fn remove(path: &Path) -> io::Result<()> {
     fs::remove_file(path)
         .or_else(|it| if it.kind() == ErrorKind::NotFound { Ok(()) } else { Err(it) })
-}
-
-pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
 }
 
 const PREPARED: &str = "log.partial";

@@ -10,9 +10,9 @@ use hamok::backup::{FileReader, Image};
 use super::archive;
 use super::backup::Saved;
 use super::error::{AdminError, FileFault, io_at};
-use super::folder::sync_folder;
 use super::folder::{Locked, NewGroup, found};
 use super::inspection::Scan;
+use crate::storage::sync_folder;
 
 /// A backup that is completely read and checked, and can become the first server of a new group.
 ///

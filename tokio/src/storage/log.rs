@@ -230,7 +230,7 @@ fn warn_not_shortened(error: &io::Error) {
 }
 
 /// Makes the entries of a folder durable: new, renamed and removed files.
-pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
+pub(crate) fn sync_folder(folder: &Path) -> io::Result<()> {
     if cfg!(unix) { std::fs::File::open(folder)?.sync_all() } else { Ok(()) }
 }
 

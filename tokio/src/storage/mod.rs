@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 pub(crate) use self::folder::{Folder, Opened};
 use self::log::Log;
+pub(crate) use self::log::sync_folder;
 use crate::error::StopError;
 use crate::message::Message;
 
@@ -103,6 +104,12 @@ impl Storage {
             let waiting = unconfirmed.filter(|(last, _)| Some(*last) != confirmed);
             *unconfirmed = waiting.map(|(last, _)| (last, Instant::now()));
         }
+    }
+
+    /// Returns the time since which the disk has confirmed none of the pending writes.
+    pub(crate) fn waits_since(&self) -> Option<Instant> {
+        let Self::Disk { unconfirmed, .. } = self else { return None };
+        unconfirmed.map(|(_, since)| since)
     }
 
     /// Returns an error if the disk does not respond. Logs a warning long before that.
