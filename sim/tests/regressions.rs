@@ -1,34 +1,74 @@
 //! Seeds that have shown a bug in the library or in the simulator.
 
-use hamok_sim::{Plan, Profile, Settings, Simulation};
+use hamok_sim::{Options, Plan, Profile, Settings, Simulation};
+
+#[track_caller]
+fn assert_passes(profile: Profile, seed: u64, change: fn(&mut Plan)) {
+    let mut settings = Settings::new();
+    settings.profile = profile;
+    let mut plan = Plan::draw(&settings, seed);
+    change(&mut plan);
+    let (report, _) = Simulation::new(seed).plan(plan).run_clients();
+    assert!(report.passed(), "{report}");
+}
+
+fn without_options(plan: &mut Plan) {
+    plan.options = Options::default();
+}
+
+fn without_hanging_disks(plan: &mut Plan) {
+    plan.options.hanging_disks = false;
+}
 
 /// A promotion waited until a voter was silent, but `idle_ticks` did not announce that time.
 #[test]
 fn a_leader_announces_when_a_seat_becomes_free() {
-    let mut plan = Plan::draw(&Settings::new(), 254);
-    plan.latest_format = false;
-    let (report, _) = Simulation::new(254).plan(plan).run_clients();
-    assert!(report.passed(), "{report}");
+    assert_passes(Profile::Swarm, 254, |plan| {
+        (plan.latest_format, plan.options) = Default::default()
+    });
 }
 
 /// The leader's disk is still slow after the recovery, so the leader rightly transfers its leadership.
 #[test]
 fn the_last_stage_waits_for_delayed_writes() {
-    let (report, _) = Simulation::new(49).run_clients();
-    assert!(report.passed(), "{report}");
+    assert_passes(Profile::Swarm, 49, without_options);
 }
 
 #[test]
 fn one_command_and_its_time_entry_may_exceed_the_limit_of_uncommitted_bytes() {
-    let mut plan = Plan::draw(&Settings::new(), 62);
-    plan.application = true;
-    let (report, _) = Simulation::new(62).plan(plan).run_clients();
-    assert!(report.passed(), "{report}");
+    assert_passes(Profile::Swarm, 62, |plan| {
+        (plan.application, plan.options) = (true, Options::default())
+    });
 }
 
 /// Only one node applies the completion of a job, and it crashes between its snapshot and its events.
 #[test]
 fn workloads_see_changes_that_only_a_snapshot_contains() {
-    let (report, _) = Simulation::new(1487).profile(Profile::Radioactive).run_clients();
-    assert!(report.passed(), "{report}");
+    assert_passes(Profile::Radioactive, 1487, without_options);
+}
+
+/// The leader keeps no entries, so a follower needs hundreds of chunks, which began before the transfer.
+#[test]
+fn a_write_that_waits_for_a_snapshot_is_no_fault_of_a_transfer() {
+    assert_passes(Profile::Swarm, 3937, without_options);
+}
+
+#[test]
+fn an_old_chunk_of_a_snapshot_does_not_make_a_node_ready() {
+    assert_passes(Profile::Swarm, 69, without_hanging_disks);
+}
+
+#[test]
+fn a_node_may_halt_if_its_upgrade_is_undone_at_the_last_moment() {
+    assert_passes(Profile::Swarm, 852, without_hanging_disks);
+}
+
+#[test]
+fn a_node_that_restarts_during_its_admission_announces_its_metadata() {
+    assert_passes(Profile::Swarm, 881, without_hanging_disks);
+}
+
+#[test]
+fn a_jump_of_the_leaders_clock_may_end_the_attempts_of_other_nodes() {
+    assert_passes(Profile::Swarm, 899, without_hanging_disks);
 }

@@ -76,13 +76,10 @@ impl Raft {
         let uncertain_learner =
             self.hard.join_requested && latest.contains(me) && !latest.is_voter(me);
         let is_known = self.hard.group.is_some() && self.configurations.ever_contained_me();
-        let metadata = &self.config.metadata;
-        let has_new_metadata = !metadata.is_empty()
-            && latest.member(me).is_some_and(|member| member.metadata != *metadata);
         if uncertain_learner || !is_known {
             self.begin_bootstrap();
-        } else if has_new_metadata {
-            self.announce_metadata();
+        } else {
+            self.announce_new_metadata();
         }
     }
 

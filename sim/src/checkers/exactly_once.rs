@@ -164,6 +164,8 @@ const INVARIANT: Invariant =
 
 #[cfg(test)]
 mod tests {
+    use hamok::Output;
+
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
     use crate::collections::EntryChange;

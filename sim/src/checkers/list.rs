@@ -47,7 +47,7 @@ use crate::world::PROMISE;
 #[must_use]
 pub fn all() -> Vec<Box<dyn Checker>> {
     let mut checkers: Vec<Box<dyn Checker>> = vec![
-        Box::new(UnexpectedErrors),
+        Box::new(UnexpectedErrors::default()),
         Box::new(IndexMonotonicity::default()),
         Box::new(TermMonotonicity::default()),
         Box::new(ElectionSafety::default()),
@@ -103,7 +103,7 @@ pub fn invariants() -> Vec<Invariant> {
 /// Returns the checkers whose rules do not depend on time, on clients or on members that change.
 pub(crate) fn for_exploration() -> Vec<Box<dyn Fork>> {
     vec![
-        Box::new(UnexpectedErrors),
+        Box::new(UnexpectedErrors::default()),
         Box::new(IndexMonotonicity::default()),
         Box::new(TermMonotonicity::default()),
         Box::new(ElectionSafety::default()),

@@ -1,27 +1,43 @@
 //! Checks that nodes accept all inputs of the simulator, which are valid. Only confirmations of writes
 //! that a node issued before it restarted are ignored.
 
-use hamok::{DropReason, Event, Input};
+use std::collections::BTreeSet;
+
+use hamok::{DropReason, Event, Input, NodeId};
 
 use super::steps::events;
 use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
 
 /// Looks for events that report an input which no correct member, disk or client produces.
 #[derive(Clone, Debug, Default, Hash)]
-pub(super) struct UnexpectedErrors;
+pub(super) struct UnexpectedErrors {
+    /// The nodes that have run with a later schema version. If that is undone while their last reply is on its
+    /// way, the group may still change to it, and they halt.
+    upgraded: BTreeSet<NodeId>,
+}
 
 impl Checker for UnexpectedErrors {
     fn invariant(&self) -> Invariant {
         Invariant::NO_PANIC
     }
 
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, id: NodeId) -> Result<(), Violation> {
+        self.upgraded.extend((cluster.node(id).config.schema_version > 0).then_some(id));
+        Ok(())
+    }
+
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
         let is_ignored = |event: &Event| matches!(event, Event::ConfirmationIgnored);
         let is_outdated = step
             .inputs
             .iter()
             .any(|input| matches!(input, Input::Persisted(write) if write.life() != step.life));
-        let mut errors = events(step).filter(|event| is_impossible(event));
+        let is_undone = |event: &Event| {
+            matches!(event, Event::VersionUnsupported { .. })
+                && self.upgraded.contains(&step.node)
+                && cluster.node(step.node).config.schema_version == 0
+        };
+        let mut errors = events(step).filter(|event| is_impossible(event) && !is_undone(event));
         let text = match errors.find(|event| !(is_outdated && is_ignored(event))) {
             Some(event) => event.to_string(),
             None if is_outdated && !events(step).any(is_ignored) => {
@@ -53,7 +69,7 @@ mod tests {
 
     #[test]
     fn a_correct_group_is_accepted() {
-        assert_accepts(UnexpectedErrors);
+        assert_accepts(UnexpectedErrors::default());
     }
 
     #[test]
@@ -66,12 +82,16 @@ mod tests {
             step.outputs.push(Output::Event(dropped(step)));
             true
         });
-        assert_reports(UnexpectedErrors, &recording, "second leader in this term");
+        assert_reports(UnexpectedErrors::default(), &recording, "second leader in this term");
         let recording = Recording::correct().with_change(|step| {
             step.outputs.push(Output::Event(Event::ConfirmationIgnored));
             true
         });
-        assert_reports(UnexpectedErrors, &recording, "confirmation of an unknown write ignored");
+        assert_reports(
+            UnexpectedErrors::default(),
+            &recording,
+            "confirmation of an unknown write ignored",
+        );
     }
 
     #[test]
@@ -95,8 +115,12 @@ mod tests {
                 applies
             })
         };
-        assert_eq!(outdated(true).replay(&mut UnexpectedErrors), Ok(()));
-        assert_reports(UnexpectedErrors, &outdated(false), "before the restart was accepted");
+        assert_eq!(outdated(true).replay(&mut UnexpectedErrors::default()), Ok(()));
+        assert_reports(
+            UnexpectedErrors::default(),
+            &outdated(false),
+            "before the restart was accepted",
+        );
     }
 
     #[test]

@@ -43,6 +43,8 @@ pub struct Options {
     pub clock_jumps: u32,
     /// The run ends with one ordinary fault, during which the group must serve reads and writes.
     pub ordinary_fault: bool,
+    /// A slow disk takes longer than a request timeout.
+    pub hanging_disks: bool,
 }
 
 impl Options {
@@ -69,6 +71,7 @@ impl Options {
             rollbacks: rng.chance(500_000),
             clock_jumps: *rng.pick(&[0, 20_000]),
             ordinary_fault: rng.chance(300_000),
+            hanging_disks: rng.chance(120_000),
         }
     }
 

@@ -150,6 +150,8 @@ impl Plan {
         if settings.profile != Profile::Calm && !plan.is_hostile() {
             let spare = plan.node_ids().last().filter(|_| plan.spares > 0);
             plan.options = Options::drawn(spare, &mut draws.rng(Stream::Options, 0, 0));
+            // The group does not check the versions of a node that an administrator adds.
+            plan.options.manual_admission &= !plan.upgrades;
             plan.options.clock_jumps *= u32::from(!settings.faults.contains_key(&Fault::ClockJump));
         }
         plan
@@ -186,6 +188,11 @@ impl Plan {
     /// Returns whether the run checks an invariant that assumes trustworthy members.
     pub(crate) fn checks(&self, code: &str) -> bool {
         !self.is_hostile() && !self.unchecked.contains(code)
+    }
+
+    /// Returns the longest time for which a disk hangs, or 0.
+    pub(crate) fn longest_hang(&self) -> u64 {
+        u64::from(self.options.hanging_disks) * 2 * self.knobs.request_timeout * self.tick
     }
 
     /// Puts options into effect.

@@ -76,7 +76,7 @@ impl Run<'_> {
         let began = world.now;
         let deadline = began.plus(ELECTIONS_TO_RECOVER * world.plan.longest_election());
         let deadline = deadline.plus(joining_nodes(world, &healthy) * joining_time(world));
-        let deadline = deadline.plus(replication_time(world, &healthy));
+        let deadline = deadline.plus(replication_time(world, &healthy) + world.plan.longest_hang());
         self.phases.liveness = Some(LivenessResult {
             began,
             deadline,

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{NodeId, Priority, Ticks};
+use hamok::{NodeId, Priority, Status, Ticks};
 
 use super::progress::{OrdinaryFault, Service, Stage};
 use super::run::Run;
@@ -39,21 +39,7 @@ impl Run<'_> {
         let is_equal = voters.iter().all(|id| world.nodes[id].config.priority == Priority::Normal);
         let victims = Vec::from_iter(voters.into_iter().filter(|id| is_equal || *id != leader));
         let (victim, fault) = (*rng.pick(&victims), *rng.pick(&OrdinaryFault::ALL));
-        let (elections, timeouts) = match fault {
-            OrdinaryFault::SlowNetwork => (0, 3),
-            OrdinaryFault::SlowLinks if victim == leader => (0, 3),
-            OrdinaryFault::SlowLinks | OrdinaryFault::SlowDisk => (0, 1),
-            OrdinaryFault::Down
-            | OrdinaryFault::Pause
-            | OrdinaryFault::Restart
-            | OrdinaryFault::Upgrade => {
-                if victim == leader {
-                    (1, 12)
-                } else {
-                    (0, 1)
-                }
-            }
-        };
+        let (elections, timeouts) = bounds(fault, victim == leader);
         let election = world.plan.longest_election() / 2;
         let ends = world.now.plus(rng.between(election / 4, 3 * election));
         let (until, elections) = (ends.plus(2 * election), world.counts.elections + elections);
@@ -65,7 +51,11 @@ impl Run<'_> {
         world.network.keep_order();
         world.steady_load.add_reads(Ticks::new(timeouts * world.plan.knobs.election_timeout + 1));
         world.steady_load.set_interval(election / 3);
-        world.begin_load(&members, 1);
+        // A write would hide that an idle leader neglects a member that has returned.
+        let is_idle = matches!(fault, OrdinaryFault::Restart | OrdinaryFault::Upgrade)
+            && victim != leader
+            && rng.chance(500_000);
+        world.begin_load(&members, u64::from(!is_idle));
         begin(world, victim, fault);
         let service = Service { victim, fault, ends: Some(ends), until, elections };
         self.enter(
@@ -89,14 +79,41 @@ impl Run<'_> {
         let is_needless = world.counts.elections > service.elections;
         let failure = world.steady_load.result(world.now).failure;
         let failure = failure.filter(|_| !world.steady_load.has_met_snapshot());
+        let is_over = world.now >= service.until && !world.steady_load.has_pending_writes();
+        let status = world.nodes[&victim].status.as_ref();
+        // A member that was removed, or needs a snapshot, takes longer.
+        let is_current = |it: &&Status| world.leader().is_some_and(|leader| leader.last == it.last);
+        let is_neglected = is_over
+            && world.steady_load.writers() == 0
+            && status.filter(is_current).is_some_and(|it| !it.ready && it.idle_ticks > Ticks::ZERO);
+        let failure = failure.or(is_neglected.then(|| "it is not ready".to_owned()));
         if let Some(text) = failure.or(is_needless.then(|| "another leader was elected".to_owned()))
             && world.plan.checks(Invariant::SERVICE.code)
         {
             world.report(Err(
                 Invariant::SERVICE.violated(None, format!("{fault:?} of {victim}: {text}"))
             ));
-        } else if !world.steady_load.has_pending_writes() {
+        } else if is_over {
             world.stopped.get_or_insert(StopReason::Completed);
+        }
+    }
+}
+
+/// Returns the most elections with a winner, and the time for a call in election timeouts.
+fn bounds(fault: OrdinaryFault, of_leader: bool) -> (u64, u64) {
+    match fault {
+        OrdinaryFault::SlowNetwork => (0, 3),
+        OrdinaryFault::SlowLinks if of_leader => (0, 3),
+        OrdinaryFault::SlowLinks | OrdinaryFault::SlowDisk => (0, 1),
+        OrdinaryFault::Down
+        | OrdinaryFault::Pause
+        | OrdinaryFault::Restart
+        | OrdinaryFault::Upgrade => {
+            if of_leader {
+                (1, 12)
+            } else {
+                (0, 1)
+            }
         }
     }
 }

@@ -65,7 +65,7 @@ impl Disk {
         let mut due = now.plus(draws.between(low, high, Stream::DiskLatency, node, number));
         if self.slow > 0 {
             let longer = draws.rng(Stream::DiskLatency, node, number).magnitude(50_000, SLOWEST);
-            due = now.plus(longer);
+            due = now.plus(longer.max(plan.longest_hang() * u64::from(!self.healed)));
         }
         if self.bursty > 0 {
             due = SimTime::from_micros(due.micros().next_multiple_of(BURST));

@@ -432,6 +432,7 @@ mod tests {
             world.healed = healed;
             let bytes = envelope.encode();
             let message = Message {
+                tick: None,
                 from,
                 to,
                 bytes,

@@ -12,7 +12,7 @@ use super::machine::Arrival;
 use super::members::is_configuration_committed;
 use super::panics::catch_panic;
 use super::state::{StopReason, World};
-use crate::observation::{Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, NodeState, Step, Subject, Violation};
 use crate::recording::Place;
 use crate::setup::{Fault, Moment};
 
@@ -210,19 +210,7 @@ impl World {
         let moment = self.moment();
         let node = self.machines[&id].node.as_ref().expect("a node that took a step is running");
         let state = self.nodes.get_mut(&id).expect("every node has a state from the start");
-        let mut replaced = None;
-        for output in outputs {
-            if let Output::Persist(write) = output {
-                if write.starts_file() && replaced.is_none() {
-                    replaced = Some(state.issued.clone());
-                }
-                write.torn().try_for_each(|part| check_torn_write(id, &state.issued, &part))?;
-                state.issued.apply(write).map_err(|error| {
-                    let text = format!("write {write} does not fit the previous ones: {error}");
-                    Invariant::DISK_READABLE.violated(Some(id), text)
-                })?;
-            }
-        }
+        let replaced = issue_writes(state, outputs)?;
         let before = state.status.replace(node.status()).expect("a node that runs has a status");
         let cluster = Cluster { nodes: &self.nodes };
         let after = cluster.node(id).status.as_ref().expect("the status was just stored");
@@ -282,6 +270,25 @@ impl World {
             self.stopped = Some(StopReason::TooManySteps);
         }
     }
+}
+
+/// Adds the writes of a step to the state of its node. Returns the file that they replace, if any.
+fn issue_writes(state: &mut NodeState, outputs: &[Output]) -> Result<Option<Stored>, Violation> {
+    let id = state.id;
+    let mut replaced = None;
+    for output in outputs {
+        if let Output::Persist(write) = output {
+            if write.starts_file() && replaced.is_none() {
+                replaced = Some(state.issued.clone());
+            }
+            write.torn().try_for_each(|part| check_torn_write(id, &state.issued, &part))?;
+            state.issued.apply(write).map_err(|error| {
+                let text = format!("write {write} does not fit the previous ones: {error}");
+                Invariant::DISK_READABLE.violated(Some(id), text)
+            })?;
+        }
+    }
+    Ok(replaced)
 }
 
 /// Checks that a node can start from its disk if only this part of a write is durable. The log must

@@ -49,9 +49,14 @@ impl Raft {
         self.hard.join_requested
     }
 
-    /// Sends this node's metadata to the group, which has an older version.
-    pub(crate) fn announce_metadata(&mut self) {
-        self.begin_group_discovery(JoinRole::Former);
+    /// Sends this node's metadata to the group, if that has other metadata.
+    pub(crate) fn announce_new_metadata(&mut self) {
+        let (own, member) =
+            (&self.config.metadata, self.configurations.configuration().member(self.me.peer));
+        let is_new = !own.is_empty() && member.is_some_and(|member| member.metadata != *own);
+        if is_new && self.discovery.is_none() {
+            self.begin_group_discovery(JoinRole::Former);
+        }
     }
 
     /// Starts to join again in the former role, since the group removed this node only because it

@@ -62,6 +62,8 @@ impl Raft {
             self.hard.removed = None;
             self.hard.automatic_return = AutomaticReturn::No;
             self.outbox.save_hard_state();
+            // An earlier life may have asked to join.
+            self.announce_new_metadata();
         }
         is_new
     }

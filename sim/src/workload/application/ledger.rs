@@ -17,6 +17,8 @@ pub(super) struct Ledger {
     pub(super) recovered: Option<SimTime>,
     /// Whether all clocks are as accurate as locks require.
     pub(super) has_good_clocks: bool,
+    /// The sum of all jumps of clocks.
+    pub(super) clock_jumps: u64,
     /// The processes that may still push jobs or request the lock.
     pub(super) busy: BTreeSet<Identity>,
     /// By the value of the job: whether its push has succeeded, if that is known.

@@ -44,7 +44,13 @@ impl Application {
 
     fn processes(&mut self, context: &Context<'_>) -> Option<&mut Processes<App>> {
         let processes = self.processes.as_mut()?.get_mut().unwrap_or_else(PoisonError::into_inner);
-        processes.program.ledger().now = context.now();
+        let mut ledger = processes.program.ledger();
+        ledger.now = context.now();
+        // If the clock of a leader jumps, the attempts of all nodes have less time.
+        if std::mem::replace(&mut ledger.clock_jumps, context.clock_jumps()) < ledger.clock_jumps {
+            context.plan().node_ids().for_each(|node| ledger.on_disturbed(node));
+        }
+        drop(ledger);
         Some(processes)
     }
 

@@ -13,7 +13,7 @@ use crate::workload::context::Context;
 use crate::workload::instant::Instant;
 use crate::world::AppliedEntry;
 
-pub(in crate::workload) const PREDICTED: Invariant = Invariant::new(
+pub(crate) const PREDICTED: Invariant = Invariant::new(
     "RF",
     "results, events and local reads equal those of a model, and nothing is early or late",
 );

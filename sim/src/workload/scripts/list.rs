@@ -3,15 +3,16 @@
 use std::ops::Range;
 
 use hamok::{
-    Collection, Emitter, Failure, Map, Node, NotExecuted, Page, Queue, Record, RemoteMap, Ticks,
+    Collection, Emitter, Failure, Fields, Map, Node, NotExecuted, Page, Queue, Record, RemoteMap,
+    Ticks, UncheckedRecord,
 };
 use serde::{Deserialize, Serialize};
 
 use super::step::{Script, equal, returns};
 use crate::coverage::counted;
 
-pub(super) const SCRIPTS: [fn(&mut Script); 7] =
-    [map, queue, record, prefixes, remote_writes, remote_reads, node_calls];
+pub(super) const SCRIPTS: [fn(&mut Script); 8] =
+    [map, queue, record, unchecked_record, prefixes, remote_writes, remote_reads, node_calls];
 
 const SHORT: &str = "the name is short";
 
@@ -81,8 +82,21 @@ fn record(s: &mut Script) {
     returns!(s, record.clear(), 6);
     let call = counted!(s.uses, record.insert_instance(&Wide::default()));
     let read = move |node: &Node| node.record(&handle).len() as u64;
-    s.bulk(call, (6, s.entries), read, |done| (hamok::Fields::default(), done));
+    s.bulk(call, (6, s.entries), read, |done| (Fields::default(), done));
     returns!(s, record.drop_collection(), true);
+}
+
+fn unchecked_record(s: &mut Script) {
+    let checked = Record::<Wide>::named(s.name.clone()).expect(SHORT);
+    let (record, field): (&UncheckedRecord, _) = (&checked, checked.field("f"));
+    let with = |f| Wide { f, ..Wide::default() };
+    returns!(s, record.insert_instance(&with(1)), Fields::default());
+    returns!(s, record.create(&with(2)), false);
+    returns!(s, record.insert(&field, 2), Some(1_u8));
+    returns!(s, record.set(&field, 2), Some(1));
+    returns!(s, record.update_if(&field, 3, 2), true);
+    returns!(s, record.update_instance_if(&with(4), &with(3)), true);
+    returns!(s, checked.drop_collection(), true);
 }
 
 fn prefixes(s: &mut Script) {
