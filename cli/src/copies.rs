@@ -54,6 +54,11 @@ pub(crate) fn restore(console: Console, file: &Path, folder: &Path, replace: boo
         "{} becomes the first server of a new group.\n{WHAT_ENDS}",
         folder.display()
     ));
+    if let Some(inner) = data_folder_in(folder) {
+        let (folder, inner) = (folder.display(), inner.display());
+        console
+            .confirm(&format!("{folder} contains the data folder {inner}. Use {folder} anyway?"))?;
+    }
     let group = if replace {
         console
             .confirm("Its present data is set aside. Have all servers of that group stopped?")?;
@@ -64,11 +69,23 @@ pub(crate) fn restore(console: Console, file: &Path, folder: &Path, replace: boo
     finish(console, &group, &[source])
 }
 
+/// Detects the parent of a data folder. Its server would start without the restored data.
+fn data_folder_in(folder: &Path) -> Option<PathBuf> {
+    let inner = folder.read_dir().ok()?.flatten().map(|entry| entry.path());
+    inner.filter(|path| path.join("lock").is_file()).min()
+}
+
 pub(crate) fn recover(console: Console, folders: &[PathBuf], reused: &[String]) -> Result {
     let plan = Recovery::plan(folders, reused)?;
     let sources: Vec<_> =
         plan.survivors().iter().map(|it| describe(&it.path, &it.outline, None)).collect();
     console.note(table(&["file", "group", "server", "last_term", "last_index"], &sources));
+    for folder in folders.iter().filter(|folder| !folder.join("log").exists()) {
+        console.note(format!(
+            "{} has no log. If it should, check its path and mount.",
+            folder.display()
+        ));
+    }
     let newest = plan.survivors()[0].path.display();
     if plan.is_done() {
         console.note(format!("\n{newest} is already recovered."));
@@ -80,7 +97,7 @@ pub(crate) fn recover(console: Console, folders: &[PathBuf], reused: &[String]) 
             possible_loss(&plan)
         ));
         console.confirm(
-            "Can the other servers never return with their data, and is this the only recovery?",
+            "The other servers must never return with their data, and this must be the only recovery. Continue?",
         )?;
     }
     finish(console, &plan.execute()?, &sources)
@@ -112,8 +129,10 @@ fn finish(console: Console, new: &NewGroup, sources: &[Value]) -> Result {
         retired.iter().map(|path| format!("A former log is kept as {path}.\n")).collect();
     let text = format!(
         "\n{kept}{folder} contains the new group {group}. Next:\n  \
-         1. Start the server that uses this folder.\n  \
-         2. Start the other servers with empty folders. Do not restore, recover or copy there."
+         1. If it replaces a group, stop those servers, and move `log` and `id` out of all other \
+         folders.\n     Otherwise the old group can still accept writes.\n  \
+         2. Start the server that uses this folder.\n  \
+         3. Start the other servers with empty folders. Do not restore, recover or copy there."
     );
     console.result(
         text,

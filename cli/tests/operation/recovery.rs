@@ -77,3 +77,29 @@ fn of_two_recoveries_at_most_one_serves() -> Result {
     hamok(&root, "recover 2 --yes").ends(5, "already recovered");
     Ok(())
 }
+
+#[test]
+fn an_older_backup_replaces_a_recovered_folder_only_on_request() -> Result {
+    let root = TempDir::new()?;
+    let (node, _) = alone(&root.path().join("data"))?;
+    hamok(&root, "backup data file").ends(0, "");
+    node.blocking_retry(SCORES.set("ada", 8))?;
+    stop(&node);
+    hamok(&root, "recover data --yes").ends(0, "");
+    hamok(&root, "restore file data").ends(5, "--replace");
+    hamok(&root, "dump data").ends(0, r#""value":8"#);
+    hamok(&root, "restore file data --replace --yes").ends(0, "");
+    hamok(&root, "restore file data").ends(0, "");
+    Ok(())
+}
+
+#[test]
+fn a_wrong_folder_is_reported() -> Result {
+    let root = TempDir::new()?;
+    stop(&alone(&root.path().join("data/1"))?.0);
+    hamok(&root, "backup data/1 file").ends(0, "");
+    hamok(&root, "restore file data").ends(5, "contains the data folder data/1");
+    hamok(&root, "recover data --yes").ends(6, "check the paths");
+    hamok(&root, "recover data/1 data").ends(5, "data has no log");
+    Ok(())
+}

@@ -162,7 +162,10 @@ impl fmt::Display for AdminError {
             Self::WouldOverwrite(path) => {
                 write!(f, "{} exists and is not a backup; choose another name", path.display())
             }
-            Self::NoSurvivor => f.write_str("none of the folders has data; restore a backup"),
+            Self::NoSurvivor => f.write_str(
+                "none of the folders has a file `log` with data; check the paths and mounts, and \
+                 restore a backup only if all disks are lost",
+            ),
             Self::DifferentGroups(folders) => {
                 f.write_str("the folders belong to different groups:")?;
                 for (path, group) in folders {

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::path::Path;
 
 use hamok::GroupId;
-use hamok::backup::{FileReader, Image};
+use hamok::backup::{FileReader, Image, Outline};
 
 use super::archive;
 use super::backup::Saved;
@@ -59,7 +59,7 @@ impl Restoration {
     /// Writes the data folder, completely or not at all. After an interruption, call it again.
     ///
     /// # Errors
-    /// If the folder is in use, cannot be written, or has data from which a server has run.
+    /// If the folder is in use, cannot be written, or has data other than an unused restore of this backup.
     pub fn write(self, folder: impl AsRef<Path>) -> Result<NewGroup, AdminError> {
         self.install(folder.as_ref(), false)
     }
@@ -79,8 +79,10 @@ impl Restoration {
                 .map_err(io_at(path))?;
         }
         let folder = Locked::new(path)?;
+        // A recovered folder has not started either, but may have newer data.
+        let is_repetition = |it: &Outline| it.starts == 0 && it.last == self.image.last();
         match if replaces { Ok(None) } else { folder.outline() } {
-            Ok(found) if found.as_ref().is_none_or(|it| it.starts == 0) => {}
+            Ok(found) if found.as_ref().is_none_or(is_repetition) => {}
             Err(error @ AdminError::File { fault: FileFault::Io(_), .. }) => return Err(error),
             Ok(_) | Err(_) => return Err(AdminError::FolderHasData(path.to_owned())),
         }

@@ -150,9 +150,9 @@ fn recovery(survivor: &Card) -> String {
     let address = &survivor.address;
     match survivor.profile.as_ref().filter(|it| it.has_disk).and_then(|it| it.group) {
         Some(group) => format!(
-            "stop all servers and run `hamok recover FOLDER` on one that has data, such as \
-             {address}, or restart it with `recover(GroupId::new({:#018x}))`; then start the others \
-             with empty data folders",
+            "stop all servers and run `hamok recover` once with all surviving folders, or restart \
+             one server that has data, such as {address}, with `recover(GroupId::new({:#018x}))`; \
+             then start the others with empty data folders",
             group.get()
         ),
         None => format!(
