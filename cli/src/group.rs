@@ -80,7 +80,9 @@ pub(crate) fn members(console: Console, server: &Server, change: Option<Change>)
     if action == MemberAction::RemoveDead && member.state != MemberState::Missing {
         return Err(AdminError::from(Rejection::MemberIsAlive(member.id)).into());
     }
-    if action != MemberAction::Promote {
+    if action == MemberAction::Promote {
+        require_present(member)?;
+    } else {
         console.confirm("Continue?")?;
     }
     block_on(client.change_member(member.id, action))?;
@@ -93,12 +95,21 @@ pub(crate) fn members(console: Console, server: &Server, change: Option<Change>)
 pub(crate) fn transfer(console: Console, server: &Server, to: Option<&str>) -> Result {
     let client = client(&server.address, &server.access)?;
     let status = settled(&client)?;
-    let id = to.map(|name| find(&status, name)).transpose()?.map(|member| member.id);
+    let target = to.map(|name| find(&status, name)).transpose()?;
+    target.map(require_present).transpose()?;
     console
         .note(format!("Transferring leadership to {}.", to.unwrap_or("the most up-to-date voter")));
-    block_on(client.transfer(id))?;
+    block_on(client.transfer(target.map(|member| member.id)))?;
     let result = json!({ "leader": leader(&block_on(client.status())?) });
     console.result(list(&["leader"], &result).trim_end(), &result)
+}
+
+/// A transfer to a missing member pauses all writes until its timeout. A promotion adds a dead voter.
+fn require_present(member: &MemberStatus) -> Result<()> {
+    if member.state == MemberState::Missing {
+        return Err(Code::Refused.with(format!("{} is missing; start it first", member.name())));
+    }
+    Ok(())
 }
 
 /// Returns the status after the election that the stop of a server may have caused.

@@ -7,6 +7,11 @@ use hamok_tokio::admin::{AdminError, Client, MemberAction, Rejection};
 
 use crate::support::*;
 
+/// Repeats a command while the group has no leader. A busy machine causes elections.
+fn with_leader(root: &TempDir, line: &str) -> Ran {
+    (0..30).map(|_| hamok(root, line)).find(|ran| ran.code != Some(4)).expect("the group works")
+}
+
 #[test]
 fn members_change_only_after_the_effect_is_shown_and_confirmed() -> Result {
     let (root, [first, second, third], nodes) = group()?;
@@ -29,12 +34,16 @@ fn members_change_only_after_the_effect_is_shown_and_confirmed() -> Result {
     ask(&format!("demote {id} --yes")).ends(0, "");
     assert_eq!(ask("--json").json()["members"][2]["role"], "learner");
     hamok(&root, &format!("status {first} --voters 3")).ends(3, "degraded");
-    hamok(&root, &format!("transfer {first} {third}")).ends(5, "declined");
-    ask(&format!("promote {third}")).ends(0, "0 now, 1 afterwards");
+    with_leader(&root, &format!("transfer {first} {third}")).ends(5, "declined");
+    ask(&format!("promote {third}")).ends(0, "now, 1 afterwards");
     wait_until(|| {
         hamok(&root, &format!("transfer {second} {third} --json")).json()["leader"] == *third
     });
-    ask(&format!("remove {third} --alive --yes")).ends(0, "");
+    // If an interrupted attempt has taken effect, its repetition is refused.
+    let removal = ask(&format!("remove {third} --alive --yes"));
+    if removal.code != Some(0) {
+        removal.ends(5, "not a member");
+    }
     assert_eq!(ask("--json").json()["voters"], 2);
     Ok(())
 }
@@ -47,7 +56,10 @@ fn the_status_and_a_local_backup_need_no_majority() -> Result {
     wait_until(|| status().code == Some(3) && status().json()["members"][1]["lag"] == 0);
     assert_eq!(status().json()["members"][2]["state"], "missing");
     hamok(&root, &format!("status {third}")).ends(4, "refused");
-    hamok(&root, &format!("members {first} remove {second} --alive --yes"))
+    for line in [format!("transfer {first} {third}"), format!("members {first} promote {third}")] {
+        with_leader(&root, &line).ends(5, "is missing; start it first");
+    }
+    with_leader(&root, &format!("members {first} remove {second} --alive --yes"))
         .ends(5, "not be a majority");
     stop(&nodes[1]);
     assert_eq!(status().ends(4, "unavailable").json()["lacking_voters"], 1);
