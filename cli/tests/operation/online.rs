@@ -145,27 +145,29 @@ fn a_backup_needs_little_memory() -> Result {
     Ok(())
 }
 
-/// Writes each entry four times, and prints the bytes per entry for the section "Capacity".
+/// Writes each entry four times, and prints the bytes per entry for the section "Capacity". Other tests add
+/// to the memory, so run it alone.
 #[test]
-#[ignore = "a measurement; run it alone"]
 fn capacity() -> Result {
-    const ENTRIES: u64 = 200_000;
+    let entries: u64 = std::env::var("HAMOK_ENTRIES").map_or(Ok(5_000), |it| it.parse())?;
     let root = TempDir::new()?;
     let (node, _) = alone(root.path())?;
     let (before, mut disk) = (memory_kib("VmRSS:")?, 0);
     for round in 0..4 {
         // With its key and its length, a value has 100 bytes.
         let value = round.to_string().repeat(96);
-        for first in (0..ENTRIES).step_by(100) {
+        for first in (0..entries).step_by(100) {
             node.blocking_retry(BLOBS.set_all((first..first + 100).map(|key| (key, &value))))?;
             let files = fs::read_dir(&root)?.flatten().flat_map(|file| file.metadata());
             disk = files.map(|file| file.len()).sum::<u64>().max(disk);
         }
-        let memory = (memory_kib("VmHWM:")? - before) << 10;
-        println!("round {round}: peak memory {}, peak disk {}", memory / ENTRIES, disk / ENTRIES);
+        let memory = memory_kib("VmHWM:")?.saturating_sub(before) << 10;
+        println!("round {round}: peak memory {}, peak disk {}", memory / entries, disk / entries);
     }
     let saved = block_on(node.admin().backup())?.write_to(std::io::sink())?;
-    println!("backup {}", saved.outline.valid_bytes / ENTRIES);
+    let backup = saved.outline.valid_bytes / entries;
+    println!("backup {backup}");
+    assert!((100..120).contains(&backup));
     Ok(())
 }
 
