@@ -72,3 +72,8 @@ fn a_node_that_restarts_during_its_admission_announces_its_metadata() {
 fn a_jump_of_the_leaders_clock_may_end_the_attempts_of_other_nodes() {
     assert_passes(Profile::Swarm, 899, without_hanging_disks);
 }
+
+#[test]
+fn a_script_does_not_drop_a_remote_map_with_an_unknown_write() {
+    assert_passes(Profile::Swarm, 1537, without_hanging_disks);
+}

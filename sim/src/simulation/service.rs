@@ -1,10 +1,5 @@
 //! One ordinary fault in a healthy group of three or more voters, while the other members write and read.
-//!
-//! | fault | elections | each call, in minimum election timeouts |
-//! |---|---|---|
-//! | a follower is down, slow, paused, restarted or upgraded; the leader's disk is slow | none | 1 |
-//! | round trips take up to half an election timeout, often more than a heartbeat interval | none | 3 |
-//! | the leader is down, paused, restarted or upgraded | one winner | 12, for split votes |
+//! The README states the bounds.
 
 use std::collections::BTreeSet;
 

@@ -8,7 +8,7 @@ mod step;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
-use hamok::{CollectionKind, Event, Index, NodeId, Reply, Ticks};
+use hamok::{CollectionKind, Event, Index, NodeId, Reply, Ticks, WaitsFor};
 
 use self::step::{Script, Step};
 use super::context::Context;
@@ -28,6 +28,7 @@ pub(super) struct Scripts(BTreeMap<NodeId, Task>);
 struct Task {
     rounds: u64,
     steps: VecDeque<Step>,
+    is_remote: bool,
     /// The token of the first step if it was sent, and the start of its node.
     sent: Option<(u64, u64)>,
     /// The last entry that has changed a map on this node, and the number of its changes.
@@ -52,6 +53,8 @@ impl Scripts {
         let is_ready = context.status(id).is_some_and(|it| it.ready) && !context.is_quiet();
         if is_ready && task.sent.is_none() && context.happens(Stream::Script, id.get(), round) {
             task.steps = draw(context, id, round).into();
+            let waits_for = task.steps.front().and_then(|step| step.request.demand().waits_for);
+            task.is_remote = waits_for == Some(WaitsFor::ExternalStore);
             task.send(context, id);
         }
         ROUNDS.pause(context, id, round);
@@ -102,9 +105,12 @@ impl Task {
         context.request_here(ROUNDS.client_of(id), self.rounds, id, step.request.clone());
     }
 
-    /// Tries to remove the collection, so that snapshots stay small.
+    /// Tries to remove the collection, so that snapshots stay small. Not a remote map: a late write to a
+    /// dropped one would wait for `adopt`.
     fn give_up(&mut self, context: &mut Context<'_>, id: NodeId) {
-        if let Some(last) = self.steps.drain(..).next_back().filter(|_| !context.is_healed()) {
+        if let Some(last) =
+            self.steps.drain(..).next_back().filter(|_| !context.is_healed() && !self.is_remote)
+        {
             context.request_here(ROUNDS.client_of(id), 0, id, last.request);
         }
     }
