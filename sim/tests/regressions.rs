@@ -16,8 +16,8 @@ fn without_options(plan: &mut Plan) {
     plan.options = Options::default();
 }
 
-fn without_hanging_disks(plan: &mut Plan) {
-    plan.options.hanging_disks = false;
+fn with_fewer_faults(plan: &mut Plan) {
+    (plan.options.hanging_disks, plan.options.reactions) = (false, false);
 }
 
 /// A promotion waited until a voter was silent, but `idle_ticks` did not announce that time.
@@ -55,25 +55,25 @@ fn a_write_that_waits_for_a_snapshot_is_no_fault_of_a_transfer() {
 
 #[test]
 fn an_old_chunk_of_a_snapshot_does_not_make_a_node_ready() {
-    assert_passes(Profile::Swarm, 69, without_hanging_disks);
+    assert_passes(Profile::Swarm, 69, with_fewer_faults);
 }
 
 #[test]
 fn a_node_may_halt_if_its_upgrade_is_undone_at_the_last_moment() {
-    assert_passes(Profile::Swarm, 852, without_hanging_disks);
+    assert_passes(Profile::Swarm, 852, with_fewer_faults);
 }
 
 #[test]
 fn a_node_that_restarts_during_its_admission_announces_its_metadata() {
-    assert_passes(Profile::Swarm, 881, without_hanging_disks);
+    assert_passes(Profile::Swarm, 881, with_fewer_faults);
 }
 
 #[test]
 fn a_jump_of_the_leaders_clock_may_end_the_attempts_of_other_nodes() {
-    assert_passes(Profile::Swarm, 899, without_hanging_disks);
+    assert_passes(Profile::Swarm, 899, with_fewer_faults);
 }
 
 #[test]
-fn a_script_does_not_drop_a_remote_map_with_an_unknown_write() {
-    assert_passes(Profile::Swarm, 1537, without_hanging_disks);
+fn a_script_ends_after_a_partial_call() {
+    assert_passes(Profile::Swarm, 2058, |plan| plan.options.reactions = false);
 }

@@ -40,7 +40,8 @@ fn removal(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeId
     }
     let mut others = learners.clone();
     others.extend(leader.configuration.absent().map(|peer| peer.id));
-    let first = if world.plan.options.any_removal && !others.is_empty() && rng.chance(500_000) {
+    let removes_any = world.plan.options.any_removal || world.plan.options.reactions;
+    let first = if removes_any && !others.is_empty() && rng.chance(500_000) {
         *rng.pick(&others)
     } else if rng.chance(200_000) {
         leader.identity.peer.id

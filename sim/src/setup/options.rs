@@ -45,6 +45,8 @@ pub struct Options {
     pub ordinary_fault: bool,
     /// A slow disk takes longer than a request timeout.
     pub hanging_disks: bool,
+    /// The administrator reacts to silent members, with removals and transfers.
+    pub reactions: bool,
 }
 
 impl Options {
@@ -72,6 +74,7 @@ impl Options {
             clock_jumps: *rng.pick(&[0, 20_000]),
             ordinary_fault: rng.chance(300_000),
             hanging_disks: rng.chance(120_000),
+            reactions: rng.chance(400_000),
         }
     }
 

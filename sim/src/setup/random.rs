@@ -144,6 +144,7 @@ pub enum Stream {
     Service = 124,
     Rollback = 125,
     Restart = 126,
+    Reaction = 127,
 }
 
 impl Draws {

@@ -3,7 +3,7 @@
 use hamok::{Event, MemberChange, NodeId, Outcome, Output, Reply, Role, change_members};
 
 use super::events::{Requester, SimEvent};
-use super::fault::{FaultEffect, ScheduledFault};
+use super::fault::{FaultEffect, GroupRequest, ScheduledFault};
 use super::link::{Endpoint, Link};
 use super::state::World;
 use crate::setup::{Fault, Stream, request_of};
@@ -152,6 +152,7 @@ impl World {
                     self.steady_load.on_snapshot(to);
                 }
                 self.admit_manually(id, &event);
+                self.react(id, &event);
                 self.emitted.push((id, event));
             }
             Output::Remote(call) => {
@@ -161,6 +162,29 @@ impl World {
                 let call = Box::new(call);
                 self.queue.push(at, SimEvent::RemoteCall { node: id, start, call, delivery });
             }
+        }
+    }
+
+    /// Lets the administrator act soon after a leader has reported a silent member, or has removed one.
+    fn react(&mut self, node: NodeId, event: &Event) {
+        let (fault, request) = if let Event::PeerUnresponsive { .. } = event {
+            (Fault::Transfer, GroupRequest::Transfer)
+        } else if let Event::MembersChanged { configuration } = event
+            && configuration.absent().next().is_some()
+        {
+            (Fault::RemoveNode, GroupRequest::Remove)
+        } else {
+            return;
+        };
+        let leads = self.leader().is_some_and(|leader| leader.identity.peer.id == node);
+        let reacts =
+            self.plan.options.reactions && self.plan.rate(fault) > 0 && leads && !self.healed;
+        if reacts && self.draws.chance(700_000, Stream::Reaction, node.get(), self.now.micros()) {
+            let mut rng = self.draws.rng(Stream::Reaction, node.get(), self.now.micros());
+            let begins = self.now.plus(rng.between(0, self.plan.tick));
+            let (fault, effect) = (Some(fault), FaultEffect::Request(request, rng));
+            let request = ScheduledFault { begins, ends: begins, fault, effect };
+            self.queue.push(begins, SimEvent::FaultBegins(Box::new(request)));
         }
     }
 

@@ -127,14 +127,19 @@ fn draw(context: &Context<'_>, id: NodeId, round: u64) -> Vec<Step> {
     }
     let [keys, values] = limits(context.plan());
     // One command pops at most 1,024 values, even without a limit.
-    let is_long = values == u64::MAX && knobs.snapshot_chunk_bytes >= 2_000 && rng.chance(30_000);
+    let is_long = values == u64::MAX
+        && knobs.snapshot_chunk_bytes >= 300
+        && id.get() == 1
+        && rng.chance(150_000);
     let mut script = Script {
         name: format!("script {id}.{round}"),
         count: if is_long { 1_030 } else { rng.between(3, 12) },
         keys,
         values,
         entries: keys.min(values),
-        timeout: Ticks::new(rng.magnitude(1, knobs.request_timeout)),
+        timeout: Ticks::new(
+            rng.magnitude(if is_long { knobs.request_timeout } else { 1 }, knobs.request_timeout),
+        ),
         ..Script::default()
     };
     (if is_long { list::queue } else { *rng.pick(&list::SCRIPTS) })(&mut script);

@@ -56,6 +56,9 @@ pub(super) fn equal<T: Value>(what: &str, found: &T, expected: &T) -> Result<(),
 
 /// Ends a script after a failure that faults can cause.
 fn tolerate(failure: &Failure) -> Result<Option<Vec<Step>>, String> {
+    if let Failure::Partial { reason, .. } = failure {
+        return tolerate(reason);
+    }
     let is_possible = matches!(
         failure,
         Failure::NotExecuted(_)
