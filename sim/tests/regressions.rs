@@ -77,3 +77,18 @@ fn a_jump_of_the_leaders_clock_may_end_the_attempts_of_other_nodes() {
 fn a_script_ends_after_a_partial_call() {
     assert_passes(Profile::Swarm, 2058, |plan| plan.options.reactions = false);
 }
+
+#[test]
+fn a_leader_raises_no_version_while_its_successor_campaigns() {
+    assert_passes(Profile::Storm, 3566, |_| {});
+}
+
+#[test]
+fn a_leader_has_an_election_timeout_to_check_the_quorum_of_a_new_configuration() {
+    assert_passes(Profile::Storm, 2563, |_| {});
+}
+
+#[test]
+fn a_leader_with_a_slow_disk_may_transfer_its_leadership() {
+    assert_passes(Profile::Swarm, 3897, |_| {});
+}

@@ -22,6 +22,8 @@ pub(super) struct LeaderWithoutQuorum {
 struct Leadership {
     /// The ticks since its election.
     now: u64,
+    /// When it next checks its quorum at the latest, after a change of the members.
+    checks_change_at: u64,
     /// The time of the last message from each member, or of its first appearance.
     last_contact: BTreeMap<Peer, u64>,
 }
@@ -56,11 +58,17 @@ impl Checker for LeaderWithoutQuorum {
         }
         let election = cluster.node(step.node).config.election_timeout.get();
         let (me, now) = (step.after.identity.peer, leadership.now);
+        if step.before.configuration_index != step.after.configuration_index {
+            leadership.checks_change_at = now + election;
+        }
         let mut silence = |peer| now - *leadership.last_contact.entry(peer).or_insert(now);
         let answers = |peer| peer == me || silence(peer) <= PATIENCE * election;
         // A node with unfinished work has not processed all ticks.
         let is_busy = step.after.idle_ticks.get() == 0;
-        if is_busy || is_quorum(&step.after.configuration, answers) {
+        if is_busy
+            || is_quorum(&step.after.configuration, answers)
+            || now < leadership.checks_change_at
+        {
             return Ok(());
         }
         let text = format!(

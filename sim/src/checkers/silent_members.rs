@@ -102,7 +102,9 @@ impl Decision<'_> {
         let (Config { demote_after, remove_after, .. }, before) = (self.config, self.step.before);
         let of_voters = demote_after.iter().chain(remove_after).min()?;
         let members = &before.configuration;
-        let is_free = before.fence.is_some() && before.committed >= before.configuration_index;
+        let is_free = before.fence.is_some()
+            && before.transferring_to.is_none()
+            && before.committed >= before.configuration_index;
         let is_regular = requests(self.step).next().is_none()
             && self.step.inputs.iter().all(|it| matches!(it, hamok::Input::Tick(_)))
             && events(self.step).any(|event| matches!(event, Event::Heartbeat { .. }));

@@ -99,6 +99,8 @@ fn bounds(fault: OrdinaryFault, of_leader: bool) -> (u64, u64) {
     match fault {
         OrdinaryFault::SlowNetwork => (0, 3),
         OrdinaryFault::SlowLinks if of_leader => (0, 3),
+        // It transfers its leadership before it would have to refuse commands.
+        OrdinaryFault::SlowDisk if of_leader => (1, 3),
         OrdinaryFault::SlowLinks | OrdinaryFault::SlowDisk => (0, 1),
         OrdinaryFault::Down
         | OrdinaryFault::Pause

@@ -117,7 +117,7 @@ impl Raft {
                 return Err(JoinRefusal::NotAdmitted);
             }
         }
-        if !self.may_change_members() || configuration.is_joint() {
+        if !self.may_begin_change() {
             return Ok(());
         }
         let change = MemberChange::Add { peer: joiner.peer, metadata, voter, replaces };

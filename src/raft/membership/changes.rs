@@ -25,7 +25,7 @@ impl Raft {
         requester: AdminRequester,
         changes: &[MemberChange],
     ) -> Option<AdminOutcome> {
-        if !self.may_change_members() || self.configurations.configuration().is_joint() {
+        if !self.may_begin_change() {
             return Some(AdminOutcome::Later);
         }
         match self.configurations.configuration().changed(changes) {
@@ -61,6 +61,9 @@ impl Raft {
             return self.append_configuration(new);
         }
         self.answer_change_requester();
+        if self.has_asked_successor() {
+            return;
+        }
         if is_changing && let Some(promoted) = self.promotion() {
             return self.append_configuration(promoted);
         }
@@ -73,6 +76,19 @@ impl Raft {
     pub(super) fn may_change_members(&self) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
         self.commit_index >= leader.first_index && self.commit_index >= self.configurations.index()
+    }
+
+    /// Whether no other change of the members or the leader is in progress.
+    pub(super) fn may_begin_change(&self) -> bool {
+        self.may_change_members()
+            && !self.configurations.configuration().is_joint()
+            && !self.has_asked_successor()
+    }
+
+    /// Whether the target of a transfer may campaign. It would lack a further entry, and lose its election.
+    fn has_asked_successor(&self) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        leader.transfer.as_ref().is_some_and(|transfer| transfer.timeout_now_round.is_some())
     }
 
     /// Appends a configuration. It is in force at once (Raft §6).

@@ -22,7 +22,7 @@ impl Raft {
     /// Removes or demotes a member that has been silent for too long. Does nothing while another
     /// change is in progress, so there is one such change at a time.
     pub(in crate::raft) fn change_silent_members(&mut self) {
-        if !self.may_change_members() || self.configurations.configuration().is_joint() {
+        if !self.may_begin_change() {
             return;
         }
         if let Some(target) = self.silent_removal() {
