@@ -79,7 +79,7 @@ fn a_script_ends_after_a_partial_call() {
 }
 
 #[test]
-fn a_leader_raises_no_version_while_its_successor_campaigns() {
+fn a_leader_stays_in_a_joint_configuration_while_its_successor_campaigns() {
     assert_passes(Profile::Storm, 3566, |_| {});
 }
 

@@ -56,6 +56,9 @@ impl Raft {
         let is_changing = self.configurations.is_changing();
         let configuration = self.configurations.configuration();
         if is_changing && configuration.is_joint() {
+            if self.has_asked_successor() {
+                return;
+            }
             // Raft §6: once the joint configuration is committed, the new one can be appended.
             let new = configuration.leave_joint();
             return self.append_configuration(new);
