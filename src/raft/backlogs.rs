@@ -28,7 +28,7 @@ impl Backlogs {
     }
 
     /// Records a report. At most one per node and tick remains.
-    pub(super) fn add(&mut self, to: NodeId, (since, until): (u64, u64), now: u64) {
+    pub(super) fn add(&mut self, to: NodeId, since: u64, until: u64, now: u64) {
         self.0.retain(|it| now < it.until && (it.to != to || it.since < since));
         if !self.0.iter().any(|it| it.to == to && it.until == until) {
             self.0.push(Backlog { to, since, until });

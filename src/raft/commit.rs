@@ -1,49 +1,62 @@
 //! The commit index: how it advances on a leader and on a follower. Committed entries are then
 //! applied.
 
+use super::parts::Notice;
 use super::progress::Progress;
-use super::state::{Notice, Raft, Role};
+use super::roles::Leader;
+use super::state::{Core, Raft};
 use crate::interface::Event;
 use crate::log::Entry;
-use crate::types::{Identity, Index};
+use crate::types::Index;
 
 impl Raft {
+    /// Returns the committed entry at `index`, which is the next to apply.
+    pub(crate) fn entry_to_apply(&self, index: Index) -> &Entry {
+        self.core.log.entry(index).expect("committed entries are in the log until applied")
+    }
+
+    pub(crate) fn on_applied(&mut self, index: Index) {
+        self.core.last_applied = index;
+        self.core.confirmation.on_applied(index);
+    }
+
+    /// Records whether the replicated state is writing a snapshot, and whether it has stopped
+    /// applying.
+    pub(crate) fn on_replica_status(&mut self, taking_snapshot: bool, halted: bool) {
+        self.core.snapshots.is_taking = taking_snapshot;
+        self.core.halted = halted;
+    }
+}
+
+impl Leader {
     /// Commits the highest entry of this term that a quorum stores (Raft Figure 2, leaders).
     ///
     /// The leader's own copy counts once it is durable, like that of any other voter.
-    pub(super) fn advance_commit(&mut self) {
-        let Role::Leader(leader) = &self.role else { return };
-        let (me, durable) = (self.me.peer, self.durable());
-        let replicated = self.configurations.configuration().reached_by_quorum(|peer| {
+    pub(super) fn advance_commit(&mut self, core: &mut Core) {
+        let (me, durable) = (core.me.peer, core.durable());
+        let replicated = core.configurations.configuration().reached_by_quorum(|peer| {
             let matched = if peer == me {
                 Some(durable)
             } else {
-                leader.progress.get(&peer).map(Progress::match_index)
+                self.progress.get(&peer).map(Progress::match_index)
             };
             matched.unwrap_or_default().get()
         });
         let replicated = Index::new(replicated);
         // Raft §5.4.2: entries of earlier terms are only committed together with one of this term.
-        if replicated <= self.commit_index || self.log.term_at(replicated) != Some(self.hard.term) {
+        if replicated <= core.commit_index || core.log.term_at(replicated) != Some(core.hard.term) {
             return;
         }
-        let before = self.commit_index;
-        self.commit_to(replicated);
-        self.catch_up_index.get_or_insert(replicated);
-        let committed = self.log.after(before).take_while(|entry| entry.id.index <= replicated);
+        let before = core.commit_index;
+        core.commit_to(replicated);
+        core.catch_up_index.get_or_insert(replicated);
+        let committed = core.log.after(before).take_while(|entry| entry.id.index <= replicated);
         let bytes: u64 = committed.map(Entry::size).sum();
-        if let Role::Leader(leader) = &mut self.role {
-            leader.uncommitted_bytes -= bytes;
-        }
+        self.uncommitted_bytes -= bytes;
     }
+}
 
-    /// Handles a `Commit` message, which carries only the commit index.
-    pub(super) fn on_commit(&mut self, from: Identity, commit: Index) {
-        if self.accept_leader(from) {
-            self.on_leader_commit(commit);
-        }
-    }
-
+impl Core {
     /// Adopts the leader's commit index, but only up to the last entry that is known to match its
     /// log: later entries may be those of another leader (Raft Figure 2, `AppendEntries` 5).
     pub(super) fn on_leader_commit(&mut self, commit: Index) {
@@ -66,30 +79,18 @@ impl Raft {
         self.commit_index = index;
         if self.configurations.at(index).0 != configured {
             self.record_committed_membership(before);
-            self.notices.push(Notice::MembersChanged);
+            self.outgoing.notify(Notice::MembersChanged);
         }
-        if self.incoming.as_ref().is_some_and(|incoming| incoming.head().last.index <= index) {
-            self.incoming = None;
+        if self
+            .snapshots
+            .incoming
+            .as_ref()
+            .is_some_and(|incoming| incoming.head().last.index <= index)
+        {
+            self.snapshots.incoming = None;
         }
         if self.config.verbose {
             self.emit(Event::Committed { index });
         }
-    }
-
-    /// Returns the committed entry at `index`, which is the next to apply.
-    pub(crate) fn entry_to_apply(&self, index: Index) -> &Entry {
-        self.log.entry(index).expect("committed entries are in the log until applied")
-    }
-
-    pub(crate) fn on_applied(&mut self, index: Index) {
-        self.last_applied = index;
-        self.confirmation.on_applied(index);
-    }
-
-    /// Records whether the replicated state is writing a snapshot, and whether it has stopped
-    /// applying.
-    pub(crate) fn on_replica_status(&mut self, taking_snapshot: bool, halted: bool) {
-        self.taking_snapshot = taking_snapshot;
-        self.halted = halted;
     }
 }

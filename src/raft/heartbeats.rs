@@ -3,51 +3,155 @@
 
 use alloc::vec::Vec;
 
-use super::roles::Follower;
-use super::state::{Raft, Role};
+use super::roles::{Follower, Leader};
+use super::state::{Core, Raft, Role};
 use crate::config::Priority;
 use crate::interface::{DropReason, Event, ProtocolViolation};
 use crate::types::{Identity, Index, Peer};
 use crate::wire::{Capabilities, Message};
 
+/// The content of a [`Message::HeartbeatReply`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FollowerReport {
+    pub(super) round: u64,
+    pub(super) matched: Index,
+    pub(super) durable: Index,
+    pub(super) capabilities: Capabilities,
+}
+
 impl Raft {
+    /// Accepts the sender as the leader of the current term. Returns false if that is impossible:
+    /// Raft §5.2 allows at most one leader per term.
+    pub(super) fn accept_leader(&mut self, from: Identity) -> bool {
+        let earliest_election = self.core.earliest_election();
+        match &mut self.role {
+            Role::Follower(follower) if follower.leader == Some(from) => {
+                follower.earliest_election = earliest_election;
+                return true;
+            }
+            Role::Follower(Follower { leader: None, .. })
+            | Role::PreCandidate(_)
+            | Role::Candidate(_) => {}
+            Role::Follower(_) | Role::Leader(_) => {
+                let reason = DropReason::ProtocolViolation(ProtocolViolation::SecondLeader);
+                self.core.drop_envelope(from, reason);
+                return false;
+            }
+        }
+        // Raft §5.2: a candidate that gets a message from the leader of its term follows it.
+        self.become_follower(Some(from));
+        true
+    }
+
+    pub(super) fn is_led_by(&self, node: Identity) -> bool {
+        matches!(&self.role, Role::Follower(follower) if follower.leader == Some(node))
+    }
+}
+
+impl Leader {
     /// Starts a round of heartbeats. Once a quorum has replied to it, the reads that were requested
     /// before it are confirmed.
     ///
     /// Raft Figure 2, leaders: heartbeats prevent election timeouts.
-    pub(super) fn send_heartbeats(&mut self) {
-        let (term, commit) = (self.hard.term, self.commit_index);
-        let Role::Leader(leader) = &mut self.role else { return };
-        leader.round += 1;
-        let round = leader.round;
-        leader.round_commit = commit;
-        leader.next_heartbeat = self.now.saturating_add(self.config.heartbeat_interval.get());
-        if commit >= leader.first_index {
-            leader.reads.on_round_started(round, commit);
+    pub(super) fn send_heartbeats(&mut self, core: &mut Core) {
+        let (term, commit) = (core.hard.term, core.commit_index);
+        self.round += 1;
+        let round = self.round;
+        self.round_commit = commit;
+        self.next_heartbeat = core.clock.now.saturating_add(core.config.heartbeat_interval.get());
+        if commit >= self.first_index {
+            self.reads.on_round_started(round, commit);
         }
-        for progress in leader.progress.values_mut() {
+        for progress in self.progress.values_mut() {
             progress.on_heartbeat_sent(round);
         }
-        if self.config.verbose {
-            self.emit(Event::Heartbeat { leader: self.me });
+        if core.config.verbose {
+            core.emit(Event::Heartbeat { leader: core.me });
         }
-        self.begin_confirmation();
-        for &peer in self.configurations.others().iter() {
-            let confirmed = self.confirmed_round(peer);
-            self.send_to(peer, Message::Heartbeat { term, commit, round, confirmed });
+        self.begin_confirmation(core);
+        for position in 0..core.configurations.others().len() {
+            let peer = core.configurations.others()[position];
+            let confirmed = self.confirmed_round(core, peer);
+            core.send_to(peer, Message::Heartbeat { term, commit, round, confirmed });
         }
-        self.confirm_reads();
+        self.confirm_reads(core);
     }
 
+    pub(super) fn on_heartbeat_reply(
+        &mut self,
+        core: &mut Core,
+        from: Identity,
+        reply: FollowerReport,
+    ) {
+        let FollowerReport { round, matched, durable, capabilities } = reply;
+        let last = core.log.last().index;
+        let Some(progress) = self.progress.get_mut(&from.peer) else {
+            return core.drop_envelope(from, DropReason::Unexpected);
+        };
+        if round > self.round || matched > last || durable > matched {
+            let reason = DropReason::ProtocolViolation(ProtocolViolation::InvalidHeartbeatReply);
+            return core.drop_envelope(from, reason);
+        }
+        progress.on_reply(core.clock.elapsed);
+        progress.capabilities = Some(capabilities);
+        let lost = progress.heartbeat_reply_shows_loss(round, matched);
+        let acknowledged = progress.acknowledged();
+        if core.backlogs.contain(from.peer.id, progress.last_sent_at, core.clock.now) {
+            // The heartbeat may have overtaken entries, so the reply does not show their loss. If
+            // some are lost, the window fills, the backlog ends, and a later reply shows it.
+            progress.acked_round = progress.acked_round.max(round);
+        } else {
+            progress.on_heartbeat_reply(round, matched);
+        }
+        if progress.on_matched(durable) {
+            self.advance_commit(core);
+        }
+        if lost {
+            core.report_entries_lost(from, acknowledged);
+        }
+        self.confirm_reads(core);
+    }
+
+    /// Returns false if no quorum has replied within an election timeout (Raft thesis §6.2).
+    /// Otherwise emits an event for each member that stopped replying.
+    pub(super) fn check_quorum(&mut self, core: &mut Core) -> bool {
+        if self.next_quorum_check > core.clock.now {
+            return true;
+        }
+        let me = core.me.peer;
+        let has_quorum = core.configurations.configuration().is_quorum(|peer| {
+            peer == me || self.progress.get(&peer).is_some_and(|progress| progress.active)
+        });
+        if !has_quorum {
+            return false;
+        }
+        let silent: Vec<Peer> = self
+            .progress
+            .iter_mut()
+            .filter_map(|(peer, progress)| progress.check_activity().then_some(peer))
+            .collect();
+        self.next_quorum_check = core.clock.now.saturating_add(core.config.election_timeout.get());
+        silent.into_iter().for_each(|peer| core.emit(Event::PeerUnresponsive { peer }));
+        true
+    }
+
+    /// Whether a member has replied to this leader within the last election timeout.
+    pub(super) fn is_responsive(&self, core: &Core, peer: Peer) -> bool {
+        let timeout = core.config.election_timeout.get();
+        self.progress
+            .get(&peer)
+            .is_some_and(|progress| core.clock.now.saturating_sub(progress.last_reply_at) < timeout)
+    }
+}
+
+impl Core {
     pub(super) fn on_heartbeat(
         &mut self,
         from: Identity,
         commit: Index,
-        (round, confirmed): (u64, u64),
+        round: u64,
+        confirmed: u64,
     ) {
-        if !self.accept_leader(from) {
-            return;
-        }
         if self.config.verbose {
             self.emit(Event::Heartbeat { leader: from });
         }
@@ -66,105 +170,6 @@ impl Raft {
             from,
             Message::HeartbeatReply { term, round, matched, durable, capabilities },
         );
-    }
-
-    pub(super) fn on_heartbeat_reply(
-        &mut self,
-        from: Identity,
-        round: u64,
-        (matched, durable): (Index, Index),
-        capabilities: Capabilities,
-    ) {
-        let last = self.log.last().index;
-        let Role::Leader(leader) = &mut self.role else {
-            return self.drop_envelope(from, DropReason::Unexpected);
-        };
-        let Some(progress) = leader.progress.get_mut(&from.peer) else {
-            return self.drop_envelope(from, DropReason::Unexpected);
-        };
-        if round > leader.round || matched > last || durable > matched {
-            let reason = DropReason::ProtocolViolation(ProtocolViolation::InvalidHeartbeatReply);
-            return self.drop_envelope(from, reason);
-        }
-        progress.on_reply(self.elapsed);
-        progress.capabilities = Some(capabilities);
-        let lost = progress.heartbeat_reply_shows_loss(round, matched);
-        let acknowledged = progress.acknowledged();
-        if self.backlogs.contain(from.peer.id, progress.last_sent_at, self.now) {
-            // The heartbeat may have overtaken entries, so the reply does not show their loss. If
-            // some are lost, the window fills, the backlog ends, and a later reply shows it.
-            progress.acked_round = progress.acked_round.max(round);
-        } else {
-            progress.on_heartbeat_reply(round, matched);
-        }
-        if progress.on_matched(durable) {
-            self.advance_commit();
-        }
-        if lost {
-            self.report_entries_lost(from, acknowledged);
-        }
-        self.confirm_reads();
-    }
-
-    /// Steps down if no quorum has replied within an election timeout (Raft thesis §6.2). Emits an
-    /// event for each member that stopped replying.
-    pub(super) fn check_quorum(&mut self) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        if leader.next_quorum_check > self.now {
-            return;
-        }
-        let me = self.me.peer;
-        let has_quorum = self.configurations.configuration().is_quorum(|peer| {
-            peer == me || leader.progress.get(&peer).is_some_and(|progress| progress.active)
-        });
-        if !has_quorum {
-            self.become_follower(None);
-            return self.record_own_removal();
-        }
-        let silent: Vec<Peer> = leader
-            .progress
-            .iter_mut()
-            .filter_map(|(peer, progress)| progress.check_activity().then_some(peer))
-            .collect();
-        leader.next_quorum_check = self.now.saturating_add(self.config.election_timeout.get());
-        silent.into_iter().for_each(|peer| self.emit(Event::PeerUnresponsive { peer }));
-    }
-
-    /// Accepts the sender as the leader of the current term. Returns false if that is impossible:
-    /// Raft §5.2 allows at most one leader per term.
-    pub(super) fn accept_leader(&mut self, from: Identity) -> bool {
-        let earliest_election = self.earliest_election();
-        match &mut self.role {
-            Role::Follower(follower) if follower.leader == Some(from) => {
-                follower.earliest_election = earliest_election;
-                return true;
-            }
-            Role::Follower(Follower { leader: None, .. })
-            | Role::PreCandidate(_)
-            | Role::Candidate(_) => {}
-            Role::Follower(_) | Role::Leader(_) => {
-                let reason = DropReason::ProtocolViolation(ProtocolViolation::SecondLeader);
-                self.drop_envelope(from, reason);
-                return false;
-            }
-        }
-        // Raft §5.2: a candidate that gets a message from the leader of its term follows it.
-        self.become_follower(Some(from));
-        true
-    }
-
-    pub(super) fn is_led_by(&self, node: Identity) -> bool {
-        matches!(&self.role, Role::Follower(follower) if follower.leader == Some(node))
-    }
-
-    /// Whether a member has replied to this leader within the last election timeout.
-    pub(super) fn is_responsive(&self, peer: Peer) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
-        let timeout = self.config.election_timeout.get();
-        leader
-            .progress
-            .get(&peer)
-            .is_some_and(|progress| self.now.saturating_sub(progress.last_reply_at) < timeout)
     }
 
     /// What this node supports, for the leader.

@@ -15,46 +15,58 @@
 use alloc::vec::Vec;
 
 use super::ownership::{Leases, Renewal};
-use super::state::{Raft, Role};
+use super::roles::Leader;
+use super::state::{Core, Raft, Role};
 use crate::types::{Lease, Owner, Ticks};
 
 impl Raft {
-    /// Records the renewal of a lease. Returns false if its end is in the log.
-    pub(super) fn renew_lease(&mut self, lease: Lease) -> bool {
-        let Role::Leader(leader) = &mut self.role else { return false };
-        // A lease that is not listed yet will be counted from a later time.
-        if let Some(renewal) = leader.leases.listed.get_mut(&lease) {
-            renewal.at = self.elapsed;
-        }
-        !leader.owners.removals.contains_key(&Owner::Lease(lease))
-    }
-
-    /// Returns the leases that were not renewed in time. Only a leader returns any. `opened_after`
-    /// returns the open leases after one, and for how long each lasts without a renewal.
     pub(crate) fn silent_leases<I: Iterator<Item = (Lease, Ticks)>>(
         &mut self,
         opened_after: impl FnOnce(Option<Lease>) -> I,
         is_open: impl Fn(Lease) -> bool,
     ) -> Vec<Lease> {
         let Role::Leader(leader) = &mut self.role else { return Vec::new() };
-        let Leases { latest, listed, ends, check_is_due } = &mut leader.leases;
+        leader.silent_leases(&self.core, opened_after, is_open)
+    }
+}
+
+impl Leader {
+    /// Records the renewal of a lease. Returns false if its end is in the log.
+    pub(super) fn renew_lease(&mut self, core: &Core, lease: Lease) -> bool {
+        // A lease that is not listed yet will be counted from a later time.
+        if let Some(renewal) = self.leases.listed.get_mut(&lease) {
+            renewal.at = core.clock.elapsed;
+        }
+        !self.owners.removals.contains_key(&Owner::Lease(lease))
+    }
+
+    /// Returns the leases that were not renewed in time. Only a leader returns any. `opened_after`
+    /// returns the open leases after one, and for how long each lasts without a renewal.
+    fn silent_leases<I: Iterator<Item = (Lease, Ticks)>>(
+        &mut self,
+        core: &Core,
+        opened_after: impl FnOnce(Option<Lease>) -> I,
+        is_open: impl Fn(Lease) -> bool,
+    ) -> Vec<Lease> {
+        let Leases { latest, listed, ends, check_is_due } = &mut self.leases;
         if !core::mem::take(check_is_due) {
             return Vec::new();
         }
         // Until then, a leader that was suspended has noticed that it has no quorum.
-        let election_timeout = self.config.election_timeout.get();
+        let election_timeout = core.config.election_timeout.get();
         let shortest = election_timeout.saturating_mul(2);
         // Leases that end earlier are forgotten then.
-        let next_check = self.now.saturating_add(election_timeout.saturating_mul(LONGEST_CHECK));
+        let next_check =
+            core.clock.now.saturating_add(election_timeout.saturating_mul(LONGEST_CHECK));
         for (lease, time) in opened_after(*latest).take(MOST_AT_ONCE) {
-            let renewal = Renewal { at: self.elapsed, time: time.get().max(shortest) };
+            let renewal = Renewal { at: core.clock.elapsed, time: time.get().max(shortest) };
             ends.insert((renewal.end().min(next_check), lease));
             listed.insert(lease, renewal);
             *latest = Some(lease);
         }
         let mut silent = Vec::new();
         while silent.len() < MOST_AT_ONCE
-            && let Some(&(end, lease)) = ends.first().filter(|(end, _)| *end < self.now)
+            && let Some(&(end, lease)) = ends.first().filter(|(end, _)| *end < core.clock.now)
         {
             ends.remove(&(end, lease));
             if !is_open(lease) {
@@ -62,10 +74,10 @@ impl Raft {
                 continue;
             }
             let end = listed[&lease].end();
-            if end < self.now && !leader.owners.removals.contains_key(&Owner::Lease(lease)) {
+            if end < core.clock.now && !self.owners.removals.contains_key(&Owner::Lease(lease)) {
                 silent.push(lease);
             }
-            ends.insert((end.clamp(self.now, next_check), lease));
+            ends.insert((end.clamp(core.clock.now, next_check), lease));
         }
         silent
     }

@@ -38,52 +38,18 @@
 use alloc::vec::Vec;
 
 use super::ownership::{Owners, PendingRound, PostponedEnd};
-use super::state::{Raft, Role};
+use super::roles::Leader;
+use super::state::{Core, Raft, Role};
 use crate::types::{Bytes, Identity, Index, Owner, Peer};
 use crate::wire::Proposal;
 
 /// The leader's side.
 impl Raft {
-    /// Prepares to confirm the replies that have been received, with the round that has just begun.
-    pub(super) fn begin_confirmation(&mut self) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        if leader.owners.pending.is_some() || self.commit_index < leader.first_index {
-            return;
-        }
-        let replies = leader.progress.iter().map(|(peer, progress)| (peer, progress.acked_round));
-        leader.owners.pending = Some(PendingRound {
-            round: leader.round,
-            started: self.now,
-            commit: self.commit_index,
-            replies: replies.collect(),
-        });
+    /// Whether [`ended_owners`](Self::ended_owners) or [`silent_leases`](Self::silent_leases) has work.
+    pub(crate) fn is_owner_check_due(&self) -> bool {
+        self.role.as_leader().is_some_and(|it| it.owners.check_is_due || it.leases.check_is_due)
     }
 
-    /// Confirms earlier replies once a quorum has answered `round`.
-    pub(super) fn confirm_replies(&mut self, round: u64) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        if let Some(answered) = leader.owners.pending.take_if(|pending| pending.round <= round) {
-            leader.owners.confirmed = answered.replies;
-            self.confirmation.add(answered.commit, answered.started, self.last_applied);
-        }
-    }
-
-    /// Returns the last confirmed reply of a member, as the round that it answered. 0 if there is
-    /// none.
-    pub(super) fn confirmed_round(&self, peer: Peer) -> u64 {
-        let Role::Leader(leader) = &self.role else { return 0 };
-        let removals = leader.owners.removals.iter();
-        let concerns = |owner: &Owner| matches!(owner, Owner::Process(it) if it.peer == peer);
-        // Processes come before leases.
-        let mut removals = removals.take_while(|(owner, _)| matches!(owner, Owner::Process(_)));
-        if removals.any(|(owner, index)| concerns(owner) && *index > self.commit_index) {
-            return 0;
-        }
-        leader.owners.confirmed.get(&peer).copied().unwrap_or(0)
-    }
-
-    /// Returns the process runs among `owners` that have ended. Only a leader returns any, and only
-    /// regularly.
     pub(crate) fn ended_owners(
         &mut self,
         owners: impl Iterator<Item = Identity> + Clone,
@@ -91,23 +57,89 @@ impl Raft {
         timeout: u64,
     ) -> Vec<Identity> {
         let Role::Leader(leader) = &mut self.role else { return Vec::new() };
-        let Owners { removals, departed, check_is_due, .. } = &mut leader.owners;
+        leader.ended_owners(&self.core, owners, is_worker, timeout)
+    }
+
+    /// Returns how many owners a command can end without being too large.
+    pub(crate) fn most_owners_to_end(&self) -> usize {
+        usize::try_from(self.core.config.max_entry_bytes / OWNER_BYTES).unwrap_or(usize::MAX).max(1)
+    }
+
+    /// Appends the command that ends these owners, unless too much is uncommitted.
+    pub(crate) fn end_owners(&mut self, owners: Vec<Owner>, command: Bytes) {
+        if let Role::Leader(leader) = &mut self.role
+            && leader
+                .append_within_limits(&mut self.core, Proposal { needs_time: true, command })
+                .is_ok()
+        {
+            let last = self.core.log.last().index;
+            leader.owners.removals.extend(owners.into_iter().map(|owner| (owner, last)));
+        }
+    }
+}
+
+impl Leader {
+    /// Prepares to confirm the replies that have been received, with the round that has just begun.
+    pub(super) fn begin_confirmation(&mut self, core: &Core) {
+        if self.owners.pending.is_some() || core.commit_index < self.first_index {
+            return;
+        }
+        let replies = self.progress.iter().map(|(peer, progress)| (peer, progress.acked_round));
+        self.owners.pending = Some(PendingRound {
+            round: self.round,
+            started: core.clock.now,
+            commit: core.commit_index,
+            replies: replies.collect(),
+        });
+    }
+
+    /// Confirms earlier replies once a quorum has answered `round`.
+    pub(super) fn confirm_replies(&mut self, core: &mut Core, round: u64) {
+        if let Some(answered) = self.owners.pending.take_if(|pending| pending.round <= round) {
+            self.owners.confirmed = answered.replies;
+            core.confirmation.add(answered.commit, answered.started, core.last_applied);
+        }
+    }
+
+    /// Returns the last confirmed reply of a member, as the round that it answered. 0 if there is
+    /// none.
+    pub(super) fn confirmed_round(&self, core: &Core, peer: Peer) -> u64 {
+        let removals = self.owners.removals.iter();
+        let concerns = |owner: &Owner| matches!(owner, Owner::Process(it) if it.peer == peer);
+        // Processes come before leases.
+        let mut removals = removals.take_while(|(owner, _)| matches!(owner, Owner::Process(_)));
+        if removals.any(|(owner, index)| concerns(owner) && *index > core.commit_index) {
+            return 0;
+        }
+        self.owners.confirmed.get(&peer).copied().unwrap_or(0)
+    }
+
+    /// Returns the process runs among `owners` that have ended. Only a leader returns any, and only
+    /// regularly.
+    fn ended_owners(
+        &mut self,
+        core: &Core,
+        owners: impl Iterator<Item = Identity> + Clone,
+        is_worker: impl Fn(Identity) -> bool,
+        timeout: u64,
+    ) -> Vec<Identity> {
+        let Owners { removals, departed, check_is_due, .. } = &mut self.owners;
         if !core::mem::take(check_is_due) {
             return Vec::new();
         }
-        removals.retain(|_, removal| *removal > self.last_applied);
+        removals.retain(|_, removal| *removal > core.last_applied);
         // After a jump of the time, the leader first checks whether it still has a quorum.
-        let (me, now, elapsed) = (self.me, self.now, self.elapsed);
+        let (me, now, elapsed) = (core.me, core.clock.now, core.clock.elapsed);
         let has_ended = |owner: &Identity| {
             if *owner == me || removals.contains_key(&(*owner).into()) {
                 return false;
             }
             let latest =
-                if owner.peer == me.peer { Some(me) } else { self.peers.latest_life(owner.peer) };
+                if owner.peer == me.peer { Some(me) } else { core.peers.latest_life(owner.peer) };
             if latest.is_some_and(|latest| latest.life.number() > owner.life.number()) {
                 return true;
             }
-            let last_contact = match leader.progress.get(&owner.peer) {
+            let last_contact = match self.progress.get(&owner.peer) {
                 Some(progress) => progress.last_reply_at.max(progress.last_proposal_at),
                 None => *departed.entry(*owner).or_insert(elapsed),
             };
@@ -115,8 +147,13 @@ impl Raft {
         };
         let mut ended: Vec<Identity> = owners.clone().filter(has_ended).collect();
         departed.retain(|departed, _| owners.clone().any(|owner| owner == *departed));
-        if self.version() >= ENDS_WORKERS_TOGETHER_FROM_VERSION
-            && self.waits_for_workers(owners.filter(|owner| is_worker(*owner)), &ended, timeout)
+        if core.version() >= ENDS_WORKERS_TOGETHER_FROM_VERSION
+            && self.waits_for_workers(
+                core,
+                owners.filter(|owner| is_worker(*owner)),
+                &ended,
+                timeout,
+            )
         {
             ended.retain(|owner| !is_worker(*owner));
         }
@@ -127,45 +164,60 @@ impl Raft {
     /// otherwise go to their waiting claims, and lose an attempt with each. A later end is always safe.
     fn waits_for_workers(
         &mut self,
+        core: &Core,
         mut workers: impl Iterator<Item = Identity> + Clone,
         ended: &[Identity],
         timeout: u64,
     ) -> bool {
-        let Role::Leader(leader) = &mut self.role else { return false };
-        let Owners { postponed, removals, .. } = &mut leader.owners;
+        let Owners { postponed, removals, .. } = &mut self.owners;
         postponed.take_if(|it| !ended.contains(&it.worker));
         let Some(worker) = workers.clone().find(|it| ended.contains(it)) else { return false };
-        let longest = self.config.election_timeout.get().saturating_mul(LONGEST_POSTPONEMENT);
-        let until = self.now.saturating_add(longest.min(timeout / 2));
-        let end = *postponed.get_or_insert(PostponedEnd { worker, round: leader.round, until });
+        let longest = core.config.election_timeout.get().saturating_mul(LONGEST_POSTPONEMENT);
+        let until = core.clock.now.saturating_add(longest.min(timeout / 2));
+        let end = *postponed.get_or_insert(PostponedEnd { worker, round: self.round, until });
         let is_known = |other: Identity| {
-            other == self.me
+            other == core.me
                 || ended.contains(&other)
                 || removals.contains_key(&other.into())
-                || leader.progress.get(&other.peer).is_some_and(|it| it.acked_round >= end.round)
+                || self.progress.get(&other.peer).is_some_and(|it| it.acked_round >= end.round)
         };
-        self.now < end.until && !workers.all(is_known)
-    }
-
-    /// Returns how many owners a command can end without being too large.
-    pub(crate) fn most_owners_to_end(&self) -> usize {
-        usize::try_from(self.config.max_entry_bytes / OWNER_BYTES).unwrap_or(usize::MAX).max(1)
-    }
-
-    /// Appends the command that ends these owners, unless too much is uncommitted.
-    pub(crate) fn end_owners(&mut self, owners: Vec<Owner>, command: Bytes) {
-        if !self.propose_as_leader(Proposal { needs_time: true, command }) {
-            return;
-        }
-        let last = self.log.last().index;
-        if let Role::Leader(leader) = &mut self.role {
-            leader.owners.removals.extend(owners.into_iter().map(|owner| (owner, last)));
-        }
+        core.clock.now < end.until && !workers.all(is_known)
     }
 }
 
 /// The holder's side.
 impl Raft {
+    /// Handles the execution of a command that only this node has proposed, since this time.
+    pub(crate) fn on_own_command(&mut self, proposed_at: u64) {
+        self.core.confirmation.count_from(proposed_at);
+    }
+
+    /// Nothing that was sent before counts: it is not known how much time has passed.
+    pub(crate) fn on_resumed(&mut self) {
+        self.core.confirmation.since = None;
+        self.core.confirmation.resumed_at = Some(self.core.clock.elapsed);
+    }
+
+    /// Returns the time until which no other process can have the locks of this one.
+    pub(crate) fn confirmed_until(&self, timeout: u64) -> u64 {
+        let (part, whole) = CONFIRMED;
+        self.core
+            .confirmation
+            .since
+            .map_or(0, |since| since.saturating_add(timeout.saturating_mul(part) / whole))
+    }
+
+    /// Returns how long no other process can have the locks of this one, without further messages.
+    pub(crate) fn confirmed_for(&self, timeout: u64) -> u64 {
+        if self.core.is_out_of_service() {
+            return 0;
+        }
+        // Also counts the ticks that are not processed yet.
+        self.confirmed_until(timeout).saturating_sub(self.core.clock.elapsed)
+    }
+}
+
+impl Core {
     /// Handles a heartbeat to which this node replies. `confirmed` is the round of an earlier reply.
     pub(super) fn on_confirmed(&mut self, round: u64, confirmed: u64, commit: Index) {
         let confirmation = &mut self.confirmation;
@@ -183,41 +235,13 @@ impl Raft {
         // A repeated heartbeat gets a second reply. Only the time of the first one is safe.
         if round > confirmation.last_round {
             confirmation.last_round = round;
-            if confirmation.replies.back().is_none_or(|(_, sent)| *sent < self.now) {
-                confirmation.replies.push_back((round, self.now));
+            if confirmation.replies.back().is_none_or(|(_, sent)| *sent < self.clock.now) {
+                confirmation.replies.push_back((round, self.clock.now));
             }
         }
         if confirmation.replies.len() > MOST_REPLIES {
             confirmation.replies.pop_front();
         }
-    }
-
-    /// Handles the execution of a command that only this node has proposed, since this time.
-    pub(crate) fn on_own_command(&mut self, proposed_at: u64) {
-        self.confirmation.count_from(proposed_at);
-    }
-
-    /// Nothing that was sent before counts: it is not known how much time has passed.
-    pub(crate) fn on_resumed(&mut self) {
-        self.confirmation.since = None;
-        self.confirmation.resumed_at = Some(self.elapsed);
-    }
-
-    /// Returns the time until which no other process can have the locks of this one.
-    pub(crate) fn confirmed_until(&self, timeout: u64) -> u64 {
-        let (part, whole) = CONFIRMED;
-        self.confirmation
-            .since
-            .map_or(0, |since| since.saturating_add(timeout.saturating_mul(part) / whole))
-    }
-
-    /// Returns how long no other process can have the locks of this one, without further messages.
-    pub(crate) fn confirmed_for(&self, timeout: u64) -> u64 {
-        if self.is_out_of_service() {
-            return 0;
-        }
-        // Also counts the ticks that are not processed yet.
-        self.confirmed_until(timeout).saturating_sub(self.elapsed)
     }
 }
 

@@ -2,7 +2,8 @@
 //! leaves service when its disk fails.
 
 use super::outbox::PersistentState;
-use super::state::{Notice, Raft, Role};
+use super::parts::Notice;
+use super::state::{Core, Raft, Role};
 use crate::interface::{DropReason, Event};
 use crate::log::Write;
 use crate::types::{Identity, Index, Life, Term, WriteId};
@@ -11,34 +12,41 @@ use crate::wire::Message;
 impl Raft {
     /// Ends a step: sends the messages that are due, and returns the write to persist.
     pub(crate) fn flush(&mut self) -> Option<Write> {
-        self.advance_membership_change();
-        // Before sending: a member that needs a discarded entry gets the snapshot in this step.
-        self.compact();
-        self.send_leader_messages();
         if let Role::Leader(leader) = &mut self.role {
+            leader.advance_membership_change(&mut self.core);
+            // Before sending: a member that needs a discarded entry gets the snapshot in this step.
+            self.core.compact(Some(leader));
+            leader.send_leader_messages(&mut self.core);
             leader.has_appended_time = false;
+        } else {
+            self.core.compact(None);
         }
-        self.check_invariants();
-        self.outbox.take_write(&PersistentState {
-            peer: self.me.peer,
-            hard: self.hard,
-            snapshot: self.snapshot.as_deref(),
-            log: &self.log,
+        self.core.check_invariants();
+        if !self.core.outbox.has_unwritten_changes() {
+            return None;
+        }
+        self.core.outbox.take_write(&PersistentState {
+            peer: self.core.me.peer,
+            hard: self.core.hard,
+            snapshot: self.core.snapshots.latest.as_deref(),
+            log: &self.core.log,
         })
     }
 
     /// Handles the confirmation that a write and all writes before it are durable.
     pub(crate) fn on_persisted(&mut self, id: WriteId) {
-        let was_silent = self.is_muted();
-        if !self.outbox.confirm(id) {
-            self.emit(Event::ConfirmationIgnored);
+        let was_silent = self.core.is_muted();
+        if !self.core.outbox.confirm(id) {
+            self.core.emit(Event::ConfirmationIgnored);
             return;
         }
-        if was_silent && !self.is_muted() {
+        if was_silent && !self.core.is_muted() {
             self.start_communicating();
         }
         self.send_deferred();
-        self.advance_commit();
+        if let Role::Leader(leader) = &mut self.role {
+            leader.advance_commit(&mut self.core);
+        }
     }
 
     /// Sends the messages that the [`outbox`](super::outbox) deferred until their promise is
@@ -46,31 +54,30 @@ impl Raft {
     ///
     /// Raft Figure 2: a server updates its persistent state before it responds.
     pub(super) fn send_deferred(&mut self) {
-        if self.is_muted() || !self.outbox.hard_state_durable() {
+        if self.core.is_muted() || !self.core.outbox.hard_state_durable() {
             return;
         }
-        self.request_votes();
-        if let Some(candidate) = self.outbox.deferred_vote.take() {
-            let term = self.hard.term;
-            self.send_in_group(candidate, Message::RequestVoteReply { term, granted: true });
+        if let Role::Candidate(candidate) = &mut self.role
+            && !candidate.own_vote_durable
+        {
+            candidate.request_votes(&mut self.core);
+            self.count_votes();
         }
-        self.send_deferred_acknowledgement();
+        if let Some(candidate) = self.core.outbox.deferred_vote.take() {
+            let term = self.core.hard.term;
+            self.core.send_in_group(candidate, Message::RequestVoteReply { term, granted: true });
+        }
+        self.core.send_deferred_acknowledgement();
     }
 
     /// Handles the failure of a write and of all writes after it.
     pub(crate) fn on_persist_failed(&mut self, id: WriteId) {
-        if self.outbox.fail(id) {
-            self.emit(Event::StorageFailed { write: id });
+        if self.core.outbox.fail(id) {
+            self.core.emit(Event::StorageFailed { write: id });
             self.leave_service();
         } else {
-            self.emit(Event::ConfirmationIgnored);
+            self.core.emit(Event::ConfirmationIgnored);
         }
-    }
-
-    /// Informs a member that it acknowledged an entry which its log does not contain.
-    pub(super) fn report_entries_lost(&mut self, member: Identity, acknowledged: Index) {
-        let (term, entry_term) = (self.hard.term, self.log.term_at(acknowledged));
-        self.send_in_group(member, Message::EntriesLost { term, acknowledged, entry_term });
     }
 
     /// Handles the leader's report that this node acknowledged an entry and does not hold it.
@@ -84,13 +91,13 @@ impl Raft {
         of: Option<Term>,
     ) {
         if !self.is_led_by(from) {
-            return self.drop_envelope(from, DropReason::Unexpected);
+            return self.core.drop_envelope(from, DropReason::Unexpected);
         }
-        let last = self.log.last().index;
-        let differs = of.is_some_and(|term| self.log.term_at(acknowledged) != Some(term));
+        let last = self.core.log.last().index;
+        let differs = of.is_some_and(|term| self.core.log.term_at(acknowledged) != Some(term));
         // A late refusal of entries can also cause the report.
-        if acknowledged <= self.commit_index || (acknowledged <= last && !differs) {
-            return self.drop_envelope(from, DropReason::Unexpected);
+        if acknowledged <= self.core.commit_index || (acknowledged <= last && !differs) {
+            return self.core.drop_envelope(from, DropReason::Unexpected);
         }
         self.end_incarnation(Event::StorageLost { acknowledged });
     }
@@ -108,20 +115,28 @@ impl Raft {
     /// Leaves service because the disk lacks data that this incarnation has confirmed. It can never
     /// start again.
     fn end_incarnation(&mut self, event: Event) {
-        self.hard.lost = true;
-        self.outbox.save_hard_state();
-        self.emit(event);
+        self.core.hard.lost = true;
+        self.core.outbox.save_hard_state();
+        self.core.emit(event);
         self.leave_service();
     }
 
     /// Stops sending and accepting messages for the rest of this life.
     fn leave_service(&mut self) {
         self.become_follower(None);
-        self.outbox.drop_deferred();
-        self.discovery = None;
-        self.incoming = None;
-        self.muted_until_write = u64::MAX;
-        self.notices.push(Notice::LeaderChanged);
+        self.core.outbox.drop_deferred();
+        self.core.discovery = None;
+        self.core.snapshots.incoming = None;
+        self.core.muted_until_write = u64::MAX;
+        self.core.outgoing.notify(Notice::LeaderChanged);
+    }
+}
+
+impl Core {
+    /// Informs a member that it acknowledged an entry which its log does not contain.
+    pub(super) fn report_entries_lost(&mut self, member: Identity, acknowledged: Index) {
+        let (term, entry_term) = (self.hard.term, self.log.term_at(acknowledged));
+        self.send_in_group(member, Message::EntriesLost { term, acknowledged, entry_term });
     }
 
     pub(super) fn is_out_of_service(&self) -> bool {

@@ -1,7 +1,7 @@
 //! Proposed commands: a node appends them if it leads, and forwards them to the leader if not.
 
-use super::roles::DuplicateFilter;
-use super::state::{Raft, Role};
+use super::roles::{DuplicateFilter, Leader};
+use super::state::{Core, Raft, Role};
 use crate::interface::DropReason;
 use crate::log::Payload;
 use crate::types::{EntryId, Identity};
@@ -18,8 +18,8 @@ pub(crate) enum Forwarding<T> {
     Refused(ProposeRefusal),
 }
 
-pub(super) enum LeaderLocation {
-    Here,
+pub(super) enum LeaderLocation<'a> {
+    Here(&'a mut Leader),
     Remote(Identity),
     Unknown,
 }
@@ -27,50 +27,18 @@ pub(super) enum LeaderLocation {
 impl Raft {
     /// Proposes a command. `number` identifies this copy of it and must be unique in this life.
     pub(crate) fn propose(&mut self, number: u64, proposal: Proposal) -> Forwarding<EntryId> {
-        match self.locate_leader() {
-            LeaderLocation::Here => match self.append_command(proposal) {
+        match self.role.locate_leader(&self.core) {
+            LeaderLocation::Here(leader) => match leader.append_command(&mut self.core, proposal) {
                 Ok(id) => Forwarding::Accepted(id),
                 Err(reason) => Forwarding::Refused(reason),
             },
             LeaderLocation::Remote(leader) => {
-                let term = self.hard.term;
-                self.send_in_group(leader, Message::Propose { term, number, proposal });
+                let term = self.core.hard.term;
+                self.core.send_in_group(leader, Message::Propose { term, number, proposal });
                 Forwarding::Sent
             }
             LeaderLocation::Unknown => Forwarding::NoLeader,
         }
-    }
-
-    /// Handles a command that another node forwarded.
-    ///
-    /// A repeated copy, and one that arrives when this node does not lead, gets no reply: a refusal
-    /// would be wrong if another copy was appended.
-    pub(super) fn on_propose(&mut self, from: Identity, number: u64, proposal: Proposal) {
-        if !self.configurations.configuration().contains(from.peer) {
-            return self.reject_non_member(from);
-        }
-        let is_new = match &mut self.role {
-            Role::Leader(leader) => leader
-                .seen_proposals
-                .entry(from.peer)
-                .or_insert_with(|| DuplicateFilter::new(from.life))
-                .insert(from.life, number),
-            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => false,
-        };
-        if !is_new {
-            return self.drop_envelope(from, DropReason::Unexpected);
-        }
-        if let Role::Leader(leader) = &mut self.role
-            && let Some(progress) = leader.progress.get_mut(&from.peer)
-        {
-            progress.last_proposal_at = self.elapsed;
-        }
-        let outcome = match self.append_command(proposal) {
-            Ok(id) => ProposeOutcome::Appended(id),
-            Err(reason) => ProposeOutcome::Refused(reason),
-        };
-        let term = self.hard.term;
-        self.send_in_group(from, Message::ProposeReply { term, number, outcome });
     }
 
     /// Appends a command of the library itself, and returns whether it was accepted. Only a leader
@@ -79,57 +47,100 @@ impl Raft {
     /// The size limit for entries does not apply: the command that ends a queued operation cannot
     /// be shortened.
     pub(crate) fn propose_as_leader(&mut self, proposal: Proposal) -> bool {
-        matches!(self.role, Role::Leader(_)) && self.append_within_limits(proposal).is_ok()
+        let Role::Leader(leader) = &mut self.role else { return false };
+        leader.append_within_limits(&mut self.core, proposal).is_ok()
+    }
+}
+
+impl Leader {
+    /// Handles a command that another node forwarded.
+    ///
+    /// A repeated copy, and one that arrives when this node does not lead, gets no reply: a refusal
+    /// would be wrong if another copy was appended.
+    pub(super) fn on_propose(
+        &mut self,
+        core: &mut Core,
+        from: Identity,
+        number: u64,
+        proposal: Proposal,
+    ) {
+        let is_new = self
+            .seen_proposals
+            .entry(from.peer)
+            .or_insert_with(|| DuplicateFilter::new(from.life))
+            .insert(from.life, number);
+        if !is_new {
+            return core.drop_envelope(from, DropReason::Unexpected);
+        }
+        if let Some(progress) = self.progress.get_mut(&from.peer) {
+            progress.last_proposal_at = core.clock.elapsed;
+        }
+        let outcome = match self.append_command(core, proposal) {
+            Ok(id) => ProposeOutcome::Appended(id),
+            Err(reason) => ProposeOutcome::Refused(reason),
+        };
+        let term = core.hard.term;
+        core.send_in_group(from, Message::ProposeReply { term, number, outcome });
     }
 
-    fn append_command(&mut self, proposal: Proposal) -> Result<EntryId, ProposeRefusal> {
-        let (bytes, limit) = (proposal.command.len_u64(), self.config.max_entry_bytes);
+    fn append_command(
+        &mut self,
+        core: &mut Core,
+        proposal: Proposal,
+    ) -> Result<EntryId, ProposeRefusal> {
+        let (bytes, limit) = (proposal.command.len_u64(), core.config.max_entry_bytes);
         if bytes > limit {
             return Err(ProposeRefusal::TooLarge { bytes, limit });
         }
-        self.append_within_limits(proposal)
+        self.append_within_limits(core, proposal)
     }
 
     /// Appends a command unless a leadership transfer is in progress or too much is uncommitted.
-    fn append_within_limits(&mut self, proposal: Proposal) -> Result<EntryId, ProposeRefusal> {
+    pub(super) fn append_within_limits(
+        &mut self,
+        core: &mut Core,
+        proposal: Proposal,
+    ) -> Result<EntryId, ProposeRefusal> {
         if self.is_transferring() {
             return Err(ProposeRefusal::Transferring);
         }
-        if self.is_overloaded() {
+        if core.is_overloaded() {
             return Err(ProposeRefusal::Busy);
         }
         let payload = Payload::Command(proposal.command);
         let needs_time = proposal.needs_time && self.needs_time_entry();
         let time = if needs_time { Payload::Time(0).size() } else { 0 };
-        if !self.has_room_for(payload.size() + time) {
+        if !self.has_room_for(core, payload.size() + time) {
             return Err(ProposeRefusal::Busy);
         }
         if needs_time {
-            self.append_time(self.elapsed);
+            self.append_time(core, core.clock.elapsed);
         }
-        Ok(self.append_entry(payload))
+        Ok(self.append_entry(core, payload))
     }
 
     /// Returns whether an entry of this size may be appended. A larger one than the limit may, if it
     /// is the only one.
-    pub(super) fn has_room_for(&self, bytes: u64) -> bool {
+    pub(super) fn has_room_for(&self, core: &Core, bytes: u64) -> bool {
         // If the leader's own disk hangs, entries are committed by the other voters. The entries
         // that wait for that disk are limited, too.
-        let pending = self.leader_load().uncommitted_bytes.max(self.outbox.unconfirmed_bytes());
-        pending == 0 || pending.saturating_add(bytes) <= self.config.max_uncommitted_bytes
+        let pending = self.uncommitted_bytes.max(core.outbox.unconfirmed_bytes());
+        pending == 0 || pending.saturating_add(bytes) <= core.config.max_uncommitted_bytes
     }
+}
 
+impl Role {
     /// Returns where to send a request that only the leader can handle.
-    pub(super) fn locate_leader(&self) -> LeaderLocation {
-        if self.is_muted() {
+    pub(super) fn locate_leader(&mut self, core: &Core) -> LeaderLocation<'_> {
+        if core.is_muted() {
             return LeaderLocation::Unknown;
         }
-        match &self.role {
-            Role::Leader(_) => LeaderLocation::Here,
-            Role::Follower(follower) => {
+        match self {
+            Self::Leader(leader) => LeaderLocation::Here(leader),
+            Self::Follower(follower) => {
                 follower.leader.map_or(LeaderLocation::Unknown, LeaderLocation::Remote)
             }
-            Role::PreCandidate(_) | Role::Candidate(_) => LeaderLocation::Unknown,
+            Self::PreCandidate(_) | Self::Candidate(_) => LeaderLocation::Unknown,
         }
     }
 }

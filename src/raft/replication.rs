@@ -2,7 +2,8 @@
 //! acknowledge them.
 
 use super::outbox::DeferredAcknowledgement;
-use super::state::{Raft, Role};
+use super::roles::Leader;
+use super::state::{Core, Raft, Role};
 use crate::interface::{DropReason, Event, ProtocolViolation};
 use crate::log::{Added, LogSlice, Payload};
 use crate::types::{EntryId, Identity, Index, Peer};
@@ -10,42 +11,57 @@ use crate::wire::{AppendOutcome, Message};
 
 /// The leader's side.
 impl Raft {
-    /// Appends an entry to the leader's log. It is sent at the end of the step.
-    pub(super) fn append_entry(&mut self, payload: Payload) -> EntryId {
-        let bytes = payload.size();
-        let id = self.log.append(self.hard.term, payload);
-        if let Role::Leader(leader) = &mut self.role {
-            leader.uncommitted_bytes += bytes;
+    /// Handles the first message of a peer's new life, in which it may have lost messages of this
+    /// term.
+    pub(super) fn on_peer_started(&mut self, peer: Peer) {
+        let (last, now) = (self.core.log.last().index, self.core.clock.elapsed);
+        match &mut self.role {
+            Role::Leader(leader) => {
+                if let Some(progress) = leader.progress.get_mut(&peer) {
+                    progress.restart(last, now);
+                }
+            }
+            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => {
+                self.repeat_vote_request(peer);
+            }
         }
-        self.counters.entries_appended += 1;
-        self.outbox.append(id.index.previous(), id.index, bytes);
+    }
+}
+
+impl Leader {
+    /// Appends an entry to the leader's log. It is sent at the end of the step.
+    pub(super) fn append_entry(&mut self, core: &mut Core, payload: Payload) -> EntryId {
+        let bytes = payload.size();
+        let id = core.log.append(core.hard.term, payload);
+        self.uncommitted_bytes += bytes;
+        core.counters.entries_appended += 1;
+        core.outbox.append(id.index.previous(), id.index, bytes);
         id
     }
 
     /// Sends what a step made due on a leader: heartbeats that confirm new reads, entries and the
     /// commit index, and a transfer's `TimeoutNow`.
-    pub(super) fn send_leader_messages(&mut self) {
-        let Role::Leader(leader) = &self.role else { return };
+    pub(super) fn send_leader_messages(&mut self, core: &mut Core) {
         // Reads that arrive while a round is pending share the next one.
-        let may_read = self.commit_index >= leader.first_index;
-        if may_read && leader.reads.awaits_round_start() && !leader.reads.awaits_round_replies() {
-            self.send_heartbeats();
+        let may_read = core.commit_index >= self.first_index;
+        if may_read && self.reads.awaits_round_start() && !self.reads.awaits_round_replies() {
+            self.send_heartbeats(core);
         }
-        for &peer in self.configurations.others().iter() {
-            if let Some(follower) = self.peers.latest_life(peer) {
-                self.send_entries(follower);
+        for position in 0..core.configurations.others().len() {
+            let peer = core.configurations.others()[position];
+            if let Some(follower) = core.peers.latest_life(peer) {
+                self.send_entries(core, follower);
             }
         }
-        self.send_timeout_now();
+        self.send_timeout_now(core);
     }
 
     /// Sends the entries that a follower lacks, as far as the window allows, or a snapshot if they
     /// are not in the log.
-    fn send_entries(&mut self, to: Identity) {
-        let (last, start) = (self.log.last().index, self.log.start().index);
+    fn send_entries(&mut self, core: &mut Core, to: Identity) {
+        let (last, start) = (core.log.last().index, core.log.start().index);
         loop {
-            let Role::Leader(leader) = &mut self.role else { return };
-            let Some(progress) = leader.progress.get_mut(&to.peer) else { return };
+            let Some(progress) = self.progress.get_mut(&to.peer) else { return };
             let next = progress.next_index();
             if next > last {
                 progress.on_all_sent();
@@ -53,55 +69,56 @@ impl Raft {
             // The reply to a probe may show that the follower has the compacted entries.
             let lacks_compacted = next.previous() < start && !progress.awaits_probe_reply();
             if progress.is_sending_snapshot() || lacks_compacted {
-                return self.send_snapshot(to);
+                return self.send_snapshot(core, to);
             }
-            let limits = (self.config.max_inflight_messages, self.config.max_inflight_bytes);
+            let limits = (core.config.max_inflight_messages, core.config.max_inflight_bytes);
             let window = progress.free_window(next <= last, limits.0, limits.1);
             let run = window.map(|window| {
-                self.log.slice_after(next.previous(), self.config.max_message_bytes.min(window))
+                core.log.slice_after(next.previous(), core.config.max_message_bytes.min(window))
             });
             let Some(run) = run.filter(|run| progress.fits(run.size(), limits.1)) else {
-                return self.send_commit(to);
+                return self.send_commit(core, to);
             };
-            progress.on_sent(run.last().index, run.size(), leader.round);
-            progress.sent_commit = self.commit_index;
-            progress.last_sent_at = self.now;
-            let (term, commit) = (self.hard.term, self.commit_index);
-            self.send_in_group(to, Message::AppendEntries { term, entries: run, commit });
+            progress.on_sent(run.last().index, run.size(), self.round);
+            progress.sent_commit = core.commit_index;
+            progress.last_sent_at = core.clock.now;
+            let (term, commit) = (core.hard.term, core.commit_index);
+            core.send_in_group(to, Message::AppendEntries { term, entries: run, commit });
         }
     }
 
     /// Sends the commit index to a follower if it has advanced since the last message.
-    fn send_commit(&mut self, to: Identity) {
-        let (term, commit) = (self.hard.term, self.commit_index);
-        let Role::Leader(leader) = &mut self.role else { return };
-        let Some(progress) = leader.progress.get_mut(&to.peer) else { return };
+    fn send_commit(&mut self, core: &mut Core, to: Identity) {
+        let (term, commit) = (core.hard.term, core.commit_index);
+        let Some(progress) = self.progress.get_mut(&to.peer) else { return };
         if progress.sent_commit < commit {
             progress.sent_commit = commit;
-            self.send_in_group(to, Message::Commit { term, commit });
+            core.send_in_group(to, Message::Commit { term, commit });
         }
     }
 
-    pub(super) fn on_append_entries_reply(&mut self, from: Identity, outcome: AppendOutcome) {
-        let last = self.log.last().index;
-        let log = &self.log;
-        let Role::Leader(leader) = &mut self.role else {
-            return self.drop_envelope(from, DropReason::Unexpected);
+    pub(super) fn on_append_entries_reply(
+        &mut self,
+        core: &mut Core,
+        from: Identity,
+        outcome: AppendOutcome,
+    ) {
+        let last = core.log.last().index;
+        let log = &core.log;
+        let Some(progress) = self.progress.get_mut(&from.peer) else {
+            return core.drop_envelope(from, DropReason::Unexpected);
         };
-        let Some(progress) = leader.progress.get_mut(&from.peer) else {
-            return self.drop_envelope(from, DropReason::Unexpected);
-        };
-        progress.on_reply(self.elapsed);
+        progress.on_reply(core.clock.elapsed);
         match outcome {
             AppendOutcome::Matched(index) if index > last => {
                 let reason =
                     DropReason::ProtocolViolation(ProtocolViolation::InvalidAcknowledgement);
-                self.drop_envelope(from, reason);
+                core.drop_envelope(from, reason);
             }
             AppendOutcome::Matched(index) => {
                 // The entries up to the commit index are committed already.
-                if progress.on_matched(index) && index > self.commit_index {
-                    self.advance_commit();
+                if progress.on_matched(index) && index > core.commit_index {
+                    self.advance_commit(core);
                 }
             }
             AppendOutcome::Conflict { rejected, hint } => {
@@ -116,27 +133,11 @@ impl Raft {
                 }
                 let shared = shared.unwrap_or_default().index;
                 if !progress.on_conflict(rejected, hint.index, shared) {
-                    self.drop_envelope(from, DropReason::Unexpected);
+                    core.drop_envelope(from, DropReason::Unexpected);
                 }
                 if lost {
-                    self.report_entries_lost(from, acknowledged);
+                    core.report_entries_lost(from, acknowledged);
                 }
-            }
-        }
-    }
-
-    /// Handles the first message of a peer's new life, in which it may have lost messages of this
-    /// term.
-    pub(super) fn on_peer_started(&mut self, peer: Peer) {
-        let (last, now) = (self.log.last().index, self.elapsed);
-        match &mut self.role {
-            Role::Leader(leader) => {
-                if let Some(progress) = leader.progress.get_mut(&peer) {
-                    progress.restart(last, now);
-                }
-            }
-            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => {
-                self.repeat_vote_request(peer);
             }
         }
     }
@@ -145,12 +146,17 @@ impl Raft {
 /// The follower's side.
 impl Raft {
     pub(super) fn on_append_entries(&mut self, from: Identity, run: LogSlice, commit: Index) {
-        if let Some(reason) = self.impossible_entries(&run) {
-            return self.drop_envelope(from, DropReason::ProtocolViolation(reason));
+        if let Some(reason) = self.core.impossible_entries(&run) {
+            return self.core.drop_envelope(from, DropReason::ProtocolViolation(reason));
         }
-        if !self.accept_leader(from) {
-            return;
+        if self.accept_leader(from) {
+            self.core.append_from_leader(from, run, commit);
         }
+    }
+}
+
+impl Core {
+    fn append_from_leader(&mut self, from: Identity, run: LogSlice, commit: Index) {
         let previous = run.previous();
         let start = self.log.start().index;
         if previous.index < start {

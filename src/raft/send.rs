@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use super::state::{Raft, Role};
+use super::state::{Core, Raft, Role};
 use crate::interface::{DropReason, Event, Output};
 use crate::types::{GroupId, Identity, NodeId, Peer};
 use crate::wire::{Address, Envelope, EventMessage, Header, Message};
@@ -11,34 +11,34 @@ impl Raft {
     /// Sends a message about emitted events to a member. If the member's current life is not known,
     /// the message is lost, and a `Hello` asks for it.
     pub(crate) fn send_event_message(&mut self, to: Peer, message: EventMessage) {
-        let may_send = !self.is_muted() && self.is_member();
-        if may_send && self.configurations.configuration().contains(to) {
-            self.send_to(to, Message::Event(Box::new(message)));
+        let may_send = !self.core.is_muted() && self.core.is_member();
+        if may_send && self.core.configurations.configuration().contains(to) {
+            self.core.send_to(to, Message::Event(Box::new(message)));
         }
     }
 
     /// Replies to the sender of an [`EventMessage`], unless this node has left service since it
     /// received the message.
     pub(crate) fn reply_event_message(&mut self, to: Identity, message: EventMessage) {
-        if !self.is_muted() {
-            self.send_in_group(to, Message::Event(Box::new(message)));
+        if !self.core.is_muted() {
+            self.core.send_in_group(to, Message::Event(Box::new(message)));
         }
     }
 
     /// Whether the current life of a member is known, so that messages can be addressed to it.
     pub(crate) fn can_address(&self, peer: Peer) -> bool {
-        self.peers.latest_life(peer).is_some()
+        self.core.peers.latest_life(peer).is_some()
     }
 
     /// Records that the messages to a node from the time `since` on wait for a slow link.
     pub(crate) fn on_backlog(&mut self, to: NodeId, since: u64) {
-        let until = self.elapsed.saturating_add(self.config.election_timeout.get());
-        self.backlogs.add(to, (since, until), self.now);
+        let until = self.core.clock.elapsed.saturating_add(self.core.config.election_timeout.get());
+        self.core.backlogs.add(to, since, until, self.core.clock.now);
     }
 
     /// Whether a message that was sent at this time may wait for a slow link.
     pub(crate) fn is_delayed(&self, to: NodeId, sent_at: u64) -> bool {
-        self.backlogs.contain(to, sent_at, self.now)
+        self.core.backlogs.contain(to, sent_at, self.core.clock.now)
     }
 
     /// Whether a message that was sent to the leader at this time may wait for a slow link.
@@ -46,7 +46,9 @@ impl Raft {
         let Role::Follower(follower) = &self.role else { return false };
         follower.leader.is_some_and(|leader| self.is_delayed(leader.peer.id, sent_at))
     }
+}
 
+impl Core {
     /// Sends a message to the latest known life of a peer. If none is known, sends a `Hello`
     /// instead.
     pub(super) fn send_to(&mut self, peer: Peer, message: Message) {
@@ -59,28 +61,38 @@ impl Raft {
     /// Asks a node for its incarnation, life and group, at most once per tick. `attempt`
     /// is the number that the reply returns, or 0 if no one waits for it.
     pub(super) fn send_hello(&mut self, id: NodeId, attempt: u64) {
-        if self.peers.may_send_hello(id, self.now) {
+        if self.peers.may_send_hello(id, self.clock.now) {
             let to = Address { id, run: None };
             self.send_envelope(self.hard.group, to, Message::Hello { attempt });
         }
     }
 
+    pub(super) fn greet_members(&mut self) {
+        for position in 0..self.configurations.others().len() {
+            self.send_hello(self.configurations.others()[position].id, 0);
+        }
+    }
+
+    #[inline(always)]
     pub(super) fn send_in_group(&mut self, to: Identity, message: Message) {
         self.send_in(self.hard.group, to, message);
     }
 
+    #[inline(always)]
     pub(super) fn send_in(&mut self, group: Option<GroupId>, to: Identity, message: Message) {
         self.send_envelope(group, Address::of(to), message);
     }
 
+    /// Inlined with its callers, so that a message is not copied from call to call.
+    #[inline(always)]
     fn send_envelope(&mut self, group: Option<GroupId>, to: Address, message: Message) {
-        assert!(!self.is_muted(), "cannot send {message} before the first write is durable");
+        assert!(!self.is_muted(), "cannot send a message before the first write is durable");
         if to.id == self.me.peer.id {
             return; // The member with this id is an earlier incarnation of this node.
         }
         self.counters.envelopes_sent += 1;
         let header = Header { group, from: self.me, to };
-        self.outputs.push(Output::Send(Envelope { header, message }));
+        self.outgoing.push(Output::Send(Envelope { header, message }));
     }
 
     pub(super) fn drop_envelope(&mut self, from: Identity, reason: DropReason) {
@@ -89,6 +101,6 @@ impl Raft {
     }
 
     pub(super) fn emit(&mut self, event: Event) {
-        self.outputs.push(Output::Event(event));
+        self.outgoing.push(Output::Event(event));
     }
 }

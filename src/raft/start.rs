@@ -3,7 +3,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::state::{Raft, Role};
+use super::state::{Core, Raft, Role};
 use crate::config::{Bootstrap, Config};
 use crate::log::{AutomaticReturn, Entry, HardState, Log, Stored};
 use crate::raft::membership::discovery::Discovery;
@@ -16,8 +16,8 @@ impl Raft {
         let peer = Peer { id: config.id, incarnation: config.incarnation };
         let hard = HardState { life: 1, ..HardState::default() };
         let mut raft = Self::with_state(config, peer, hard, Log::default());
-        raft.outbox.save_image();
-        raft.begin_bootstrap();
+        raft.core.outbox.save_image();
+        raft.core.begin_bootstrap();
         raft
     }
 
@@ -28,26 +28,28 @@ impl Raft {
         let mut raft = Self::with_state(config, peer, hard, log);
         if let Some(snapshot) = stored.snapshot {
             let head = &snapshot.head;
-            raft.commit_index = head.last.index;
-            raft.configurations.reset(head.configuration_index, head.configuration.clone());
-            raft.installed = Some(Arc::clone(&snapshot));
-            raft.snapshot = Some(snapshot);
+            raft.core.commit_index = head.last.index;
+            raft.core.configurations.reset(head.configuration_index, head.configuration.clone());
+            raft.core.snapshots.installed = Some(Arc::clone(&snapshot));
+            raft.core.snapshots.latest = Some(snapshot);
         }
-        let entries: Vec<Entry> = raft.log.after(raft.log.start().index).cloned().collect();
-        raft.configurations.on_append(&entries);
-        raft.outbox.save_image();
+        let entries: Vec<Entry> =
+            raft.core.log.after(raft.core.log.start().index).cloned().collect();
+        raft.core.configurations.on_append(&entries);
+        raft.core.outbox.save_image();
         if raft
+            .core
             .configurations
-            .possible(raft.commit_index)
+            .possible(raft.core.commit_index)
             .all(|possible| possible.remains_member(peer))
         {
-            raft.record_admission(raft.configurations.at(raft.commit_index).0);
+            raft.core.record_admission(raft.core.configurations.at(raft.core.commit_index).0);
         }
-        raft.record_admission_of_voter();
-        if raft.hard.removed.is_none() {
-            raft.resume_membership();
-        } else if raft.hard.automatic_return == AutomaticReturn::Active {
-            raft.return_to_group();
+        raft.core.record_admission_of_voter();
+        if raft.core.hard.removed.is_none() {
+            raft.core.resume_membership();
+        } else if raft.core.hard.automatic_return == AutomaticReturn::Active {
+            raft.core.return_to_group();
         }
         raft
     }
@@ -55,18 +57,20 @@ impl Raft {
     /// Sends the first messages of this life, or of a new group: the write that kept the node
     /// silent is durable.
     pub(super) fn start_communicating(&mut self) {
-        self.role = Role::Follower(self.new_follower(None));
+        self.role = Role::Follower(self.core.new_follower(None));
         self.continue_discovery();
         // No other node can lead a group with one voter, and no other node leads a new group.
-        if self.may_campaign() && (self.is_only_voter() || self.log.last().index.get() == 1) {
+        if self.core.may_campaign()
+            && (self.core.is_only_voter() || self.core.log.last().index.get() == 1)
+        {
             self.become_pre_candidate();
         } else {
-            for peer in self.configurations.others().iter() {
-                self.send_hello(peer.id, 0);
-            }
+            self.core.greet_members();
         }
     }
+}
 
+impl Core {
     /// After a restart, joins again if the membership may have been lost, or announces new
     /// metadata.
     fn resume_membership(&mut self) {

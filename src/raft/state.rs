@@ -1,9 +1,6 @@
 //! The consensus state of one node, and the invariants between its parts.
 
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
-use alloc::sync::Arc;
-use alloc::vec::Vec;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -11,50 +8,41 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 use super::backlogs::Backlogs;
 use super::outbox::Outbox;
 use super::ownership::Confirmation;
+use super::parts::{Clock, Outgoing, Snapshots};
 use super::peers::Peers;
 use super::roles::{Candidate, Follower, Leader, PreCandidate};
 use crate::config::Config;
-use crate::interface::{Counters, Output, Role as RoleName};
-use crate::log::{Entry, HardState, IncomingSnapshot, Log, Snapshot};
+use crate::interface::{Counters, Role as RoleName};
+use crate::log::{HardState, Log};
 use crate::raft::membership::discovery::Discovery;
 use crate::raft::membership::history::ConfigurationHistory;
 use crate::raft::membership::replaceable::Seats;
 use crate::types::{Identity, Index, Life, NodeId, Peer, Ticks};
-use crate::wire::{AdminOutcome, EventMessage, ProposeOutcome};
 
 /// The consensus state of one node.
 #[derive(Debug)]
 pub(crate) struct Raft {
+    pub(super) role: Role,
+    pub(super) core: Core,
+}
+
+/// The state that outlasts a role. Its methods can neither read nor change the role.
+#[derive(Debug)]
+pub(super) struct Core {
     pub(super) me: Identity,
     pub(super) config: Config,
     pub(super) hard: HardState,
     pub(super) log: Log,
-    /// The latest snapshot. It covers at least the entries that are missing at the start of the
-    /// log.
-    pub(super) snapshot: Option<Arc<Snapshot>>,
-    /// The snapshot that is being received. It is kept when the leader changes, since the next
-    /// leader may have the same one.
-    pub(super) incoming: Option<IncomingSnapshot>,
-    /// The last index and the size of the last snapshot that was refused for its size.
-    pub(super) oversized_snapshot: Option<(Index, u64)>,
-    /// A snapshot that replaced the log and that the replicated state has not loaded yet.
-    pub(super) installed: Option<Arc<Snapshot>>,
-    /// The log can be compacted up to here. Each step discards a bounded number of entries.
-    pub(super) compact_to: Index,
-    /// Entries that an installed snapshot replaced. Each step frees a bounded number of them.
-    pub(super) discarded: VecDeque<Entry>,
+    pub(super) snapshots: Snapshots,
     pub(super) configurations: ConfigurationHistory,
     /// All entries up to here are committed. Never decreases.
     pub(super) commit_index: Index,
     /// All entries up to here are applied to the replicated state.
     pub(super) last_applied: Index,
-    /// Whether the replicated state is writing a snapshot.
-    pub(super) taking_snapshot: bool,
     /// Whether the replicated state stopped at a command that needs a newer version of the library.
     pub(super) halted: bool,
     /// The log is equal to that of this term's leader up to here, durable or not.
     pub(super) matched: Index,
-    pub(super) role: Role,
     /// The last leader that this node has had in this life.
     pub(super) last_leader: Option<NodeId>,
     /// The search for peers to found a group with, or for a group to join.
@@ -73,16 +61,9 @@ pub(crate) struct Raft {
     /// has applied it has caught up.
     pub(super) catch_up_index: Option<Index>,
     pub(super) rng: ChaCha8Rng,
-    pub(super) now: u64,
-    /// The ticks that have passed in this life. Some may not be processed yet.
-    pub(super) elapsed: u64,
-    /// No entry of the log contains the ticks after this time.
-    pub(super) counted_from: u64,
+    pub(super) clock: Clock,
+    pub(super) outgoing: Outgoing,
     pub(super) confirmation: Confirmation,
-    pub(super) outputs: Vec<Output>,
-    pub(super) notices: Vec<Notice>,
-    /// Received messages about emitted events, which consensus only passes on.
-    pub(super) event_messages: Vec<(Identity, EventMessage)>,
     pub(super) counters: Counters,
 }
 
@@ -93,23 +74,6 @@ pub(super) enum Role {
     PreCandidate(PreCandidate),
     Candidate(Candidate),
     Leader(Box<Leader>),
-}
-
-/// A result or change that pending requests may depend on.
-#[derive(Debug, PartialEq)]
-pub(crate) enum Notice {
-    /// A leader answered copy `number` of a proposed command.
-    ProposeAnswered { number: u64, outcome: ProposeOutcome },
-    /// A read may be served once `index` is applied. `None`: the leader has too many pending reads.
-    ReadAnswered { read: u64, index: Option<Index> },
-    /// There is a new leader or term, or the leader accepts commands again.
-    LeaderChanged,
-    /// A leader answered an admin request.
-    AdminAnswered { number: u64, outcome: AdminOutcome },
-    /// The committed configuration changed, or this node was removed.
-    MembersChanged,
-    /// A member sent its first message, or its first one after a restart.
-    PeerStarted { peer: Peer },
 }
 
 /// A period in which the disk has confirmed no write, although one is pending.
@@ -131,24 +95,17 @@ impl Raft {
         let mut rng = seeded(config.seed, me);
         let min_timeout = config.election_timeout;
         let follower = Follower::new(None, 0, min_timeout, draw_timeout(&mut rng, min_timeout));
-        Self {
+        let core = Core {
             me,
             config,
             hard,
             log,
-            snapshot: None,
-            incoming: None,
-            oversized_snapshot: None,
-            installed: None,
-            compact_to: Index::ZERO,
-            discarded: VecDeque::new(),
+            snapshots: Snapshots::default(),
             configurations: ConfigurationHistory::new(peer),
             commit_index: Index::ZERO,
             last_applied: Index::ZERO,
-            taking_snapshot: false,
             halted: false,
             matched: Index::ZERO,
-            role: Role::Follower(follower),
             last_leader: None,
             discovery: None,
             has_refused_candidate: false,
@@ -160,17 +117,16 @@ impl Raft {
             muted_until_write: 1,
             catch_up_index: None,
             rng,
-            now: 0,
-            elapsed: 0,
-            counted_from: 1,
+            clock: Clock { now: 0, elapsed: 0, counted_from: 1 },
             confirmation: Confirmation::default(),
-            outputs: Vec::new(),
-            notices: Vec::new(),
-            event_messages: Vec::new(),
+            outgoing: Outgoing::default(),
             counters: Counters::default(),
-        }
+        };
+        Self { role: Role::Follower(follower), core }
     }
+}
 
+impl Core {
     /// Asserts the invariants that one node can check alone. The simulator's checkers cover those
     /// that involve several nodes.
     pub(super) fn check_invariants(&self) {
@@ -191,6 +147,10 @@ impl Raft {
 }
 
 impl Role {
+    pub(super) fn as_leader(&self) -> Option<&Leader> {
+        if let Self::Leader(leader) = self { Some(leader) } else { None }
+    }
+
     pub(super) fn name(&self) -> RoleName {
         match self {
             Self::Follower(_) => RoleName::Follower,

@@ -1,42 +1,50 @@
 //! What a node does as time passes: election timeouts, heartbeats and the leader's checks.
 
-use super::roles::Follower;
-use super::state::{Raft, Role, draw_timeout};
+use super::roles::{Follower, Leader};
+use super::state::{Core, Raft, Role, draw_timeout};
 use crate::config::Priority;
 use crate::types::{Identity, NodeId};
 
 impl Raft {
     /// Sets the clock to `now` and handles every timer that has expired.
     pub(crate) fn tick(&mut self, now: u64) {
-        self.now = now;
-        if self.is_muted() {
+        self.core.clock.now = now;
+        if self.core.is_muted() {
             return;
         }
-        if self.discovery.as_ref().is_some_and(|discovery| discovery.next_round_at() <= now) {
+        if self.core.discovery.as_ref().is_some_and(|discovery| discovery.next_round_at() <= now) {
             self.continue_discovery();
         }
-        match &self.role {
+        match &mut self.role {
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => {
                 // Raft §5.2: a node that gets no message from a leader in time starts an election.
                 let timed_out = self.election_deadline() <= now;
-                if timed_out && self.may_campaign() {
-                    self.greet_contacts();
+                if timed_out && self.core.may_campaign() {
+                    self.core.greet_contacts();
                     self.become_pre_candidate();
                 } else if timed_out {
                     self.look_for_leader();
                 }
             }
-            Role::Leader(_) => self.tick_leader(),
+            Role::Leader(leader) => {
+                leader.end_late_transfer(&mut self.core);
+                if leader.check_quorum(&mut self.core) {
+                    leader.tick_leader(&mut self.core);
+                } else {
+                    self.become_follower(None);
+                    self.core.record_own_removal();
+                }
+            }
         }
     }
 
     /// Returns the time at which the next timer expires.
     pub(crate) fn next_tick(&self) -> u64 {
-        if self.is_muted() {
+        if self.core.is_muted() {
             return u64::MAX;
         }
         let role = match &self.role {
-            Role::Leader(leader) => leader.next_tick().min(self.next_free_seat(leader)),
+            Role::Leader(leader) => leader.next_tick().min(leader.next_free_seat(&self.core)),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_)
                 if self.expects_no_leader() =>
             {
@@ -46,7 +54,7 @@ impl Raft {
                 self.election_deadline()
             }
         };
-        self.discovery.as_ref().map_or(role, |discovery| role.min(discovery.next_round_at()))
+        self.core.discovery.as_ref().map_or(role, |discovery| role.min(discovery.next_round_at()))
     }
 
     /// If the leader's process has ended, ends the minimum election timeout, which protects a leader from
@@ -55,25 +63,7 @@ impl Raft {
         if let Role::Follower(follower) = &mut self.role
             && follower.leader.is_some_and(|leader| leader.peer.id == id)
         {
-            follower.earliest_election = follower.earliest_election.min(self.now);
-        }
-    }
-
-    fn tick_leader(&mut self) {
-        self.end_late_transfer();
-        self.check_quorum();
-        let Role::Leader(leader) = &self.role else { return };
-        if leader.next_heartbeat <= self.now {
-            self.send_heartbeats();
-        }
-        let Role::Leader(leader) = &mut self.role else { return };
-        if leader.next_check <= self.now {
-            leader.next_check = leader.next_heartbeat;
-            leader.owners.check_is_due = true;
-            leader.leases.check_is_due = true;
-            self.change_silent_members();
-            self.greet_absent_member();
-            self.begin_automatic_transfer();
+            follower.earliest_election = follower.earliest_election.min(self.core.clock.now);
         }
     }
 
@@ -84,18 +74,17 @@ impl Raft {
             return;
         }
         self.become_follower(None);
-        if self.hard.removed.is_some() {
+        if self.core.hard.removed.is_some() {
             return; // A removed node contacts the group only if it asks to rejoin.
         }
-        for peer in self.configurations.others().iter() {
-            self.send_hello(peer.id, 0);
-        }
-        self.greet_contacts();
+        self.core.greet_members();
+        self.core.greet_contacts();
     }
 
     /// Whether no leader sends messages to this node: it has no group, or it was removed.
     fn expects_no_leader(&self) -> bool {
-        self.hard.group.is_none() || (self.hard.removed.is_some() && self.leader().is_none())
+        self.core.hard.group.is_none()
+            || (self.core.hard.removed.is_some() && self.leader().is_none())
     }
 
     fn election_deadline(&self) -> u64 {
@@ -106,21 +95,39 @@ impl Raft {
             Role::Leader(_) => u64::MAX,
         }
     }
+}
 
+impl Leader {
+    fn tick_leader(&mut self, core: &mut Core) {
+        if self.next_heartbeat <= core.clock.now {
+            self.send_heartbeats(core);
+        }
+        if self.next_check <= core.clock.now {
+            self.next_check = self.next_heartbeat;
+            self.owners.check_is_due = true;
+            self.leases.check_is_due = true;
+            self.change_silent_members(core);
+            core.greet_absent_member();
+            self.begin_automatic_transfer(core);
+        }
+    }
+}
+
+impl Core {
     /// Draws the time at which an election that starts now times out.
     pub(super) fn draw_election_deadline(&mut self) -> u64 {
         let timeout = self.draw_election_timeout();
-        self.now.saturating_add(timeout)
+        self.clock.now.saturating_add(timeout)
     }
 
     pub(super) fn new_follower(&mut self, leader: Option<Identity>) -> Follower {
         let timeout = self.draw_election_timeout();
-        Follower::new(leader, self.now, self.config.election_timeout, timeout)
+        Follower::new(leader, self.clock.now, self.config.election_timeout, timeout)
     }
 
     /// Returns the end of a minimum election timeout that starts now.
     pub(super) fn earliest_election(&self) -> u64 {
-        self.now.saturating_add(self.config.election_timeout.get())
+        self.clock.now.saturating_add(self.config.election_timeout.get())
     }
 
     fn draw_election_timeout(&mut self) -> u64 {

@@ -5,29 +5,45 @@
 //! leader, since its request carries the transfer flag. If the target has not won within an
 //! election timeout, the leader accepts commands again.
 
+use super::parts::Notice;
 use super::progress::Progress;
-use super::roles::{AdminRequester, Transfer};
-use super::state::{Notice, Raft, Role};
+use super::roles::{AdminRequester, Leader, Transfer};
+use super::state::{Core, Raft};
 use crate::config::Priority;
 use crate::interface::{DropReason, Event};
 use crate::types::{Identity, NodeId, Peer};
 use crate::wire::{AdminOutcome, AdminRefusal, Message};
 
 impl Raft {
+    pub(super) fn on_timeout_now(&mut self, from: Identity) {
+        if self.is_led_by(from) && self.core.may_campaign() {
+            self.become_candidate(true);
+        } else {
+            self.core.drop_envelope(from, DropReason::Unexpected);
+        }
+    }
+
+    pub(crate) fn transferring_to(&self) -> Option<NodeId> {
+        self.role.as_leader()?.transfer.as_ref().map(|transfer| transfer.to.id)
+    }
+}
+
+impl Leader {
     /// Starts a requested transfer, to the best successor if `to` is `None`. Returns the outcome if
     /// it is known at once.
     pub(super) fn begin_requested_transfer(
         &mut self,
+        core: &mut Core,
         requester: AdminRequester,
         to: Option<NodeId>,
     ) -> Option<AdminOutcome> {
-        if to == Some(self.me.peer.id) {
-            return Some(AdminOutcome::Done(self.commit_index));
+        if to == Some(core.me.peer.id) {
+            return Some(AdminOutcome::Done(core.commit_index));
         }
-        let configuration = self.configurations.configuration();
+        let configuration = core.configurations.configuration();
         let target = match to {
             Some(id) => configuration.new_voters().find(|peer| peer.id == id),
-            None => self.best_successor(),
+            None => self.best_successor(core),
         };
         let Some(target) = target else {
             return Some(AdminOutcome::Refused(AdminRefusal::NotAVoter));
@@ -35,125 +51,103 @@ impl Raft {
         if self.is_transferring() {
             return Some(AdminOutcome::Later);
         }
-        self.begin_transfer(target, Some(requester));
+        self.begin_transfer(core, target, Some(requester));
         None
     }
 
     /// Starts a transfer if this node should not lead: it has low priority, a committed change has
     /// removed its vote, it has stopped applying, or its disk hangs.
-    pub(super) fn begin_automatic_transfer(&mut self) {
-        let is_stuck = self.has_stuck_disk();
-        let is_unsuited = self.halted || self.config.priority == Priority::Low || is_stuck;
-        let is_voter = self.configurations.configuration().is_voter(self.me.peer);
-        let Role::Leader(leader) = &self.role else { return };
-        let is_due = !is_voter || (is_unsuited && leader.next_automatic_transfer <= self.now);
-        if !is_due || leader.transfer.is_some() {
+    pub(super) fn begin_automatic_transfer(&mut self, core: &mut Core) {
+        let is_stuck = self.has_stuck_disk(core);
+        let is_unsuited = core.halted || core.config.priority == Priority::Low || is_stuck;
+        let is_voter = core.configurations.configuration().is_voter(core.me.peer);
+        let is_due = !is_voter || (is_unsuited && self.next_automatic_transfer <= core.clock.now);
+        if !is_due || self.transfer.is_some() {
             return;
         }
         let is_suited = |peer: &Peer| {
-            leader.progress.get(peer).is_some_and(|progress| {
-                (progress.has_normal_priority() || !is_voter || self.halted || is_stuck)
-                    && progress.match_index() >= leader.round_commit
+            self.progress.get(peer).is_some_and(|progress| {
+                (progress.has_normal_priority() || !is_voter || core.halted || is_stuck)
+                    && progress.match_index() >= self.round_commit
             })
         };
-        let Some(successor) = self.best_successor().filter(is_suited) else { return };
-        self.begin_transfer(successor, None);
-        let pause = AUTOMATIC_TRANSFER_PAUSE * self.config.election_timeout.get();
-        let next = self.now.saturating_add(pause);
-        if let Role::Leader(leader) = &mut self.role {
-            leader.next_automatic_transfer = next;
-        }
+        let Some(successor) = self.best_successor(core).filter(is_suited) else { return };
+        self.begin_transfer(core, successor, None);
+        let pause = AUTOMATIC_TRANSFER_PAUSE * core.config.election_timeout.get();
+        self.next_automatic_transfer = core.clock.now.saturating_add(pause);
     }
 
     /// Returns whether the disk of this leader confirms no writes, although the other voters commit
     /// them. The leader would have to refuse commands in the end.
-    fn has_stuck_disk(&mut self) -> bool {
-        let (confirmed, waiting) = (self.outbox.confirmed(), self.outbox.unconfirmed_bytes());
-        let Role::Leader(leader) = &mut self.role else { return false };
-        if leader.last_confirmed.0 != confirmed || waiting == 0 {
-            leader.last_confirmed = (confirmed, self.now);
+    fn has_stuck_disk(&mut self, core: &Core) -> bool {
+        let (confirmed, waiting) = (core.outbox.confirmed(), core.outbox.unconfirmed_bytes());
+        if self.last_confirmed.0 != confirmed || waiting == 0 {
+            self.last_confirmed = (confirmed, core.clock.now);
         }
-        let will_refuse_soon = waiting > self.config.max_uncommitted_bytes / 2;
+        let will_refuse_soon = waiting > core.config.max_uncommitted_bytes / 2;
         let patience = if will_refuse_soon { 1 } else { DISK_PATIENCE };
-        self.now.saturating_sub(leader.last_confirmed.1)
-            >= patience * self.config.election_timeout.get()
-            && leader.uncommitted_bytes < waiting / 2
+        core.clock.now.saturating_sub(self.last_confirmed.1)
+            >= patience * core.config.election_timeout.get()
+            && self.uncommitted_bytes < waiting / 2
     }
 
     /// Returns the voter that is most likely to take over soon. Responsive voters come first, then
     /// those with normal priority, then those with the longest matching log.
-    fn best_successor(&self) -> Option<Peer> {
-        let Role::Leader(leader) = &self.role else { return None };
-        let configuration = self.configurations.configuration();
-        let voters = configuration.new_voters().filter(|&peer| peer != self.me.peer);
+    fn best_successor(&self, core: &Core) -> Option<Peer> {
+        let configuration = core.configurations.configuration();
+        let voters = configuration.new_voters().filter(|&peer| peer != core.me.peer);
         let fitness = |peer: &Peer| {
-            let progress = leader.progress.get(peer)?;
+            let progress = self.progress.get(peer)?;
             let priority = progress.has_normal_priority();
-            Some((self.is_responsive(*peer), priority, progress.match_index()))
+            Some((self.is_responsive(core, *peer), priority, progress.match_index()))
         };
         voters.filter(|peer| fitness(peer).is_some()).max_by_key(fitness)
     }
 
-    fn begin_transfer(&mut self, to: Peer, requester: Option<AdminRequester>) {
-        let deadline = self.now.saturating_add(self.config.election_timeout.get());
-        let Role::Leader(leader) = &mut self.role else { return };
-        leader.transfer = Some(Transfer { to, deadline, timeout_now_round: None, requester });
-        self.counters.transfers_started += 1;
-        self.emit(Event::TransferStarted { to: to.id });
+    fn begin_transfer(&mut self, core: &mut Core, to: Peer, requester: Option<AdminRequester>) {
+        let deadline = core.clock.now.saturating_add(core.config.election_timeout.get());
+        self.transfer = Some(Transfer { to, deadline, timeout_now_round: None, requester });
+        core.counters.transfers_started += 1;
+        core.emit(Event::TransferStarted { to: to.id });
     }
 
     /// Sends `TimeoutNow` to the target of a transfer once its log matches the leader's. Repeats it
     /// in each round of heartbeats, in case it was lost.
-    pub(super) fn send_timeout_now(&mut self) {
-        let last = self.log.last().index;
-        let Role::Leader(leader) = &mut self.role else { return };
-        let round = leader.round;
-        let Some(transfer) = &mut leader.transfer else { return };
-        let matched = leader.progress.get(&transfer.to).map(Progress::match_index);
+    pub(super) fn send_timeout_now(&mut self, core: &mut Core) {
+        let last = core.log.last().index;
+        let round = self.round;
+        let Some(transfer) = &mut self.transfer else { return };
+        let matched = self.progress.get(&transfer.to).map(Progress::match_index);
         if matched != Some(last) || transfer.timeout_now_round == Some(round) {
             return;
         }
         transfer.timeout_now_round = Some(round);
-        let (to, term) = (transfer.to, self.hard.term);
-        self.send_to(to, Message::TimeoutNow { term });
-    }
-
-    pub(super) fn on_timeout_now(&mut self, from: Identity) {
-        if self.is_led_by(from) && self.may_campaign() {
-            self.become_candidate(true);
-        } else {
-            self.drop_envelope(from, DropReason::Unexpected);
-        }
+        let (to, term) = (transfer.to, core.hard.term);
+        core.send_to(to, Message::TimeoutNow { term });
     }
 
     /// Ends a transfer whose target has not won an election in time.
-    pub(super) fn end_late_transfer(&mut self) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        let Some(transfer) = leader.transfer.take_if(|transfer| transfer.deadline <= self.now)
+    pub(super) fn end_late_transfer(&mut self, core: &mut Core) {
+        let Some(transfer) = self.transfer.take_if(|transfer| transfer.deadline <= core.clock.now)
         else {
             return;
         };
-        self.counters.transfers_failed += 1;
-        self.emit(Event::TransferFailed { to: transfer.to.id });
+        core.counters.transfers_failed += 1;
+        core.emit(Event::TransferFailed { to: transfer.to.id });
         if let Some(requester) = transfer.requester {
             // A `TimeoutNow` that is still in the network may yet start an election.
             let outcome = match transfer.timeout_now_round {
                 Some(_) => AdminOutcome::Unknown,
                 None => AdminOutcome::Refused(AdminRefusal::TransferTimedOut),
             };
-            self.answer_admin(requester, outcome);
+            core.answer_admin(requester, outcome);
         }
         // Commands that were refused during the transfer can be proposed again.
-        self.notices.push(Notice::LeaderChanged);
+        core.outgoing.notify(Notice::LeaderChanged);
     }
 
     pub(super) fn is_transferring(&self) -> bool {
-        self.transferring_to().is_some()
-    }
-
-    pub(crate) fn transferring_to(&self) -> Option<NodeId> {
-        let Role::Leader(leader) = &self.role else { return None };
-        leader.transfer.as_ref().map(|transfer| transfer.to.id)
+        self.transfer.is_some()
     }
 }
 

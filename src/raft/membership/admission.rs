@@ -3,93 +3,90 @@
 
 use crate::config::Admission;
 use crate::interface::{DropReason, Event};
-use crate::raft::roles::Applicant;
-use crate::raft::state::{Raft, Role};
+use crate::raft::roles::{Applicant, Leader};
+use crate::raft::state::{Core, Raft, Role};
 use crate::types::{
     Bytes, ChangeRefusal, Identity, MAX_MEMBERS, MAX_METADATA_BYTES, MemberChange, Peer,
 };
-use crate::wire::{Capabilities, JoinRefusal, JoinRole, Message};
+use crate::wire::{JoinRefusal, JoinRole, Message};
 
 impl Raft {
     /// Handles a request to join, from the node itself or forwarded by a follower.
-    pub(crate) fn on_join(
-        &mut self,
-        from: Identity,
-        joiner: Identity,
-        (role, metadata): (JoinRole, Bytes),
-        capabilities: Capabilities,
-    ) {
-        let bytes = metadata.len_u64();
+    pub(in crate::raft) fn on_join(&mut self, from: Identity, applicant: Applicant) {
+        let (joiner, bytes) = (applicant.joiner, applicant.metadata.len_u64());
         if bytes > MAX_METADATA_BYTES {
             let reason = JoinRefusal::Change(ChangeRefusal::MetadataTooLong { bytes });
-            return self.send_in(self.hard.group, joiner, Message::JoinRefused { reason });
+            return self.core.send_in(
+                self.core.hard.group,
+                joiner,
+                Message::JoinRefused { reason },
+            );
         }
-        match &self.role {
-            Role::Leader(_) => {}
+        match &mut self.role {
+            Role::Leader(leader) => leader.verify_applicant(&mut self.core, applicant),
             Role::Follower(follower) => {
+                let Applicant { role, metadata, capabilities, .. } = applicant;
                 // Forwarded at most once, so that a request cannot circulate.
                 let is_direct = from == joiner;
                 let leader =
                     follower.leader.filter(|&leader| is_direct && leader.peer != joiner.peer);
                 match leader {
-                    Some(leader) => self.send_in_group(
+                    Some(leader) => self.core.send_in_group(
                         leader,
                         Message::Join { joiner, role, metadata, capabilities },
                     ),
-                    None => self.drop_envelope(from, DropReason::Unexpected),
+                    None => self.core.drop_envelope(from, DropReason::Unexpected),
                 }
-                return;
             }
             Role::PreCandidate(_) | Role::Candidate(_) => {
-                return self.drop_envelope(from, DropReason::Unexpected);
+                self.core.drop_envelope(from, DropReason::Unexpected);
             }
         }
-        self.verify_applicant(Applicant { joiner, role, metadata, capabilities, hello: 0 });
     }
+}
 
+impl Leader {
     /// Sends a `Hello` to a node that asked to join.
     ///
     /// The request may be old, and the node may have restarted or have a new incarnation since. It
     /// is only admitted if this life of it replies.
-    fn verify_applicant(&mut self, mut applicant: Applicant) {
+    fn verify_applicant(&mut self, core: &mut Core, mut applicant: Applicant) {
         let joiner = applicant.joiner;
-        let Role::Leader(leader) = &mut self.role else { return };
-        leader.last_hello += 1;
-        applicant.hello = leader.last_hello;
-        leader.applicants.insert(joiner.peer.id, applicant);
-        if leader.applicants.len() > MAX_MEMBERS {
+        self.last_hello += 1;
+        applicant.hello = self.last_hello;
+        self.applicants.insert(joiner.peer.id, applicant);
+        if self.applicants.len() > MAX_MEMBERS {
             // Drops the applicant that has not replied for the longest time.
-            let oldest = leader.applicants.iter().min_by_key(|(_, applicant)| applicant.hello);
+            let oldest = self.applicants.iter().min_by_key(|(_, applicant)| applicant.hello);
             let oldest = oldest.map(|(id, _)| *id);
-            oldest.and_then(|id| leader.applicants.remove(&id));
+            oldest.and_then(|id| self.applicants.remove(&id));
         }
-        let attempt = leader.last_hello;
-        self.send_in(self.hard.group, joiner, Message::Hello { attempt });
+        let attempt = self.last_hello;
+        core.send_in(core.hard.group, joiner, Message::Hello { attempt });
     }
 
     /// Handles a `HelloReply`, which may come from an applicant.
-    pub(super) fn on_applicant_reply(&mut self, from: Identity, attempt: u64) {
-        let Role::Leader(leader) = &mut self.role else { return };
+    pub(super) fn on_applicant_reply(&mut self, core: &mut Core, from: Identity, attempt: u64) {
         let id = from.peer.id;
         let is_verified =
             |applicant: &Applicant| applicant.joiner == from && applicant.hello == attempt;
-        if !leader.applicants.get(&id).is_some_and(is_verified) {
+        if !self.applicants.get(&id).is_some_and(is_verified) {
             return;
         }
-        let Some(applicant) = leader.applicants.remove(&id) else { return };
-        if let Err(reason) = self.admit(applicant) {
-            self.send_in(self.hard.group, from, Message::JoinRefused { reason });
+        let Some(applicant) = self.applicants.remove(&id) else { return };
+        if let Err(reason) = self.admit(core, applicant) {
+            core.send_in(core.hard.group, from, Message::JoinRefused { reason });
         }
     }
 
     /// Adds a node as a learner. Does nothing if another change is in progress, since the node
     /// retries.
-    fn admit(&mut self, applicant: Applicant) -> Result<(), JoinRefusal> {
+    fn admit(&mut self, core: &mut Core, applicant: Applicant) -> Result<(), JoinRefusal> {
         let Applicant { joiner, role, metadata, capabilities, .. } = applicant;
-        let configuration = self.configurations.configuration();
+        let configuration = core.configurations.configuration();
         if configuration.contains(joiner.peer) {
             if !metadata.is_empty() {
-                self.update_metadata(joiner.peer, &metadata);
+                self.update_metadata(core, joiner.peer, &metadata);
             }
             return Ok(());
         }
@@ -102,44 +99,44 @@ impl Raft {
             (JoinRole::Learner, _) => (false, None),
             (JoinRole::Former, Some(absent)) => (absent.voter, absent.replaces),
             (JoinRole::Former, None) => {
-                self.notify_if_removed(self.hard.group, joiner);
+                core.notify_if_removed(core.hard.group, joiner);
                 return Ok(());
             }
         };
-        match &self.config.admission {
+        match &core.config.admission {
             Admission::Open => {}
             // It was admitted before, and has not been removed by an administrator since.
             Admission::Only(_) | Admission::Manual if absent.is_some() => {}
             Admission::Only(listed) if listed.contains(&joiner.peer.id) => {}
             Admission::Only(_) => return Err(JoinRefusal::NotAdmitted),
             Admission::Manual => {
-                self.emit(Event::JoinRequested { identity: joiner, voter, metadata });
+                core.emit(Event::JoinRequested { identity: joiner, voter, metadata });
                 return Err(JoinRefusal::NotAdmitted);
             }
         }
-        if !self.may_begin_change() {
+        if !self.may_begin_change(core) {
             return Ok(());
         }
         let change = MemberChange::Add { peer: joiner.peer, metadata, voter, replaces };
         let target = configuration.changed(&[change]).map_err(JoinRefusal::Change)?;
-        self.counters.admissions += 1;
-        self.append_configuration(target);
-        self.peers.record(joiner);
+        core.counters.admissions += 1;
+        self.append_configuration(core, target);
+        core.peers.record(joiner);
         Ok(())
     }
 
     /// Changes the metadata of a member, unless another change is in progress.
-    pub(super) fn update_metadata(&mut self, peer: Peer, metadata: &Bytes) {
-        if !self.may_change_members() || metadata.len_u64() > MAX_METADATA_BYTES {
+    pub(super) fn update_metadata(&mut self, core: &mut Core, peer: Peer, metadata: &Bytes) {
+        if !self.may_change_members(core) || metadata.len_u64() > MAX_METADATA_BYTES {
             return;
         }
         // The next leader would lack the entry, and lose its election. The member asks again.
         if self.is_transferring() {
             return;
         }
-        let updated = self.configurations.configuration().with_metadata(peer, metadata);
-        if !updated.is_joint() && updated != **self.configurations.configuration() {
-            self.append_configuration(updated);
+        let updated = core.configurations.configuration().with_metadata(peer, metadata);
+        if !updated.is_joint() && updated != **core.configurations.configuration() {
+            self.append_configuration(core, updated);
         }
     }
 }

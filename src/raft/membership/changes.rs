@@ -13,34 +13,33 @@ use alloc::vec::Vec;
 use crate::interface::Event;
 use crate::log::Payload;
 use crate::raft::progress::Progress;
-use crate::raft::roles::AdminRequester;
-use crate::raft::state::{Raft, Role};
+use crate::raft::roles::{AdminRequester, Leader};
+use crate::raft::state::Core;
 use crate::types::{Configuration, Identity, MemberChange, MemberRole, Peer};
 use crate::wire::{AdminOutcome, AdminRefusal};
 
-impl Raft {
+impl Leader {
     /// Starts a requested change. Returns the outcome if it is known at once.
     pub(in crate::raft) fn begin_requested_change(
         &mut self,
+        core: &mut Core,
         requester: AdminRequester,
         changes: &[MemberChange],
     ) -> Option<AdminOutcome> {
-        if !self.may_begin_change() {
+        if !self.may_begin_change(core) {
             return Some(AdminOutcome::Later);
         }
-        match self.configurations.configuration().changed(changes) {
+        match core.configurations.configuration().changed(changes) {
             Err(reason) => Some(AdminOutcome::Refused(AdminRefusal::Change(reason))),
-            Ok(target) if target == **self.configurations.configuration() => {
-                Some(AdminOutcome::Done(self.configurations.index()))
+            Ok(target) if target == **core.configurations.configuration() => {
+                Some(AdminOutcome::Done(core.configurations.index()))
             }
-            Ok(target) if !self.has_responsive_majority(&target) => {
+            Ok(target) if !self.has_responsive_majority(core, &target) => {
                 Some(AdminOutcome::Refused(AdminRefusal::NoResponsiveMajority))
             }
             Ok(target) => {
-                self.append_configuration(target);
-                if let Role::Leader(leader) = &mut self.role {
-                    leader.change_requester = Some(requester);
-                }
+                self.append_configuration(core, target);
+                self.change_requester = Some(requester);
                 None
             }
         }
@@ -48,125 +47,109 @@ impl Raft {
 
     /// Takes the next step of a change once the last one is committed: leaves a joint
     /// configuration, promotes learners, or raises the versions.
-    pub(crate) fn advance_membership_change(&mut self) {
-        if !self.may_change_members() {
+    pub(crate) fn advance_membership_change(&mut self, core: &mut Core) {
+        if !self.may_change_members(core) {
             return;
         }
-        self.notify_removed_members();
-        let is_changing = self.configurations.is_changing();
-        let configuration = self.configurations.configuration();
+        self.notify_removed_members(core);
+        let is_changing = core.configurations.is_changing();
+        let configuration = core.configurations.configuration();
         if is_changing && configuration.is_joint() {
             if self.has_asked_successor() {
                 return;
             }
             // Raft §6: once the joint configuration is committed, the new one can be appended.
             let new = configuration.leave_joint();
-            return self.append_configuration(new);
+            return self.append_configuration(core, new);
         }
-        self.answer_change_requester();
+        self.answer_change_requester(core);
         if self.has_asked_successor() {
             return;
         }
-        if is_changing && let Some(promoted) = self.promotion() {
-            return self.append_configuration(promoted);
+        if is_changing && let Some(promoted) = self.promotion(core) {
+            return self.append_configuration(core, promoted);
         }
-        if let Some(raised) = self.with_raised_versions() {
-            self.append_configuration(raised);
+        if let Some(raised) = self.with_raised_versions(core) {
+            self.append_configuration(core, raised);
         }
     }
 
-    /// Whether this node leads, and has committed the last change and an entry of its term.
-    pub(super) fn may_change_members(&self) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
-        self.commit_index >= leader.first_index && self.commit_index >= self.configurations.index()
+    /// Whether this leader has committed the last change and an entry of its term.
+    pub(super) fn may_change_members(&self, core: &Core) -> bool {
+        core.commit_index >= self.first_index && core.commit_index >= core.configurations.index()
     }
 
     /// Whether no other change of the members or the leader is in progress.
-    pub(super) fn may_begin_change(&self) -> bool {
-        self.may_change_members()
-            && !self.configurations.configuration().is_joint()
+    pub(super) fn may_begin_change(&self, core: &Core) -> bool {
+        self.may_change_members(core)
+            && !core.configurations.configuration().is_joint()
             && !self.has_asked_successor()
     }
 
     /// Whether the target of a transfer may campaign. It would lack a further entry, and lose its election.
     fn has_asked_successor(&self) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
-        leader.transfer.as_ref().is_some_and(|transfer| transfer.timeout_now_round.is_some())
+        self.transfer.as_ref().is_some_and(|transfer| transfer.timeout_now_round.is_some())
     }
 
     /// Appends a configuration. It is in force at once (Raft §6).
-    pub(super) fn append_configuration(&mut self, configuration: Configuration) {
-        self.counters.changes_started += 1;
-        let others = self.configurations.others();
+    pub(super) fn append_configuration(&mut self, core: &mut Core, configuration: Configuration) {
+        core.counters.changes_started += 1;
+        let others = core.configurations.others();
         let removed_members: Vec<Identity> = others
             .iter()
             .filter(|&&peer| !configuration.contains(peer))
-            .filter_map(|&peer| self.peers.latest_life(peer))
+            .filter_map(|&peer| core.peers.latest_life(peer))
             .collect();
-        if let Role::Leader(leader) = &mut self.role {
-            leader.removed_members.extend(removed_members);
-        }
-        let id = self.append_entry(Payload::Members(Box::new(configuration)));
-        let entry = self.log.entry(id.index).expect("the entry was just appended").clone();
-        self.configurations.on_append(&[entry]);
-        self.on_members_changed();
-    }
-
-    /// Handles that another configuration is in force.
-    pub(crate) fn on_members_changed(&mut self) {
-        self.peers.retain_members(self.configurations.configuration());
-        self.seats.changed_at = self.elapsed;
-        self.record_admission_of_voter();
-        self.update_followers();
-        let configuration = Arc::clone(self.configurations.configuration());
-        self.emit(Event::MembersChanged { configuration });
+        self.removed_members.extend(removed_members);
+        let id = self.append_entry(core, Payload::Members(Box::new(configuration)));
+        let entry = core.log.entry(id.index).expect("the entry was just appended").clone();
+        core.configurations.on_append(&[entry]);
+        core.on_members_changed();
+        self.update_followers(core);
     }
 
     /// Makes a leader track the progress of exactly the other members.
-    fn update_followers(&mut self) {
-        let (last, now) = (self.log.last().index, self.elapsed);
-        let others = self.configurations.others();
-        let Role::Leader(leader) = &mut self.role else { return };
-        leader.progress.retain(|peer, _| others.contains(&peer));
+    fn update_followers(&mut self, core: &Core) {
+        let (last, now) = (core.log.last().index, core.clock.elapsed);
+        let others = core.configurations.others();
+        self.progress.retain(|peer, _| others.contains(&peer));
         for &peer in others.iter() {
-            if !leader.progress.contains_key(&peer) {
-                leader.progress.insert(peer, Progress::new(last, now));
-                leader.owners.departed.retain(|owner, _| owner.peer != peer);
+            if !self.progress.contains_key(&peer) {
+                self.progress.insert(peer, Progress::new(last, now));
+                self.owners.departed.retain(|owner, _| owner.peer != peer);
             }
         }
     }
 
     /// Whether a majority of the voters after a change is responsive. Otherwise the change could
     /// neither be completed nor reverted.
-    pub(super) fn has_responsive_majority(&self, target: &Configuration) -> bool {
+    pub(super) fn has_responsive_majority(&self, core: &Core, target: &Configuration) -> bool {
         let (responsive, all) = target.new_voters().fold((0, 0), |(responsive, all), peer| {
-            let is_responsive = peer == self.me.peer || self.is_responsive(peer);
+            let is_responsive = peer == core.me.peer || self.is_responsive(core, peer);
             (responsive + u64::from(is_responsive), all + 1)
         });
         responsive > all / 2
     }
 
-    fn answer_change_requester(&mut self) {
-        let index = self.configurations.index();
-        let Role::Leader(leader) = &mut self.role else { return };
-        if let Some(requester) = leader.change_requester.take() {
-            self.answer_admin(requester, AdminOutcome::Done(index));
+    fn answer_change_requester(&mut self, core: &mut Core) {
+        let index = core.configurations.index();
+        if let Some(requester) = self.change_requester.take() {
+            core.answer_admin(requester, AdminOutcome::Done(index));
         }
     }
 
     /// Returns the configuration in which all learners that wait for promotion and have caught up
     /// are voters, or `None` if there are none.
-    fn promotion(&mut self) -> Option<Configuration> {
-        let configuration = self.configurations.configuration();
+    fn promotion(&mut self, core: &mut Core) -> Option<Configuration> {
+        let configuration = core.configurations.configuration();
         if !configuration.has_pending_promotion() {
             return None;
         }
-        let Role::Leader(leader) = &self.role else { return None };
         let has_caught_up = |peer: &Peer| {
-            leader.progress.get(peer).is_some_and(|progress| {
+            self.progress.get(peer).is_some_and(|progress| {
                 progress.is_replicating()
                     && progress.active
-                    && progress.match_index() >= leader.round_commit.max(leader.first_index)
+                    && progress.match_index() >= self.round_commit.max(self.first_index)
                     && progress.supports(configuration.versions())
             })
         };
@@ -180,27 +163,37 @@ impl Raft {
             return None;
         }
         let promoted = configuration.promoted(&ready).ok()?;
-        let promoted = self.take_free_seats(promoted, &ready)?;
-        self.counters.promotions += ready.len() as u64;
+        let promoted = self.take_free_seats(core, promoted, &ready)?;
+        core.counters.promotions += ready.len() as u64;
         Some(promoted)
     }
 
     /// Returns the configuration with the latest versions that all members support, or `None` if it
     /// has them.
-    fn with_raised_versions(&self) -> Option<Configuration> {
-        let configuration = self.configurations.configuration();
+    fn with_raised_versions(&self, core: &Core) -> Option<Configuration> {
+        let configuration = core.configurations.configuration();
         let current = configuration.versions();
-        let mut supported = self.config.versions();
+        let mut supported = core.config.versions();
         supported.unsupported_by(current)?;
-        let Role::Leader(leader) = &self.role else { return None };
-        for peer in self.configurations.others().iter() {
+        for peer in core.configurations.others().iter() {
             // The next process of a silent member may support less.
-            if !self.is_responsive(*peer) {
+            if !self.is_responsive(core, *peer) {
                 return None;
             }
-            supported = supported.min(leader.progress.get(peer)?.capabilities?.versions);
+            supported = supported.min(self.progress.get(peer)?.capabilities?.versions);
         }
         let raised = supported.max(current);
         (raised != current).then(|| configuration.with_versions(raised))
+    }
+}
+
+impl Core {
+    /// Handles that another configuration is in force.
+    pub(crate) fn on_members_changed(&mut self) {
+        self.peers.retain_members(self.configurations.configuration());
+        self.seats.changed_at = self.clock.elapsed;
+        self.record_admission_of_voter();
+        let configuration = Arc::clone(self.configurations.configuration());
+        self.emit(Event::MembersChanged { configuration });
     }
 }

@@ -14,7 +14,7 @@ use rand_chacha::rand_core::Rng;
 use super::discovery::{Discovery, Reply};
 use crate::interface::{DropReason, Event};
 use crate::log::{Founding, Payload};
-use crate::raft::state::{Raft, Role};
+use crate::raft::state::{Core, Raft, Role};
 use crate::types::{Configuration, GroupId, Identity, Index, Peer, Term};
 use crate::wire::{JoinRole, Message};
 
@@ -22,20 +22,81 @@ impl Raft {
     /// Starts the next round of the discovery, or ends it if this node is a registered member.
     pub(crate) fn continue_discovery(&mut self) {
         if self.is_registered() {
-            self.discovery = None;
-        } else if self.is_member() && matches!(self.role, Role::Leader(_)) {
-            let metadata = self.config.metadata.clone();
-            self.update_metadata(self.me.peer, &metadata);
+            self.core.discovery = None;
+        } else if self.core.is_member()
+            && let Role::Leader(leader) = &mut self.role
+        {
+            let (me, metadata) = (self.core.me.peer, self.core.config.metadata.clone());
+            leader.update_metadata(&mut self.core, me, &metadata);
         }
-        let Some(discovery) = &mut self.discovery else { return };
-        let next_round_at = self.now.saturating_add(self.config.election_timeout.get());
+        let Some(discovery) = &mut self.core.discovery else { return };
+        let next_round_at =
+            self.core.clock.now.saturating_add(self.core.config.election_timeout.get());
         let (round, nodes) = discovery.begin_round(next_round_at);
         for id in nodes {
-            self.send_hello(id, round);
+            self.core.send_hello(id, round);
         }
         self.found_if_complete();
     }
 
+    pub(crate) fn on_hello_reply(&mut self, group: Option<GroupId>, from: Identity, attempt: u64) {
+        if attempt == 0 {
+            self.core.notify_if_removed(group, from);
+        }
+        if let Role::Leader(leader) = &mut self.role {
+            leader.on_applicant_reply(&mut self.core, from, attempt);
+        }
+        let Some(discovery) = &mut self.core.discovery else { return };
+        let Some(is_new) = discovery.record(Reply { identity: from, group, round: attempt }) else {
+            self.core.drop_envelope(from, DropReason::Unexpected);
+            return;
+        };
+        // A request that only announces metadata must not undo a removal or change the role.
+        let role = match self.core.hard.join_requested {
+            true => discovery.join_as().unwrap_or(JoinRole::Voter),
+            false => JoinRole::Former,
+        };
+        match group {
+            Some(group) => {
+                if is_new {
+                    self.core.emit(Event::GroupExists { peer: from.peer, group });
+                }
+                // A member that only announces new metadata waits until it has a leader.
+                let may_join = self.core.hard.join_requested || self.leader().is_some();
+                if may_join && self.core.hard.group.is_none_or(|ours| ours == group) {
+                    self.core.send_join(from, role);
+                }
+            }
+            None => self.found_if_complete(),
+        }
+    }
+
+    /// Founds a group if all peers are known to have none, and this node has the lowest id.
+    fn found_if_complete(&mut self) {
+        let me = self.core.me.peer;
+        if self.core.hard.group.is_some() {
+            return;
+        }
+        let Some(others) = self.core.discovery.as_ref().and_then(Discovery::founders) else {
+            return;
+        };
+        if others.iter().any(|identity| identity.peer.id < me.id) {
+            return;
+        }
+        debug_assert!(matches!(self.role, Role::Follower(_)), "{:?} without a group", self.role);
+        self.core.discovery = None;
+        self.core.found_group(others.iter().map(|identity| identity.peer).chain([me]));
+        for identity in others {
+            self.core.peers.record(identity);
+        }
+        // An image, so that no crash leaves the group's id on disk without the first entry.
+        self.core.outbox.save_image();
+        // The group exists once its first entry is durable. No message may mention it before.
+        self.core.muted_until_write = self.core.outbox.next_write();
+    }
+}
+
+impl Core {
     pub(crate) fn on_hello(&mut self, group: Option<GroupId>, from: Identity, attempt: u64) {
         // A leader sends a numbered `Hello` to verify that an applicant is still joining. A node
         // that has stopped joining must not reply, and a joining node must not reply before that is
@@ -46,36 +107,6 @@ impl Raft {
             self.send_in(self.hard.group, from, Message::HelloReply { attempt });
         }
         self.notify_if_removed(group, from);
-    }
-
-    pub(crate) fn on_hello_reply(&mut self, group: Option<GroupId>, from: Identity, attempt: u64) {
-        if attempt == 0 {
-            self.notify_if_removed(group, from);
-        }
-        self.on_applicant_reply(from, attempt);
-        let Some(discovery) = &mut self.discovery else { return };
-        let Some(is_new) = discovery.record(Reply { identity: from, group, round: attempt }) else {
-            self.drop_envelope(from, DropReason::Unexpected);
-            return;
-        };
-        // A request that only announces metadata must not undo a removal or change the role.
-        let role = match self.hard.join_requested {
-            true => discovery.join_as().unwrap_or(JoinRole::Voter),
-            false => JoinRole::Former,
-        };
-        match group {
-            Some(group) => {
-                if is_new {
-                    self.emit(Event::GroupExists { peer: from.peer, group });
-                }
-                // A member that only announces new metadata waits until it has a leader.
-                let may_join = self.hard.join_requested || self.leader().is_some();
-                if may_join && self.hard.group.is_none_or(|ours| ours == group) {
-                    self.send_join(from, role);
-                }
-            }
-            None => self.found_if_complete(),
-        }
     }
 
     /// Founds a group with these members, and appends its first entry.
@@ -108,27 +139,5 @@ impl Raft {
         self.hard.group = Some(group);
         self.outbox.save_hard_state();
         self.emit(Event::GroupJoined { group });
-    }
-
-    /// Founds a group if all peers are known to have none, and this node has the lowest id.
-    fn found_if_complete(&mut self) {
-        let me = self.me.peer;
-        if self.hard.group.is_some() {
-            return;
-        }
-        let Some(others) = self.discovery.as_ref().and_then(Discovery::founders) else { return };
-        if others.iter().any(|identity| identity.peer.id < me.id) {
-            return;
-        }
-        debug_assert!(matches!(self.role, Role::Follower(_)), "{:?} without a group", self.role);
-        self.discovery = None;
-        self.found_group(others.iter().map(|identity| identity.peer).chain([me]));
-        for identity in others {
-            self.peers.record(identity);
-        }
-        // An image, so that no crash leaves the group's id on disk without the first entry.
-        self.outbox.save_image();
-        // The group exists once its first entry is durable. No message may mention it before.
-        self.muted_until_write = self.outbox.next_write();
     }
 }

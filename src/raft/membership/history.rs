@@ -17,7 +17,7 @@ pub(crate) struct ConfigurationHistory {
     /// that of the snapshot, or an empty one if there is no snapshot.
     history: Vec<(Index, Arc<Configuration>)>,
     /// The peers in the configuration in force, except this node.
-    others: Arc<[Peer]>,
+    others: Vec<Peer>,
     /// Whether the configuration in force is joint, or has learners that wait for promotion.
     is_changing: bool,
 }
@@ -25,7 +25,7 @@ pub(crate) struct ConfigurationHistory {
 impl ConfigurationHistory {
     pub(crate) fn new(me: Peer) -> Self {
         let history = Vec::from([(Index::ZERO, Arc::default())]);
-        Self { me, history, others: Arc::default(), is_changing: false }
+        Self { me, history, others: Vec::new(), is_changing: false }
     }
 
     /// Returns the configuration in force.
@@ -39,8 +39,8 @@ impl ConfigurationHistory {
     }
 
     /// Returns the members except this node, learners included, in order of their ids.
-    pub(crate) fn others(&self) -> Arc<[Peer]> {
-        Arc::clone(&self.others)
+    pub(crate) fn others(&self) -> &[Peer] {
+        &self.others
     }
 
     /// Whether another change follows the configuration in force.
@@ -51,6 +51,9 @@ impl ConfigurationHistory {
     /// Returns the last configuration up to `index`, and its own index. `index` must not be before
     /// the snapshot.
     pub(crate) fn at(&self, index: Index) -> (Index, &Arc<Configuration>) {
+        if let Some((at, latest)) = self.history.last().filter(|(at, _)| *at <= index) {
+            return (*at, latest);
+        }
         let count = self.history.partition_point(|(at, _)| *at <= index);
         let (at, configuration) = &self.history[count.saturating_sub(1)];
         (*at, configuration)

@@ -7,7 +7,7 @@ use super::discovery::Discovery;
 use crate::config::Bootstrap;
 use crate::interface::{DropReason, Event};
 use crate::log::AutomaticReturn;
-use crate::raft::state::Raft;
+use crate::raft::state::{Core, Raft};
 use crate::types::{Identity, MAX_MEMBERS, NodeId};
 use crate::wire::{JoinRefusal, JoinRole, Message};
 
@@ -15,20 +15,20 @@ impl Raft {
     /// Starts to rejoin the group that removed this node, and retries until it succeeds. Returns
     /// false if the node has no group or may not send.
     pub(crate) fn rejoin(&mut self, voter: bool) -> bool {
-        if self.is_muted() || self.hard.group.is_none() {
+        if self.core.is_muted() || self.core.hard.group.is_none() {
             return false;
         }
-        let was_stopped = self.hard.automatic_return == AutomaticReturn::Stopped;
-        if !self.hard.join_requested || was_stopped {
-            self.hard.join_requested = true;
+        let was_stopped = self.core.hard.automatic_return == AutomaticReturn::Stopped;
+        if !self.core.hard.join_requested || was_stopped {
+            self.core.hard.join_requested = true;
             if was_stopped {
-                self.hard.automatic_return = AutomaticReturn::No;
+                self.core.hard.automatic_return = AutomaticReturn::No;
             }
-            self.outbox.save_hard_state();
+            self.core.outbox.save_hard_state();
         }
         let role = if voter { JoinRole::Voter } else { JoinRole::Learner };
-        if !self.is_joining_as(role) {
-            self.begin_group_discovery(role);
+        if !self.core.is_joining_as(role) {
+            self.core.begin_group_discovery(role);
             self.continue_discovery();
         }
         true
@@ -36,19 +36,46 @@ impl Raft {
 
     /// Stops joining. Returns whether an earlier request may still succeed.
     pub(crate) fn stop_joining(&mut self) -> bool {
-        if self.hard.group.is_none() {
+        if self.core.hard.group.is_none() {
             return false;
         }
-        if self.hard.join_requested || !self.is_member() {
-            self.discovery = None;
+        if self.core.hard.join_requested || !self.core.is_member() {
+            self.core.discovery = None;
         }
-        if self.hard.join_requested && self.hard.automatic_return != AutomaticReturn::Stopped {
-            self.hard.automatic_return = AutomaticReturn::Stopped;
-            self.outbox.save_hard_state();
+        if self.core.hard.join_requested
+            && self.core.hard.automatic_return != AutomaticReturn::Stopped
+        {
+            self.core.hard.automatic_return = AutomaticReturn::Stopped;
+            self.core.outbox.save_hard_state();
         }
-        self.hard.join_requested
+        self.core.hard.join_requested
     }
 
+    /// See [`Node::set_contacts`](crate::Node::set_contacts).
+    pub(crate) fn set_contacts(&mut self, contacts: &[NodeId], may_found: bool) {
+        let is_other = |id: &NodeId| *id != self.core.me.peer.id;
+        let mut nodes: Vec<NodeId> =
+            contacts.iter().copied().filter(is_other).take(MAX_MEMBERS - 1).collect();
+        let voter = !matches!(self.core.config.bootstrap, Bootstrap::Join { voter: false, .. });
+        let may_found = may_found && self.core.hard.group.is_none();
+        let bootstrap = if may_found {
+            Bootstrap::Discover { peers: nodes.clone() }
+        } else {
+            Bootstrap::Join { contacts: nodes.clone(), voter }
+        };
+        if bootstrap == self.core.config.bootstrap {
+            return;
+        }
+        self.core.config.bootstrap = bootstrap;
+        nodes.extend(self.core.configurations.others().iter().map(|peer| peer.id).filter(is_other));
+        if let Some(discovery) = &mut self.core.discovery {
+            let role = discovery.join_as().unwrap_or(JoinRole::Voter);
+            discovery.redirect(&nodes, (!may_found).then_some(role), self.core.clock.now);
+        }
+    }
+}
+
+impl Core {
     /// Sends this node's metadata to the group, if that has other metadata.
     pub(crate) fn announce_new_metadata(&mut self) {
         let (own, member) =
@@ -90,29 +117,6 @@ impl Raft {
         let unknown: Vec<NodeId> = self.contacts().iter().copied().filter(is_unknown).collect();
         for id in unknown {
             self.send_hello(id, 0);
-        }
-    }
-
-    /// See [`Node::set_contacts`](crate::Node::set_contacts).
-    pub(crate) fn set_contacts(&mut self, contacts: &[NodeId], may_found: bool) {
-        let is_other = |id: &NodeId| *id != self.me.peer.id;
-        let mut nodes: Vec<NodeId> =
-            contacts.iter().copied().filter(is_other).take(MAX_MEMBERS - 1).collect();
-        let voter = !matches!(self.config.bootstrap, Bootstrap::Join { voter: false, .. });
-        let may_found = may_found && self.hard.group.is_none();
-        let bootstrap = if may_found {
-            Bootstrap::Discover { peers: nodes.clone() }
-        } else {
-            Bootstrap::Join { contacts: nodes.clone(), voter }
-        };
-        if bootstrap == self.config.bootstrap {
-            return;
-        }
-        self.config.bootstrap = bootstrap;
-        nodes.extend(self.configurations.others().iter().map(|peer| peer.id).filter(is_other));
-        if let Some(discovery) = &mut self.discovery {
-            let role = discovery.join_as().unwrap_or(JoinRole::Voter);
-            discovery.redirect(&nodes, (!may_found).then_some(role), self.now);
         }
     }
 

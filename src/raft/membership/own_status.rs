@@ -6,19 +6,18 @@
 //! node votes: only admitted learners are promoted.
 
 use crate::log::AutomaticReturn;
-use crate::raft::state::Raft;
+use crate::raft::state::{Core, Raft};
 use crate::types::{Index, Member};
 
 impl Raft {
-    /// Whether the configuration in force contains this node, committed or not.
     pub(crate) fn is_member(&self) -> bool {
-        self.hard.removed.is_none() && self.configurations.configuration().contains(self.me.peer)
+        self.core.is_member()
     }
 
     /// Returns the index of the committed configuration if it contains this node.
     pub(crate) fn membership_index(&self) -> Option<Index> {
-        let (index, committed) = self.configurations.at(self.commit_index);
-        let is_member = committed.contains(self.me.peer) && self.hard.removed.is_none();
+        let (index, committed) = self.core.configurations.at(self.core.commit_index);
+        let is_member = committed.contains(self.core.me.peer) && self.core.hard.removed.is_none();
         is_member.then_some(index)
     }
 
@@ -26,30 +25,40 @@ impl Raft {
     /// committed, or this node votes in it or follows a leader. False while the result of a join is
     /// unknown.
     pub(crate) fn is_admitted_member(&self) -> bool {
-        let (me, configuration) = (self.me.peer, self.configurations.configuration());
-        let is_certain = self.configurations.at(self.commit_index).1.contains(me)
+        let (me, configuration) = (self.core.me.peer, self.core.configurations.configuration());
+        let is_certain = self.core.configurations.at(self.core.commit_index).1.contains(me)
             || configuration.is_voter(me)
             || self.leader().is_some();
-        self.is_member()
+        self.core.is_member()
             && configuration.remains_member(me)
-            && !self.hard.join_requested
+            && !self.core.hard.join_requested
             && is_certain
     }
 
     /// Whether the committed configuration keeps this node as a member, and if `voter` is set also
     /// makes it a voter now or later.
     pub(crate) fn is_admitted(&self, voter: bool) -> bool {
-        let (_, committed) = self.configurations.at(self.commit_index);
-        let votes = committed.member(self.me.peer).is_some_and(Member::will_vote);
-        self.is_admitted_member() && committed.remains_member(self.me.peer) && (votes || !voter)
+        let (_, committed) = self.core.configurations.at(self.core.commit_index);
+        let votes = committed.member(self.core.me.peer).is_some_and(Member::will_vote);
+        self.is_admitted_member()
+            && committed.remains_member(self.core.me.peer)
+            && (votes || !voter)
     }
 
     /// Whether the committed configuration contains this node with its current metadata.
     pub(super) fn is_registered(&self) -> bool {
-        let metadata = &self.config.metadata;
-        let committed = self.configurations.at(self.commit_index).1.member(self.me.peer);
+        let metadata = &self.core.config.metadata;
+        let committed =
+            self.core.configurations.at(self.core.commit_index).1.member(self.core.me.peer);
         self.is_admitted_member()
             && committed.is_some_and(|me| metadata.is_empty() || me.metadata == *metadata)
+    }
+}
+
+impl Core {
+    /// Whether the configuration in force contains this node, committed or not.
+    pub(crate) fn is_member(&self) -> bool {
+        self.hard.removed.is_none() && self.configurations.configuration().contains(self.me.peer)
     }
 
     /// Records that the configuration at index `at` admitted this node, unless it was removed

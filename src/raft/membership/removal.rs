@@ -2,21 +2,23 @@
 
 use crate::interface::{DropReason, Event};
 use crate::log::AutomaticReturn;
-use crate::raft::state::{Notice, Raft, Role};
+use crate::raft::parts::Notice;
+use crate::raft::roles::Leader;
+use crate::raft::state::{Core, Raft, Role};
 use crate::types::{EntryId, GroupId, Identity, Index, Peer};
 use crate::wire::{JoinRole, Message};
 
 /// On the members.
-impl Raft {
+impl Leader {
     /// Notifies the members that a committed change has removed.
-    pub(super) fn notify_removed_members(&mut self) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        let removed_members = core::mem::take(&mut leader.removed_members);
-        for node in removed_members {
-            self.notify_removed(node);
+    pub(super) fn notify_removed_members(&mut self, core: &mut Core) {
+        for node in core::mem::take(&mut self.removed_members) {
+            core.notify_removed(node);
         }
     }
+}
 
+impl Core {
     /// Rejects a request that only members may send.
     pub(crate) fn reject_non_member(&mut self, sender: Identity) {
         self.notify_if_removed(self.hard.group, sender);
@@ -59,7 +61,7 @@ impl Raft {
     /// Returns the index of the committed configuration that removed this node, unless it has asked
     /// to rejoin since.
     pub(crate) fn removal_index(&self) -> Option<Index> {
-        self.hard.removed.filter(|_| !self.hard.join_requested).map(|entry| entry.index)
+        self.core.hard.removed.filter(|_| !self.core.hard.join_requested).map(|entry| entry.index)
     }
 
     /// Handles a member's notification that the committed configuration in entry `by` does not
@@ -68,39 +70,42 @@ impl Raft {
     /// The sender may be behind this node, so the notification is dropped unless it is later than
     /// this node's own record of its membership.
     pub(crate) fn on_removed(&mut self, from: Identity, by: EntryId, rejoins: bool) {
-        let me = self.me.peer;
-        let is_member = self.configurations.configuration().contains(me);
-        let is_voter = self.configurations.configuration().is_voter(me);
-        let (index, committed) = self.configurations.at(self.commit_index);
+        let me = self.core.me.peer;
+        let is_member = self.core.configurations.configuration().contains(me);
+        let is_voter = self.core.configurations.configuration().is_voter(me);
+        let (index, committed) = self.core.configurations.at(self.core.commit_index);
         let is_outdated = committed.contains(me) && by.index <= index;
         // This node's own committed entries confirm that it was removed.
-        let is_confirmed =
-            self.configurations.was_removed(self.commit_index) && by.index >= index && !is_voter;
-        let is_joining = self.hard.join_requested && self.discovery.is_some();
-        let is_newly_admitted = self.is_newly_admitted();
+        let is_confirmed = self.core.configurations.was_removed(self.core.commit_index)
+            && by.index >= index
+            && !is_voter;
+        let is_joining = self.core.hard.join_requested && self.core.discovery.is_some();
+        let is_newly_admitted = self.core.is_newly_admitted();
         // The join succeeded, and the group removed this node afterwards.
         let was_admitted =
-            is_newly_admitted && self.is_after_configuration(by) && !self.may_be_lost(by);
-        let is_new = match self.hard.removed {
+            is_newly_admitted && self.core.is_after_configuration(by) && !self.core.may_be_lost(by);
+        let is_new = match self.core.hard.removed {
             Some(removed) => {
-                was_admitted || by.index > removed.index && self.is_new_reason(rejoins)
+                was_admitted || by.index > removed.index && self.core.is_new_reason(rejoins)
             }
             None if is_member => {
                 was_admitted
-                    || (self.is_after_configuration(by) || is_confirmed)
+                    || (self.core.is_after_configuration(by) || is_confirmed)
                         && !(is_joining && is_newly_admitted)
             }
             // A joining node is not a member yet, so the notification adds nothing.
             None => !is_joining,
         };
         if matches!(self.role, Role::Leader(_)) || is_outdated || !is_new {
-            return self.drop_envelope(from, DropReason::Unexpected);
+            return self.core.drop_envelope(from, DropReason::Unexpected);
         }
-        self.hard.join_requested &= !was_admitted;
-        self.record_removal(by, rejoins);
+        self.core.hard.join_requested &= !was_admitted;
+        self.core.record_removal(by, rejoins);
         self.become_follower(None);
     }
+}
 
+impl Core {
     /// Whether a later notification changes the reason for the removal: the group has forgotten
     /// this node, or has added it again and then removed it for not responding.
     fn is_new_reason(&self, rejoins: bool) -> bool {
@@ -144,7 +149,7 @@ impl Raft {
         }
         self.outbox.save_hard_state();
         self.emit(Event::Removed { index: by.index, rejoins });
-        self.notices.push(Notice::MembersChanged);
+        self.outgoing.notify(Notice::MembersChanged);
     }
 
     /// Whether an entry is later than the configuration in force, which may not be committed.

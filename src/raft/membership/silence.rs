@@ -15,25 +15,63 @@
 //!    leader refuses if the group no longer lists it as absent, since an administrator may have
 //!    removed it.
 
-use crate::raft::state::{Raft, Role};
+use crate::raft::roles::Leader;
+use crate::raft::state::Core;
 use crate::types::{Configuration, Peer};
 
-impl Raft {
+impl Leader {
     /// Removes or demotes a member that has been silent for too long. Does nothing while another
     /// change is in progress, so there is one such change at a time.
-    pub(in crate::raft) fn change_silent_members(&mut self) {
-        if !self.may_begin_change() {
+    pub(in crate::raft) fn change_silent_members(&mut self, core: &mut Core) {
+        if !self.may_begin_change(core) {
             return;
         }
-        if let Some(target) = self.silent_removal() {
-            self.counters.silent_removals += 1;
-            self.append_configuration(target);
-        } else if let Some(target) = self.silent_demotion() {
-            self.counters.demotions += 1;
-            self.append_configuration(target);
+        if let Some(target) = self.silent_removal(core) {
+            core.counters.silent_removals += 1;
+            self.append_configuration(core, target);
+        } else if let Some(target) = self.silent_demotion(core) {
+            core.counters.demotions += 1;
+            self.append_configuration(core, target);
         }
     }
 
+    /// Returns the configuration without a member that has been silent for too long: a learner, or
+    /// a voter if enough voters remain.
+    fn silent_removal(&self, core: &Core) -> Option<Configuration> {
+        let limit = |peer| core.config.remove_after.into_iter().chain(core.seat_expiry(peer)).min();
+        let configuration = core.configurations.configuration();
+        let may_remove = |peer: &Peer| !configuration.is_voter(*peer) || core.has_spare_voters();
+        configuration
+            .peers()
+            .filter(|&peer| {
+                limit(peer).is_some_and(|limit| self.is_silent(core, peer, limit.get()))
+            })
+            .filter(may_remove)
+            .filter_map(|peer| configuration.without_silent(peer).ok())
+            .find(|target| self.has_responsive_majority(core, target))
+    }
+
+    /// Returns the configuration in which a voter that has been silent for too long is a learner,
+    /// if enough voters remain.
+    fn silent_demotion(&self, core: &Core) -> Option<Configuration> {
+        let limit = core.config.demote_after?.get();
+        let configuration = core.configurations.configuration();
+        if !core.has_spare_voters() {
+            return None;
+        }
+        let silent = configuration.voters().find(|&peer| self.is_silent(core, peer, limit))?;
+        configuration.demoted(silent).ok()
+    }
+
+    /// Whether a member has not responded to this leader for `limit` ticks. The time before its
+    /// election does not count.
+    fn is_silent(&self, core: &Core, peer: Peer, limit: u64) -> bool {
+        let last_reply_at = self.progress.get(&peer).map(|progress| progress.last_reply_at);
+        last_reply_at.is_some_and(|at| core.clock.now.saturating_sub(at) >= limit)
+    }
+}
+
+impl Core {
     /// Contacts the absent member that was contacted longest ago.
     pub(in crate::raft) fn greet_absent_member(&mut self) {
         let committed = self.configurations.at(self.commit_index).1;
@@ -43,41 +81,7 @@ impl Raft {
         }
     }
 
-    /// Returns the configuration without a member that has been silent for too long: a learner, or
-    /// a voter if enough voters remain.
-    fn silent_removal(&self) -> Option<Configuration> {
-        let limit = |peer| self.config.remove_after.into_iter().chain(self.seat_expiry(peer)).min();
-        let configuration = self.configurations.configuration();
-        let may_remove = |peer: &Peer| !configuration.is_voter(*peer) || self.has_spare_voters();
-        configuration
-            .peers()
-            .filter(|&peer| limit(peer).is_some_and(|limit| self.is_silent(peer, limit.get())))
-            .filter(may_remove)
-            .filter_map(|peer| configuration.without_silent(peer).ok())
-            .find(|target| self.has_responsive_majority(target))
-    }
-
-    /// Returns the configuration in which a voter that has been silent for too long is a learner,
-    /// if enough voters remain.
-    fn silent_demotion(&self) -> Option<Configuration> {
-        let limit = self.config.demote_after?.get();
-        let configuration = self.configurations.configuration();
-        if !self.has_spare_voters() {
-            return None;
-        }
-        let silent = configuration.voters().find(|&peer| self.is_silent(peer, limit))?;
-        configuration.demoted(silent).ok()
-    }
-
     fn has_spare_voters(&self) -> bool {
         self.configurations.configuration().voters().count() as u64 > self.config.min_voters
-    }
-
-    /// Whether a member has not responded to this leader for `limit` ticks. The time before its
-    /// election does not count.
-    fn is_silent(&self, peer: Peer, limit: u64) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
-        let last_reply_at = leader.progress.get(&peer).map(|progress| progress.last_reply_at);
-        last_reply_at.is_some_and(|at| self.now.saturating_sub(at) >= limit)
     }
 }
