@@ -14,6 +14,7 @@ pub(crate) mod emitter;
 mod encode_as;
 mod export;
 mod group_calls;
+mod handle_basics;
 pub(crate) mod jobs;
 pub(crate) mod lease;
 mod local_process;

@@ -79,13 +79,20 @@ fn parse(table: &str) -> BTreeMap<String, Row> {
 /// Returns the settings, and the public functions of the library that make or change a call.
 fn items(root: &Path) -> Result<BTreeSet<String>, Error> {
     let (mut items, mut paths) = (BTreeSet::from_iter(Usage::settings()), vec![root.join("src")]);
+    let basics_path = root.join("src/collections/handle_basics.rs");
+    let basics = fs::read_to_string(&basics_path).map_err(|it| Error::file(&basics_path, &it))?;
     while let Some(path) = paths.pop() {
         let failed = |error| Error::file(&path, &error);
         if path.is_dir() {
             paths.extend(fs::read_dir(&path).map_err(failed)?.flatten().map(|entry| entry.path()));
-        } else if path.extension().is_some_and(|it| it == "rs") {
+        } else if path.extension().is_some_and(|it| it == "rs") && path != basics_path {
             let is_handle = path.starts_with(root.join("src/collections"));
-            items.extend(functions(&fs::read_to_string(&path).map_err(failed)?, is_handle));
+            let source = fs::read_to_string(&path).map_err(failed)?;
+            items.extend(functions(&source, is_handle));
+            let invocations = source.lines().filter_map(|it| it.strip_prefix("handle_basics!("));
+            for (kind, _) in invocations.filter_map(|it| it.split_once('<')) {
+                items.extend(functions(&basics.replace("$kind", kind), true));
+            }
         }
     }
     Ok(items)

@@ -2,21 +2,19 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-use core::marker::PhantomData;
 
 use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{count, flag};
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionKind, EmitterChange, EmitterQuery, Query,
     SubscriptionChange,
 };
 use crate::interface::{Emission, Publish, RequestKind};
-use crate::types::{Bytes, NameTooLong, NodeId, Ticks};
+use crate::types::{Bytes, NodeId};
 
 /// Named events, sent to every node that has subscribed to them.
 ///
@@ -129,32 +127,9 @@ pub struct Emitted<E> {
     pub from: NodeId,
 }
 
+handle_basics!(Emitter<E, M, C>, "emitter");
+
 impl<E, M, C> Emitter<E, M, C> {
-    /// Returns a handle of the emitter with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), types: PhantomData }
-    }
-
-    /// Returns a handle of an emitter whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
-        self
-    }
-
     /// Unsubscribes the node that executes this call from an event. Returns whether it was
     /// subscribed.
     ///
@@ -328,28 +303,6 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     }
 }
 
-impl<E, M, C> Sealed for Emitter<E, M, C> {
-    const KIND: CollectionKind = CollectionKind::Emitter;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<E, M, C> Collection for Emitter<E, M, C> {}
-
-impl<E, M, C> Clone for Emitter<E, M, C> {
-    fn clone(&self) -> Self {
-        Self { handle: self.handle.clone(), types: PhantomData }
-    }
-}
-
-impl<E, M, C> fmt::Debug for Emitter<E, M, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Emitter").field(&self.name()).finish()
-    }
-}
-
 /// Encodes the name of an event.
 pub(super) fn named(event: &str) -> Bytes {
     event.as_bytes().into()
@@ -405,6 +358,7 @@ mod tests {
 
     use super::*;
     use crate::collections::call::Failure;
+    use crate::collections::collection::sealed::Sealed;
     use crate::collections::map::handle::Map;
     use crate::collections::testing::{Group, text as string};
     use crate::collections::view_error::ViewError;

@@ -1,17 +1,14 @@
 //! The handle and the events of a replicated job queue.
 
-use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-use core::marker::PhantomData;
 
 use crate::collections::call::{Call, Decode, Types};
 use crate::collections::codec::{
     Codec, EncodeError, Postcard, ValueError, check_types, types_of_queue,
 };
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{count, flag, index};
 use crate::commands::{
     AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, JobClaim, JobFailure, JobId,
@@ -127,32 +124,9 @@ pub enum JobsEvent<T> {
     Dropped,
 }
 
+handle_basics!(Jobs<T, C>, "job queue", options: DEFAULT_OPTIONS);
+
 impl<T, C> Jobs<T, C> {
-    /// Returns a handle of the job queue with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), options: DEFAULT_OPTIONS, types: PhantomData }
-    }
-
-    /// Returns a handle of a job queue whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, options: DEFAULT_OPTIONS, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
-        self
-    }
-
     /// Returns a handle that pushes jobs which workers get after `delay`.
     #[must_use]
     pub const fn with_delay(mut self, delay: Ticks) -> Self {
@@ -299,29 +273,6 @@ impl<T, C: Codec<T>> Jobs<T, C> {
             | ChangeKind::Lease(_)
             | ChangeKind::Dropped(_) => None,
         }
-    }
-}
-
-impl<T, C> Sealed for Jobs<T, C> {
-    const KIND: CollectionKind = CollectionKind::Jobs;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<T, C> Collection for Jobs<T, C> {}
-
-impl<T, C> Clone for Jobs<T, C> {
-    fn clone(&self) -> Self {
-        let (handle, options) = (self.handle.clone(), self.options.clone());
-        Self { handle, options, types: PhantomData }
-    }
-}
-
-impl<T, C> fmt::Debug for Jobs<T, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Jobs").field(&self.name()).finish()
     }
 }
 

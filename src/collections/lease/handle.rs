@@ -1,20 +1,16 @@
 //! The handle and the events of leases.
 
-use alloc::string::String;
-use core::fmt;
-use core::marker::PhantomData;
-
 use crate::collections::call::{Call, Failure, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{flag, values};
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, LeaseChange, LeaseCommand, Query,
 };
 use crate::interface::RequestKind;
-use crate::types::{Lease, NameTooLong, Ticks};
+use crate::types::{Lease, Ticks};
 
 /// Leases: they end if they are not renewed, with everything that belongs to them.
 ///
@@ -83,32 +79,9 @@ pub enum LeaseEvent<T> {
     Dropped,
 }
 
+handle_basics!(Leases<T, C>, "collection");
+
 impl<T, C> Leases<T, C> {
-    /// Returns a handle of the collection with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), types: PhantomData }
-    }
-
-    /// Returns a handle of a collection whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
-        self
-    }
-
     /// Renews a lease. Returns whether it is open.
     ///
     /// If so, it lasts from this call at least for the time with which it was opened, whichever node
@@ -175,27 +148,5 @@ impl<T, C: Codec<T>> Leases<T, C> {
             | ChangeKind::Schedule(_)
             | ChangeKind::Dropped(_) => None,
         }
-    }
-}
-
-impl<T, C> Sealed for Leases<T, C> {
-    const KIND: CollectionKind = CollectionKind::Leases;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<T, C> Collection for Leases<T, C> {}
-
-impl<T, C> Clone for Leases<T, C> {
-    fn clone(&self) -> Self {
-        Self { handle: self.handle.clone(), types: PhantomData }
-    }
-}
-
-impl<T, C> fmt::Debug for Leases<T, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Leases").field(&self.name()).finish()
     }
 }

@@ -1,20 +1,15 @@
 //! The handle and the events of a replicated lock.
 
-use alloc::string::String;
-use core::fmt;
-use core::marker::PhantomData;
-
 use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{flag, index};
 use crate::commands::{
-    Answer, AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, LockChange,
-    LockCommand,
+    Answer, AnswerData, Change, ChangeKind, CollectionCommand, LockChange, LockCommand,
 };
-use crate::types::{Identity, Index, NameTooLong, Ticks};
+use crate::types::{Identity, Index};
 
 /// A lock that one process of the group holds at a time, or [several](Lock::with_permits).
 ///
@@ -111,32 +106,9 @@ impl LockRequest {
     }
 }
 
+handle_basics!(Lock<T, C>, "lock", permits: 1);
+
 impl<T, C> Lock<T, C> {
-    /// Returns a handle of the lock with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), permits: 1, types: PhantomData }
-    }
-
-    /// Returns a handle of a lock whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, permits: 1, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
-        self
-    }
-
     /// Returns a handle of a lock that up to `permits` requests hold at the same time: a semaphore.
     ///
     /// All handles of this lock must have the same number. Otherwise, calls are refused with
@@ -228,28 +200,6 @@ impl<T, C: Codec<T>> Lock<T, C> {
             | ChangeKind::Lease(_)
             | ChangeKind::Dropped(_) => None,
         }
-    }
-}
-
-impl<T, C> Sealed for Lock<T, C> {
-    const KIND: CollectionKind = CollectionKind::Lock;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<T, C> Collection for Lock<T, C> {}
-
-impl<T, C> Clone for Lock<T, C> {
-    fn clone(&self) -> Self {
-        Self { handle: self.handle.clone(), permits: self.permits, types: PhantomData }
-    }
-}
-
-impl<T, C> fmt::Debug for Lock<T, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Lock").field(&self.name()).finish()
     }
 }
 

@@ -1,21 +1,18 @@
 //! The handle and the events of a replicated map.
 
-use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-use core::marker::PhantomData;
 
 use super::view::MapView;
 use crate::collections::call::{Call, Decode, Types};
 use crate::collections::codec::{
     Codec, EncodeError, Postcard, ValueError, check_types, types_of_map,
 };
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{
     EncodeAs, all_to_find, encode_entries, encode_entry, entry_to_find, to_find,
 };
 use crate::collections::export::{Export, ImportError};
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{
     all_entries, all_keys, any_found, count, decode_entry, first_value, flag, nothing,
     removed_entries, removed_value,
@@ -26,7 +23,6 @@ use crate::commands::{
     MapCommand, MapQuery, Query,
 };
 use crate::interface::RequestKind;
-use crate::types::{NameTooLong, Ticks};
 
 /// A replicated map.
 ///
@@ -108,32 +104,9 @@ pub enum MapEvent<K, V> {
     Dropped,
 }
 
+handle_basics!(Map<K, V, C>, "map", expiry: None);
+
 impl<K, V, C> Map<K, V, C> {
-    /// Returns a handle of the map with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), expiry: None, types: PhantomData }
-    }
-
-    /// Returns a handle of a map whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, expiry: None, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
-        self
-    }
-
     /// Removes all entries. Returns how many there were.
     ///
     /// Emits one [`MapEvent::Clear`], unless the map was empty. O(1); the memory is released
@@ -415,28 +388,6 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     }
 }
 
-impl<K, V, C> Sealed for Map<K, V, C> {
-    const KIND: CollectionKind = CollectionKind::Map;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<K, V, C> Collection for Map<K, V, C> {}
-
-impl<K, V, C> Clone for Map<K, V, C> {
-    fn clone(&self) -> Self {
-        Self { handle: self.handle.clone(), expiry: self.expiry, types: PhantomData }
-    }
-}
-
-impl<K, V, C> fmt::Debug for Map<K, V, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Map").field(&self.name()).finish()
-    }
-}
-
 fn event<K, V, C: Codec<K> + Codec<V>>(change: &EntryChange) -> Result<MapEvent<K, V>, ValueError> {
     Ok(match change {
         EntryChange::Insert(entry) => {
@@ -457,7 +408,7 @@ fn event<K, V, C: Codec<K> + Codec<V>>(change: &EntryChange) -> Result<MapEvent<
 
 #[cfg(test)]
 mod tests {
-    use alloc::string::ToString;
+    use alloc::string::{String, ToString};
     use alloc::vec;
 
     use super::*;
@@ -467,6 +418,7 @@ mod tests {
     use crate::commands::{Answer, AnswerData};
     use crate::interface::Reply;
     use crate::interface::{CommandId, NotExecuted, Outcome, RequestKind, Unknown};
+    use crate::types::NameTooLong;
     use crate::types::{Index, KeyValue, RequestId, Sequence, SessionId, Ticks};
 
     const SCORES: Map<String, u64> = Map::new("scores");

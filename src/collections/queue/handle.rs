@@ -1,25 +1,21 @@
 //! The handle and the events of a replicated queue.
 
-use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-use core::marker::PhantomData;
 
 use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{
     Codec, EncodeError, Postcard, ValueError, check_types, types_of_queue,
 };
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode_all};
 use crate::collections::export::{Export, ImportError};
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{at_most_one, count, flag, nothing, removed, values};
 use crate::commands::{
     Answer, Change, ChangeKind, CollectionCommand, CollectionKind, Contents, Query, QueueChange,
     QueueCommand, QueueQuery,
 };
 use crate::interface::RequestKind;
-use crate::types::{NameTooLong, Ticks};
 
 /// A replicated first-in, first-out queue.
 ///
@@ -85,32 +81,9 @@ pub enum QueueEvent<T> {
     Dropped,
 }
 
+handle_basics!(Queue<T, C>, "queue");
+
 impl<T, C> Queue<T, C> {
-    /// Returns a handle of the queue with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), types: PhantomData }
-    }
-
-    /// Returns a handle of a queue whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
-        self
-    }
-
     /// Removes all values. Returns how many there were.
     ///
     /// Emits [`QueueEvent::Clear`] and [`QueueEvent::Empty`], unless the queue was empty. O(1); the
@@ -240,28 +213,6 @@ impl<T, C: Codec<T>> Queue<T, C> {
     }
 }
 
-impl<T, C> Sealed for Queue<T, C> {
-    const KIND: CollectionKind = CollectionKind::Queue;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<T, C> Collection for Queue<T, C> {}
-
-impl<T, C> Clone for Queue<T, C> {
-    fn clone(&self) -> Self {
-        Self { handle: self.handle.clone(), types: PhantomData }
-    }
-}
-
-impl<T, C> fmt::Debug for Queue<T, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Queue").field(&self.name()).finish()
-    }
-}
-
 fn popped<T, C: Codec<T>>(answer: Answer) -> Result<Vec<T>, Failure> {
     let values = values(answer)?;
     let decoded: Result<_, _> = values.iter().map(|value| C::decode(value)).collect();
@@ -285,6 +236,7 @@ fn event<T, C: Codec<T>>(change: &QueueChange) -> Result<QueueEvent<T>, ValueErr
 
 #[cfg(test)]
 mod tests {
+    use alloc::string::String;
     use alloc::vec;
 
     use super::super::view::QueueView;

@@ -2,8 +2,6 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-use core::marker::PhantomData;
 use core::ops::Deref;
 
 use serde::Serialize;
@@ -15,17 +13,17 @@ use super::instance;
 use super::writes::{UncheckedRecord, Writes};
 use crate::collections::call::{Call, Decode, Types};
 use crate::collections::codec::{Codec, EncodeError};
-use crate::collections::collection::sealed::Sealed;
-use crate::collections::collection::{Collection, Handle};
+use crate::collections::collection::Collection;
 use crate::collections::encode_as::EncodeAs;
 use crate::collections::export::{Export, ImportError};
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{count, first_value, flag, nothing};
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, Query, RecordCommand,
     RecordQuery,
 };
 use crate::interface::RequestKind;
-use crate::types::{Bytes, HandleTypes, KeyValue, NameTooLong, Ticks};
+use crate::types::{Bytes, HandleTypes, KeyValue};
 
 /// A replicated object whose fields are stored separately, so that two nodes may set different
 /// fields without conflict.
@@ -109,32 +107,9 @@ pub enum RecordEvent {
     Dropped,
 }
 
+handle_basics!(Record<T> in unchecked: UncheckedRecord, "record");
+
 impl<T> Record<T> {
-    /// Returns a handle of the record with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { unchecked: UncheckedRecord { handle: Handle::new(name) }, types: PhantomData }
-    }
-
-    /// Returns a handle of a record whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { unchecked: UncheckedRecord { handle: Handle::named(name)? }, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.unchecked.handle.set_timeout(timeout);
-        self
-    }
-
     /// Returns a field with the default codec, like [`Field::new`].
     #[must_use]
     pub fn field<V>(&self, name: &'static str) -> Field<V> {
@@ -314,28 +289,6 @@ impl<T> Deref for Record<T> {
 
     fn deref(&self) -> &UncheckedRecord {
         &self.unchecked
-    }
-}
-
-impl<T> Sealed for Record<T> {
-    const KIND: CollectionKind = CollectionKind::Record;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<T> Collection for Record<T> {}
-
-impl<T> Clone for Record<T> {
-    fn clone(&self) -> Self {
-        Self { unchecked: self.unchecked.clone(), types: PhantomData }
-    }
-}
-
-impl<T> fmt::Debug for Record<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Record").field(&self.name()).finish()
     }
 }
 

@@ -1,9 +1,6 @@
 //! The handle and the events of a remote map.
 
-use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
-use core::marker::PhantomData;
 
 use super::page::StoredValue;
 use super::results::{
@@ -12,18 +9,18 @@ use super::results::{
 };
 use crate::collections::call::{Call, Decode, Failure, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{
     EncodeAs, all_to_find, encode_entries, encode_entry, entry_to_find, to_find,
 };
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::decode_entry;
 use crate::commands::{
     Answer, Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, RemoteCommand,
     RemoteOperation, RemoteQuery, StoreError,
 };
 use crate::interface::{RemoteRead, Request, RequestKind};
-use crate::types::{Bytes, Index, KeyValue, NameTooLong, Ticks};
+use crate::types::{Bytes, Index, KeyValue};
 
 /// A map whose entries are in an external store, such as Redis or PostgreSQL. The group orders the
 /// operations.
@@ -115,32 +112,9 @@ pub enum RemoteMapEvent<K, V> {
     Dropped,
 }
 
+handle_basics!(RemoteMap<K, V, C>, "remote map", events: true);
+
 impl<K, V, C> RemoteMap<K, V, C> {
-    /// Returns a handle of the remote map with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), events: true, types: PhantomData }
-    }
-
-    /// Returns a handle of a remote map whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, events: true, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
-        self
-    }
-
     /// Returns a handle whose operations emit no events. [`delete`](RemoteMap::delete) and
     /// [`delete_all`](RemoteMap::delete_all) then transfer no values.
     #[must_use]
@@ -402,28 +376,6 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     /// events.
     fn deletion(&self, keys: Vec<Bytes>) -> RemoteOperation {
         if self.events { RemoteOperation::Remove(keys) } else { RemoteOperation::Delete(keys) }
-    }
-}
-
-impl<K, V, C> Sealed for RemoteMap<K, V, C> {
-    const KIND: CollectionKind = CollectionKind::RemoteMap;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<K, V, C> Collection for RemoteMap<K, V, C> {}
-
-impl<K, V, C> Clone for RemoteMap<K, V, C> {
-    fn clone(&self) -> Self {
-        Self { handle: self.handle.clone(), events: self.events, types: PhantomData }
-    }
-}
-
-impl<K, V, C> fmt::Debug for RemoteMap<K, V, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("RemoteMap").field(&self.name()).finish()
     }
 }
 

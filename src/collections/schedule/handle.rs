@@ -1,14 +1,10 @@
 //! The handle and the events of a schedule.
 
-use alloc::string::String;
-use core::fmt;
-use core::marker::PhantomData;
-
 use crate::collections::call::{Call, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
-use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
+use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::flag;
 use crate::collections::transaction::builder::Transaction;
 use crate::commands::{
@@ -16,7 +12,7 @@ use crate::commands::{
     ScheduleFailure,
 };
 use crate::interface::Request;
-use crate::types::{Lease, NameTooLong, Owner, Ticks};
+use crate::types::{Lease, Owner, Ticks};
 
 /// Transactions that the group executes later, even if the process that has scheduled them no longer
 /// runs.
@@ -74,32 +70,7 @@ pub enum ScheduleEvent<K> {
     Dropped,
 }
 
-impl<K, C> Schedule<K, C> {
-    /// Returns a handle of the schedule with this name.
-    ///
-    /// # Panics
-    /// If the name is longer than 255 bytes. For a constant, this is a compile-time error.
-    #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { handle: Handle::new(name), types: PhantomData }
-    }
-
-    /// Returns a handle of a schedule whose name is computed at run time.
-    ///
-    /// # Errors
-    /// If the name is longer than 255 bytes.
-    pub fn named(name: String) -> Result<Self, NameTooLong> {
-        Ok(Self { handle: Handle::named(name)?, types: PhantomData })
-    }
-
-    /// Returns a handle whose calls have this timeout, instead of
-    /// [`Config::request_timeout`](crate::Config). [`Call::with_timeout`] takes precedence.
-    #[must_use]
-    pub const fn with_timeout(mut self, timeout: Ticks) -> Self {
-        self.handle.set_timeout(timeout);
-        self
-    }
-}
+handle_basics!(Schedule<K, C>, "schedule");
 
 impl<K, C: Codec<K>> Schedule<K, C> {
     /// Lets the group execute a transaction after `time`, which the group measures like that of
@@ -228,27 +199,5 @@ impl<K, C: Codec<K>> Schedule<K, C> {
             Ok(Request { types, ..request })
         });
         Call::encoded(request, flag)
-    }
-}
-
-impl<K, C> Sealed for Schedule<K, C> {
-    const KIND: CollectionKind = CollectionKind::Schedule;
-
-    fn handle(&self) -> &Handle {
-        &self.handle
-    }
-}
-
-impl<K, C> Collection for Schedule<K, C> {}
-
-impl<K, C> Clone for Schedule<K, C> {
-    fn clone(&self) -> Self {
-        Self { handle: self.handle.clone(), types: PhantomData }
-    }
-}
-
-impl<K, C> fmt::Debug for Schedule<K, C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Schedule").field(&self.name()).finish()
     }
 }
