@@ -104,6 +104,7 @@ impl<R> Call<R> {
         Self::encoded(Ok(request), decode)
     }
 
+    #[inline]
     pub(super) fn encoded(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
         Self { request, ticket: Ticket { decoder: Decoder::Plain(decode) } }
     }
@@ -125,6 +126,7 @@ impl<R> Call<R> {
     }
 
     /// Lets the call fail if the collection contains other types.
+    #[inline]
     pub(super) fn with_types(mut self, types: HandleTypes) -> Self {
         if let Ok(request) = &mut self.request {
             request.types = ExpectedTypes::OfHandle(Some(types));
@@ -142,6 +144,7 @@ impl<R> Call<R> {
     ///
     /// # Errors
     /// If a key or value could not be encoded.
+    #[inline]
     pub fn into_parts(self) -> Result<(Request, Ticket<R>), EncodeError> {
         Ok((self.request?, self.ticket))
     }

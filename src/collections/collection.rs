@@ -1,6 +1,5 @@
 //! Methods that all kinds of handles share.
 
-use alloc::borrow::Cow;
 use alloc::string::String;
 
 use super::call::{Call, Decode};
@@ -8,7 +7,7 @@ use super::codec::EncodeError;
 use super::results::{flag, nothing};
 use crate::commands::{CollectionCommand, CollectionKind, Operation, Query};
 use crate::interface::{NodeRequest, Request, RequestKind};
-use crate::types::{MAX_NAME_BYTES, Name, NameTooLong, Ticks};
+use crate::types::{Name, NameTooLong, Ticks};
 
 /// Methods of every collection handle: [`Map`](crate::Map), [`Queue`](crate::Queue),
 /// [`Jobs`](crate::Jobs), [`Leases`](crate::Leases), [`Record`](crate::Record), [`Emitter`](crate::Emitter),
@@ -95,19 +94,17 @@ pub trait Collection: sealed::Sealed {
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Handle {
-    name: Cow<'static, str>,
+    name: Name,
     timeout: Option<Ticks>,
 }
 
 impl Handle {
     pub(super) const fn new(name: &'static str) -> Self {
-        assert!(name.len() <= MAX_NAME_BYTES, "a collection's name has at most 255 bytes");
-        Self { name: Cow::Borrowed(name), timeout: None }
+        Self { name: Name::constant(name), timeout: None }
     }
 
     pub(super) fn named(name: String) -> Result<Self, NameTooLong> {
-        Name::new(&name)?;
-        Ok(Self { name: Cow::Owned(name), timeout: None })
+        Ok(Self { name: Name::new(&name)?, timeout: None })
     }
 
     pub(super) const fn set_timeout(&mut self, timeout: Ticks) {
@@ -115,25 +112,29 @@ impl Handle {
     }
 
     pub(super) fn as_str(&self) -> &str {
-        &self.name
+        self.name.as_str()
     }
 
+    #[inline]
     pub(super) fn to_name(&self) -> Name {
-        Name::new(&self.name).expect("a handle's name was checked when it was made")
+        self.name.clone()
     }
 
     /// Makes a request about the collection.
+    #[inline]
     pub(super) fn request(&self, kind: RequestKind) -> Request {
         Request { timeout: self.timeout, ..Request::new(kind) }
     }
 
     /// Makes a request that executes a command on the collection.
+    #[inline(always)]
     pub(super) fn command(&self, command: CollectionCommand) -> Request {
         let operation = Operation::Collection { name: self.to_name(), command };
         self.request(RequestKind::Command { operation, id: None })
     }
 
     /// Makes a call that executes a command on the collection.
+    #[inline]
     pub(super) fn call<R>(
         &self,
         command: Result<CollectionCommand, EncodeError>,

@@ -38,6 +38,7 @@ pub(crate) enum AnswerData {
 impl Answer {
     /// Returns the size that counts towards
     /// [`SessionLimits::max_reply_bytes`](crate::SessionLimits).
+    #[inline(always)]
     pub(crate) fn size(&self) -> u64 {
         let content = match &self.0 {
             AnswerData::Nothing
@@ -46,6 +47,7 @@ impl Answer {
             | AnswerData::Session(_)
             | AnswerData::Index(_)
             | AnswerData::ConditionFailed(_) => 0,
+            AnswerData::Entries(List::One(entry)) => return entry.len_u64() + 2 * OVERHEAD,
             AnswerData::Entries(entries) => size_of_entries(entries),
             AnswerData::Keys(values) | AnswerData::Values(values) | AnswerData::Results(values) => {
                 size_of_values(values)
@@ -59,6 +61,7 @@ impl Answer {
 
     /// Copies the parts that keep much more memory than their size, like a key in a large command or
     /// an entry in a snapshot.
+    #[inline]
     pub(crate) fn detach(&mut self) {
         match &mut self.0 {
             AnswerData::Entries(entries) => {
@@ -79,6 +82,7 @@ impl Answer {
     }
 
     /// Returns the number of its items, plus one for itself.
+    #[inline]
     pub(crate) fn items(&self) -> u64 {
         1 + match &self.0 {
             AnswerData::Nothing
@@ -250,7 +254,7 @@ mod tests {
         let mut answer = Answer(AnswerData::Keys([command.slice(1..3)].into()));
         answer.detach();
         let AnswerData::Keys(keys) = &answer.0 else { panic!("{answer}") };
-        assert_eq!(keys[0].memory().map(|(memory, _)| memory.len()), Some(2));
+        assert_eq!(keys[0].memory().len(), 2);
     }
 
     #[test]

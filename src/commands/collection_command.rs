@@ -144,6 +144,7 @@ impl CollectionCommand {
     }
 
     /// Returns the owner of the written entries.
+    #[inline]
     pub(crate) fn owner(&self) -> Option<Owner> {
         match self {
             Self::Lock { owner, .. } | Self::Jobs(JobsCommand::Claim { owner, .. }) => {

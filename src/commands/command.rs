@@ -13,8 +13,8 @@ use super::queue::QueueCommand;
 use super::remote_operation::RemoteOutcome;
 use super::transaction::TransactionCommand;
 use crate::types::{
-    Bytes, Identity, Index, Malformed, Name, OLDEST_VERSION, Owner, Reader, Sequence, SessionId,
-    Shape, Writer,
+    Bytes, Identity, Index, List, Malformed, Name, OLDEST_VERSION, Owner, Reader, Sequence,
+    SessionId, Shape, Writer,
 };
 
 /// The command of a log entry.
@@ -91,6 +91,9 @@ impl From<Malformed> for CommandError {
 }
 
 impl Command {
+    /// A command without an effect.
+    pub(crate) const NOTHING: Self = Self::EndOwners(Vec::new());
+
     /// Encodes the command in the format version that the group uses.
     pub(crate) fn encode(&self, version: u8) -> Bytes {
         postcard::to_extend(self, Vec::from([version]))
@@ -121,6 +124,12 @@ impl Command {
 
     /// Decodes a command of any format version up to `newest`.
     pub(crate) fn decode(bytes: &Bytes, newest: u8) -> Result<Self, CommandError> {
+        let mut command = Self::NOTHING;
+        command.decode_from(bytes, newest).map(|()| command)
+    }
+
+    /// Replaces this command by a decoded one. After an error, it has no meaning.
+    pub(crate) fn decode_from(&mut self, bytes: &Bytes, newest: u8) -> Result<(), CommandError> {
         let version = *bytes.first().ok_or(CommandError::Unreadable)?;
         if version > newest {
             return Err(CommandError::TooNew(version));
@@ -129,20 +138,69 @@ impl Command {
             return Err(CommandError::Unreadable);
         }
         let mut reader = Reader::sharing(bytes, 1);
-        let command = Self::read(&mut reader)?;
-        reader.finish()?;
-        Ok(command)
+        if !reader.skip(EXECUTE) {
+            *self = reader.clone().rest()?;
+            return Ok(());
+        }
+        let id = (SessionId::new(reader.index()?), reader.sequence()?, reader.sequence()?);
+        if let Self::Execute { session, sequence, answered_below, operation } = self {
+            (*session, *sequence, *answered_below) = id;
+            return Ok(operation.read_from(reader)?);
+        }
+        let ((session, sequence, answered_below), operation) =
+            (id, Operation::read(reader.clone())?);
+        *self = Self::Execute { session, sequence, answered_below, operation };
+        Ok(())
+    }
+}
+
+impl Operation {
+    /// Replaces this operation by the one in the remaining bytes. Most operations resemble the one
+    /// before, so only the parts that differ are created and dropped.
+    #[inline(always)]
+    fn read_from(&mut self, mut reader: Reader<'_>) -> Result<(), Malformed> {
+        if let Self::Collection { name, command } = self
+            && reader.skip(COLLECTION)
+        {
+            reader.name(name)?;
+            if let CollectionCommand::Map(MapCommand::Set(List::One(entry))) = command
+                && reader.skip_all(SET_ONE)
+            {
+                *entry = reader.entry()?;
+                return reader.finish();
+            }
+            *command = CollectionCommand::read(reader.clone())?;
+        } else {
+            *self = Self::read(reader.clone())?;
+        }
+        Ok(())
     }
 
-    /// Reads the most frequent commands in place.
-    fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        if !reader.skip(EXECUTE) {
-            return reader.data();
+    fn read(mut reader: Reader<'_>) -> Result<Self, Malformed> {
+        if !reader.skip(COLLECTION) {
+            return reader.rest();
         }
-        let session = SessionId::new(reader.index()?);
-        let (sequence, answered_below) = (reader.sequence()?, reader.sequence()?);
-        let operation = Operation::read(reader)?;
-        Ok(Self::Execute { session, sequence, answered_below, operation })
+        let mut name = Name::default();
+        reader.name(&mut name)?;
+        Ok(Self::Collection { name, command: CollectionCommand::read(reader)? })
+    }
+}
+
+impl CollectionCommand {
+    /// Reads all remaining bytes. Commands on maps and queues share their memory.
+    #[inline(never)]
+    fn read(mut reader: Reader<'_>) -> Result<Self, Malformed> {
+        let reader = &mut reader;
+        let command = if reader.skip(MAP) {
+            Self::Map(MapCommand::read(reader)?)
+        } else if reader.skip(QUEUE) {
+            Self::Queue(QueueCommand::read(reader)?)
+        } else if reader.skip(EXPIRING_MAP) {
+            Self::ExpiringMap { expiry: reader.data()?, command: MapCommand::read(reader)? }
+        } else {
+            reader.data()?
+        };
+        reader.finish().map(|()| command)
     }
 }
 
@@ -182,25 +240,14 @@ impl Operation {
         }
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        if !reader.skip(COLLECTION) {
-            return reader.data();
-        }
-        let name = reader.name()?;
-        let command = if reader.skip(MAP) {
-            CollectionCommand::Map(MapCommand::read(reader)?)
-        } else if reader.skip(QUEUE) {
-            CollectionCommand::Queue(QueueCommand::read(reader)?)
-        } else if reader.skip(EXPIRING_MAP) {
-            let expiry = reader.data()?;
-            CollectionCommand::ExpiringMap { expiry, command: MapCommand::read(reader)? }
-        } else {
-            reader.data()?
-        };
-        Ok(Self::Collection { name, command })
+    /// Returns the operation, and leaves another one without contents.
+    #[inline]
+    pub(crate) fn take(&mut self) -> Self {
+        core::mem::replace(self, Self::OpenSession)
     }
 
     /// Whether the result depends on the committed time.
+    #[inline]
     pub(crate) fn needs_time(&self) -> bool {
         match self {
             Self::Collection { command, .. } => command.needs_time(),
@@ -235,6 +282,7 @@ impl Operation {
     }
 
     /// Whether an external store executes the operation.
+    #[inline]
     pub(crate) fn is_remote(&self) -> bool {
         matches!(self, Self::Collection { command: CollectionCommand::RemoteMap(_), .. })
     }
@@ -268,6 +316,9 @@ const COLLECTION: u8 = 2;
 const MAP: u8 = 0;
 const QUEUE: u8 = 1;
 const EXPIRING_MAP: u8 = 8;
+
+/// `MapCommand::Set` with a list of one entry.
+const SET_ONE: [u8; 3] = [MAP, 0, 1];
 
 #[cfg(test)]
 mod tests {

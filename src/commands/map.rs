@@ -143,6 +143,7 @@ impl Expiry {
     }
 
     /// Returns the lifetime of an entry that is written at the committed time `now`.
+    #[inline]
     pub(crate) fn lifetime(self, now: u64, before: Lifetime) -> Lifetime {
         match self {
             Self::Never | Self::WithOwner(None) => Lifetime::Unlimited,

@@ -8,6 +8,7 @@
 //! [`RemoteFence::judge`] implements the comparison; an adapter may also implement it in the language
 //! of the store.
 
+use alloc::boxed::Box;
 use core::fmt;
 
 use super::remote_operation::{RemoteOperation, RemoteOutcome, RemoteQuery};
@@ -23,7 +24,8 @@ use crate::types::{GroupId, Index, Name, RemoteCallId, Term};
 pub struct RemoteCall {
     pub(crate) id: RemoteCallId,
     pub(crate) map: Name,
-    pub(crate) action: RemoteAction,
+    /// In a box, so that all outputs are small.
+    pub(crate) action: Box<RemoteAction>,
 }
 
 /// What a call does.
@@ -199,7 +201,7 @@ impl RemoteFence {
 impl Calls {
     pub(crate) fn make(&mut self, map: Name, action: RemoteAction) -> RemoteCall {
         self.made += 1;
-        RemoteCall { id: RemoteCallId::new(self.made), map, action }
+        RemoteCall { id: RemoteCallId::new(self.made), map, action: Box::new(action) }
     }
 
     /// Returns the number of calls created.
@@ -211,7 +213,7 @@ impl Calls {
 impl fmt::Display for RemoteCall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} on {:?}: ", self.id, self.map)?;
-        match &self.action {
+        match &*self.action {
             RemoteAction::Execute { fence, operation } => write!(f, "{operation}, {fence}"),
             RemoteAction::Read(query) => write!(f, "{query:?}"),
         }

@@ -133,7 +133,11 @@ impl<R: Copy> SendWindows<R> {
 
     /// The time of the next retry, or at which a subscriber becomes silent; `u64::MAX` if there is
     /// none.
+    #[inline]
     pub(crate) fn next_timer(&self) -> u64 {
+        if self.windows.is_empty() {
+            return u64::MAX;
+        }
         let timers =
             self.windows.values().map(|window| window.retry_at.min(window.silent_at(self.silence)));
         timers.min().unwrap_or(u64::MAX)

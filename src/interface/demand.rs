@@ -37,7 +37,7 @@ impl Request {
     #[must_use]
     pub fn demand(&self) -> Demand {
         use WaitsFor::{ExternalStore, Group, Subscribers};
-        let (waits_for, bytes) = match &self.kind {
+        let (waits_for, bytes) = match &*self.kind {
             RequestKind::Command { operation, .. } => {
                 (Some(if operation.is_remote() { ExternalStore } else { Group }), operation.size())
             }
@@ -52,9 +52,9 @@ impl Request {
             RequestKind::NodeRequest(_) => (None, 0),
         };
         let is_command =
-            matches!(self.kind, RequestKind::Command { .. } | RequestKind::Subscription { .. });
+            matches!(*self.kind, RequestKind::Command { .. } | RequestKind::Subscription { .. });
         let acquires = matches!(
-            &self.kind,
+            &*self.kind,
             RequestKind::Command { operation: Operation::Collection { command, .. }, .. } if matches!(
                 command,
                 CollectionCommand::Lock { command: LockCommand::Acquire { .. }, .. }

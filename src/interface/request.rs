@@ -12,7 +12,8 @@ use crate::types::{
 /// A request to a node. Created from a [`Call`](crate::Call).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    pub(crate) kind: RequestKind,
+    /// In a box, since requests and all other inputs are moved several times.
+    pub(crate) kind: Box<RequestKind>,
     pub(crate) timeout: Option<Ticks>,
     pub(crate) types: ExpectedTypes,
 }
@@ -131,26 +132,27 @@ pub(crate) struct CommandId {
 }
 
 impl Request {
-    pub(crate) const fn new(kind: RequestKind) -> Self {
-        Self { kind, timeout: None, types: ExpectedTypes::OfHandle(None) }
+    #[inline]
+    pub(crate) fn new(kind: RequestKind) -> Self {
+        Self { kind: Box::new(kind), timeout: None, types: ExpectedTypes::OfHandle(None) }
     }
 
-    pub(crate) const fn command(operation: Operation) -> Self {
+    pub(crate) fn command(operation: Operation) -> Self {
         Self::new(RequestKind::Command { operation, id: None })
     }
 
-    pub(crate) const fn read(query: Query) -> Self {
+    pub(crate) fn read(query: Query) -> Self {
         Self::new(RequestKind::Read(query))
     }
 
-    pub(crate) const fn admin_request(admin_request: AdminRequest) -> Self {
+    pub(crate) fn admin_request(admin_request: AdminRequest) -> Self {
         Self::new(RequestKind::AdminRequest(admin_request))
     }
 
     /// Returns the requested change of the members or the leader, if this is one.
     #[must_use]
     pub fn administration(&self) -> Option<&AdminRequest> {
-        if let RequestKind::AdminRequest(request) = &self.kind { Some(request) } else { None }
+        if let RequestKind::AdminRequest(request) = &*self.kind { Some(request) } else { None }
     }
 
     /// Sets the timeout. The default is
@@ -175,7 +177,7 @@ impl Request {
         answered_below: Sequence,
     ) -> Self {
         if let RequestKind::Command { id, .. } | RequestKind::Subscription { id, .. } =
-            &mut self.kind
+            &mut *self.kind
         {
             *id = Some(CommandId { session, sequence, answered_below });
         }
@@ -212,7 +214,7 @@ impl RemoteRead {
 /// Names what is read or changed, without its contents.
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.kind {
+        match &*self.kind {
             RequestKind::Command { operation: Operation::Collection { name, .. }, .. }
             | RequestKind::Subscription { emitter: name, .. } => write!(f, "change of {name:?}"),
             RequestKind::Command { operation: Operation::OpenSession, .. } => {

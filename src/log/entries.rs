@@ -1,6 +1,7 @@
 //! Log entries, and validated slices of the log.
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -10,7 +11,7 @@ use serde::{Deserialize as DeriveDeserialize, Serialize as DeriveSerialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::config::{RemoteQueueLimits, SessionLimits};
-use crate::types::{Bytes, Configuration, EntryId, GroupId, Index, Malformed, Term};
+use crate::types::{Bytes, Configuration, EntryId, GroupId, Index, List, Malformed, Term};
 
 /// An entry of the replicated log.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,10 +51,17 @@ pub(crate) struct Founding {
 ///
 /// Every value is valid: the indexes are contiguous, the terms do not decrease, and exactly the
 /// first entry of the log is a `Founding`.
+///
+/// Clones share their memory.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct LogSlice {
+pub(crate) struct LogSlice(Arc<Entries>);
+
+#[derive(Debug, PartialEq)]
+struct Entries {
     previous: EntryId,
-    entries: Vec<Entry>,
+    last: EntryId,
+    size: u64,
+    list: List<Entry>,
 }
 
 impl Entry {
@@ -74,6 +82,7 @@ impl Entry {
 
     /// Returns the new configuration if the entry changes it.
     #[must_use]
+    #[inline]
     pub fn configuration(&self) -> Option<&Configuration> {
         match &self.payload {
             Payload::Founding(founding) => Some(&founding.configuration),
@@ -85,12 +94,13 @@ impl Entry {
     /// Returns a digest of the index, term and content.
     #[must_use]
     pub fn digest(&self) -> u64 {
-        let bytes = postcard::to_allocvec(&(self.id, &self.payload))
+        let bytes = postcard::to_extend(&(self.id, &self.payload), Vec::with_capacity(128))
             .expect("serialization into memory does not fail");
         xxh3_64(&bytes)
     }
 
     /// Returns the bytes that count against limits.
+    #[inline(always)]
     pub(crate) fn size(&self) -> u64 {
         self.payload.size()
     }
@@ -98,6 +108,7 @@ impl Entry {
 
 impl Payload {
     /// Returns the bytes that an entry with this payload counts against limits.
+    #[inline(always)]
     pub(crate) fn size(&self) -> u64 {
         match self {
             Self::Command(bytes) => OVERHEAD + bytes.len_u64(),
@@ -114,7 +125,7 @@ impl LogSlice {
         previous: EntryId,
         entries: impl IntoIterator<Item = (Term, Payload)>,
     ) -> Result<Self, Malformed> {
-        let mut checked: Vec<Entry> = Vec::new();
+        let mut checked = List::new();
         let mut last = previous;
         for (term, payload) in entries {
             let index = Index::try_from(last.index.get() + 1).map_err(|_| Malformed)?;
@@ -125,39 +136,39 @@ impl LogSlice {
             last = EntryId::new(index, term);
             checked.push(Entry { id: last, payload });
         }
-        Ok(Self { previous, entries: checked })
+        Ok(Self::from_log(previous, checked))
     }
 
     /// Creates a slice of consecutive entries of a log, which are valid already.
-    pub(crate) fn from_log(previous: EntryId, entries: Vec<Entry>) -> Self {
+    #[inline]
+    pub(crate) fn from_log(previous: EntryId, entries: List<Entry>) -> Self {
         debug_assert!(
             entries.first().is_none_or(|first| first.id.index == previous.index.next()),
             "the slice after {previous} starts with {:?}",
             entries.first().map(Entry::id)
         );
-        Self { previous, entries }
+        let (last, size) =
+            (entries.last().map_or(previous, Entry::id), entries.iter().map(Entry::size).sum());
+        Self(Arc::new(Entries { previous, last, size, list: entries }))
     }
 
     /// Returns the id of the entry before the slice.
     pub(crate) fn previous(&self) -> EntryId {
-        self.previous
+        self.0.previous
     }
 
+    #[inline]
     pub(crate) fn entries(&self) -> &[Entry] {
-        &self.entries
-    }
-
-    pub(crate) fn into_entries(self) -> Vec<Entry> {
-        self.entries
+        &self.0.list
     }
 
     /// Returns the id of the last entry, or [`previous`](Self::previous) if the slice is empty.
     pub(crate) fn last(&self) -> EntryId {
-        self.entries.last().map_or(self.previous, Entry::id)
+        self.0.last
     }
 
     pub(crate) fn size(&self) -> u64 {
-        self.entries.iter().map(Entry::size).sum()
+        self.0.size
     }
 }
 
@@ -171,7 +182,7 @@ impl Serialize for LogSlice {
             }
         }
 
-        (self.previous, Items(&self.entries)).serialize(serializer)
+        (self.previous(), Items(self.entries())).serialize(serializer)
     }
 }
 
@@ -198,8 +209,8 @@ impl fmt::Display for Entry {
 
 impl fmt::Display for LogSlice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "after {}", self.previous)?;
-        match self.entries.as_slice() {
+        write!(f, "after {}", self.previous())?;
+        match self.entries() {
             [] => f.write_str(" nothing"),
             [only] => write!(f, " {}", only.id),
             [first, .., last] => write!(f, " {}..{}", first.id, last.id),

@@ -4,7 +4,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::entries::{Entry, LogSlice, Payload};
-use crate::types::{EntryId, Index, Term};
+use crate::types::{EntryId, Index, List, Term};
 
 /// The log of a running node.
 #[derive(Debug, Default)]
@@ -12,7 +12,11 @@ pub(crate) struct Log {
     /// The last compacted entry. The snapshot covers it and all earlier ones.
     start: EntryId,
     entries: VecDeque<Entry>,
+    /// The last entry, or `start`.
+    last: EntryId,
     bytes: u64,
+    /// The entries that were last sent or received. Mostly, the disk and all followers need the same.
+    recent: Option<LogSlice>,
 }
 
 /// The effect of [`Log::splice`].
@@ -39,7 +43,8 @@ impl Log {
     /// Creates a log with `entries` after `start`.
     pub(crate) fn new(start: EntryId, entries: Vec<Entry>) -> Self {
         let bytes = entries.iter().map(Entry::size).sum();
-        Self { start, entries: entries.into(), bytes }
+        let last = entries.last().map_or(start, Entry::id);
+        Self { start, entries: entries.into(), last, bytes, recent: None }
     }
 
     pub(crate) fn start(&self) -> EntryId {
@@ -47,7 +52,7 @@ impl Log {
     }
 
     pub(crate) fn last(&self) -> EntryId {
-        self.entries.back().map_or(self.start, Entry::id)
+        self.last
     }
 
     pub(crate) fn bytes(&self) -> u64 {
@@ -58,28 +63,36 @@ impl Log {
         self.entries.len() as u64
     }
 
+    #[inline]
     pub(crate) fn entry(&self, index: Index) -> Option<&Entry> {
         self.entries.get(self.position(index)?)
     }
 
     /// Returns the term of the entry at `index`, unless it is compacted or after the end.
+    #[inline]
     pub(crate) fn term_at(&self, index: Index) -> Option<Term> {
+        if index == self.last.index {
+            return Some(self.last.term);
+        }
         if index == self.start.index {
             return Some(self.start.term);
         }
         self.entry(index).map(|entry| entry.id.term)
     }
 
+    #[inline]
     pub(crate) fn holds(&self, id: EntryId) -> bool {
         self.term_at(id.index) == Some(id.term)
     }
 
+    #[inline]
     pub(crate) fn append(&mut self, term: Term, payload: Payload) -> EntryId {
         assert!(term >= self.last().term, "appending {term} after {}", self.last());
         let id = EntryId::new(self.last().index.next(), term);
         let entry = Entry { id, payload };
         self.bytes += entry.size();
         self.entries.push_back(entry);
+        self.last = id;
         id
     }
 
@@ -99,13 +112,16 @@ impl Log {
         if added.is_empty() {
             return Spliced { kept: None, removed: 0, added: None };
         }
-        let (count, bytes) = (added.len() as u64, added.iter().map(Entry::size).sum());
+        let shared_bytes: u64 = slice.entries()[..shared].iter().map(Entry::size).sum();
+        let (count, bytes) = (added.len() as u64, slice.size() - shared_bytes);
         let removed = self.last().index.since(previous);
         if removed > 0 {
             self.truncate(previous);
         }
         self.bytes += bytes;
-        self.entries.extend(slice.into_entries().into_iter().skip(shared));
+        added.iter().for_each(|entry| self.entries.push_back(entry.clone()));
+        self.last = slice.last();
+        self.recent = (shared == 0).then_some(slice);
         Spliced {
             kept: (removed > 0).then_some(previous),
             removed,
@@ -114,15 +130,37 @@ impl Log {
     }
 
     /// Returns entries after `previous` of at most `bytes`, but at least one if there are any.
+    #[inline]
     pub(crate) fn slice_after(&self, previous: Index, bytes: u64) -> LogSlice {
+        match &self.recent {
+            Some(it)
+                if it.previous().index == previous
+                    && it.last() == self.last
+                    && it.size() <= bytes =>
+            {
+                it.clone()
+            }
+            Some(_) | None => self.copy_after(previous, bytes),
+        }
+    }
+
+    /// Like [`slice_after`](Self::slice_after), and keeps the slice for further calls.
+    pub(crate) fn share_after(&mut self, previous: Index, bytes: u64) -> LogSlice {
+        let slice = self.slice_after(previous, bytes);
+        self.recent.insert(slice).clone()
+    }
+
+    fn copy_after(&self, previous: Index, bytes: u64) -> LogSlice {
         let mut budget = bytes;
         let fits = |entry: &&Entry| {
             let rest = budget.checked_sub(entry.size());
             budget = rest.unwrap_or(0);
             rest.is_some()
         };
-        let count = self.after(previous).take_while(fits).count().max(1);
-        let entries = self.after(previous).take(count).cloned().collect();
+        let entries = match self.after(previous).take_while(fits).count() {
+            0 | 1 => self.entry(previous.next()).cloned().map_or_else(List::new, List::One),
+            count => List::Several(self.after(previous).take(count).cloned().collect()),
+        };
         let term = self.term_at(previous).expect("the log contains `previous`");
         LogSlice::from_log(EntryId::new(previous, term), entries)
     }
@@ -131,6 +169,7 @@ impl Log {
     ///
     /// # Panics
     /// If some of them are compacted.
+    #[inline]
     pub(crate) fn after(&self, index: Index) -> impl Iterator<Item = &Entry> {
         assert!(
             index >= self.start.index,
@@ -159,6 +198,7 @@ impl Log {
 
     /// Removes up to `max_count` entries from the start, but none after `upto`.
     pub(crate) fn compact(&mut self, upto: Index, max_count: usize) {
+        self.recent = None;
         for _ in 0..max_count {
             let Some(first) = self.entries.front().filter(|first| first.id.index <= upto) else {
                 break;
@@ -177,7 +217,7 @@ impl Log {
 
     /// Removes all entries and continues after `start`. Returns the removed entries.
     pub(crate) fn reset(&mut self, start: EntryId) -> VecDeque<Entry> {
-        core::mem::replace(self, Self { start, ..Self::default() }).entries
+        core::mem::replace(self, Self::new(start, Vec::new())).entries
     }
 
     fn truncate(&mut self, kept: Index) {
@@ -185,6 +225,7 @@ impl Log {
             usize::try_from(kept.since(self.start.index)).expect("an index of the log fits");
         self.bytes -= self.entries.range(length..).map(Entry::size).sum::<u64>();
         self.entries.truncate(length);
+        self.last = self.entries.back().map_or(self.start, Entry::id);
     }
 
     /// Returns the position of the entry at `index` in `entries`.

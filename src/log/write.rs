@@ -70,7 +70,7 @@ impl Write {
     /// Encodes the write.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        self.records.iter().fold(Vec::new(), |bytes, record| frame(record, bytes))
+        self.records.iter().fold(Vec::with_capacity(256), |bytes, record| frame(record, bytes))
     }
 
     /// Encodes the write in several buffers, to be written one after the other.

@@ -10,23 +10,32 @@ use crate::replica::{Difference, Effect, SnapshotError};
 
 impl Engine {
     /// Loads, applies and writes snapshots as far as the step's budget allows.
+    #[inline(never)]
     pub(super) fn advance_state(&mut self) {
         if let Some(snapshot) = self.raft.take_installed_snapshot() {
             self.state.begin_loading(snapshot);
         }
         let mut budget = self.state.step_budget();
-        self.report_differences();
-        self.load_snapshot(&mut budget);
+        if !self.state.can_apply() {
+            self.report_differences();
+            self.load_snapshot(&mut budget);
+        }
         self.apply_committed(&mut budget);
-        if let Some(taken) = self.state.write_snapshot(budget) {
+        if self.state.is_taking_snapshot()
+            && let Some(taken) = self.state.write_snapshot(budget)
+        {
             let head = self.raft.snapshot_head(taken.last, taken.sum, taken.digest);
             self.raft.adopt_snapshot(Snapshot { head, chunks: taken.chunks });
         }
         self.state.free_discarded();
         self.raft.on_applied(self.state.applied());
         self.raft.on_replica_status(self.state.is_taking_snapshot(), self.state.is_halted());
+        for operation in self.state.take_completed_operations() {
+            self.execution.on_completed(operation, self.state.store(), self.now);
+        }
     }
 
+    #[cold]
     fn load_snapshot(&mut self, budget: &mut u64) {
         let Some(loaded) = self.state.load(budget) else { return };
         let last = match loaded {
@@ -78,16 +87,19 @@ impl Engine {
         let entry = raft.entry_to_apply(state.applied().next());
         let (id, size) = (entry.id(), entry.size());
         let index = id.index;
+        applied.only_session = requests.only_session().filter(|_| !self.verbose);
         if let Err(version) = state.apply(entry, applied) {
             self.emit(Event::VersionUnsupported { index, version });
             return size;
         }
-        let mut emit = |event| raft.output(Output::Event(event));
+
         let cost = size + CHANGE_COST * (applied.changes.len() as u64 + applied.indexed);
+        let mut emit = |event| raft.output(Output::Event(event));
         if applied.unreadable {
             emit(Event::CommandUnreadable { index });
         }
-        for change in applied.changes.drain(..) {
+        applied.changes.reverse(); // A drain costs more.
+        while let Some(change) = applied.changes.pop() {
             if !requests.is_closed(&change.name) {
                 emit(Event::Changed(change));
             }
@@ -95,7 +107,7 @@ impl Engine {
         if let Some(payload) = applied.message.take() {
             emit(Event::Message { index, payload });
         }
-        for session in applied.expired.drain(..) {
+        for &session in &applied.expired {
             emit(Event::SessionExpired { session });
             requests.on_session_expired(session);
         }
@@ -104,7 +116,7 @@ impl Engine {
             emit(Event::Applied { entry: id, digest: state.compute_digest(), outcome });
         }
         raft.on_applied(index);
-        if let Some(proposed_at) = requests.on_applied(id, applied.effect.as_ref()) {
+        if let Some(proposed_at) = requests.on_applied(id, &mut applied.effect) {
             raft.on_own_command(proposed_at);
         }
         requests.serve_reads(index, state.store());

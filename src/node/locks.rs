@@ -9,6 +9,7 @@ use crate::types::Owner;
 
 impl Engine {
     /// Lets a leader end the processes and leases that were silent for too long.
+    #[cold]
     pub(super) fn end_silent_owners(&mut self) {
         let store = self.state.store();
         let processes = store.owners().filter(|process| !store.has_ended(*process));
@@ -27,6 +28,7 @@ impl Engine {
     }
 
     /// Reports whether this process can use its locks, if that has changed.
+    #[inline]
     pub(super) fn report_locks(&mut self) {
         let is_confirmed = self.owns_entries() && self.now < self.locks_confirmed_until();
         if is_confirmed == self.locks_confirmed {
@@ -57,6 +59,7 @@ impl Engine {
         if store.has_ended(self.raft.identity()) { 0 } else { store.lock_timeout() }
     }
 
+    #[inline]
     fn owns_entries(&self) -> bool {
         self.state.store().is_owner(self.raft.identity())
     }

@@ -13,6 +13,7 @@ use crate::wire::EventMessage;
 
 impl Engine {
     /// Passes an input to its component. [`advance`](Self::advance) must follow.
+    #[inline(always)]
     pub(super) fn accept(&mut self, input: Input) {
         match input {
             Input::Tick(_) => unreachable!("ticks are processed by `tick`"),
@@ -25,7 +26,7 @@ impl Engine {
             Input::Request(id, request) => {
                 let is_halted = self.state.is_halted();
                 let store = self.state.store();
-                self.requests.on_request((id, request), store, self.now, is_halted);
+                self.requests.on_request(id, request, store, self.now, is_halted);
             }
         }
     }
@@ -83,25 +84,32 @@ impl Engine {
 
     /// Applies what was committed, sends what is due, and collects the outputs.
     pub(super) fn advance(&mut self, outputs: &mut Vec<Output>) {
-        self.handle_notices();
+        if self.raft.has_notices() {
+            self.handle_notices();
+        }
         if self.raft.has_installed_snapshot() || self.state.has_work_left(self.raft.committed()) {
             self.advance_state();
         }
-        for operation in self.state.take_completed_operations() {
-            self.execution.on_completed(operation, self.state.store(), self.now);
-        }
-        let (store, applied) = (self.state.store(), self.state.applied());
-        let may = (self.now, !self.state.is_halted());
-        self.execution.advance(&mut self.raft, (store, applied), &mut self.calls, may);
+
+        let store = self.state.store();
+        self.execution.advance(&mut self.raft, &self.state, &mut self.calls, self.now);
         self.requests.forward(&mut self.raft, store, self.now);
         self.raft.commit_time(store.time_to_deadline());
-        self.end_silent_owners();
-        outputs.extend(self.raft.flush().map(Output::Persist));
+        if self.raft.is_owner_check_due() {
+            self.end_silent_owners();
+        }
+        if let Some(write) = self.raft.flush() {
+            outputs.push(Output::Persist(write));
+        }
         // A leader may have answered its own request.
-        self.handle_notices();
+        if self.raft.has_notices() {
+            self.handle_notices();
+        }
         let (store, applied) = (self.state.store(), self.state.applied());
         self.requests.serve_reads(applied, store);
-        self.requests.read_stores((applied, store), &mut self.calls);
+        if self.requests.has_remote_reads() {
+            self.requests.read_stores((applied, store), &mut self.calls);
+        }
         self.report_locks();
         self.raft.take_outputs(outputs);
         self.execution.take_outputs(outputs);
@@ -109,9 +117,6 @@ impl Engine {
     }
 
     fn handle_notices(&mut self) {
-        if !self.raft.has_notices() {
-            return;
-        }
         for notice in self.raft.take_notices() {
             if matches!(notice, Notice::MembersChanged) {
                 self.receive_windows.on_members_changed(self.raft.configuration());
@@ -412,7 +417,8 @@ mod tests {
         for chunk in 0..outgoing.chunk_count() {
             let bytes = outgoing.chunk(chunk).expect("the chunk exists");
             let snapshot = outgoing.id();
-            let message = Message::InstallSnapshot { term, snapshot, chunk, bytes };
+            let message =
+                Message::InstallSnapshot { term, snapshot: snapshot.into(), chunk, bytes };
             events.extend(driver.run(&Action::Forge((message, 2, true))));
         }
         for event in [Event::SnapshotInstalled { last }, Event::SnapshotRefused { last }] {

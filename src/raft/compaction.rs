@@ -43,6 +43,7 @@ impl Raft {
     }
 
     /// Whether [`compact`](Core::compact) has work left.
+    #[inline]
     pub(crate) fn has_entries_to_discard(&self) -> bool {
         !self.core.snapshots.discarded.is_empty()
             || self.core.compaction_target(self.role.as_leader()).is_some()

@@ -67,7 +67,7 @@ pub(crate) enum Notice {
 }
 
 impl Outgoing {
-    #[inline]
+    #[inline(always)]
     pub(super) fn push(&mut self, output: Output) {
         self.outputs.push(output);
     }
@@ -84,8 +84,11 @@ impl Outgoing {
         !self.notices.is_empty() || !self.event_messages.is_empty()
     }
 
+    #[inline]
     pub(super) fn take_outputs(&mut self, outputs: &mut Vec<Output>) {
-        outputs.append(&mut self.outputs);
+        if !self.outputs.is_empty() {
+            outputs.append(&mut self.outputs);
+        }
     }
 
     pub(super) fn take_notices(&mut self) -> Vec<Notice> {

@@ -11,6 +11,7 @@ use crate::wire::Message;
 
 impl Raft {
     /// Ends a step: sends the messages that are due, and returns the write to persist.
+    #[inline]
     pub(crate) fn flush(&mut self) -> Option<Write> {
         if let Role::Leader(leader) = &mut self.role {
             leader.advance_membership_change(&mut self.core);

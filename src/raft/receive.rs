@@ -75,13 +75,14 @@ impl Raft {
             }
             ReadIndexReply { read, index, .. } => self.notify(ReadAnswered { read, index }),
             InstallSnapshot { snapshot, chunk, bytes, .. } => {
-                self.follow(from, |core| core.on_install_snapshot(from, snapshot, chunk, &bytes));
+                self.follow(from, |core| core.on_install_snapshot(from, *snapshot, chunk, &bytes));
             }
             InstallSnapshotReply { snapshot: id, chunks, .. } => {
                 self.lead(from, |it, core| it.on_install_snapshot_reply(core, from, id, chunks));
             }
             TimeoutNow { .. } => self.on_timeout_now(from),
             Join { joiner, role, metadata, capabilities } => {
+                let joiner = *joiner;
                 self.on_join(from, Applicant { joiner, role, metadata, capabilities, hello: 0 });
             }
             JoinRefused { reason } => self.core.on_join_refused(from, reason),

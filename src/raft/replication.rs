@@ -2,6 +2,7 @@
 //! acknowledge them.
 
 use super::outbox::DeferredAcknowledgement;
+use super::progress::Progress;
 use super::roles::Leader;
 use super::state::{Core, Raft, Role};
 use crate::interface::{DropReason, Event, ProtocolViolation};
@@ -60,8 +61,8 @@ impl Leader {
     /// are not in the log.
     fn send_entries(&mut self, core: &mut Core, to: Identity) {
         let (last, start) = (core.log.last().index, core.log.start().index);
+        let Some(progress) = self.progress.get_mut(&to.peer) else { return };
         loop {
-            let Some(progress) = self.progress.get_mut(&to.peer) else { return };
             let next = progress.next_index();
             if next > last {
                 progress.on_all_sent();
@@ -74,10 +75,10 @@ impl Leader {
             let limits = (core.config.max_inflight_messages, core.config.max_inflight_bytes);
             let window = progress.free_window(next <= last, limits.0, limits.1);
             let run = window.map(|window| {
-                core.log.slice_after(next.previous(), core.config.max_message_bytes.min(window))
+                core.log.share_after(next.previous(), core.config.max_message_bytes.min(window))
             });
             let Some(run) = run.filter(|run| progress.fits(run.size(), limits.1)) else {
-                return self.send_commit(core, to);
+                return Self::send_commit(core, progress, to);
             };
             progress.on_sent(run.last().index, run.size(), self.round);
             progress.sent_commit = core.commit_index;
@@ -88,9 +89,8 @@ impl Leader {
     }
 
     /// Sends the commit index to a follower if it has advanced since the last message.
-    fn send_commit(&mut self, core: &mut Core, to: Identity) {
+    fn send_commit(core: &mut Core, progress: &mut Progress, to: Identity) {
         let (term, commit) = (core.hard.term, core.commit_index);
-        let Some(progress) = self.progress.get_mut(&to.peer) else { return };
         if progress.sent_commit < commit {
             progress.sent_commit = commit;
             core.send_in_group(to, Message::Commit { term, commit });
@@ -184,7 +184,8 @@ impl Core {
     /// A leader never rewrites its log (Raft Figure 3), so entries that matched it once in this
     /// term still match it.
     fn impossible_entries(&self, run: &LogSlice) -> Option<ProtocolViolation> {
-        let of_other_group = run.entries().iter().any(|entry| match &entry.payload {
+        // Only the first entry of the log founds a group.
+        let of_other_group = run.entries().first().is_some_and(|entry| match &entry.payload {
             Payload::Founding(founding) => Some(founding.group) != self.hard.group,
             Payload::Noop | Payload::Command(_) | Payload::Members(_) | Payload::Time(_) => false,
         });
@@ -212,7 +213,7 @@ impl Core {
 
     /// Raft Figure 2, `AppendEntries` 3 and 4: removes conflicting entries and appends new ones.
     fn store_entries(&mut self, run: LogSlice) {
-        let spliced = self.log.splice(run);
+        let spliced = self.log.splice(run.clone());
         if let Some(kept) = spliced.kept {
             let commit = self.commit_index;
             assert!(kept >= commit, "cannot truncate after {kept}: committed up to {commit}");
@@ -222,11 +223,12 @@ impl Core {
         }
         let Some(Added { previous, count, bytes }) = spliced.added else { return };
         self.counters.entries_appended += count;
-        if self.log.after(previous).any(|entry| matches!(entry.payload, Payload::Time(_))) {
+        let added = || run.entries().iter().skip_while(|entry| entry.id.index <= previous);
+        if added().any(|entry| matches!(entry.payload, Payload::Time(_))) {
             self.restart_clock();
         }
         let rolled_back = spliced.kept.is_some_and(|kept| self.configurations.on_truncate(kept));
-        if self.configurations.on_append(self.log.after(previous)) || rolled_back {
+        if self.configurations.on_append(added()) || rolled_back {
             self.on_members_changed();
         }
         self.outbox.append(previous, self.log.last().index, bytes);

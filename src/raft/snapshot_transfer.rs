@@ -30,7 +30,10 @@ impl Leader {
         while let Some((snapshot, chunk, bytes)) = progress.next_chunk(round, limits.0, limits.1) {
             progress.last_sent_at = core.clock.now;
             core.counters.snapshot_chunks_sent += 1;
-            core.send_in_group(to, Message::InstallSnapshot { term, snapshot, chunk, bytes });
+            core.send_in_group(
+                to,
+                Message::InstallSnapshot { term, snapshot: snapshot.into(), chunk, bytes },
+            );
         }
     }
 

@@ -130,19 +130,13 @@ impl Core {
     /// Asserts the invariants that one node can check alone. The simulator's checkers cover those
     /// that involve several nodes.
     pub(super) fn check_invariants(&self) {
-        let (commit, durable, last) = (self.commit_index, self.durable(), self.log.last());
-        assert!(commit <= last.index, "commit index {commit} is after the last entry {last}");
-        assert!(durable <= last.index, "durable index {durable} is after the last entry {last}");
-        assert!(last.term <= self.hard.term, "last entry {last} is after {}", self.hard.term);
-        let (start, snapshot) = (self.log.start(), self.snapshot_last());
-        assert!(
-            start.index <= snapshot.index && snapshot.index <= commit,
-            "expected log start {start} <= snapshot {snapshot} <= commit index {commit}"
-        );
-        assert!(
-            self.hard.group.is_some() || last.index.get() == 0,
-            "the log has entries up to {last}, but the node has no group"
-        );
+        let (commit, last, snapshot) = (self.commit_index, self.log.last(), self.snapshot_last());
+        assert!(commit <= last.index, "the commit index is after the last entry");
+        assert!(self.durable() <= last.index, "the durable index is after the last entry");
+        assert!(last.term <= self.hard.term, "the last entry is of a later term");
+        assert!(self.log.start().index <= snapshot.index, "the log starts after the snapshot");
+        assert!(snapshot.index <= commit, "the snapshot is not committed");
+        assert!(self.hard.group.is_some() || last.index.get() == 0, "a log without a group");
     }
 }
 

@@ -39,6 +39,7 @@ impl Raft {
     }
 
     /// Returns the time at which the next timer expires.
+    #[inline]
     pub(crate) fn next_tick(&self) -> u64 {
         if self.core.is_muted() {
             return u64::MAX;

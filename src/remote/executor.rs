@@ -26,7 +26,7 @@ use crate::commands::{
 use crate::config::Config;
 use crate::interface::{Event, Output};
 use crate::raft::Raft;
-use crate::replica::ReplicatedState;
+use crate::replica::{ReplicatedState, StateMachine};
 use crate::tables::CollectionRef;
 use crate::types::{Bytes, Index, Name, RemoteCallId, Term};
 use crate::wire::Proposal;
@@ -111,19 +111,35 @@ impl RemoteExecutor {
 
     /// Makes the calls and proposes the outcomes that are due, within the step's budget. `may_call`
     /// is false while this node is halted.
+    #[inline(always)]
     pub(crate) fn advance(
         &mut self,
         raft: &mut Raft,
-        (store, applied): (&ReplicatedState, Index),
+        state: &StateMachine,
         calls: &mut Calls,
-        (now, may_call): (u64, bool),
+        now: u64,
     ) {
+        let (store, applied, may_call) = (state.store(), state.applied(), !state.is_halted());
         let leads = raft.leadership().filter(|(_, first)| may_call && applied >= *first);
         let term = leads.map(|(term, _)| term);
         if self.term != term {
             self.reset(term);
         }
-        let Some(term) = term else { return };
+        if let Some(term) = term
+            && self.has_work_left(store, now)
+        {
+            self.execute_due(raft, term, store, calls, now);
+        }
+    }
+
+    fn execute_due(
+        &mut self,
+        raft: &mut Raft,
+        term: Term,
+        store: &ReplicatedState,
+        calls: &mut Calls,
+        now: u64,
+    ) {
         self.scan_queues(store, now);
         let mut budget = self.limits.step_bytes;
         while budget > 0
@@ -192,12 +208,16 @@ impl RemoteExecutor {
     }
 
     /// Returns whether another step would make progress.
+    #[inline(always)]
     pub(crate) fn has_work_left(&self, store: &ReplicatedState, now: u64) -> bool {
-        self.term.is_some() && store.next_queued(self.scanned).is_some()
+        self.term.is_some()
+            && store.queued_operations() > 0
+            && store.next_queued(self.scanned).is_some()
             || self.next_to_propose(now).is_some()
             || self.next_to_call(now).is_some()
     }
 
+    #[inline]
     pub(crate) fn next_alarm(&self) -> u64 {
         let call = self.to_call.first().filter(|_| self.has_free_call());
         let alarms = call.into_iter().chain(self.to_propose.first());
@@ -205,8 +225,11 @@ impl RemoteExecutor {
     }
 
     /// Moves the outputs to `outputs`.
+    #[inline]
     pub(crate) fn take_outputs(&mut self, outputs: &mut Vec<Output>) {
-        outputs.append(&mut self.outputs);
+        if !self.outputs.is_empty() {
+            outputs.append(&mut self.outputs);
+        }
     }
 
     /// Returns the number of calls without a result.
@@ -259,11 +282,13 @@ impl RemoteExecutor {
         self.len() < self.limits.calls
     }
 
+    #[inline]
     fn next_to_call(&self, now: u64) -> Option<Index> {
         let due = self.to_call.first().filter(|(at, _)| *at <= now && self.has_free_call());
         due.map(|(_, operation)| *operation)
     }
 
+    #[inline]
     fn next_to_propose(&self, now: u64) -> Option<Index> {
         let due = self.to_propose.first().filter(|(at, _)| *at <= now);
         due.map(|(_, operation)| *operation)

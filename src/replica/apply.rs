@@ -18,8 +18,8 @@ use crate::collections::record::state as record;
 use crate::collections::remote_map::state as remote_map;
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, Command, Contents,
-    JobsCommand, LeaseCommand, LockCommand, Operation, PrefixCommand, ProcessCommand, Refusal,
-    RemoteCommand, RemoteOutcome,
+    JobsCommand, LeaseCommand, LockCommand, MapCommand, Operation, PrefixCommand, ProcessCommand,
+    Refusal, RemoteCommand, RemoteOutcome,
 };
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
@@ -34,47 +34,43 @@ pub(super) struct Executor<'a> {
     pub(super) shapes: &'a [(Name, Shape)],
 }
 
-/// The result of an operation that was not refused.
-enum OperationResult {
-    Answered(Answer),
-    /// The operation was added to the queue of a remote map.
-    Queued,
-}
-
 impl ReplicatedState {
     /// Applies a committed command, and adds its result to an empty one.
+    #[inline(always)]
     pub(crate) fn apply(&mut self, index: Index, command: &Command, applied: &mut Applied) {
-        applied.expired = self.sessions.expire(index);
-        let id = |session: &_, sequence: &_, answered_below: &_| CommandId {
-            session: *session,
-            sequence: *sequence,
-            answered_below: *answered_below,
-        };
-        let effect = match command {
+        if self.sessions.may_expire(index) {
+            applied.expired = self.sessions.expire(index);
+        }
+        match command {
             Command::OpenSession { owner } => {
-                match self.sessions.open_for_node(index, *owner, &mut applied.expired) {
-                    OpenResult::Opened(session) => Effect::Opened { owner: *owner, session },
-                    OpenResult::Superseded => Effect::Superseded { owner: *owner },
-                }
+                applied.effect =
+                    Some(match self.sessions.open_for_node(index, *owner, &mut applied.expired) {
+                        OpenResult::Opened(session) => Effect::Opened { owner: *owner, session },
+                        OpenResult::Superseded => Effect::Superseded { owner: *owner },
+                    });
             }
-            Command::Execute { session, sequence, answered_below, operation } => {
-                let id = id(session, sequence, answered_below);
-                Executor { store: self, index, applied, shapes: &[] }.execute_once(id, operation)
-            }
-            Command::ExecuteWithShapes { session, sequence, answered_below, operation, shapes } => {
-                let id = id(session, sequence, answered_below);
-                Executor { store: self, index, applied, shapes }.execute_once(id, operation)
+            &Command::Execute { session, sequence, answered_below, ref operation }
+            | &Command::ExecuteWithShapes {
+                session,
+                sequence,
+                answered_below,
+                ref operation,
+                ..
+            } => {
+                let id = CommandId { session, sequence, answered_below };
+                let shapes = if let Command::ExecuteWithShapes { shapes, .. } = command {
+                    &shapes[..]
+                } else {
+                    &[]
+                };
+                Executor { store: self, index, applied, shapes }.execute_once(id, operation);
             }
             Command::CompleteRemote { name, operation, outcome } => {
                 let mut executor = Executor { store: self, index, applied, shapes: &[] };
-                executor.complete_remote(name, *operation, outcome)
+                applied.effect = Some(executor.complete_remote(name, *operation, outcome));
             }
-            Command::EndOwners(owners) => {
-                applied.changes = self.end_owners(index, owners);
-                return;
-            }
-        };
-        applied.effect = Some(effect);
+            Command::EndOwners(owners) => applied.changes = self.end_owners(index, owners),
+        }
     }
 
     /// Applies a change of the group's members, which removes the subscriptions of those that left.
@@ -104,41 +100,36 @@ impl ReplicatedState {
 
 impl Executor<'_> {
     /// Executes a session command, unless it was executed before.
-    fn execute_once(&mut self, id: CommandId, operation: &Operation) -> Effect {
-        match self.store.sessions.begin_command(self.index, id) {
-            CommandCheck::Execute => self.execute(id, operation),
+    fn execute_once(&mut self, id: CommandId, operation: &Operation) {
+        self.applied.effect = Some(match self.store.sessions.begin_command(self.index, id) {
+            CommandCheck::Execute => return self.execute(id, operation),
             CommandCheck::Reply { outcome, duplicate } => {
                 Effect::Executed { command: id, outcome, duplicate }
             }
             CommandCheck::Queued(operation) => {
                 Effect::Queued { command: id, operation, duplicate: true }
             }
-        }
+        });
     }
 
     /// Executes a session command and stores the reply.
-    fn execute(&mut self, id: CommandId, operation: &Operation) -> Effect {
+    fn execute(&mut self, id: CommandId, operation: &Operation) {
         let index = self.index;
-        let executed = |outcome| Effect::Executed { command: id, outcome, duplicate: false };
-        let (result, effect) = match self.run(id, operation) {
-            Ok(OperationResult::Answered(mut answer)) => {
-                answer.detach();
-                let effect = executed(Outcome::Done { index, answer: answer.clone() });
-                (StoredResult::Answer(answer), effect)
-            }
-            Ok(OperationResult::Queued) => {
-                let effect = Effect::Queued { command: id, operation: index, duplicate: false };
-                (StoredResult::Queued, effect)
-            }
-            Err(reason) => {
-                (StoredResult::Refused(reason), executed(Outcome::Refused { index, reason }))
-            }
-        };
+        let mut result = self.run(id, operation);
+        if let StoredResult::Answer(answer) = &mut result {
+            answer.detach();
+        }
+        if self.applied.only_session.is_none_or(|session| session == id.session) {
+            self.applied.effect = Some(match result.outcome(index) {
+                Some(outcome) => Effect::Executed { command: id, outcome, duplicate: false },
+                None => Effect::Queued { command: id, operation: index, duplicate: false },
+            });
+        }
         self.store.sessions.store_reply(id, index, result);
-        effect
     }
 
     /// Completes an operation on a remote map, if it is the first of its queue.
+    #[inline(never)]
     fn complete_remote(
         &mut self,
         name: &Name,
@@ -161,26 +152,32 @@ impl Executor<'_> {
         Effect::Completed { operation, outcome: Outcome::Done { index: operation, answer } }
     }
 
-    fn run(&mut self, id: CommandId, operation: &Operation) -> Result<OperationResult, Refusal> {
-        Ok(OperationResult::Answered(match operation {
+    fn run(&mut self, id: CommandId, operation: &Operation) -> StoredResult {
+        let result = match operation {
             Operation::OpenSession => {
                 let expired = &mut self.applied.expired;
-                Answer(AnswerData::Session(self.store.sessions.open(self.index, None, expired)))
+                Ok(Answer(AnswerData::Session(self.store.sessions.open(self.index, None, expired))))
             }
             Operation::Submit(payload) => {
                 self.applied.message = Some(payload.clone());
-                Answer(AnswerData::Index(self.index))
+                Ok(Answer(AnswerData::Index(self.index)))
             }
             Operation::Collection { name, command: CollectionCommand::RemoteMap(command) } => {
-                self.enqueue(name, id, command)?;
-                return Ok(OperationResult::Queued);
+                match self.enqueue(name, id, command) {
+                    Ok(()) => return StoredResult::Queued,
+                    Err(reason) => Err(reason),
+                }
             }
-            Operation::Collection { name, command } => self.edit_collection(name, command)?,
-            Operation::Transaction(transaction) => Answer(self.run_transaction(transaction)?),
-            Operation::Process { process, command } => {
-                self.edit_process(process.ok_or(Refusal::NotAMember)?, *command)
+            Operation::Collection { name, command: CollectionCommand::Map(command) } => {
+                self.edit_map(name, command)
             }
-        }))
+            Operation::Collection { name, command } => self.edit_collection(name, command),
+            Operation::Transaction(transaction) => self.run_transaction(transaction).map(Answer),
+            Operation::Process { process, command } => process
+                .map(|process| self.edit_process(process, *command))
+                .ok_or(Refusal::NotAMember),
+        };
+        result.map_or_else(StoredResult::Refused, StoredResult::Answer)
     }
 
     fn edit_process(&mut self, process: Identity, command: ProcessCommand) -> Answer {
@@ -203,9 +200,7 @@ impl Executor<'_> {
     ) -> Result<Answer, Refusal> {
         self.check_owner(command)?;
         match command {
-            CollectionCommand::Map(command) => {
-                self.edit(name, CollectionKind::Map, |map| map::apply(map, command, None))
-            }
+            CollectionCommand::Map(command) => self.edit_map(name, command),
             CollectionCommand::ExpiringMap { expiry, command } => {
                 let expiry = Some(*expiry);
                 self.edit(name, CollectionKind::Map, |map| map::apply(map, command, expiry))
@@ -265,6 +260,11 @@ impl Executor<'_> {
             }
             Some(_) | None => Ok(()),
         }
+    }
+
+    #[inline(always)]
+    fn edit_map(&mut self, name: &Name, command: &MapCommand) -> Result<Answer, Refusal> {
+        self.edit(name, CollectionKind::Map, |map| map::apply(map, command, None))
     }
 
     fn edit_prefix(&mut self, name: &Name, command: &PrefixCommand) -> Result<Answer, Refusal> {
@@ -338,6 +338,7 @@ impl Executor<'_> {
     }
 
     /// Changes a collection, which is created if it does not exist.
+    #[inline(always)]
     pub(super) fn edit<R>(
         &mut self,
         name: &Name,
@@ -368,7 +369,7 @@ impl Executor<'_> {
         self.edit(name, CollectionKind::RemoteMap, |map| {
             remote_map::enqueue(map, id, command, limits)
         })??;
-        self.store.queued.insert(self.index, name.detached());
+        self.store.queued.insert(self.index, name.clone());
         Ok(())
     }
 

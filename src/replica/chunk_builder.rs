@@ -183,7 +183,7 @@ mod tests {
     fn memory(store: &ReplicatedState) -> Vec<Arc<[u8]>> {
         let all = store.collections().filter_map(|(name, ..)| store.collection(name.as_str()));
         let slots = all.flat_map(CollectionRef::slots);
-        slots.map(|slot| slot.value.memory().expect("not empty").0.clone()).collect()
+        slots.map(|slot| slot.value.memory().clone()).collect()
     }
 
     fn is_in(memory: &Arc<[u8]>, chunks: &[Bytes]) -> bool {

@@ -26,6 +26,7 @@ impl Sessions {
     ///
     /// The window is checked by the numbers in the command alone, so that all copies of a command
     /// are refused alike, whatever the state of the session.
+    #[inline(always)]
     pub(super) fn begin_command(&mut self, index: Index, command: CommandId) -> CommandCheck {
         let CommandId { session, sequence, answered_below } = command;
         let window = self.limits.window;
@@ -41,6 +42,9 @@ impl Sessions {
         };
         session.last_used = used;
         session.drop_below(answered_below);
+        if sequence >= session.end() {
+            return CommandCheck::Execute;
+        }
         match session.queued_operation(sequence) {
             Some(operation) => CommandCheck::Queued(operation),
             None => match session.outcome(sequence) {
@@ -61,6 +65,18 @@ impl Sessions {
     }
 }
 
+impl StoredResult {
+    /// Returns the outcome of the command at `index`, unless it is queued.
+    #[inline]
+    pub(super) fn outcome(&self, index: Index) -> Option<Outcome> {
+        match self {
+            Self::Answer(answer) => Some(Outcome::Done { index, answer: answer.clone() }),
+            Self::Refused(reason) => Some(Outcome::Refused { index, reason: *reason }),
+            Self::Queued => None,
+        }
+    }
+}
+
 impl Session {
     /// Returns the outcome of a command, if it was executed and its result is known.
     fn outcome(&self, sequence: Sequence) -> Option<Outcome> {
@@ -71,12 +87,7 @@ impl Session {
         let Executed::Replied(StoredReply { index, result, .. }) = self.get(sequence)? else {
             return Some(unavailable);
         };
-        let index = *index;
-        match result {
-            StoredResult::Answer(answer) => Some(Outcome::Done { index, answer: answer.clone() }),
-            StoredResult::Refused(reason) => Some(Outcome::Refused { index, reason: *reason }),
-            StoredResult::Queued => None,
-        }
+        result.outcome(*index)
     }
 
     /// Returns the operation that a command has queued, if it has not completed.

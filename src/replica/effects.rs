@@ -9,6 +9,9 @@ use crate::types::{Bytes, Digest, Element, Identity, Index, SessionId};
 /// The result of applying a log entry.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Applied {
+    /// Set by the caller if it needs only the results of this session. The first execution of other
+    /// commands then leaves `effect` empty.
+    pub(crate) only_session: Option<SessionId>,
     pub(crate) effect: Option<Effect>,
     /// In the order in which they were made.
     pub(crate) changes: Vec<Change>,
@@ -44,8 +47,9 @@ pub(crate) enum Effect {
 
 impl Applied {
     /// Removes the result of the previous entry.
+    #[inline]
     pub(super) fn clear(&mut self) {
-        let Self { effect, changes, message, expired, unreadable, indexed } = self;
+        let Self { only_session: _, effect, changes, message, expired, unreadable, indexed } = self;
         *effect = None;
         changes.clear();
         *message = None;
@@ -57,6 +61,7 @@ impl Applied {
 
 impl Effect {
     /// Returns whether the command was applied before.
+    #[inline]
     pub(crate) fn is_duplicate(&self) -> bool {
         match self {
             Self::Executed { duplicate, .. } | Self::Queued { duplicate, .. } => *duplicate,

@@ -103,6 +103,7 @@ impl Session {
     }
 
     /// Drops the replies below `bound`, which the client has received.
+    #[inline]
     pub(super) fn drop_below(&mut self, bound: Sequence) {
         while self.answered_below < bound {
             let Some(executed) = self.executed.pop_front() else {
@@ -117,6 +118,7 @@ impl Session {
 
     /// Stores a reply, then drops the replies with the lowest numbers until at most `max_bytes` are
     /// left. The number must be in the window of the session.
+    #[inline(always)]
     pub(super) fn store(&mut self, sequence: Sequence, reply: StoredReply, max_bytes: u64) {
         self.reply_bytes += reply.size();
         let position = self.set(sequence, Executed::Replied(reply));
@@ -124,31 +126,30 @@ impl Session {
         while self.reply_bytes > max_bytes {
             let lowest = Sequence::new(self.answered_below.get() + self.first_reply as u64);
             if matches!(self.get(lowest), Some(Executed::Replied(_))) {
-                self.set(lowest, Executed::Forgotten);
+                self.store_forgotten(lowest);
             }
             self.first_reply += 1;
         }
     }
 
     /// Records that a command was executed, and that its reply was dropped.
+    #[cold]
     pub(super) fn store_forgotten(&mut self, sequence: Sequence) {
         self.set(sequence, Executed::Forgotten);
     }
 
     /// Replaces what is stored about a command. Returns its position.
+    #[inline(always)]
     fn set(&mut self, sequence: Sequence, executed: Executed) -> usize {
         let position = usize::try_from(sequence.get() - self.answered_below.get())
             .expect("a window fits into memory");
         // Mostly, the number follows the last one.
-        while self.executed.len() < position {
-            self.executed.push_back(None);
-        }
-        match self.executed.get_mut(position) {
-            Some(place) => {
-                let before = place.replace(executed);
-                self.on_removed(before.as_ref());
-            }
-            None => self.executed.push_back(Some(executed)),
+        if position == self.executed.len() {
+            self.executed.push_back(Some(executed));
+        } else {
+            self.executed.resize(self.executed.len().max(position + 1), None);
+            let before = self.executed[position].replace(executed);
+            self.on_removed(before.as_ref());
         }
         self.commands += 1;
         position
@@ -171,6 +172,7 @@ impl Session {
 }
 
 impl StoredReply {
+    #[inline(always)]
     pub(super) fn new(index: Index, result: StoredResult) -> Self {
         let size = match &result {
             StoredResult::Answer(answer) => answer.size(),

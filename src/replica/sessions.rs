@@ -105,17 +105,24 @@ impl Sessions {
     /// An entry uses one session and may open another, so each entry lets at most two sessions
     /// expire.
     pub(super) fn expire(&mut self, index: Index) -> Vec<SessionId> {
-        let index = self.without_time_entries(index);
         let mut dropped = Vec::new();
-        while let Some(&(used, _)) = self.by_last_use.first()
-            && index.since(used) > self.limits.lifetime_entries
+        while self.may_expire(index)
             && let Some((last_used, oldest)) = self.unused_for_longest()
-            && index.since(last_used) > self.limits.lifetime_entries
+            && self.without_time_entries(index).since(last_used) > self.limits.lifetime_entries
         {
             self.close(oldest);
             dropped.push(oldest);
         }
         dropped
+    }
+
+    /// Returns false if no session expires at `index`.
+    #[inline]
+    pub(super) fn may_expire(&self, index: Index) -> bool {
+        let index = self.without_time_entries(index);
+        self.by_last_use
+            .first()
+            .is_some_and(|(used, _)| index.since(*used) > self.limits.lifetime_entries)
     }
 
     /// Returns the session that is unused for longest, and when it was used.
@@ -183,6 +190,7 @@ impl Sessions {
     }
 
     /// Returns an open session, to change it.
+    #[inline(always)]
     pub(super) fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
         let session = self.open.get_mut(&id)?;
         if let Some(frozen) = &mut self.frozen {
@@ -199,6 +207,7 @@ impl Sessions {
 
     /// Stores the reply to a command, unless its session is closed: opening a session may evict the
     /// session that executes the command.
+    #[inline(always)]
     pub(super) fn store_reply(&mut self, command: CommandId, index: Index, result: StoredResult) {
         let max_bytes = self.limits.max_reply_bytes;
         if let Some(session) = self.get_mut(command.session) {
@@ -215,6 +224,7 @@ impl Sessions {
 
     /// Frees replies of closed sessions, reducing `budget` by their weight. Returns whether any are
     /// left.
+    #[inline]
     pub(super) fn free_closed(&mut self, budget: &mut u64) -> bool {
         while *budget > 0
             && let Some(session) = self.closed.last_mut()
@@ -333,6 +343,7 @@ impl Sessions {
 
 impl Frozen {
     /// Saves a session before its first change.
+    #[cold]
     fn preserve(&mut self, id: SessionId, session: &Session) {
         if (self.next..self.end).contains(&id) && !self.changed.contains_key(&id) {
             self.changed.insert(id, session.clone());

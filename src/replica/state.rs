@@ -78,6 +78,7 @@ impl ReplicatedState {
     }
 
     /// Returns whether a process run owns entries.
+    #[inline]
     pub(crate) fn is_owner(&self, process: Identity) -> bool {
         self.collections.owners().contains(process.into())
     }
@@ -156,6 +157,7 @@ impl ReplicatedState {
     }
 
     /// Returns the time until the next deadline has passed. 0 if entries remain to be removed.
+    #[inline]
     pub(crate) fn time_to_deadline(&self) -> Option<u64> {
         if !self.ended.is_empty() {
             return Some(0);

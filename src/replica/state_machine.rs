@@ -43,6 +43,8 @@ pub(crate) struct StateMachine {
     /// [`take_completed_operations`](Self::take_completed_operations).
     completed: Vec<Index>,
     duplicates: u64,
+    /// The last command, whose memory is reused.
+    command: Command,
 }
 
 #[derive(Debug)]
@@ -105,6 +107,7 @@ impl StateMachine {
             has_discarded: false,
             completed: Vec::new(),
             duplicates: 0,
+            command: Command::NOTHING,
         }
     }
 
@@ -159,6 +162,7 @@ impl StateMachine {
     }
 
     /// Returns whether another step would continue a task.
+    #[inline]
     pub(crate) fn has_work_left(&self, committed: Index) -> bool {
         let applies = !self.halted && self.applied.index < committed;
         let loads = self.loading.is_some() || self.comparing.is_some();
@@ -260,6 +264,7 @@ impl StateMachine {
     }
 
     /// Returns whether the next committed entry can be applied now.
+    #[inline]
     pub(crate) fn can_apply(&self) -> bool {
         !self.halted && self.loading.is_none() && self.comparing.is_none()
     }
@@ -268,12 +273,13 @@ impl StateMachine {
     ///
     /// # Errors
     /// The version that the entry requires, if this node does not support it. The node then halts.
+    #[inline(always)]
     pub(crate) fn apply(
         &mut self,
         entry: &Entry,
         applied: &mut Applied,
     ) -> Result<(), GroupVersion> {
-        let index = entry.id().index;
+        let (index, size) = (entry.id().index, entry.size());
         applied.clear();
         match &entry.payload {
             Payload::Noop => applied.expired = self.store.advance(index),
@@ -292,24 +298,29 @@ impl StateMachine {
                 self.store.set_lock_timeout(founding.lock_timeout);
                 self.store.set_members(index, founding.configuration.clone());
             }
-            Payload::Command(bytes) => match Command::decode(bytes, self.limits.versions.format) {
-                Ok(command) => self.store.apply(index, &command, applied),
-                Err(CommandError::TooNew(version)) => {
-                    self.halted = true;
-                    return Err(GroupVersion::Format(version));
+            Payload::Command(bytes) => {
+                match self.command.decode_from(bytes, self.limits.versions.format) {
+                    Ok(()) => self.store.apply(index, &self.command, applied),
+                    Err(CommandError::TooNew(version)) => {
+                        self.halted = true;
+                        return Err(GroupVersion::Format(version));
+                    }
+                    Err(CommandError::Unreadable) => {
+                        applied.expired = self.store.advance(index);
+                        applied.unreadable = true;
+                    }
                 }
-                Err(CommandError::Unreadable) => {
-                    applied.expired = self.store.advance(index);
-                    applied.unreadable = true;
-                }
-            },
+            }
         }
         (self.applied, self.digest) = (entry.id(), None);
-        self.uncovered = (self.uncovered.0 + 1, self.uncovered.1 + entry.size());
+        self.uncovered = (self.uncovered.0 + 1, self.uncovered.1 + size);
         if let Some(Effect::Completed { operation, .. }) = &applied.effect {
             self.completed.push(*operation);
         }
         self.duplicates += u64::from(applied.effect.as_ref().is_some_and(Effect::is_duplicate));
+        if size > LARGEST_KEPT_COMMAND {
+            self.command = Command::NOTHING;
+        }
         self.begin_snapshot_if_due();
         Ok(())
     }
@@ -318,6 +329,7 @@ impl StateMachine {
     ///
     /// They must also be as large as that snapshot. So writing snapshots costs no more than writing
     /// the log, however large the state is.
+    #[inline(always)]
     fn begin_snapshot_if_due(&mut self) {
         let (entries, bytes) = self.uncovered;
         let is_long = entries >= self.limits.log_entries || bytes >= self.limits.log_bytes;
@@ -358,6 +370,9 @@ impl StateMachine {
         }
     }
 }
+
+/// The size above which a command is freed as soon as it is applied.
+const LARGEST_KEPT_COMMAND: u64 = 4096;
 
 /// The cost of loading a byte, relative to applying or writing one.
 const LOADING_COST: u64 = 4;

@@ -3,47 +3,59 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::pending::{PendingKind, RequestKey};
+use super::pending::{PendingCommand, PendingKind, RequestKey};
 use super::table::{OwnSession, Requests};
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::replica::{Effect, ReplicatedState};
-use crate::types::{EntryId, Index, List};
+use crate::types::{EntryId, Index, SessionId};
 
 impl Requests {
     /// Handles an applied entry. `effect` is that of its command, if it has one. If only this node can
     /// have proposed the command, returns when it did so first.
-    pub(crate) fn on_applied(&mut self, entry: EntryId, effect: Option<&Effect>) -> Option<u64> {
+    #[inline]
+    pub(crate) fn on_applied(
+        &mut self,
+        entry: EntryId,
+        effect: &mut Option<Effect>,
+    ) -> Option<u64> {
         self.remove_replaced(entry);
-        match effect {
-            Some(Effect::Opened { owner, session }) if *owner == self.me => {
-                self.on_session_opened(*session);
+        effect.as_ref()?;
+        match effect.take()? {
+            Effect::Opened { owner, session } if owner == self.me => {
+                self.on_session_opened(session)
             }
-            Some(Effect::Executed { command: command_id, outcome, .. }) => {
-                return self.on_executed(*command_id, outcome);
+            Effect::Executed { command, outcome, .. } => return self.on_executed(command, outcome),
+            Effect::Queued { command, operation, .. } => self.on_queued(command, operation),
+            Effect::Completed { operation, outcome } => {
+                self.on_remote_operation_completed(operation, &outcome);
             }
-            Some(Effect::Queued { command: command_id, operation, .. }) => {
-                self.on_queued(*command_id, *operation)
-            }
-            Some(Effect::Completed { operation, outcome }) => {
-                self.on_remote_operation_completed(*operation, outcome);
-            }
-            Some(
-                Effect::Opened { .. }
-                | Effect::Superseded { .. }
-                | Effect::CompletionIgnored { .. },
-            )
-            | None => {}
+            Effect::Opened { .. }
+            | Effect::Superseded { .. }
+            | Effect::CompletionIgnored { .. } => {}
         }
         None
     }
 
+    /// Returns the session of this node, unless a request waits for a command in another one. No open
+    /// session has the id 0.
+    #[inline]
+    pub(crate) fn only_session(&self) -> Option<SessionId> {
+        self.by_command.is_empty().then_some(match self.session {
+            OwnSession::Open { id, .. } => id,
+            OwnSession::Closed | OwnSession::Opening { .. } => SessionId::new(Index::ZERO),
+        })
+    }
+
     /// Answers the reads that waited for an index up to `applied`.
+    #[inline]
     pub(crate) fn serve_reads(&mut self, applied: Index, store: &ReplicatedState) {
-        while let Some((index, key)) = self.reads.first_key() {
-            if index > applied {
-                break;
-            }
-            self.reads.pop_first();
+        if !self.reads.is_empty() {
+            self.serve_due_reads(applied, store);
+        }
+    }
+
+    fn serve_due_reads(&mut self, applied: Index, store: &ReplicatedState) {
+        while let Some((index, key)) = self.reads.pop_first_if(|(index, _)| *index <= applied) {
             match self.pending.get(&key).map(|pending| &pending.kind) {
                 Some(PendingKind::Read(read)) => {
                     let outcome = match self.guarded(|| store.query_types(&read.query, read.types))
@@ -65,9 +77,7 @@ impl Requests {
     /// their commands are taken from the sessions in it.
     pub(crate) fn on_restored(&mut self, index: Index, store: &ReplicatedState) {
         self.applied = index;
-        while self.appended.first_key().is_some_and(|(appended, _)| appended <= index) {
-            self.appended.pop_first();
-        }
+        while self.appended.pop_first_if(|(appended, _)| *appended <= index).is_some() {}
         self.restore_own_session(index, store);
         let commands: Vec<(RequestKey, CommandId)> = self
             .pending
@@ -98,29 +108,42 @@ impl Requests {
         self.finish_without_result(store);
     }
 
-    fn on_executed(&mut self, command: CommandId, outcome: &Outcome) -> Option<u64> {
-        if self.pending.is_empty() {
-            return None;
-        }
-        let mut proposed_at = None;
-        for key in self.keys_of(command) {
-            // A command outside its session's window is refused and does not use up its number. The
-            // application may reuse the number while a restarted node still has to apply the first
-            // command. A refusal therefore completes only a request whose id is equal in all parts.
-            let is_refused = matches!(outcome, Outcome::Refused { .. });
-            let pending = self.pending.get(&key).and_then(|pending| pending.command());
-            proposed_at = proposed_at.or(pending.and_then(|pending| pending.proposed_at));
-            let expected = pending.and_then(|pending| pending.command_id);
-            if (!is_refused || expected == Some(command)) && !self.has_remote_operation(key) {
-                self.finish(key, outcome.clone());
+    fn on_executed(&mut self, command: CommandId, outcome: Outcome) -> Option<u64> {
+        let own = self.own_key_of(command);
+        if let Some(keys) = self.by_command.get(&(command.session, command.sequence)) {
+            for key in keys.clone() {
+                self.finish_executed(key, command, outcome.clone());
             }
+        }
+        self.finish_executed(own?, command, outcome)
+    }
+
+    /// Ends a request with the outcome of its command. Returns when that was first proposed.
+    #[inline(always)]
+    fn finish_executed(
+        &mut self,
+        key: RequestKey,
+        command: CommandId,
+        outcome: Outcome,
+    ) -> Option<u64> {
+        let PendingCommand { command_id: expected, remote_operation, proposed_at, .. } =
+            *self.pending.get(&key)?.command()?;
+        // A command outside its session's window is refused and does not use up its number. The
+        // application may reuse the number while a restarted node still has to apply the first
+        // command. A refusal therefore completes only a request whose id is equal in all parts.
+        let is_refused = matches!(outcome, Outcome::Refused { .. });
+        // Once a command waits for a remote operation, its other proposals have no meaning: they may
+        // fail because the session was dropped.
+        if (!is_refused || expected == Some(command)) && remote_operation.is_none() {
+            self.finish(key, outcome);
         }
         proposed_at
     }
 
     /// Handles a command that was added to the queue of a remote map.
     fn on_queued(&mut self, command: CommandId, operation: Index) {
-        for key in self.keys_of(command) {
+        let keys = self.by_command.get(&(command.session, command.sequence)).cloned();
+        for key in keys.into_iter().flatten().chain(self.own_key_of(command)) {
             self.wait_for_remote_operation(key, operation);
         }
     }
@@ -162,22 +185,10 @@ impl Requests {
         }
     }
 
-    /// Whether a command waits for a remote operation. Its other proposals then have no meaning:
-    /// they may fail because the session was dropped.
-    fn has_remote_operation(&self, key: RequestKey) -> bool {
-        let command = self.pending.get(&key).and_then(|pending| pending.command());
-        command.is_some_and(|command| command.remote_operation.is_some())
-    }
-
-    /// Returns the requests that wait for a command to be applied.
-    fn keys_of(&self, command: CommandId) -> List<RequestKey> {
-        let CommandId { session, sequence, .. } = command;
-        let mut keys = self.by_command.get(&(session, sequence)).cloned().unwrap_or_default();
-        if let OwnSession::Open { id, unanswered, .. } = &self.session
-            && *id == session
-        {
-            keys.extend(unanswered.get(&sequence).copied());
-        }
-        keys
+    /// Returns the request that waits for a command in the session of this node.
+    #[inline]
+    fn own_key_of(&self, command: CommandId) -> Option<RequestKey> {
+        let OwnSession::Open { id, unanswered, .. } = &self.session else { return None };
+        unanswered.get(&command.sequence).copied().filter(|_| *id == command.session)
     }
 }

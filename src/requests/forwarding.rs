@@ -14,7 +14,17 @@ use crate::wire::Proposal;
 
 impl Requests {
     /// Forwards the requests that are due.
+    #[inline]
     pub(crate) fn forward(&mut self, raft: &mut Raft, store: &ReplicatedState, now: u64) {
+        if !self.due.is_empty()
+            || !self.deferred_publishes.is_empty()
+            || self.send_windows.has_due()
+        {
+            self.forward_due(raft, store, now);
+        }
+    }
+
+    fn forward_due(&mut self, raft: &mut Raft, store: &ReplicatedState, now: u64) {
         if !self.deferred_publishes.is_empty() && self.can_publish(raft) {
             self.due.extend(core::mem::take(&mut self.deferred_publishes));
         }
@@ -23,7 +33,8 @@ impl Requests {
             let mut due = core::mem::take(&mut self.due);
             due.sort_unstable();
             due.dedup();
-            due.drain(..).for_each(|key| self.forward_request(key, raft, store, now));
+            due.iter().for_each(|key| self.forward_request(*key, raft, store, now));
+            due.clear();
             if self.due.is_empty() {
                 self.due = due;
                 break;
@@ -121,6 +132,7 @@ impl Requests {
         }
     }
 
+    #[inline(always)]
     fn propose(&mut self, key: RequestKey, proposal: Proposal, raft: &mut Raft, now: u64) {
         let number = self.next_message();
         match raft.propose(number, proposal) {

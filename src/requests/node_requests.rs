@@ -14,6 +14,7 @@ use crate::types::{Name, RequestId};
 
 impl Requests {
     /// Whether a collection is closed on this node.
+    #[inline]
     pub(crate) fn is_closed(&self, name: &Name) -> bool {
         self.is_stopped || self.closed.contains(name)
     }
@@ -28,7 +29,8 @@ impl Requests {
         if self.is_stopped && !matches!(request, RequestKind::NodeRequest(NodeRequest::Stop)) {
             return Some(NotExecuted::Stopped);
         }
-        let is_closed = self.closed.iter().any(|name| request.uses(name));
+        let is_closed =
+            !self.closed.is_empty() && self.closed.iter().any(|name| request.uses(name));
         is_closed.then_some(NotExecuted::Closed)
     }
 

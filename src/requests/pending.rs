@@ -166,10 +166,12 @@ impl Proposals {
 }
 
 impl Pending {
+    #[inline]
     pub(super) fn command(&self) -> Option<&PendingCommand> {
         if let PendingKind::Command(command) = &self.kind { Some(command) } else { None }
     }
 
+    #[inline]
     pub(super) fn command_mut(&mut self) -> Option<&mut PendingCommand> {
         if let PendingKind::Command(command) = &mut self.kind { Some(command) } else { None }
     }
@@ -252,6 +254,7 @@ impl PendingKind {
         }
     }
 
+    #[inline]
     pub(super) fn waits_for(&self) -> WaitsFor {
         match self {
             Self::Command(command) if command.operation.is_remote() => WaitsFor::ExternalStore,
@@ -262,6 +265,7 @@ impl PendingKind {
     }
 
     /// The size that counts against the limits.
+    #[inline]
     pub(super) fn bytes(&self) -> u64 {
         match self {
             Self::Command(command) => command.bytes,
@@ -272,30 +276,6 @@ impl PendingKind {
                 publish.emitter.len_u64() + publish.content_size()
             }
         }
-    }
-}
-
-impl PendingCommand {
-    /// Creates a command. Without a `command_id` it runs in the session of this node.
-    pub(super) fn new(operation: Operation, command_id: Option<CommandId>) -> Self {
-        Self {
-            bytes: operation.size(),
-            operation,
-            shapes: Vec::new(),
-            command_id,
-            in_own_session: command_id.is_none(),
-            proposals: Proposals::default(),
-            proposed_at: None,
-            remote_operation: None,
-            bulk: None,
-        }
-    }
-
-    /// Creates the first command of a bulk call with more than `limit` items.
-    pub(super) fn bulk(operation: Operation, limit: u64) -> Self {
-        let bytes = operation.size();
-        let (first, bulk) = BulkCall::new(operation, limit);
-        Self { bytes, bulk: Some(bulk), ..Self::new(first, None) }
     }
 }
 

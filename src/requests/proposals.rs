@@ -29,6 +29,7 @@ impl Requests {
     /// Handles a proposal that was appended to a leader's log.
     ///
     /// A leader never removes entries, so another proposal to the same one would only add load.
+    #[inline(always)]
     pub(super) fn on_appended(&mut self, key: RequestKey, id: EntryId, raft: &Raft, now: u64) {
         self.add_proposal(key, Proposed::Appended(id));
         if id.term == raft.term() {
@@ -57,13 +58,10 @@ impl Requests {
 
     /// Removes the proposals that another entry has replaced, now that `entry` is committed and
     /// applied.
+    #[inline]
     pub(super) fn remove_replaced(&mut self, entry: EntryId) {
         self.applied = entry.index;
-        while let Some((index, key)) = self.appended.first_key() {
-            if index > entry.index {
-                break;
-            }
-            self.appended.pop_first();
+        while let Some((_, key)) = self.appended.pop_first_if(|(index, _)| *index <= entry.index) {
             self.remove_appended(key, |id| id.index == entry.index && id.term != entry.term);
         }
     }
@@ -74,6 +72,7 @@ impl Requests {
     }
 
     /// Removes the last proposal of a command if its entry was lost. Another one is then due.
+    #[inline(always)]
     fn remove_appended(&mut self, key: RequestKey, is_lost: impl Fn(EntryId) -> bool) {
         let Some(proposals) = self.proposals_mut(key) else { return };
         let is_lost = |last: &mut Proposed| matches!(*last, Proposed::Appended(id) if is_lost(id));
@@ -93,6 +92,7 @@ impl Requests {
         }
     }
 
+    #[inline(always)]
     pub(super) fn add_proposal(&mut self, key: RequestKey, proposal: Proposed) {
         if matches!(proposal, Proposed::Appended(id) if id.index <= self.applied) {
             // Another entry was applied at this index. Otherwise the command would have been
@@ -103,7 +103,9 @@ impl Requests {
         let Some(proposals) = self.proposals_mut(key) else { return };
         let before = proposals.last.replace(proposal);
         proposals.has_earlier |= before.is_some();
-        self.forget(key, before);
+        if before.is_some() {
+            self.forget(key, before);
+        }
         match proposal {
             Proposed::Appended(id) => {
                 self.appended.insert((id.index, key), ());
@@ -122,6 +124,7 @@ impl Requests {
     }
 
     /// Removes a proposal from the indexes.
+    #[inline(always)]
     pub(super) fn forget(&mut self, key: RequestKey, proposal: Option<Proposed>) {
         match proposal {
             Some(Proposed::Appended(id)) => {
@@ -134,6 +137,7 @@ impl Requests {
         }
     }
 
+    #[inline]
     pub(super) fn proposals_mut(&mut self, key: RequestKey) -> Option<&mut Proposals> {
         if key == RequestKey::SESSION {
             return match &mut self.session {

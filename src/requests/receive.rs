@@ -1,62 +1,61 @@
 //! Receives requests of the application.
 
-use alloc::boxed::Box;
+use alloc::vec::Vec;
 
+use super::bulk::BulkCall;
 use super::empty_calls::answer_if_empty;
 use super::pending::{
     Pending, PendingAdmin, PendingCommand, PendingKind, PendingPublish, PendingRead,
-    PendingRemoteRead, RequestKey,
+    PendingRemoteRead, Proposals, RequestKey,
 };
 use super::table::Requests;
 use crate::commands::{CollectionCommand, Operation};
 use crate::interface::{
     CommandId, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField, Request,
-    RequestKind,
+    RequestKind, WaitsFor,
 };
 use crate::replica::ReplicatedState;
-use crate::types::RequestId;
+use crate::types::{Name, RequestId, Shape};
 
 impl Requests {
     /// Stores a request until it is answered. A request that cannot be executed is answered
     /// immediately.
     pub(crate) fn on_request(
         &mut self,
-        (id, request): (RequestId, Request),
+        id: RequestId,
+        request: Request,
         store: &ReplicatedState,
         now: u64,
         is_halted: bool,
     ) {
-        if self.keys.contains_key(&id) {
+        if self.keys.get(&id).is_some() {
             return self.outputs.push(Output::Event(Event::RequestIdInUse { id }));
         }
-        let Request { kind: requested, timeout, types } = request;
+        let Request { kind: mut requested, timeout, types } = request;
+        let deadline = now.saturating_add(timeout.map_or(self.limits.timeout, |it| it.get()));
         if let Some(reason) = self.refusal(&requested, is_halted) {
             return self.reply(id, Outcome::NotExecuted(reason));
         }
         if let Some(answer) = answer_if_empty(&requested) {
             return self.reply(id, Outcome::Done { index: self.applied, answer });
         }
-        let kind = match requested {
+        let kind = match *requested {
             RequestKind::NodeRequest(request) => return self.on_node_request(id, request, store),
-            RequestKind::Command { mut operation, id: command_id } => {
+            RequestKind::Command { ref mut operation, id: command_id } => {
                 operation.set_owner(self.me);
                 if let ExpectedTypes::OfCollections(types) = &types {
                     self.report_outside_fields(&types.outside);
                 }
-                let Some(shapes) = self.guarded(|| store.compare_types(&mut operation, types))
-                else {
+                let Some(shapes) = self.guarded(|| store.compare_types(operation, types)) else {
                     return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
                 };
-                match self.command(operation, command_id) {
-                    Ok(command) => PendingKind::Command(PendingCommand { shapes, ..command }),
-                    Err(reason) => return self.reply(id, Outcome::NotExecuted(reason)),
-                }
+                return self.add_command(id, operation, command_id, shapes, deadline);
             }
             RequestKind::Subscription { emitter, change, id: command_id } => {
                 let subscriber = self.me.peer;
                 let command = CollectionCommand::Emitter { subscriber, change };
-                let operation = Operation::Collection { name: emitter, command };
-                PendingKind::Command(PendingCommand::new(operation, command_id))
+                let operation = &mut Operation::Collection { name: emitter, command };
+                return self.add_command(id, operation, command_id, Vec::new(), deadline);
             }
             RequestKind::Read(query) => {
                 let types = if let ExpectedTypes::OfHandle(types) = types { types } else { None };
@@ -69,8 +68,7 @@ impl Requests {
             RequestKind::Publish(publish) => PendingKind::Publish(PendingPublish::new(publish)),
             RequestKind::AdminRequest(request) => PendingKind::Admin(PendingAdmin::new(request)),
         };
-        let timeout = timeout.map_or(self.limits.timeout, |timeout| timeout.get());
-        self.add(id, kind, now.saturating_add(timeout));
+        self.add(id, kind, deadline);
     }
 
     fn report_outside_fields(&mut self, written: &[OutsideField]) {
@@ -94,40 +92,78 @@ impl Requests {
         self.closed_reason(request)
     }
 
-    /// Creates a command, or the first of several if the operation exceeds the limits of one.
-    fn command(
-        &self,
-        operation: Operation,
+    /// Takes an operation, and adds its command, or the first of several if it exceeds the limits.
+    fn add_command(
+        &mut self,
+        id: RequestId,
+        operation: &mut Operation,
         command_id: Option<CommandId>,
-    ) -> Result<PendingCommand, NotExecuted> {
-        match self.limits.bulk.exceeded_by(&operation) {
-            None => Ok(PendingCommand::new(operation, command_id)),
-            Some((_, limit)) if command_id.is_none() => Ok(PendingCommand::bulk(operation, limit)),
-            Some((count, limit)) => Err(NotExecuted::TooManyItems { count, limit }),
+        shapes: Vec<(Name, Shape)>,
+        deadline: u64,
+    ) {
+        let bytes = operation.size();
+        let bulk = match self.limits.bulk.exceeded_by(operation) {
+            None => None,
+            Some((_, limit)) if command_id.is_none() => {
+                let bulk;
+                (*operation, bulk) = BulkCall::new(operation.take(), limit);
+                Some(bulk)
+            }
+            Some((count, limit)) => {
+                return self
+                    .reply(id, Outcome::NotExecuted(NotExecuted::TooManyItems { count, limit }));
+            }
+        };
+        let waits_for =
+            if operation.is_remote() { WaitsFor::ExternalStore } else { WaitsFor::Group };
+        let Some(key) = self.admit(id, waits_for, bytes, false) else { return };
+        if let Some(command) = command_id {
+            self.wait_for_command(key, command);
         }
+        let kind = PendingKind::Command(PendingCommand {
+            operation: operation.take(),
+            shapes,
+            command_id,
+            in_own_session: command_id.is_none(),
+            bytes,
+            proposals: Proposals::default(),
+            proposed_at: None,
+            remote_operation: None,
+            bulk,
+        });
+        self.insert(key, Pending { id: Some(id), deadline, retry: None, kind });
     }
 
-    /// Adds a request to the table, unless too many others wait for the same party.
+    /// Adds a request that is not a command.
     fn add(&mut self, id: RequestId, kind: PendingKind, deadline: u64) {
-        let (bytes, waits_for) = (kind.bytes(), kind.waits_for());
-        let is_full = !self.usages.of(waits_for).has_room(bytes)
-            || (matches!(kind, PendingKind::RemoteRead(_)) && self.has_too_many_calls());
-        if is_full {
-            self.count_busy(waits_for);
-            return self.reply(id, Outcome::NotExecuted(NotExecuted::Busy));
-        }
-        let key = RequestKey(self.next_key);
-        self.next_key += 1;
-        let pending = Box::new(Pending { id: Some(id), deadline, retry: None, kind });
+        let is_full = matches!(kind, PendingKind::RemoteRead(_)) && self.has_too_many_calls();
+        let Some(key) = self.admit(id, kind.waits_for(), kind.bytes(), is_full) else { return };
+        let pending = Pending { id: Some(id), deadline, retry: None, kind };
         if let Some(admin) = pending.admin().filter(|admin| admin.request.is_membership_request()) {
             self.latest_membership_request = Some(admin.request.clone());
         }
-        if let Some(command) = pending.command_id() {
-            self.wait_for_command(key, command);
+        self.insert(key, pending);
+    }
+
+    /// Returns the key of a new request, or refuses it if too many others wait for the same party.
+    #[inline(always)]
+    fn admit(
+        &mut self,
+        id: RequestId,
+        waits_for: WaitsFor,
+        bytes: u64,
+        is_full: bool,
+    ) -> Option<RequestKey> {
+        if is_full || !self.usages.of(waits_for).has_room(bytes) {
+            self.count_busy(waits_for);
+            self.reply(id, Outcome::NotExecuted(NotExecuted::Busy));
+            return None;
         }
+        let key = RequestKey(self.next_key);
+        self.next_key += 1;
         self.usages.of_mut(waits_for).add(bytes);
         self.keys.insert(id, key);
-        self.insert(key, pending);
         self.due.push(key);
+        Some(key)
     }
 }

@@ -80,9 +80,6 @@ impl Requests {
         calls: &mut Calls,
     ) {
         let reads = &mut self.remote_reads;
-        if reads.by_operation.is_empty() && reads.due.is_empty() {
-            return;
-        }
         let mut ready = Vec::new();
         reads.by_operation.retain(|map, waiting| {
             let first_queued = store.first_queued_index(map);
@@ -98,6 +95,11 @@ impl Requests {
         while let Some(key) = self.remote_reads.due.pop_first() {
             self.read_store(key, (applied, store), calls);
         }
+    }
+
+    /// Whether [`read_stores`](Self::read_stores) may have something to do.
+    pub(crate) fn has_remote_reads(&self) -> bool {
+        !self.remote_reads.by_operation.is_empty() || !self.remote_reads.due.is_empty()
     }
 
     /// The number of calls without a result.

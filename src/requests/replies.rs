@@ -1,9 +1,7 @@
 //! Matches the replies of the leader to requests, and ends requests: each gets exactly one reply.
 
-use alloc::boxed::Box;
-
 use super::bulk::outcome_of_part;
-use super::pending::{Pending, PendingCommand, PendingKind, RemoteReadStage, RequestKey};
+use super::pending::{PendingCommand, PendingKind, RemoteReadStage, RequestKey};
 use super::table::Requests;
 use crate::commands::{Answer, AnswerData, Operation, RemoteOutcome};
 use crate::interface::{NotExecuted, Outcome, Output, Reply, Unknown, WaitsFor};
@@ -73,9 +71,13 @@ impl Requests {
 
     /// Ends a request with this outcome. If it is part of a bulk call, continues with the next
     /// part.
-    pub(super) fn finish(&mut self, key: RequestKey, outcome: Outcome) {
-        let Some(outcome) = self.continue_bulk(key, outcome) else { return };
-        if let Some(id) = self.remove(key).and_then(|pending| pending.id) {
+    pub(super) fn finish(&mut self, key: RequestKey, mut outcome: Outcome) {
+        let Some(pending) = self.pending.get(&key) else { return };
+        if pending.command().is_some_and(|command| command.bulk.is_some()) {
+            let Some(of_all) = self.continue_bulk(key, outcome) else { return };
+            outcome = of_all;
+        }
+        if let Some(id) = self.remove(key) {
             self.reply(id, outcome);
         }
     }
@@ -118,10 +120,11 @@ impl Requests {
         self.finish(key, outcome);
     }
 
-    /// Removes a request from the table and all indexes.
-    fn remove(&mut self, key: RequestKey) -> Option<Box<Pending>> {
-        let pending = self.pending.remove(&key)?;
-        if let Some(id) = &pending.id {
+    /// Removes a request from the table and all indexes. Returns its id, unless it was answered.
+    fn remove(&mut self, key: RequestKey) -> Option<RequestId> {
+        let pending = self.pending.get(&key)?;
+        let id = pending.id;
+        if let Some(id) = &id {
             self.keys.remove(id);
         }
         self.usages.of_mut(pending.kind.waits_for()).remove(pending.kind.bytes());
@@ -129,23 +132,23 @@ impl Requests {
             PendingKind::Command(command) => {
                 let PendingCommand {
                     command_id, in_own_session, remote_operation, proposals, ..
-                } = command;
+                } = *command;
                 self.forget(key, proposals.last);
                 if let Some(command_id) = command_id {
-                    self.stop_waiting(key, *command_id, *in_own_session);
+                    self.stop_waiting(key, command_id, in_own_session);
                 }
                 if let Some(operation) = remote_operation {
-                    self.remote_operations.remove(&(*operation, key));
+                    self.remote_operations.remove(&(operation, key));
                 }
             }
             PendingKind::Read(read) => {
-                self.forget_message(read.number);
                 if let Some(index) = read.index {
                     self.reads.remove(&(index, key));
                 }
+                self.forget_message(read.number);
             }
             PendingKind::RemoteRead(remote) => {
-                self.remove_remote_read(key, &remote.read.map, remote.stage);
+                self.remove_remote_read(key, &remote.read.map.clone(), remote.stage);
             }
             PendingKind::Admin(admin) => self.forget_message(admin.number),
             PendingKind::Publish(publish) => {
@@ -153,7 +156,8 @@ impl Requests {
                 publish.abandon(&mut self.send_windows);
             }
         }
-        Some(pending)
+        self.pending.delete(&key);
+        id
     }
 
     fn remove_remote_read(&mut self, key: RequestKey, map: &Name, stage: RemoteReadStage) {
@@ -190,6 +194,7 @@ impl Requests {
 
     /// Returns the outcome of the whole request, or `None` if a bulk call continues with its next
     /// command.
+    #[cold]
     fn continue_bulk(&mut self, key: RequestKey, outcome: Outcome) -> Option<Outcome> {
         let Some(pending) = self.pending.get_mut(&key) else { return Some(outcome) };
         let waits_for = pending.kind.waits_for();

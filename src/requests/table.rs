@@ -1,6 +1,5 @@
 //! The table of pending requests, its indexes and its timers.
 
-use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -20,7 +19,7 @@ use crate::types::{
 pub(crate) struct Requests {
     pub(super) me: Identity,
     pub(super) limits: Limits,
-    pub(super) pending: RecentMap<RequestKey, Box<Pending>>,
+    pub(super) pending: RecentMap<RequestKey, Pending>,
     /// The requests without a reply.
     pub(super) keys: RecentMap<RequestId, RequestKey>,
     pub(super) usages: Usages,
@@ -156,12 +155,16 @@ impl Requests {
     }
 
     /// Moves the outputs to `outputs`.
+    #[inline]
     pub(crate) fn take_outputs(&mut self, outputs: &mut Vec<Output>) {
-        outputs.append(&mut self.outputs);
+        if !self.outputs.is_empty() {
+            outputs.append(&mut self.outputs);
+        }
     }
 
     /// Returns a time before which no request ends and nothing is sent again; `u64::MAX` if there are
     /// no timers.
+    #[inline]
     pub(crate) fn next_timer(&self) -> u64 {
         let has_timers =
             !self.pending.is_empty() || matches!(self.session, OwnSession::Opening { .. });
@@ -231,7 +234,8 @@ impl Requests {
     }
 
     /// Adds a request to the table. It ends at its deadline.
-    pub(super) fn insert(&mut self, key: RequestKey, pending: Box<Pending>) {
+    #[inline(always)]
+    pub(super) fn insert(&mut self, key: RequestKey, pending: Pending) {
         self.next_timer = self.next_timer.min(pending.deadline);
         self.pending.insert(key, pending);
     }
@@ -241,11 +245,12 @@ impl Requests {
         let id = (command.session, command.sequence);
         match self.by_command.get_mut(&id) {
             Some(keys) => keys.push(key),
-            None => drop(self.by_command.insert(id, List::One(key))),
+            None => self.by_command.insert(id, List::One(key)),
         }
     }
 
     /// No longer waits for a command of a request.
+    #[inline(always)]
     pub(super) fn stop_waiting(
         &mut self,
         key: RequestKey,
@@ -272,6 +277,7 @@ impl Requests {
     }
 
     /// Sets or clears the time at which a request is forwarded again.
+    #[inline]
     pub(super) fn set_retry(&mut self, key: RequestKey, at: Option<u64>) {
         let retry = match (self.pending.get_mut(&key), &mut self.session) {
             (Some(pending), _) => &mut pending.retry,

@@ -81,6 +81,7 @@ impl Collection {
         }
     }
 
+    #[inline(always)]
     pub(super) fn digest(&self) -> Digest {
         self.metadata.add_progress(self.name).number(self.next_position).number(self.slots.get())
     }
@@ -245,6 +246,7 @@ impl CollectionMut<'_> {
     }
 
     /// Records a change, which all nodes report as an event.
+    #[inline(always)]
     pub(crate) fn report(&mut self, kind: ChangeKind) {
         let (index, name) = (self.edit.index, self.name.clone());
         self.edit.changes.push(Change { index, name, kind, shape: self.collection.shape.clone() });
@@ -297,20 +299,10 @@ impl CollectionMut<'_> {
     /// end. Returns the previous entry.
     pub(crate) fn write(&mut self, mut entry: KeyValue, expiry: Expiry) -> Option<KeyValue> {
         entry.detach(MOST_WASTE);
-        let (version, time) = (self.edit.index, self.edit.time);
-        let collection = &mut *self.collection;
+        let (version, collection) = (self.edit.index, &mut *self.collection);
         let Contents::Keyed(keyed) = &mut collection.contents else { return None };
         let Some(place) = keyed.find(entry.key()) else {
-            let position = collection.next_position;
-            collection.next_position += 1;
-            let lifetime = expiry.lifetime(time, Lifetime::Unlimited);
-            self.owners.on_changed(
-                (collection.metadata.kind, self.name),
-                Lifetime::Unlimited,
-                lifetime,
-            );
-            collection.slots.add(digest(entry.encoded(), version, position, lifetime));
-            keyed.push(SnapshotSlot { position, entry, version, lifetime });
+            self.add(entry, expiry);
             return None;
         };
         let before = keyed.get(place).expect("a place just found");
@@ -319,13 +311,32 @@ impl CollectionMut<'_> {
         if let Some(frozen) = &mut collection.frozen {
             frozen.preserve(earlier, position, || before.to_snapshot(replaced));
         }
-        let lifetime = expiry.lifetime(time, replaced);
-        self.owners.on_changed((collection.metadata.kind, self.name), replaced, lifetime);
-        collection.slots.add(digest(entry.encoded(), version, position, lifetime));
-        let mut old = keyed.replace(place, entry, version, lifetime);
-        collection.slots.remove(digest(old.encoded(), earlier, position, replaced));
+        collection.slots.remove(before.digest);
+        let lifetime = expiry.lifetime(self.edit.time, replaced);
+        if lifetime != replaced {
+            self.owners.on_changed((collection.metadata.kind, self.name), replaced, lifetime);
+            keyed.set_lifetime(place, lifetime);
+        }
+        let digest = digest(entry.encoded(), version, position, lifetime);
+        collection.slots.add(digest);
+        let mut old = keyed.replace(place, entry, version, digest);
         old.detach(MOST_WASTE);
         Some(old)
+    }
+
+    /// Adds the slot of a new key.
+    #[inline(never)]
+    fn add(&mut self, entry: KeyValue, expiry: Expiry) {
+        let (version, position) = (self.edit.index, self.collection.take_position());
+        let lifetime = expiry.lifetime(self.edit.time, Lifetime::Unlimited);
+        let Collection { contents: Contents::Keyed(keyed), slots, metadata, .. } = self.collection
+        else {
+            return;
+        };
+        self.owners.on_changed((metadata.kind, self.name), Lifetime::Unlimited, lifetime);
+        let digest = digest(entry.encoded(), version, position, lifetime);
+        slots.add(digest);
+        keyed.push(SnapshotSlot { position, entry, version, lifetime }, digest);
     }
 
     /// Removes the slot of a key. Returns its entry.
@@ -358,7 +369,7 @@ impl CollectionMut<'_> {
         let Contents::Keyed(keyed) = contents else { return None };
         let Removed { mut slot, lifetime, moved_from } = keyed.remove(place);
         self.owners.on_changed((metadata.kind, self.name), lifetime, Lifetime::Unlimited);
-        slots.remove(digest(slot.entry.encoded(), slot.version, slot.position, lifetime));
+        slots.remove(slot.digest);
         if let Some(frozen) = frozen {
             frozen.preserve(slot.version, slot.position, || slot.to_snapshot(lifetime));
             frozen.on_removed(|next| next.after_removal(place, slot.next, moved_from));
@@ -412,8 +423,9 @@ impl Collection {
                 if !is_next || position >= self.next_position || keyed.find(entry.key()).is_some() {
                     return false;
                 }
-                self.slots.add(digest(entry.encoded(), version, position, lifetime));
-                keyed.push(slot);
+                let digest = digest(entry.encoded(), version, position, lifetime);
+                self.slots.add(digest);
+                keyed.push(slot, digest);
             }
             Contents::Queue { first_position, values } => {
                 if values.len() == 0 {

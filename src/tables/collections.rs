@@ -103,6 +103,7 @@ impl Collections {
     ///
     /// # Errors
     /// The actual kind, if it is not `kind`.
+    #[inline]
     pub(crate) fn edit<R>(
         &mut self,
         name: &Name,
@@ -117,7 +118,7 @@ impl Collections {
             None => {
                 let created = Collection::new(name, (Metadata::new(kind), 0), *hash_seed, *freezes);
                 digest.add(created.digest());
-                directory.insert(name.detached(), created);
+                directory.insert(name.clone(), created);
                 directory.get_mut(name).expect("it was just inserted")
             }
         };
@@ -139,7 +140,9 @@ impl Collections {
         let deadline = collection.contents.first_deadline();
         let result = execute(&mut CollectionMut { collection, discarded, owners, name, edit });
         digest.add(collection.digest());
-        deadlines.replace((kind, name), deadline, collection.contents.first_deadline());
+        if collection.contents.first_deadline() != deadline {
+            deadlines.replace((kind, name), deadline, collection.contents.first_deadline());
+        }
         Ok(result)
     }
 
@@ -163,6 +166,7 @@ impl Collections {
 
     /// Frees slots that are no longer in use, reducing `budget` by one for each. Returns whether any
     /// are left.
+    #[inline]
     pub(crate) fn free_discarded(&mut self, budget: &mut u64) -> bool {
         self.discarded.free(budget)
     }

@@ -75,6 +75,7 @@ impl Contents {
     }
 
     /// Returns the earliest deadline.
+    #[inline]
     pub(super) fn first_deadline(&self) -> Option<u64> {
         match self {
             Self::Keyed(slots) => slots.first_deadline().map(|(deadline, _)| deadline),
@@ -186,6 +187,7 @@ impl From<&SnapshotSlot> for Slot {
 }
 
 /// Returns the digest of a slot with these contents.
+#[inline(always)]
 pub(super) fn digest(contents: &[u8], version: Index, position: u64, lifetime: Lifetime) -> Digest {
     let digest = Digest::of(Element::Slot).bytes(contents).number(version.get()).number(position);
     lifetime.add_to(digest)

@@ -15,6 +15,7 @@ pub(crate) struct Deadlines {
 
 impl Deadlines {
     /// Returns the earliest deadline, and the collection with that entry.
+    #[inline]
     pub(crate) fn first(&self) -> Option<&(u64, Name)> {
         let other = self.others.first();
         let Some(lease) = self.leases.first() else { return other };
@@ -37,18 +38,13 @@ impl Deadlines {
         before: Option<u64>,
         after: Option<u64>,
     ) {
-        if before == after {
-            return;
-        }
         let listed =
             if kind == CollectionKind::Leases { &mut self.leases } else { &mut self.others };
-        // The name may share the memory of a large command.
-        let name = name.detached();
+        if let Some(before) = before {
+            listed.remove(&(before, name.clone()));
+        }
         if let Some(after) = after {
             listed.insert((after, name.clone()));
-        }
-        if let Some(before) = before {
-            listed.remove(&(before, name));
         }
     }
 

@@ -6,6 +6,7 @@ use core::ops::Bound;
 
 use super::collection::{Collection, CollectionRef};
 use super::paged_map::PagedMap;
+use super::pages::make_mut;
 use crate::types::Name;
 
 /// The collections by name. A clone takes constant time, and later writes do not change it.
@@ -29,8 +30,9 @@ impl Directory {
         self.0.iter_from(start).map(|(name, collection)| (name, CollectionRef(collection)))
     }
 
+    #[inline]
     pub(super) fn get_mut(&mut self, name: &Name) -> Option<&mut Collection> {
-        Arc::make_mut(&mut self.0).get_mut(name).map(Arc::make_mut)
+        make_mut(&mut self.0).get_mut(name).map(make_mut)
     }
 
     pub(super) fn last(&self) -> Option<(&Name, &Collection)> {
@@ -38,18 +40,18 @@ impl Directory {
     }
 
     pub(super) fn last_mut(&mut self) -> Option<(&Name, &mut Collection)> {
-        Arc::make_mut(&mut self.0).last_mut().map(|(name, found)| (name, Arc::make_mut(found)))
+        make_mut(&mut self.0).last_mut().map(|(name, found)| (name, make_mut(found)))
     }
 
     pub(super) fn insert(&mut self, name: Name, collection: Collection) {
-        Arc::make_mut(&mut self.0).insert(name, Arc::new(collection));
+        make_mut(&mut self.0).insert(name, Arc::new(collection));
     }
 
     pub(super) fn remove(&mut self, name: &Name) -> Option<Collection> {
-        Arc::make_mut(&mut self.0).remove(name).map(Arc::unwrap_or_clone)
+        make_mut(&mut self.0).remove(name).map(Arc::unwrap_or_clone)
     }
 
     pub(super) fn pop(&mut self) -> Option<Collection> {
-        Arc::make_mut(&mut self.0).pop_last().map(|(_, found)| Arc::unwrap_or_clone(found))
+        make_mut(&mut self.0).pop_last().map(|(_, found)| Arc::unwrap_or_clone(found))
     }
 }

@@ -17,6 +17,7 @@ pub(crate) struct Discarded {
 impl Discarded {
     /// Frees elements, reducing `budget` by their weight until it is zero. Returns whether any are
     /// left.
+    #[inline]
     pub(crate) fn free(&mut self, budget: &mut u64) -> bool {
         while *budget > 0
             && let Some(tree) = self.trees.last_mut()

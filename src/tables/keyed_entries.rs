@@ -49,7 +49,11 @@ impl CollectionMut<'_> {
     }
 
     /// Writes entries. Returns the replaced ones.
+    #[inline]
     pub(crate) fn set_entries(&mut self, entries: &[KeyValue], expiry: Expiry) -> List<KeyValue> {
+        if let [entry] = entries {
+            return self.set_entry(entry, expiry).map_or_else(List::new, List::One);
+        }
         entries.iter().filter_map(|entry| self.set_entry(entry, expiry)).collect()
     }
 
@@ -103,6 +107,7 @@ impl CollectionMut<'_> {
         old
     }
 
+    #[inline(always)]
     fn report_entry(&mut self, change: EntryChange) {
         self.report(if self.as_ref().kind() == CollectionKind::Record {
             ChangeKind::Record(change)

@@ -14,7 +14,7 @@ use super::paged_map::PagedMap;
 use super::pages::{Pages, Place};
 use super::prefix_index::PrefixIndex;
 use super::snapshot_slot::SnapshotSlot;
-use crate::types::{Bytes, Index, KeyValue, Lifetime, Owner};
+use crate::types::{Bytes, Digest, Index, KeyValue, Lifetime, Owner};
 
 /// The slots of a collection with keys.
 #[derive(Clone, Debug)]
@@ -35,6 +35,8 @@ pub(super) struct KeyedSlot {
     pub(super) version: Index,
     /// Increases with each new key.
     pub(super) position: u64,
+    /// It is kept, so that a replaced entry is not read again.
+    pub(super) digest: Digest,
     /// The slots before and after this one, in the order of insertion.
     previous: Place,
     pub(super) next: Place,
@@ -97,6 +99,7 @@ impl KeyedSlots {
     }
 
     /// Returns the slot at a place, or `None` for [`NONE`].
+    #[inline]
     pub(super) fn get(&self, place: Place) -> Option<&KeyedSlot> {
         (place != NONE).then(|| &self.slots[at(place)])
     }
@@ -108,11 +111,13 @@ impl KeyedSlots {
     }
 
     /// Returns the lifetime of the slot at a position.
+    #[inline]
     pub(super) fn lifetime(&self, position: u64) -> Lifetime {
         self.lifetimes.get(position)
     }
 
     /// Returns the earliest deadline, and the place of its slot.
+    #[inline]
     pub(super) fn first_deadline(&self) -> Option<(u64, Place)> {
         self.lifetimes.first_deadline()
     }
@@ -132,6 +137,7 @@ impl KeyedSlots {
         self.lifetimes.owners()
     }
 
+    #[inline]
     pub(super) fn find(&self, key: &[u8]) -> Option<Place> {
         let buckets = match &self.index {
             KeyIndex::Hashed(buckets) => buckets,
@@ -194,17 +200,22 @@ impl KeyedSlots {
         Iter { slots: self, first: self.first, last: self.last, left: self.slots.len() }
     }
 
+    pub(super) fn set_lifetime(&mut self, place: Place, lifetime: Lifetime) {
+        self.lifetimes.set(self.slots[at(place)].position, place, lifetime);
+    }
+
     /// Changes the entry of a slot.
+    #[inline]
     pub(super) fn replace(
         &mut self,
         place: Place,
         entry: KeyValue,
         version: Index,
-        lifetime: Lifetime,
+        digest: Digest,
     ) -> KeyValue {
         let slot = &mut self.slots[at(place)];
         slot.version = version;
-        self.lifetimes.set(slot.position, place, lifetime);
+        slot.digest = digest;
         core::mem::replace(&mut slot.entry, entry)
     }
 
@@ -232,7 +243,7 @@ impl KeyedSlots {
     }
 
     /// Adds a slot at the end. Its key must be new.
-    pub(super) fn push(&mut self, added: SnapshotSlot) {
+    pub(super) fn push(&mut self, added: SnapshotSlot, digest: Digest) {
         let SnapshotSlot { position, entry, version, lifetime } = added;
         let place =
             Place::try_from(self.slots.len()).expect("a collection has fewer than 2^32 keys");
@@ -260,6 +271,7 @@ impl KeyedSlots {
             entry,
             version,
             position,
+            digest,
             previous,
             next: NONE,
             next_in_bucket,
@@ -348,12 +360,14 @@ impl KeyedSlot {
 }
 
 impl Buckets {
+    #[inline(always)]
     fn hash(&self, key: &[u8]) -> u32 {
         let [a, b, c, d, ..] = xxh3_64_with_seed(key, self.seed).to_le_bytes();
         u32::from_le_bytes([a, b, c, d])
     }
 
     /// Returns the bucket of the keys with a hash. There must be buckets.
+    #[inline]
     fn of(&self, hash: u32) -> usize {
         bucket(hash, self.first.len())
     }

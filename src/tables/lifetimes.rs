@@ -18,6 +18,7 @@ pub(super) struct Lifetimes {
 }
 
 impl Lifetimes {
+    #[inline]
     pub(super) fn get(&self, position: u64) -> Lifetime {
         // Mostly, there are none.
         if self.by_position.is_empty() {
@@ -51,6 +52,7 @@ impl Lifetimes {
     }
 
     /// Returns the earliest deadline, and the place of its slot.
+    #[inline]
     pub(super) fn first_deadline(&self) -> Option<(u64, Place)> {
         let ((lifetime, _), place) = self.places.first()?;
         Some((lifetime.deadline()?, *place))

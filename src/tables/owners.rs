@@ -54,9 +54,7 @@ impl Owners {
             return;
         }
         if let Some(owner) = after.owner() {
-            // The name may share the memory of a large command.
-            *self.entries.entry(owner).or_default().entry((kind, name.detached())).or_default() +=
-                1;
+            *self.entries.entry(owner).or_default().entry((kind, name.clone())).or_default() += 1;
         }
         if let Some(owner) = before.owner() {
             let collections = self.entries.get_mut(&owner).expect("owners are listed");

@@ -5,16 +5,20 @@ use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::ops::Bound;
 
+use super::pages::make_mut;
+
 /// An ordered map. A clone copies one pointer per page.
 #[derive(Clone, Debug)]
 pub(super) struct PagedMap<K, V> {
     /// Ordered by key. No page is empty.
     pages: Vec<Arc<Vec<(K, V)>>>,
+    /// The page and the position at which `get_mut` last found a key.
+    recent: (usize, usize),
 }
 
 impl<K, V> Default for PagedMap<K, V> {
     fn default() -> Self {
-        Self { pages: Vec::new() }
+        Self { pages: Vec::new(), recent: (0, 0) }
     }
 }
 
@@ -31,14 +35,20 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         found.ok().map(|at| &self.pages[page][at].1)
     }
 
+    #[inline(always)]
     pub(super) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
-        let (page, found) = self.search(key);
-        found.ok().map(|at| &mut Arc::make_mut(&mut self.pages[page])[at].1)
+        let recent = self.pages.get(self.recent.0).and_then(|page| page.get(self.recent.1));
+        if recent.is_none_or(|(recent, _)| recent.borrow() != key) {
+            let (page, found) = self.search(key);
+            self.recent = (page, found.ok()?);
+        }
+        Some(&mut make_mut(&mut self.pages[self.recent.0])[self.recent.1].1)
     }
 
+    #[inline]
     pub(super) fn first(&self) -> Option<&(K, V)> {
         self.pages.first()?.first()
     }
@@ -48,7 +58,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     }
 
     pub(super) fn last_mut(&mut self) -> Option<(&K, &mut V)> {
-        Arc::make_mut(self.pages.last_mut()?).last_mut().map(|(key, value)| (&*key, value))
+        make_mut(self.pages.last_mut()?).last_mut().map(|(key, value)| (&*key, value))
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &(K, V)> {
@@ -77,7 +87,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         if self.pages.is_empty() || found == Err(PAGE) {
             return self.pages.push(Arc::new(Vec::from([(key, value)])));
         }
-        let page = Arc::make_mut(&mut self.pages[number]);
+        let page = make_mut(&mut self.pages[number]);
         match found {
             Ok(at) => page[at] = (key, value),
             Err(at) if page.len() < PAGE => page.insert(at, (key, value)),
@@ -112,7 +122,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     }
 
     fn remove_at(&mut self, number: usize, at: usize) -> (K, V) {
-        let entry = Arc::make_mut(&mut self.pages[number]).remove(at);
+        let entry = make_mut(&mut self.pages[number]).remove(at);
         let are_sparse = |first: &usize| {
             let pair = self.pages.get(*first..*first + 2);
             pair.is_some_and(|pair| pair[0].len() + pair[1].len() <= PAGE / 2)
@@ -121,7 +131,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
             self.pages.remove(number);
         } else if let Some(first) = (number.saturating_sub(1)..=number).find(are_sparse) {
             let second = Arc::unwrap_or_clone(self.pages.remove(first + 1));
-            Arc::make_mut(&mut self.pages[first]).extend(second);
+            make_mut(&mut self.pages[first]).extend(second);
         }
         entry
     }
@@ -132,7 +142,11 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         K: Borrow<Q>,
     {
         let Some((_, earlier)) = self.pages.split_last() else { return (0, Err(0)) };
-        let page = earlier.partition_point(|page| page[page.len() - 1].0.borrow() < key);
+        let page = if earlier.is_empty() {
+            0
+        } else {
+            earlier.partition_point(|page| page[page.len() - 1].0.borrow() < key)
+        };
         (page, self.pages[page].binary_search_by(|(other, _)| other.borrow().cmp(key)))
     }
 }

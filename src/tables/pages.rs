@@ -36,7 +36,7 @@ impl<T: Clone> Pages<T> {
 
     pub(crate) fn push(&mut self, element: T) {
         match self.pages.last_mut() {
-            Some(last) if last.len() < PAGE => Arc::make_mut(last).push(element),
+            Some(last) if last.len() < PAGE => make_mut(last).push(element),
             // A short list is not worth a whole page.
             None => self.pages.push(Arc::new(Vec::from([element]))),
             Some(_) => {
@@ -50,7 +50,7 @@ impl<T: Clone> Pages<T> {
 
     /// Removes an element, and moves the last one to its place.
     pub(crate) fn swap_remove(&mut self, at: usize) -> T {
-        let last = Arc::make_mut(self.pages.last_mut().expect("the list is not empty"));
+        let last = make_mut(self.pages.last_mut().expect("the list is not empty"));
         let mut element = last.pop().expect("no page is empty");
         if last.is_empty() {
             self.pages.pop();
@@ -73,14 +73,16 @@ impl<T: Clone> Pages<T> {
 impl<T> core::ops::Index<usize> for Pages<T> {
     type Output = T;
 
+    #[inline]
     fn index(&self, at: usize) -> &T {
         &self.pages[at / PAGE][at % PAGE]
     }
 }
 
 impl<T: Clone> core::ops::IndexMut<usize> for Pages<T> {
+    #[inline]
     fn index_mut(&mut self, at: usize) -> &mut T {
-        &mut Arc::make_mut(&mut self.pages[at / PAGE])[at % PAGE]
+        &mut make_mut(&mut self.pages[at / PAGE])[at % PAGE]
     }
 }
 
@@ -103,21 +105,21 @@ impl<T: Clone> PagedQueue<T> {
 
     pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {
         match at.checked_sub(self.pages.front()?.len()) {
-            None => Arc::make_mut(self.pages.front_mut()?).get_mut(at),
-            Some(rest) => Arc::make_mut(self.pages.get_mut(1 + rest / PAGE)?).get_mut(rest % PAGE),
+            None => make_mut(self.pages.front_mut()?).get_mut(at),
+            Some(rest) => make_mut(self.pages.get_mut(1 + rest / PAGE)?).get_mut(rest % PAGE),
         }
     }
 
     pub(crate) fn push_back(&mut self, element: T) {
         match self.pages.back_mut() {
-            Some(last) if last.len() < PAGE => Arc::make_mut(last).push_back(element),
+            Some(last) if last.len() < PAGE => make_mut(last).push_back(element),
             Some(_) | None => self.pages.push_back(Arc::new(VecDeque::from([element]))),
         }
         self.len += 1;
     }
 
     pub(crate) fn pop_front(&mut self) -> Option<T> {
-        let first = Arc::make_mut(self.pages.front_mut()?);
+        let first = make_mut(self.pages.front_mut()?);
         let element = first.pop_front();
         if first.is_empty() {
             self.pages.pop_front();
@@ -132,6 +134,19 @@ impl<T: Clone> PagedQueue<T> {
         self.len -= page.len();
         Some(page)
     }
+}
+
+/// Like [`Arc::make_mut`], but a third of its instructions if the value is not shared.
+#[inline(always)]
+pub(super) fn make_mut<T: Clone>(shared: &mut Arc<T>) -> &mut T {
+    #[cold]
+    fn copy<T: Clone>(shared: &mut Arc<T>) {
+        *shared = Arc::new(T::clone(shared));
+    }
+    if Arc::strong_count(shared) > 1 {
+        copy(shared);
+    }
+    Arc::get_mut(shared).expect("there is no other reference")
 }
 
 /// The number of elements in a page.

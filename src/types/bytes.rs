@@ -15,8 +15,8 @@ use serde::{Serialize, Serializer};
 /// Values are compared and ordered by their bytes.
 #[derive(Clone, Default)]
 pub struct Bytes {
-    /// The memory that contains the bytes, which other values may share. `None` if there are none.
-    memory: Option<Arc<[u8]>>,
+    /// The memory that contains the bytes, which other values may share.
+    memory: Arc<[u8]>,
     /// The numbers of bytes in `memory` before and after those of this value.
     before: u32,
     after: u32,
@@ -26,71 +26,76 @@ impl Bytes {
     /// Creates a value with a copy of `bytes`.
     #[must_use]
     pub fn copy_from(bytes: &[u8]) -> Self {
-        let memory = (!bytes.is_empty()).then(|| Arc::from(bytes));
+        let memory = if bytes.is_empty() { Arc::default() } else { Arc::from(bytes) };
         Self { memory, before: 0, after: 0 }
     }
 
+    #[inline]
     pub(crate) fn len_u64(&self) -> u64 {
-        self.len() as u64
+        (self.memory.len() - self.waste()) as u64
+    }
+
+    /// Returns the number of other bytes in the memory.
+    #[inline]
+    fn waste(&self) -> usize {
+        self.before as usize + self.after as usize
     }
 
     /// Returns a part of the bytes, which shares their memory.
     ///
     /// # Panics
     /// If the range is not within the bytes.
+    #[inline(always)]
     pub(crate) fn slice(&self, range: Range<usize>) -> Self {
-        match self.memory() {
-            Some((memory, own)) if range.end <= own.len() => {
-                Self::part_of(memory, own.start + range.start..own.start + range.end)
-            }
-            Some(_) | None => Self::copy_from(&self[range]),
+        let length = self.memory.len() - self.waste();
+        if range.start < range.end
+            && range.end <= length
+            && let Ok(before) = u32::try_from(self.before as usize + range.start)
+            && let Ok(after) = u32::try_from(self.after as usize + (length - range.end))
+        {
+            return Self { memory: self.memory.clone(), before, after };
         }
+        Self::copy_from(&self[range])
     }
 
     /// Copies the bytes if the memory that they share has more than `waste` others. So they do not
     /// keep a large command in memory.
+    #[inline]
     pub(crate) fn detach(&mut self, waste: usize) {
-        if self.before as usize + self.after as usize > waste {
-            *self = Self::copy_from(self);
+        if self.waste() > waste {
+            self.copy();
         }
+    }
+
+    #[inline(never)]
+    fn copy(&mut self) {
+        *self = Self::copy_from(self);
     }
 
     /// Returns all bytes in the memory that contains these, if there is any.
     pub(crate) fn shared_memory(&self) -> Option<Self> {
-        let memory = self.memory.clone()?;
-        Some(Self { memory: Some(memory), before: 0, after: 0 })
+        (!self.is_empty()).then(|| Self { memory: Arc::clone(&self.memory), before: 0, after: 0 })
     }
+}
 
-    /// Returns the memory that contains the bytes, and their place in it.
-    pub(crate) fn memory(&self) -> Option<(&Arc<[u8]>, Range<usize>)> {
-        let memory = self.memory.as_ref()?;
-        Some((memory, self.before as usize..memory.len() - self.after as usize))
-    }
-
-    /// Returns a part of `memory`.
-    pub(crate) fn part_of(memory: &Arc<[u8]>, range: Range<usize>) -> Self {
-        let part = &memory[range.clone()];
-        match (u32::try_from(range.start), u32::try_from(memory.len() - range.end)) {
-            (Ok(before), Ok(after)) if !part.is_empty() => {
-                Self { memory: Some(Arc::clone(memory)), before, after }
-            }
-            (_, _) => Self::copy_from(part),
-        }
+#[cfg(test)]
+impl Bytes {
+    pub(crate) fn memory(&self) -> &Arc<[u8]> {
+        &self.memory
     }
 }
 
 impl Deref for Bytes {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
-        match self.memory() {
-            Some((memory, range)) => &memory[range],
-            None => &[],
-        }
+        &self.memory[self.before as usize..self.memory.len() - self.after as usize]
     }
 }
 
 impl PartialEq for Bytes {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
         **self == **other
     }
@@ -105,6 +110,7 @@ impl PartialOrd for Bytes {
 }
 
 impl Ord for Bytes {
+    #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         (**self).cmp(&**other)
     }

@@ -93,6 +93,7 @@ impl Configuration {
 
     /// Whether `peer` is a member.
     #[must_use]
+    #[inline]
     pub fn contains(&self, peer: Peer) -> bool {
         self.members.contains_key(&peer)
     }
@@ -170,6 +171,7 @@ impl Configuration {
     }
 
     /// Returns the bytes that count against limits.
+    #[cold]
     pub(crate) fn size(&self) -> u64 {
         let members = self.members.values().map(|member| MEMBER_BYTES + member.metadata.len_u64());
         members.sum::<u64>() + MEMBER_BYTES * self.absent.iter().count() as u64

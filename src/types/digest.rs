@@ -35,6 +35,7 @@ impl Digest {
     }
 
     /// Mixes all bits of the number into all bits of the digest, like the finalizer of SplitMix64.
+    #[inline]
     pub(crate) fn number(self, number: u64) -> Self {
         let mixed = (self.0 ^ number).wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -9,6 +9,7 @@ use serde::de::{Deserialize, Deserializer};
 use serde::ser::{Serialize, Serializer};
 
 use super::bytes::Bytes;
+use super::varint;
 
 /// A key and its value: an entry of a map or a field of a record.
 ///
@@ -24,7 +25,7 @@ impl KeyValue {
     pub(crate) fn new(key: &[u8], value: &[u8]) -> Self {
         let mut encoded = Vec::with_capacity(key.len() + value.len() + 2 * LONGEST_LENGTH);
         for part in [key, value] {
-            write_length(part.len(), &mut encoded);
+            varint::write(part.len() as u64, &mut encoded);
             encoded.extend_from_slice(part);
         }
         Self(encoded.into())
@@ -38,27 +39,31 @@ impl KeyValue {
         let mut encoded = Vec::with_capacity(USUAL_LENGTH);
         write_part(&mut encoded, key)?;
         write_part(&mut encoded, value)?;
-        Ok(Self(encoded.into()))
+        Ok(Self(Bytes::copy_from(&encoded)))
     }
 
     /// Returns the place of the encoded entry at `start`, or `None` if it is incomplete or a length
     /// is not in its shortest form.
+    #[inline(always)]
     pub(crate) fn place(bytes: &[u8], start: usize) -> Option<Range<usize>> {
-        let key = read_length(bytes, start)?;
-        let value = read_length(bytes, key.end)?;
+        let key = varint::read_place(bytes, start)?;
+        let value = varint::read_place(bytes, key.end)?;
         Some(start..value.end)
     }
 
     /// Creates an entry from its encoding, whose place [`place`](Self::place) has returned.
+    #[inline]
     pub(crate) fn from_encoded(encoded: Bytes) -> Self {
         Self(encoded)
     }
 
     /// Returns both in the encoding of commands.
+    #[inline]
     pub(crate) fn encoded(&self) -> &[u8] {
         &self.0
     }
 
+    #[inline(always)]
     pub(crate) fn key(&self) -> &[u8] {
         &self.0[self.key_place()]
     }
@@ -78,6 +83,7 @@ impl KeyValue {
     }
 
     /// Returns the length of the encoding.
+    #[inline]
     pub(crate) fn len_u64(&self) -> u64 {
         self.0.len_u64()
     }
@@ -88,43 +94,24 @@ impl KeyValue {
     }
 
     /// Copies the entry if it keeps more than `waste` other bytes in memory.
+    #[inline]
     pub(crate) fn detach(&mut self, waste: usize) {
         self.0.detach(waste);
     }
 
+    #[inline(always)]
     fn key_place(&self) -> Range<usize> {
-        read_length(&self.0, 0).expect("the length was written with the key")
+        varint::read_place(&self.0, 0).expect("the length was written with the key")
     }
 
     fn value_place(&self) -> Range<usize> {
-        read_length(&self.0, self.key_place().end).expect("the length was written with the value")
+        varint::read_place(&self.0, self.key_place().end)
+            .expect("the length was written with the value")
     }
-}
-
-/// Returns the place of the part whose length is at `at`, if that is encoded in its shortest form.
-fn read_length(bytes: &[u8], at: usize) -> Option<Range<usize>> {
-    let (start, length) = match *bytes.get(at)? {
-        short @ ..0x80 => (at + 1, short.into()),
-        _ => read_long_length(bytes, at)?,
-    };
-    let end = start.checked_add(length)?;
-    (end <= bytes.len()).then_some(start..end)
-}
-
-/// Returns the place after a length, and the length.
-fn read_long_length(bytes: &[u8], at: usize) -> Option<(usize, usize)> {
-    let mut length = 0;
-    for (position, byte) in bytes[at..].iter().take(LONGEST_LENGTH).enumerate() {
-        length |= u64::from(byte & 0x7f) << (7 * position);
-        if *byte < 0x80 {
-            let length = usize::try_from(length).ok().filter(|_| *byte > 0)?;
-            return Some((at + position + 1, length));
-        }
-    }
-    None
 }
 
 /// Writes the length of a part, and the part.
+#[inline]
 fn write_part<E>(
     encoded: &mut Vec<u8>,
     write: impl FnOnce(&mut Vec<u8>) -> Result<(), E>,
@@ -136,20 +123,11 @@ fn write_part<E>(
         short @ ..0x80 => encoded[start] = short.to_le_bytes()[0],
         long => {
             let mut length = Vec::with_capacity(LONGEST_LENGTH);
-            write_length(long, &mut length);
+            varint::write(long as u64, &mut length);
             encoded.splice(start..=start, length);
         }
     }
     Ok(())
-}
-
-/// Writes a length like postcard: seven bits per byte, the lowest first.
-fn write_length(mut length: usize, encoded: &mut Vec<u8>) {
-    while length >= 0x80 {
-        encoded.push(length.to_le_bytes()[0] | 0x80);
-        length >>= 7;
-    }
-    encoded.push(length.to_le_bytes()[0]);
 }
 
 impl Hash for KeyValue {
@@ -236,7 +214,7 @@ mod tests {
         let place = KeyValue::place(&command, 0).expect("it is an entry");
         let mut entry = KeyValue::from_encoded(command.slice(place));
         entry.detach(64);
-        let (memory, _) = entry.0.memory().expect("it is not empty");
+        let memory = entry.0.memory();
         assert_eq!(memory.len(), 4);
     }
 }

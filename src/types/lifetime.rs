@@ -52,6 +52,7 @@ impl Lifetime {
         if let Self::Owned(Owner::Process(process)) = self { Some(process) } else { None }
     }
 
+    #[inline(always)]
     pub(crate) fn add_to(self, digest: Digest) -> Digest {
         match self {
             Self::Unlimited => digest,

@@ -46,6 +46,7 @@ impl<T> Default for List<T> {
 impl<T> Deref for List<T> {
     type Target = [T];
 
+    #[inline]
     fn deref(&self) -> &[T] {
         match self {
             Self::One(element) => core::slice::from_ref(element),
@@ -55,6 +56,7 @@ impl<T> Deref for List<T> {
 }
 
 impl<T> DerefMut for List<T> {
+    #[inline]
     fn deref_mut(&mut self) -> &mut [T] {
         match self {
             Self::One(element) => core::slice::from_mut(element),

@@ -22,6 +22,7 @@ mod reader;
 mod recent_map;
 mod shape;
 mod small_map;
+mod varint;
 mod versions;
 mod writer;
 
@@ -34,7 +35,7 @@ pub(crate) use self::limits::{
     FILE_VERSION, MAX_ENTRY_BYTES, MAX_MEMBERS, MAX_METADATA_BYTES, OLDEST_VERSION,
 };
 pub(crate) use self::list::List;
-pub(crate) use self::name::{MAX_NAME_BYTES, Name};
+pub(crate) use self::name::Name;
 pub(crate) use self::reader::{Malformed, Reader};
 pub(crate) use self::recent_map::{RecentMap, Sequential};
 pub(crate) use self::shape::HandleTypes;

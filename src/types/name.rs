@@ -3,18 +3,16 @@
 use alloc::string::String;
 use core::borrow::Borrow;
 use core::fmt;
-use core::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Serialize, Serializer};
-
-use super::bytes::Bytes;
+use smol_str::SmolStr;
 
 /// The name of a collection: any string of at most [`MAX_NAME_BYTES`], including the empty one.
 ///
-/// Contains valid UTF-8.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+/// Only long names allocate memory. `Borrow` requires that names are ordered and hashed like their text.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(try_from = "String")]
-pub(crate) struct Name(Bytes);
+pub(crate) struct Name(SmolStr);
 
 /// A collection's name is longer than 255 bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,51 +25,36 @@ pub struct NameTooLong {
 pub(crate) const MAX_NAME_BYTES: usize = 255;
 
 impl Name {
+    #[inline]
     pub(crate) fn new(name: &str) -> Result<Self, NameTooLong> {
         if name.len() > MAX_NAME_BYTES {
             return Err(NameTooLong { bytes: name.len() as u64 });
         }
-        Ok(Self(name.as_bytes().into()))
+        Ok(Self(SmolStr::new(name)))
     }
 
+    /// # Panics
+    /// If the name is too long.
+    pub(crate) const fn constant(name: &'static str) -> Self {
+        assert!(name.len() <= MAX_NAME_BYTES, "a collection's name has at most 255 bytes");
+        Self(SmolStr::new_static(name))
+    }
+
+    #[inline]
     pub(crate) fn as_str(&self) -> &str {
-        core::str::from_utf8(&self.0).expect("a name is a string")
+        &self.0
     }
 
-    /// Returns a copy of the name that does not share the memory of a command.
-    pub(crate) fn detached(&self) -> Self {
-        Self(Bytes::copy_from(&self.0))
-    }
-
+    #[inline]
     pub(crate) fn len_u64(&self) -> u64 {
         self.0.len() as u64
     }
 }
 
-// `Borrow` requires that names are ordered and hashed like their text. UTF-8 has the order of its
-// bytes.
 impl Borrow<str> for Name {
+    #[inline]
     fn borrow(&self) -> &str {
         self.as_str()
-    }
-}
-
-impl Hash for Name {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.as_str().hash(state);
-    }
-}
-
-/// The bytes are not a name.
-#[derive(Debug)]
-pub(crate) struct NotAName;
-
-impl TryFrom<Bytes> for Name {
-    type Error = NotAName;
-
-    fn try_from(name: Bytes) -> Result<Self, NotAName> {
-        let is_text = name.is_ascii() || core::str::from_utf8(&name).is_ok();
-        if is_text && name.len() <= MAX_NAME_BYTES { Ok(Self(name)) } else { Err(NotAName) }
     }
 }
 

@@ -12,12 +12,13 @@ use super::ids::{EntryId, Index, Sequence, Term};
 use super::key_value::KeyValue;
 use super::list::List;
 use super::name::Name;
+use super::varint;
 
 /// Reads encoded data from its start to its end.
 ///
 /// The encoding is that of postcard. Only its shortest form is accepted, so equal data has equal
 /// bytes.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Reader<'a> {
     bytes: &'a [u8],
     at: usize,
@@ -36,25 +37,37 @@ impl<'a> Reader<'a> {
     }
 
     /// Shares the memory of `bytes` with the values that it reads.
+    #[inline]
     pub(crate) fn sharing(bytes: &'a Bytes, at: usize) -> Self {
         Self { bytes, at, shared: Some(bytes) }
     }
 
     /// Returns an error unless everything was read.
-    pub(crate) fn finish(self) -> Result<(), Malformed> {
+    #[inline]
+    pub(crate) fn finish(&self) -> Result<(), Malformed> {
         if self.at == self.bytes.len() { Ok(()) } else { Err(Malformed) }
     }
 
     /// Returns the next byte, and does not read it.
+    #[inline]
     pub(crate) fn peek(&self) -> Option<u8> {
         self.bytes.get(self.at).copied()
     }
 
     /// Reads the next byte if it is `expected`. Returns whether it was.
+    #[inline]
     pub(crate) fn skip(&mut self, expected: u8) -> bool {
         let is_next = self.peek() == Some(expected);
         self.at += usize::from(is_next);
         is_next
+    }
+
+    /// Reads the next bytes if they are `expected`. Returns whether they were.
+    #[inline]
+    pub(crate) fn skip_all<const N: usize>(&mut self, expected: [u8; N]) -> bool {
+        let are_next = self.bytes.get(self.at..).and_then(<[u8]>::first_chunk) == Some(&expected);
+        self.at += if are_next { N } else { 0 };
+        are_next
     }
 
     /// Reads a fixed number of bytes.
@@ -66,14 +79,11 @@ impl<'a> Reader<'a> {
 
     /// Reads a number in groups of seven bits, the lowest first. Also used for the variants of enums
     /// and for lengths.
+    #[inline(always)]
     pub(crate) fn number(&mut self) -> Result<u64, Malformed> {
-        match self.bytes.get(self.at) {
-            Some(short @ ..0x80) => {
-                self.at += 1;
-                Ok((*short).into())
-            }
-            Some(_) | None => self.long_number(),
-        }
+        let (number, end) = varint::read(self.bytes, self.at).ok_or(Malformed)?;
+        self.at = end;
+        Ok(number)
     }
 
     /// Reads a number whose lowest bit is its sign.
@@ -82,24 +92,12 @@ impl<'a> Reader<'a> {
         Ok((number >> 1).cast_signed() ^ -(number & 1).cast_signed())
     }
 
-    fn long_number(&mut self) -> Result<u64, Malformed> {
-        let mut number = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = *self.bytes.get(self.at).ok_or(Malformed)?;
-            self.at += 1;
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                let is_too_large = shift == 63 && byte > 1;
-                return if is_too_large || byte == 0 { Err(Malformed) } else { Ok(number) };
-            }
-        }
-        Err(Malformed)
-    }
-
+    #[inline(always)]
     pub(crate) fn index(&mut self) -> Result<Index, Malformed> {
         Index::try_from(self.number()?).map_err(|_| Malformed)
     }
 
+    #[inline]
     pub(crate) fn term(&mut self) -> Result<Term, Malformed> {
         Term::try_from(self.number()?).map_err(|_| Malformed)
     }
@@ -108,27 +106,45 @@ impl<'a> Reader<'a> {
         Ok(EntryId::new(self.index()?, self.term()?))
     }
 
+    #[inline(always)]
     pub(crate) fn sequence(&mut self) -> Result<Sequence, Malformed> {
         Sequence::try_from(self.number()?).map_err(|_| Malformed)
     }
 
+    #[inline]
     pub(crate) fn bytes(&mut self) -> Result<Bytes, Malformed> {
-        let length = usize::try_from(self.number()?).map_err(|_| Malformed)?;
-        let end = self.at.checked_add(length).filter(|end| *end <= self.bytes.len());
-        let start = core::mem::replace(&mut self.at, end.ok_or(Malformed)?);
-        Ok(self.part(start..self.at))
+        self.place().map(|place| self.part(place))
     }
 
-    pub(crate) fn name(&mut self) -> Result<Name, Malformed> {
-        Name::try_from(self.bytes()?).map_err(|_| Malformed)
+    /// Reads a name into `last`. Mostly it is the same, and needs no validation.
+    #[inline(always)]
+    pub(crate) fn name(&mut self, last: &mut Name) -> Result<(), Malformed> {
+        let bytes = &self.bytes[self.place()?];
+        if bytes != last.as_str().as_bytes() {
+            *last = core::str::from_utf8(bytes)
+                .ok()
+                .and_then(|text| Name::new(text).ok())
+                .ok_or(Malformed)?;
+        }
+        Ok(())
     }
 
+    /// Reads a length and skips as many bytes. Returns their place.
+    #[inline(always)]
+    fn place(&mut self) -> Result<Range<usize>, Malformed> {
+        let place = varint::read_place(self.bytes, self.at).ok_or(Malformed)?;
+        self.at = place.end;
+        Ok(place)
+    }
+
+    #[inline(always)]
     pub(crate) fn entry(&mut self) -> Result<KeyValue, Malformed> {
         let place = KeyValue::place(self.bytes, self.at).ok_or(Malformed)?;
         self.at = place.end;
         Ok(KeyValue::from_encoded(self.part(place)))
     }
 
+    #[inline(always)]
     fn part(&self, place: Range<usize>) -> Bytes {
         match self.shared {
             Some(shared) => shared.slice(place),
@@ -148,7 +164,14 @@ impl<'a> Reader<'a> {
         Ok(list?.into())
     }
 
+    /// Decodes all remaining bytes with postcard.
+    pub(crate) fn rest<T: Serialize + DeserializeOwned>(mut self) -> Result<T, Malformed> {
+        let data = self.data()?;
+        self.finish().map(|()| data)
+    }
+
     /// Decodes any data with postcard, and copies its contents.
+    #[inline(never)]
     pub(crate) fn data<T: Serialize + DeserializeOwned>(&mut self) -> Result<T, Malformed> {
         let rest = self.bytes.get(self.at..).ok_or(Malformed)?;
         let (decoded, left) = postcard::take_from_bytes(rest).map_err(|_| Malformed)?;

@@ -1,6 +1,7 @@
 //! An ordered map for keys that mostly ascend, such as the numbers of requests.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 /// A key whose successors are mostly close to it.
 pub(crate) trait Sequential: Ord + Copy {
@@ -8,43 +9,42 @@ pub(crate) trait Sequential: Ord + Copy {
     fn distance(self, first: Self) -> usize;
 }
 
-/// An ordered map. All operations are O(1) for entries that are inserted in ascending order and
+/// An ordered map. Operations take O(1) on average for entries that are inserted in ascending order and
 /// removed in about the same order, and O(log n) for the others.
 #[derive(Debug)]
 pub(crate) struct RecentMap<K, V> {
-    /// The entries that were inserted in ascending order. Removed ones are `None`, except at both
-    /// ends, where there are none.
-    ascending: VecDeque<(K, Option<V>)>,
+    /// The entries that were inserted in ascending order. Removed ones are `None`.
+    ascending: Vec<(K, Option<V>)>,
+    /// The place of the first of them that is not removed. If all are, the list is empty.
+    first: usize,
     removed: usize,
-    /// The other entries.
+    /// The entries whose keys are not in that list.
     others: BTreeMap<K, V>,
 }
 
 impl<K: Sequential, V> RecentMap<K, V> {
     pub(crate) const fn new() -> Self {
-        Self { ascending: VecDeque::new(), removed: 0, others: BTreeMap::new() }
+        Self { ascending: Vec::new(), first: 0, removed: 0, others: BTreeMap::new() }
     }
 
     pub(crate) fn len(&self) -> usize {
         self.ascending.len() - self.removed + self.others.len()
     }
 
+    #[inline]
     pub(crate) fn is_empty(&self) -> bool {
-        self.len() == 0
+        self.ascending.is_empty() && self.others.is_empty()
     }
 
-    pub(crate) fn contains_key(&self, key: &K) -> bool {
-        self.get(key).is_some()
-    }
-
+    #[inline(always)]
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
         match self.find(*key) {
             Some(at) => self.ascending[at].1.as_ref(),
-            None if self.others.is_empty() => None,
             None => self.others.get(key),
         }
     }
 
+    #[inline(always)]
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         match self.find(*key) {
             Some(at) => self.ascending[at].1.as_mut(),
@@ -52,50 +52,65 @@ impl<K: Sequential, V> RecentMap<K, V> {
         }
     }
 
-    /// Returns the previous value of the key.
-    pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
-        if self.ascending.back().is_none_or(|(last, _)| *last < key) {
-            let before = if self.others.is_empty() { None } else { self.others.remove(&key) };
-            self.ascending.push_back((key, Some(value)));
-            return before;
-        }
-        match self.find(key) {
-            Some(at) => {
-                let before = self.ascending[at].1.replace(value);
-                self.removed -= usize::from(before.is_none());
-                before
+    #[inline(always)]
+    pub(crate) fn insert(&mut self, key: K, value: V) {
+        if self.ascending.last().is_none_or(|(last, _)| *last < key) {
+            if !self.others.is_empty() {
+                self.others.remove(&key);
             }
-            None => self.others.insert(key, value),
+            self.ascending.push((key, Some(value)));
+        } else if let Some(at) = self.search(key) {
+            self.removed -= usize::from(self.ascending[at].1.replace(value).is_none());
+            self.first = self.first.min(at);
+        } else {
+            self.others.insert(key, value);
         }
     }
 
+    #[inline(always)]
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+        self.remove_with(key, Option::take).flatten()
+    }
+
+    /// Like [`remove`](Self::remove), but does not move the value.
+    #[inline(always)]
+    pub(crate) fn delete(&mut self, key: &K) {
+        self.remove_with(key, |value| *value = None);
+    }
+
+    #[inline(always)]
+    fn remove_with<R>(&mut self, key: &K, take: impl FnOnce(&mut Option<V>) -> R) -> Option<R> {
         let Some(at) = self.find(*key) else {
-            return if self.others.is_empty() { None } else { self.others.remove(key) };
+            return (!self.others.is_empty()).then(|| take(&mut self.others.remove(key)));
         };
-        let removed = self.ascending[at].1.take()?;
+        let value = &mut self.ascending[at].1;
+        let removed = value.is_some().then(|| take(value))?;
         self.removed += 1;
-        self.trim();
+        while let Some((_, None)) = self.ascending.get(self.first) {
+            self.first += 1;
+        }
+        if self.removed == self.ascending.len() || self.removed > FEW + self.ascending.len() / 2 {
+            self.compact();
+        }
         Some(removed)
     }
 
     /// Returns the lowest key.
+    #[inline(always)]
     pub(crate) fn first_key(&self) -> Option<K> {
-        let ascending = self.ascending.front().map(|(key, _)| *key);
+        let ascending = self.ascending.get(self.first).map(|(key, _)| *key);
         match self.others.first_key_value() {
             Some((other, _)) => Some(ascending.map_or(*other, |first| first.min(*other))),
             None => ascending,
         }
     }
 
-    pub(crate) fn pop_first(&mut self) -> Option<(K, V)> {
-        if !self.others.is_empty() {
-            let key = self.first_key()?;
-            return self.remove(&key).map(|value| (key, value));
-        }
-        let (key, value) = self.ascending.pop_front()?;
-        self.trim();
-        value.map(|value| (key, value))
+    /// Removes the lowest key if it meets the condition.
+    #[inline(always)]
+    pub(crate) fn pop_first_if(&mut self, condition: impl FnOnce(&K) -> bool) -> Option<K> {
+        let key = self.first_key().filter(condition)?;
+        self.remove(&key);
+        Some(key)
     }
 
     /// Iterates over the entries, in no particular order.
@@ -112,43 +127,31 @@ impl<K: Sequential, V> RecentMap<K, V> {
         ascending.chain(self.others.iter_mut().map(|(key, value)| (*key, value)))
     }
 
+    #[inline(always)]
     fn find(&self, key: K) -> Option<usize> {
-        let first = self.ascending.front()?.0;
-        let guess = key.distance(first);
+        let last = self.ascending.last().filter(|(last, _)| key <= *last)?.0;
+        let guess = (self.ascending.len() - 1).wrapping_sub(last.distance(key));
         if self.ascending.get(guess).is_some_and(|(found, _)| *found == key) {
-            return Some(guess);
+            Some(guess)
+        } else {
+            self.search(key)
         }
-        if key < first || self.ascending.back()?.0 < key {
-            return None;
-        }
+    }
+
+    #[cold]
+    fn search(&self, key: K) -> Option<usize> {
         self.ascending.binary_search_by(|(found, _)| found.cmp(&key)).ok()
     }
 
-    /// Frees the places of removed entries at both ends, or all if they are more than half.
-    fn trim(&mut self) {
-        while let Some((_, None)) = self.ascending.front() {
-            self.ascending.pop_front();
-            self.removed -= 1;
-        }
-        while let Some((_, None)) = self.ascending.back() {
-            self.ascending.pop_back();
-            self.removed -= 1;
-        }
-        if self.removed > FEW && self.removed > self.ascending.len() / 2 {
+    /// Frees the places of removed entries.
+    fn compact(&mut self) {
+        if self.removed < self.ascending.len() {
             self.ascending.retain(|(_, value)| value.is_some());
-            self.removed = 0;
+        } else {
+            self.ascending.clear();
+            self.ascending.shrink_to(MOST_SPARE);
         }
-        if self.ascending.is_empty() && self.ascending.capacity() > MOST_SPARE {
-            self.ascending = VecDeque::new();
-        }
-    }
-}
-
-impl<K: Sequential, V> Extend<(K, V)> for RecentMap<K, V> {
-    fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, entries: I) {
-        for (key, value) in entries {
-            self.insert(key, value);
-        }
+        (self.first, self.removed) = (0, 0);
     }
 }
 
@@ -179,19 +182,25 @@ mod tests {
     proptest! {
         #[test]
         fn it_equals_a_plain_map(
-            actions in prop::collection::vec((0..6_u8, 0..40_u64), 0..600),
+            actions in prop::collection::vec((0..9_u8, 0..40_u64), 0..600),
         ) {
             let (mut map, mut plain) = (RecentMap::new(), BTreeMap::new());
             for (next, (action, key)) in (0_u64..).zip(actions) {
                 match action {
                     // Mostly ascending keys.
-                    0..=2 => prop_assert_eq!(map.insert(next, key), plain.insert(next, key)),
-                    3 => prop_assert_eq!(map.insert(key, next), plain.insert(key, next)),
+                    0..=3 => {
+                        let key = if action == 3 { next.saturating_sub(key) } else { next };
+                        map.insert(key, next);
+                        plain.insert(key, next);
+                    }
                     4 => {
                         let key = next.saturating_sub(key);
                         prop_assert_eq!(map.remove(&key), plain.remove(&key));
                     }
-                    _ => prop_assert_eq!(map.pop_first(), plain.pop_first()),
+                    _ => {
+                        let first = plain.pop_first().map(|(key, _)| key);
+                        prop_assert_eq!(map.pop_first_if(|_| true), first);
+                    }
                 }
                 prop_assert_eq!(map.len(), plain.len());
                 prop_assert_eq!(map.first_key(), plain.keys().next().copied());

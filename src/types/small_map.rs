@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 
-/// A map with few entries, ordered by key. Access is O(log n), insertion and removal are O(n).
+/// A map with few entries, ordered by key. All operations are O(n).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub(crate) struct SmallMap<K, V>(Vec<(K, V)>);
 
@@ -17,16 +17,19 @@ impl<K: Ord + Copy, V> SmallMap<K, V> {
         self.0.is_empty()
     }
 
+    #[inline]
     pub(crate) fn contains_key(&self, key: &K) -> bool {
-        self.find(key).is_ok()
+        self.get(key).is_some()
     }
 
+    #[inline]
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
-        self.find(key).ok().map(|at| &self.0[at].1)
+        self.0.iter().find(|(found, _)| found == key).map(|(_, value)| value)
     }
 
+    #[inline]
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        self.find(key).ok().map(|at| &mut self.0[at].1)
+        self.0.iter_mut().find(|(found, _)| found == key).map(|(_, value)| value)
     }
 
     /// Returns the previous value of the key.

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::ids::EntryId;
 use super::list::List;
+use super::varint;
 
 /// Adds encoded data to the end of a buffer. The encoding is that of postcard.
 #[derive(Debug)]
@@ -14,14 +15,12 @@ pub(crate) struct Writer<'a>(pub(crate) &'a mut Vec<u8>);
 impl Writer<'_> {
     /// Writes a number in groups of seven bits, the lowest first. Also used for the variants of
     /// enums and for lengths.
-    pub(crate) fn number(&mut self, mut number: u64) {
-        while number >= 0x80 {
-            self.0.push(number.to_le_bytes()[0] | 0x80);
-            number >>= 7;
-        }
-        self.0.push(number.to_le_bytes()[0]);
+    #[inline]
+    pub(crate) fn number(&mut self, number: u64) {
+        varint::write(number, self.0);
     }
 
+    #[inline]
     pub(crate) fn numbers<const N: usize>(&mut self, numbers: [u64; N]) {
         numbers.into_iter().for_each(|number| self.number(number));
     }
@@ -30,11 +29,13 @@ impl Writer<'_> {
         self.numbers([id.index.get(), id.term.get()]);
     }
 
+    #[inline]
     pub(crate) fn bytes(&mut self, bytes: &[u8]) {
         self.number(bytes.len() as u64);
         self.0.extend_from_slice(bytes);
     }
 
+    #[inline]
     pub(crate) fn list<T>(&mut self, list: &List<T>, write: impl Fn(&mut Self, &T)) {
         self.number(list.len() as u64);
         list.iter().for_each(|element| write(self, element));

@@ -129,6 +129,7 @@ impl Envelope {
 
     /// Returns the process run to which the envelope is addressed, or `None` if any may receive it.
     #[must_use]
+    #[inline]
     pub fn receiver(&self) -> Option<Identity> {
         let (incarnation, life) = self.header.to.run?;
         Some(Identity { peer: Peer { id: self.header.to.id, incarnation }, life })
@@ -136,6 +137,7 @@ impl Envelope {
 
     /// Returns the name of the message, such as `"AppendEntries"`.
     #[must_use]
+    #[inline]
     pub fn kind(&self) -> &'static str {
         self.message.name()
     }
@@ -143,6 +145,7 @@ impl Envelope {
     /// Returns the fact that the sender must have made durable before sending this envelope, if
     /// any.
     #[must_use]
+    #[inline]
     pub fn durability_claim(&self) -> Option<DurabilityClaim> {
         match &self.message {
             Message::RequestVote { term, .. } => {
@@ -190,6 +193,7 @@ impl Envelope {
 
     /// Returns the part of the sender's log or snapshot that this envelope contains, if any.
     #[must_use]
+    #[inline]
     pub fn log_part(&self) -> Option<LogPart> {
         if let Message::AppendEntries { entries, .. } = &self.message {
             let (previous, last) = (entries.previous().index, entries.last().index);
@@ -415,14 +419,19 @@ mod tests {
             (Message::ReadIndexReply { term, read: 7, index: Some(index) }, "10050701ac02"),
             (Message::ReadIndexReply { term, read: 7, index: None }, "10050700"),
             (
-                Message::InstallSnapshot { term, snapshot, chunk: 3, bytes: command.clone() },
+                Message::InstallSnapshot {
+                    term,
+                    snapshot: snapshot.into(),
+                    chunk: 3,
+                    bytes: command.clone(),
+                },
                 "1105ac020463030278 79",
             ),
             (Message::InstallSnapshotReply { term, snapshot, chunks: 3 }, "1205ac02046303"),
             (Message::TimeoutNow { term }, "1305"),
             (
                 Message::Join {
-                    joiner: identity(3),
+                    joiner: identity(3).into(),
                     role: JoinRole::Voter,
                     metadata: command,
                     capabilities,

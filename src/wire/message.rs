@@ -15,6 +15,8 @@ use crate::types::{
 };
 
 /// A message between two nodes. Append-only: the position of a variant is its code on the wire.
+///
+/// Large parts of rare messages are in boxes, so that all inputs and outputs are small.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// Asks a node for its incarnation, life and group. The reply contains
@@ -115,7 +117,7 @@ pub(crate) enum Message {
     /// A chunk of a snapshot. Chunk 0 is its head.
     InstallSnapshot {
         term: Term,
-        snapshot: SnapshotId,
+        snapshot: Box<SnapshotId>,
         chunk: u64,
         bytes: Bytes,
     },
@@ -131,7 +133,7 @@ pub(crate) enum Message {
     },
     /// Requests to join the group. A member that is not the leader forwards it to the leader.
     Join {
-        joiner: Identity,
+        joiner: Box<Identity>,
         role: JoinRole,
         metadata: Bytes,
         capabilities: Capabilities,
@@ -306,6 +308,7 @@ impl TermRule {
 
 impl Message {
     /// The one list of who may send each message, and how it depends on the term.
+    #[inline]
     pub(crate) fn rules(&self) -> Rules {
         use Scope::{FromNewcomer, Group, Invitation, ToNewcomer};
         use TermRule::{Current, Future, Lasting, Leading};
@@ -348,6 +351,7 @@ impl Message {
         Rules { name, scope, term }
     }
 
+    #[inline]
     pub(crate) fn name(&self) -> &'static str {
         self.rules().name
     }

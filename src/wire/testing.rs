@@ -182,7 +182,7 @@ fn any_admin_message(nodes: u64, group: GroupId) -> BoxedStrategy<Message> {
     ];
     prop_oneof![
         4 => (term(), chunk(group)).prop_map(|(term, (snapshot, chunk, bytes))| {
-            Message::InstallSnapshot { term, snapshot, chunk, bytes }
+            Message::InstallSnapshot { term, snapshot: snapshot.into(), chunk, bytes }
         }),
         1 => (term(), chunk(group), number()).prop_map(|(term, (snapshot, ..), chunks)| {
             Message::InstallSnapshotReply { term, snapshot, chunks }
@@ -190,7 +190,7 @@ fn any_admin_message(nodes: u64, group: GroupId) -> BoxedStrategy<Message> {
         1 => term().prop_map(|term| Message::TimeoutNow { term }),
         1 => (peer(nodes), 0..3_u32, join_role(), capabilities()).prop_map(
             |(peer, life, role, capabilities)| Message::Join {
-                joiner: Identity { peer, life: Life::new(life) },
+                joiner: Identity { peer, life: Life::new(life) }.into(),
                 role,
                 metadata: Bytes::default(),
                 capabilities,

@@ -158,7 +158,7 @@ mod tests {
         let command = Bytes::from(vec![1; 5000]);
         run(&mut queues, 1, QueueCommand::Push([command.slice(1..3)].into()));
         let value = contents(&queues).remove(0);
-        assert_eq!(value.memory().map(|(memory, _)| memory.len()), Some(2));
+        assert_eq!(value.memory().len(), 2);
     }
 
     #[test]

@@ -112,7 +112,7 @@ impl Transaction {
     }
 
     fn add_request(&mut self, request: Request, has_parts: bool) -> Result<(), EncodeError> {
-        let RequestKind::Command { operation, .. } = request.kind else {
+        let RequestKind::Command { operation, .. } = *request.kind else {
             return Err(EncodeError::NotTransactional);
         };
         match operation {

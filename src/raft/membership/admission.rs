@@ -33,7 +33,7 @@ impl Raft {
                 match leader {
                     Some(leader) => self.core.send_in_group(
                         leader,
-                        Message::Join { joiner, role, metadata, capabilities },
+                        Message::Join { joiner: joiner.into(), role, metadata, capabilities },
                     ),
                     None => self.core.drop_envelope(from, DropReason::Unexpected),
                 }

@@ -133,7 +133,10 @@ impl Core {
     pub(super) fn send_join(&mut self, member: Identity, role: JoinRole) {
         let (joiner, capabilities) = (self.me, self.capabilities());
         let metadata = self.config.metadata.clone();
-        self.send_in_group(member, Message::Join { joiner, role, metadata, capabilities });
+        self.send_in_group(
+            member,
+            Message::Join { joiner: joiner.into(), role, metadata, capabilities },
+        );
     }
 
     pub(crate) fn on_join_refused(&mut self, from: Identity, reason: JoinRefusal) {
