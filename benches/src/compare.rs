@@ -123,19 +123,20 @@ fn speeds(workloads: &[Workload]) -> Vec<u64> {
 pub(crate) fn instructions(workload: Workload) -> Result<u64, Box<dyn Error>> {
     let few = (4 * workload.window).max(1_000);
     let many = few + (8 * workload.window).max(4_000);
-    let [less, more] = [few, many].map(|writes| count(Workload { writes, ..workload }));
+    let Workload { system, transport, window, size, .. } = workload;
+    let options =
+        format!("--system {system} --transport {transport} --window {window} --size {size}");
+    let [less, more] =
+        [few, many].map(|writes| count(&format!("writes {options} --writes {writes}")));
     Ok((more? - less?) / (many - few))
 }
 
-/// Runs a workload in valgrind, and returns the number of executed instructions.
-fn count(workload: Workload) -> Result<u64, Box<dyn Error>> {
-    let Workload { system, transport, window, size, writes } = workload;
+/// Runs this program in valgrind, and returns the number of executed instructions.
+pub(crate) fn count(arguments: &str) -> Result<u64, Box<dyn Error>> {
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--callgrind-out-file=/dev/null"])
         .arg(std::env::current_exe()?)
-        .args(["writes", "--system", &system.to_string(), "--transport", &transport.to_string()])
-        .args(["--window", &window.to_string(), "--size", &size.to_string()])
-        .args(["--writes", &writes.to_string()])
+        .args(arguments.split(' '))
         .output()
         .map_err(|error| format!("cannot count instructions: {error}; install valgrind"))?;
     let text = String::from_utf8_lossy(&output.stderr);

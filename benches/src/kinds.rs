@@ -1,8 +1,11 @@
 //! The cost of a write to each kind of collection.
 
+use std::error::Error;
+
 use clap::ValueEnum;
 use hamok::{Bytes, Call, Field, Jobs, Lock, Map, Queue, Record, Request};
 
+use crate::compare::count;
 use crate::nodes::{Disk, Nodes};
 use crate::systems::Transport;
 
@@ -21,7 +24,28 @@ pub(crate) enum Kind {
     Lock,
 }
 
+/// Prints the instructions per call for each kind, in groups of several sizes.
+pub(crate) fn compare() -> Result<(), Box<dyn Error>> {
+    println!("{:>8} {:>9} {:>9} {:>9}", "members", 3, 5, 7);
+    for kind in Kind::value_variants() {
+        let [three, five, seven] = [3, 5, 7].map(|members| kind.instructions(members));
+        println!("{:>8} {:>9} {:>9} {:>9}", kind.name(), three?, five?, seven?);
+    }
+    Ok(())
+}
+
 impl Kind {
+    pub(crate) fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+
+    /// Returns the instructions per call, from the difference of two runs.
+    pub(crate) fn instructions(self, members: u64) -> Result<u64, Box<dyn Error>> {
+        let [less, more] =
+            [1_000, 5_000].map(|calls| count(&format!("calls {} {calls} {members}", self.name())));
+        Ok((more? - less?) / 4_000)
+    }
+
     /// Executes calls on the leader of a group, one at a time.
     pub(crate) fn run(self, calls: u64, members: u64) {
         let mut group = Nodes::found(members, Transport::Structs, |_| (), || Disk::Ignored);

@@ -3,19 +3,24 @@
 use std::error::Error;
 
 use crate::compare::instructions;
+use crate::kinds::Kind;
 use crate::systems::{System, Transport};
 use crate::writes::Workload;
 
 /// The instructions per write that are allowed for a transport and a number of outstanding writes.
 ///
-/// Each is a tenth above the measured value, since compilers differ. Lower them after an
-/// improvement.
-const LIMITS: [(Transport, u64, u64); 4] = [
-    (Transport::Structs, 1, 46_500),
-    (Transport::Structs, 256, 21_600),
-    (Transport::Wire, 1, 56_800),
-    (Transport::Wire, 256, 23_600),
+/// Each is slightly above the measured value, since compilers differ. Lower them after an improvement.
+const LIMITS: [(Transport, u64, u64); 5] = [
+    (Transport::Structs, 1, 27_500),
+    (Transport::Structs, 16, 13_900),
+    (Transport::Structs, 256, 13_700),
+    (Transport::Wire, 1, 37_000),
+    (Transport::Wire, 256, 15_900),
 ];
+
+/// The same for a single call on other kinds of collections.
+const OF_KINDS: [(Kind, u64); 4] =
+    [(Kind::Queue, 28_700), (Kind::Record, 34_000), (Kind::Jobs, 70_000), (Kind::Lock, 50_600)];
 
 /// Measures hamok, and returns an error if it exceeds a limit.
 pub(crate) fn check() -> Result<(), Box<dyn Error>> {
@@ -25,6 +30,11 @@ pub(crate) fn check() -> Result<(), Box<dyn Error>> {
         let system = System::Hamok;
         let count = instructions(Workload { system, transport, window, size: 64, writes: 0 })?;
         println!("{transport:>8} {window:>6} {count:>12} {limit:>7}");
+        is_exceeded |= count > limit;
+    }
+    for (kind, limit) in OF_KINDS {
+        let count = kind.instructions(3)?;
+        println!("{:>8} {:>6} {count:>12} {limit:>7}", kind.name(), 1);
         is_exceeded |= count > limit;
     }
     if is_exceeded { Err("a write takes more instructions than allowed".into()) } else { Ok(()) }

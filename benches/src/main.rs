@@ -2,6 +2,7 @@
 
 mod compare;
 mod growth;
+mod kinds;
 mod limits;
 mod nodes;
 mod reads;
@@ -36,6 +37,8 @@ enum Command {
     },
     /// Fail if a write to hamok takes more instructions than allowed.
     Check,
+    /// Count the instructions of a call on each kind of collection.
+    Kinds,
     /// Measure the cost of a write while something grows.
     Grow {
         /// What grows.
@@ -68,6 +71,8 @@ enum Command {
         #[arg(long, default_value_t = 1)]
         days: u64,
     },
+    /// Execute calls on one kind of collection and print nothing.
+    Calls { kind: kinds::Kind, calls: u64, members: u64 },
     /// Execute writes and print nothing.
     Writes {
         #[command(flatten)]
@@ -78,6 +83,8 @@ enum Command {
 fn main() -> Result<(), Box<dyn Error>> {
     match Arguments::parse().command {
         Command::Compare { comparison } => comparison.run()?,
+        Command::Kinds => kinds::compare()?,
+        Command::Calls { kind, calls, members } => kind.run(calls, members),
         Command::Check => limits::check()?,
         Command::Grow { quantity, to } => quantity.run(to),
         Command::Reads { windows } => reads::run(&windows),

@@ -1,7 +1,8 @@
 //! The longest single step with a large state: normally, while snapshots are written, while one is
 //! sent and installed, after a restart, and when all entries expire.
 //!
-//! It includes the allocator, but not the encoding of outputs.
+//! It includes the allocator, but not the encoding of outputs. Every run has the same steps, so each
+//! step counts with its shortest time in three runs. That leaves out most pauses of the machine.
 
 use std::time::Duration;
 
@@ -22,6 +23,23 @@ const LIFETIME: Ticks = Ticks::new(1000);
 /// Prints the durations of the steps in each situation.
 pub(crate) fn run(entries: u64) {
     println!("{:<34} {:>8} {:>9} {:>9} {:>9}", "", "steps", "median", "99.99 %", "longest");
+    let mut situations = measure(entries);
+    for _ in 0..2 {
+        for ((_, steps), (_, again)) in situations.iter_mut().zip(measure(entries)) {
+            assert_eq!(steps.len(), again.len(), "the runs differ");
+            steps.iter_mut().zip(again).for_each(|(step, again)| *step = again.min(*step));
+        }
+    }
+    situations.into_iter().for_each(|(what, steps)| print(&what, steps));
+}
+
+/// Returns the situations, and the durations of their steps.
+fn measure(entries: u64) -> Vec<(String, Vec<Duration>)> {
+    let mut situations = Vec::new();
+    let mut report = |group: &mut Nodes, what: &str, at: usize| {
+        let steps = &mut group.steps.as_mut().expect("the steps are measured")[at];
+        situations.push((what.to_owned(), std::mem::take(steps)));
+    };
     let mut group = filled(entries, u64::MAX, [VALUES, MORE]);
     report(&mut group, "filling, no snapshot", 0);
     set_singly(&mut group, entries / 20);
@@ -56,6 +74,7 @@ pub(crate) fn run(entries: u64) {
     report(&mut group, "filling with entries that expire", 0);
     group.tick_until(|group| group.nodes[0].map(&MORE).is_empty());
     report(&mut group, "all expire in the same tick", 0);
+    situations
 }
 
 /// Founds a group of one node with so many entries, and measures all steps.
@@ -83,14 +102,12 @@ fn set_singly(group: &mut Nodes, count: u64) {
     }
 }
 
-fn report(group: &mut Nodes, what: &str, at: usize) {
-    let steps = &mut group.steps.as_mut().expect("the steps are measured")[at];
+fn print(what: &str, mut steps: Vec<Duration>) {
     steps.sort_unstable();
     let count = steps.len();
     let [median, most, longest] =
         [5_000, 9_999, 10_000].map(|share| micros(steps[(count - 1) * share / 10_000]));
     println!("{what:<34} {count:>8} {median:>9} {most:>9} {longest:>9}");
-    steps.clear();
 }
 
 /// Returns keys in a scattered order.
