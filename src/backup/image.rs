@@ -133,7 +133,7 @@ fn replay(stored: Stored) -> Result<(Image, ReplicatedState), ImageError> {
         machine.apply(&entry, &mut applied).map_err(ImageError::Unsupported)?;
         machine.free_discarded();
     }
-    Ok((Image::new(group, peer, last, machine.store()), machine.into_store()))
+    Ok((Image::new(group, peer, last, machine.state()), machine.into_state()))
 }
 
 impl fmt::Display for ImageError {

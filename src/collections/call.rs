@@ -93,7 +93,7 @@ pub enum BulkResult<R> {
     },
 }
 
-/// Decodes the answer of the store into the result of a call.
+/// Decodes the answer of the group into the result of a call.
 pub(super) type Decode<R> = fn(Answer) -> Result<R, Failure>;
 
 /// The types of a handle, which contains no value of them.

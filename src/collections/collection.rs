@@ -148,7 +148,7 @@ pub(super) mod sealed {
     use super::Handle;
     use crate::commands::CollectionKind;
 
-    /// Prevents implementations outside this crate, which the store would not support.
+    /// Prevents implementations outside this crate, which the replicated state would not support.
     pub trait Sealed {
         #[doc(hidden)]
         const KIND: CollectionKind;

@@ -14,7 +14,7 @@ use crate::types::{
 
 /// A store, and the session that all commands belong to. Its only member is [`Group::MEMBER`].
 pub(super) struct Group {
-    store: ReplicatedState,
+    state: ReplicatedState,
     last: Index,
     /// The changes by the last command.
     pub(super) changes: Vec<Change>,
@@ -24,18 +24,18 @@ impl Group {
     pub(super) const MEMBER: Peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
 
     pub(super) fn new() -> Self {
-        let mut store = ReplicatedState::new(0);
-        store.set_members(Index::new(1), Configuration::from_voters([Self::MEMBER]));
+        let mut state = ReplicatedState::new(0);
+        state.set_members(Index::new(1), Configuration::from_voters([Self::MEMBER]));
         let owner = Identity { peer: Self::MEMBER, life: Life::FIRST };
-        store.applied(Index::new(1), Command::OpenSession { owner });
-        Self { store, last: Index::new(1), changes: Vec::new() }
+        state.applied(Index::new(1), Command::OpenSession { owner });
+        Self { state, last: Index::new(1), changes: Vec::new() }
     }
 
     pub(super) fn run<R>(&mut self, call: Call<R>) -> Result<R, Failure> {
         let (request, ticket) = call.into_parts()?;
-        let outcome = match request.kind {
+        let outcome = match *request.kind {
             RequestKind::Read(query) | RequestKind::Ready(query) => {
-                match self.store.query(&query) {
+                match self.state.query(&query) {
                     Ok(answer) => Outcome::Done { index: self.last, answer },
                     Err(reason) => Outcome::Refused { index: self.last, reason },
                 }
@@ -56,7 +56,7 @@ impl Group {
     }
 
     pub(super) fn collection(&self, name: &str) -> Option<CollectionRef<'_>> {
-        self.store.collection(name)
+        self.state.collection(name)
     }
 
     fn execute(&mut self, operation: Operation) -> Outcome {
@@ -64,7 +64,7 @@ impl Group {
         let sequence = Sequence::new(self.last.get());
         let session = SessionId::new(Index::new(1));
         let command = Command::Execute { session, sequence, answered_below: sequence, operation };
-        let applied = self.store.applied(self.last, command);
+        let applied = self.state.applied(self.last, command);
         let Applied { effect: Some(Effect::Executed { outcome, .. }), changes, .. } = applied
         else {
             panic!("{applied:?}");

@@ -105,7 +105,8 @@ impl Command {
     /// memory.
     pub(crate) fn encode_execution(
         (session, sequence, answered_below): (SessionId, Sequence, Sequence),
-        (operation, shapes): (&Operation, &[(Name, Shape)]),
+        operation: &Operation,
+        shapes: &[(Name, Shape)],
         version: u8,
         buffer: &mut Vec<u8>,
     ) -> Bytes {
@@ -690,8 +691,8 @@ mod tests {
                 | Command::CompleteRemote { .. }
                 | Command::EndOwners(_) => continue,
             };
-            let content = (&operation, &*shapes);
-            let encoded = Command::encode_execution(id, content, 1, &mut Vec::new());
+
+            let encoded = Command::encode_execution(id, &operation, &shapes, 1, &mut Vec::new());
             assert_eq!(&*encoded, bytes, "{operation:?}");
         }
     }

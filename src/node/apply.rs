@@ -13,31 +13,31 @@ impl Engine {
     #[inline(never)]
     pub(super) fn advance_state(&mut self) {
         if let Some(snapshot) = self.raft.take_installed_snapshot() {
-            self.state.begin_loading(snapshot);
+            self.machine.begin_loading(snapshot);
         }
-        let mut budget = self.state.step_budget();
-        if !self.state.can_apply() {
+        let mut budget = self.machine.step_budget();
+        if !self.machine.can_apply() {
             self.report_differences();
             self.load_snapshot(&mut budget);
         }
         self.apply_committed(&mut budget);
-        if self.state.is_taking_snapshot()
-            && let Some(taken) = self.state.write_snapshot(budget)
+        if self.machine.is_taking_snapshot()
+            && let Some(taken) = self.machine.write_snapshot(budget)
         {
             let head = self.raft.snapshot_head(taken.last, taken.sum, taken.digest);
             self.raft.adopt_snapshot(Snapshot { head, chunks: taken.chunks });
         }
-        self.state.free_discarded();
-        self.raft.on_applied(self.state.applied());
-        self.raft.on_replica_status(self.state.is_taking_snapshot(), self.state.is_halted());
-        for operation in self.state.take_completed_operations() {
-            self.execution.on_completed(operation, self.state.store(), self.now);
+        self.machine.free_discarded();
+        self.raft.on_applied(self.machine.applied());
+        self.raft.on_replica_status(self.machine.is_taking_snapshot(), self.machine.is_halted());
+        for operation in self.machine.take_completed_operations() {
+            self.execution.on_completed(operation, self.machine.state(), self.now);
         }
     }
 
     #[cold]
     fn load_snapshot(&mut self, budget: &mut u64) {
-        let Some(loaded) = self.state.load(budget) else { return };
+        let Some(loaded) = self.machine.load(budget) else { return };
         let last = match loaded {
             Ok(last) => last,
             Err(SnapshotError::Damaged) => {
@@ -52,15 +52,15 @@ impl Engine {
         let index = last.index;
         self.raft.on_applied(index);
         self.emit(Event::SnapshotLoaded { last });
-        self.requests.on_restored(index, self.state.store());
-        self.requests.serve_reads(index, self.state.store());
+        self.requests.on_restored(index, self.machine.state());
+        self.requests.serve_reads(index, self.machine.state());
         self.report_differences();
     }
 
     /// Reports what a loaded snapshot changed, a bounded number of differences per step.
     fn report_differences(&mut self) {
-        let index = self.state.applied();
-        for difference in self.state.next_differences() {
+        let index = self.machine.applied();
+        for difference in self.machine.next_differences() {
             match difference {
                 Difference::Collection(name) if !self.requests.is_closed(&name) => {
                     let collection = name.as_str().to_owned();
@@ -75,7 +75,9 @@ impl Engine {
     }
 
     fn apply_committed(&mut self, budget: &mut u64) {
-        while *budget > 0 && self.state.can_apply() && self.state.applied() < self.raft.committed()
+        while *budget > 0
+            && self.machine.can_apply()
+            && self.machine.applied() < self.raft.committed()
         {
             *budget = budget.saturating_sub(self.apply_next());
         }
@@ -83,12 +85,12 @@ impl Engine {
 
     /// Applies the next committed entry. Returns its cost in bytes of the step's budget.
     fn apply_next(&mut self) -> u64 {
-        let Self { state, raft, requests, applied, .. } = self;
-        let entry = raft.entry_to_apply(state.applied().next());
+        let Self { machine, raft, requests, applied, .. } = self;
+        let entry = raft.entry_to_apply(machine.applied().next());
         let (id, size) = (entry.id(), entry.size());
         let index = id.index;
         applied.only_session = requests.only_session().filter(|_| !self.verbose);
-        if let Err(version) = state.apply(entry, applied) {
+        if let Err(version) = machine.apply(entry, applied) {
             self.emit(Event::VersionUnsupported { index, version });
             return size;
         }
@@ -113,13 +115,13 @@ impl Engine {
         }
         if self.verbose {
             let outcome = applied.effect.as_ref().map_or(0, Effect::digest);
-            emit(Event::Applied { entry: id, digest: state.compute_digest(), outcome });
+            emit(Event::Applied { entry: id, digest: machine.compute_digest(), outcome });
         }
         raft.on_applied(index);
         if let Some(proposed_at) = requests.on_applied(id, &mut applied.effect) {
             raft.on_own_command(proposed_at);
         }
-        requests.serve_reads(index, state.store());
+        requests.serve_reads(index, machine.state());
         cost
     }
 

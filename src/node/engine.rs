@@ -12,7 +12,7 @@ use crate::requests::Requests;
 pub(super) struct Engine {
     pub(super) raft: Raft,
     pub(super) requests: Requests,
-    pub(super) state: StateMachine,
+    pub(super) machine: StateMachine,
     /// The result of the last applied entry.
     pub(super) applied: Applied,
     pub(super) execution: RemoteExecutor,
@@ -30,7 +30,7 @@ impl Engine {
     pub(super) fn new(config: &Config, raft: Raft) -> Self {
         Self {
             requests: Requests::new(config, raft.identity()),
-            state: StateMachine::new(config),
+            machine: StateMachine::new(config),
             applied: Applied::default(),
             execution: RemoteExecutor::new(config),
             calls: Calls::default(),

@@ -12,8 +12,8 @@ impl Node {
     #[must_use]
     pub fn image(&self) -> Option<Image> {
         let Source::Engine(engine) = &self.0 else { return None };
-        let (raft, last) = (&engine.raft, engine.state.last_applied());
+        let (raft, last) = (&engine.raft, engine.machine.last_applied());
         let group = raft.group().filter(|_| last != EntryId::ZERO)?;
-        Some(Image::new(group, raft.identity().peer, last, engine.state.store()))
+        Some(Image::new(group, raft.identity().peer, last, engine.machine.state()))
     }
 }

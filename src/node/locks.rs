@@ -11,12 +11,12 @@ impl Engine {
     /// Lets a leader end the processes and leases that were silent for too long.
     #[cold]
     pub(super) fn end_silent_owners(&mut self) {
-        let store = self.state.store();
-        let processes = store.owners().filter(|process| !store.has_ended(*process));
-        let is_worker = |process| store.is_worker(process);
-        let processes = self.raft.ended_owners(processes, is_worker, store.lock_timeout());
-        let is_open = |lease| store.time_of(lease).is_some();
-        let leases = self.raft.silent_leases(|latest| store.leases_after(latest), is_open);
+        let state = self.machine.state();
+        let processes = state.owners().filter(|process| !state.has_ended(*process));
+        let is_worker = |process| state.is_worker(process);
+        let processes = self.raft.ended_owners(processes, is_worker, state.lock_timeout());
+        let is_open = |lease| state.time_of(lease).is_some();
+        let leases = self.raft.silent_leases(|latest| state.leases_after(latest), is_open);
         let processes = processes.into_iter().map(Owner::Process);
         let owners = processes.chain(leases.into_iter().map(Owner::Lease));
         // The others follow after the next check.
@@ -55,12 +55,12 @@ impl Engine {
     /// Returns the silence in ticks after which this process loses its locks. 0 if it has lost them,
     /// although some are not removed yet.
     pub(super) fn lock_timeout(&self) -> u64 {
-        let store = self.state.store();
-        if store.has_ended(self.raft.identity()) { 0 } else { store.lock_timeout() }
+        let state = self.machine.state();
+        if state.has_ended(self.raft.identity()) { 0 } else { state.lock_timeout() }
     }
 
     #[inline]
     fn owns_entries(&self) -> bool {
-        self.state.store().is_owner(self.raft.identity())
+        self.machine.state().is_owner(self.raft.identity())
     }
 }

@@ -77,21 +77,21 @@ impl Source {
 
     pub(super) fn directory(&self) -> &Directory {
         match self {
-            Self::Engine(engine) => engine.state.store().directory(),
+            Self::Engine(engine) => engine.machine.state().directory(),
             Self::Captured(captured) => &captured.directory,
         }
     }
 
     pub(super) fn members(&self) -> &Arc<Configuration> {
         match self {
-            Self::Engine(engine) => engine.state.store().members(),
+            Self::Engine(engine) => engine.machine.state().members(),
             Self::Captured(captured) => &captured.members,
         }
     }
 
     pub(super) fn time(&self) -> u64 {
         match self {
-            Self::Engine(engine) => engine.state.store().time(),
+            Self::Engine(engine) => engine.machine.state().time(),
             Self::Captured(captured) => captured.status.time.get(),
         }
     }

@@ -19,7 +19,7 @@ impl Engine {
             configuration: Arc::clone(raft.configuration()),
             configuration_index: raft.configuration_index(),
             membership: raft.membership(),
-            halted: self.state.is_halted(),
+            halted: self.machine.is_halted(),
             transferring_to: raft.transferring_to(),
             version: raft.version(),
             schema_version: raft.schema_version(),
@@ -28,11 +28,11 @@ impl Engine {
             last: raft.last(),
             durable: raft.durable(),
             committed: raft.committed(),
-            applied: self.state.applied(),
-            time: Ticks::new(self.state.store().time()),
-            digest: self.state.digest(),
+            applied: self.machine.applied(),
+            time: Ticks::new(self.machine.state().time()),
+            digest: self.machine.digest(),
             ready: raft.leader().is_some()
-                && raft.catch_up_index().is_some_and(|index| self.state.applied() >= index),
+                && raft.catch_up_index().is_some_and(|index| self.machine.applied() >= index),
             idle_ticks: self.idle_ticks(),
             load: self.load(),
             counters: self.counters(),
@@ -63,11 +63,11 @@ impl Engine {
             unconfirmed_writes: self.raft.unconfirmed_writes(),
             log_entries,
             log_bytes,
-            snapshot_bytes: self.raft.snapshot_bytes() + self.state.taking_bytes(),
+            snapshot_bytes: self.raft.snapshot_bytes() + self.machine.taking_bytes(),
             state_bytes: self.raft.snapshot_bytes(),
             incoming_snapshot_bytes: self.raft.incoming_snapshot_bytes(),
-            sessions: self.state.store().sessions(),
-            queued_operations: self.state.store().queued_operations(),
+            sessions: self.machine.state().sessions(),
+            queued_operations: self.machine.state().queued_operations(),
             remote_calls: self.execution.len() + self.requests.remote_calls(),
             unacknowledged_events: self.requests.unacknowledged_events(),
             buffered_events: self.receive_windows.buffered_events(),
@@ -77,7 +77,7 @@ impl Engine {
 
     fn counters(&self) -> Counters {
         let mut counters = *self.raft.counters();
-        counters.duplicates_suppressed = self.state.duplicates();
+        counters.duplicates_suppressed = self.machine.duplicates();
         counters.refused_busy = self.requests.refused_busy();
         counters.remote_calls_made = self.calls.made();
         counters.remote_calls_retried =

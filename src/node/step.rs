@@ -24,9 +24,9 @@ impl Engine {
             Input::PersistFailed(id) => self.raft.on_persist_failed(id),
             Input::Remote(call, result) => self.on_remote_result(call, result),
             Input::Request(id, request) => {
-                let is_halted = self.state.is_halted();
-                let store = self.state.store();
-                self.requests.on_request(id, request, store, self.now, is_halted);
+                let is_halted = self.machine.is_halted();
+                let state = self.machine.state();
+                self.requests.on_request(id, request, state, self.now, is_halted);
             }
         }
     }
@@ -37,15 +37,15 @@ impl Engine {
 
     /// Returns the number of ticks until one has an effect, not counting `remaining_ticks`.
     fn ticks_to_next(&self) -> u64 {
-        if self.state.has_work_left(self.raft.committed())
+        if self.machine.has_work_left(self.raft.committed())
             || self.raft.has_entries_to_discard()
             || self.raft.has_unwritten_changes()
-            || self.execution.has_work_left(self.state.store(), self.now)
+            || self.execution.has_work_left(self.machine.state(), self.now)
         {
             return 0;
         }
         let timer = self.requests.next_timer().min(self.execution.next_alarm());
-        let timer = timer.min(self.raft.next_time_entry(self.state.store().time_to_deadline()));
+        let timer = timer.min(self.raft.next_time_entry(self.machine.state().time_to_deadline()));
         match self.raft.next_tick().min(timer).min(self.next_lock_report()) {
             u64::MAX => u64::MAX,
             next => next.saturating_sub(self.now).max(1),
@@ -75,10 +75,10 @@ impl Engine {
     }
 
     fn on_remote_result(&mut self, call: RemoteCallId, result: RemoteResult) {
-        let context = (self.raft.group(), self.now);
-        if let Some(result) = self.requests.on_remote_result(call, result, context) {
-            let context = (&self.raft, self.state.store());
-            self.execution.on_result(call, result, context, self.now);
+        if let Some(result) =
+            self.requests.on_remote_result(call, result, self.raft.group(), self.now)
+        {
+            self.execution.on_result(call, result, &self.raft, self.machine.state(), self.now);
         }
     }
 
@@ -87,14 +87,15 @@ impl Engine {
         if self.raft.has_notices() {
             self.handle_notices();
         }
-        if self.raft.has_installed_snapshot() || self.state.has_work_left(self.raft.committed()) {
+        if self.raft.has_installed_snapshot() || self.machine.has_work_left(self.raft.committed()) {
             self.advance_state();
         }
 
-        let store = self.state.store();
-        self.execution.advance(&mut self.raft, &self.state, &mut self.calls, self.now);
-        self.requests.forward(&mut self.raft, store, self.now);
-        self.raft.commit_time(store.time_to_deadline());
+        let state = self.machine.state();
+        let (applied, may_call) = (self.machine.applied(), !self.machine.is_halted());
+        self.execution.advance(&mut self.raft, state, applied, &mut self.calls, self.now, may_call);
+        self.requests.forward(&mut self.raft, state, self.now);
+        self.raft.commit_time(state.time_to_deadline());
         if self.raft.is_owner_check_due() {
             self.end_silent_owners();
         }
@@ -105,10 +106,10 @@ impl Engine {
         if self.raft.has_notices() {
             self.handle_notices();
         }
-        let (store, applied) = (self.state.store(), self.state.applied());
-        self.requests.serve_reads(applied, store);
+        let (state, applied) = (self.machine.state(), self.machine.applied());
+        self.requests.serve_reads(applied, state);
         if self.requests.has_remote_reads() {
-            self.requests.read_stores((applied, store), &mut self.calls);
+            self.requests.read_stores(applied, state, &mut self.calls);
         }
         self.report_locks();
         self.raft.take_outputs(outputs);
@@ -129,12 +130,12 @@ impl Engine {
     }
 
     fn receive_event_message(&mut self, from: Identity, message: EventMessage) {
-        let (state, requests, me) = (&self.state, &self.requests, self.raft.identity().peer);
+        let (machine, requests, me) = (&self.machine, &self.requests, self.raft.identity().peer);
         let supports_group = self.raft.supports_group();
         let is_subscribed = |PublishedEvent { emitter, event, as_of, .. }: &PublishedEvent| {
             // The publisher has applied more than this node, and so has newer subscriptions.
-            let is_behind = state.applied() < *as_of;
-            let mut subscribers = state.store().subscribers(emitter, event);
+            let is_behind = machine.applied() < *as_of;
+            let mut subscribers = machine.state().subscribers(emitter, event);
             (is_behind || subscribers.any(|peer| peer == me))
                 && !requests.is_closed(emitter)
                 && supports_group
@@ -147,8 +148,7 @@ impl Engine {
                 }
                 Received::Reply(reply) => self.raft.reply_event_message(from, reply),
                 Received::Acknowledgement { sequence, delivered } => {
-                    let acknowledgement = (sequence, delivered);
-                    self.requests.on_acknowledged(from.peer, acknowledgement, self.now);
+                    self.requests.on_acknowledged(from.peer, sequence, delivered, self.now);
                 }
             }
         }

@@ -26,7 +26,7 @@ use crate::commands::{
 use crate::config::Config;
 use crate::interface::{Event, Output};
 use crate::raft::Raft;
-use crate::replica::{ReplicatedState, StateMachine};
+use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
 use crate::types::{Bytes, Index, Name, RemoteCallId, Term};
 use crate::wire::Proposal;
@@ -115,20 +115,21 @@ impl RemoteExecutor {
     pub(crate) fn advance(
         &mut self,
         raft: &mut Raft,
-        state: &StateMachine,
+        state: &ReplicatedState,
+        applied: Index,
         calls: &mut Calls,
         now: u64,
+        may_call: bool,
     ) {
-        let (store, applied, may_call) = (state.store(), state.applied(), !state.is_halted());
         let leads = raft.leadership().filter(|(_, first)| may_call && applied >= *first);
         let term = leads.map(|(term, _)| term);
         if self.term != term {
             self.reset(term);
         }
         if let Some(term) = term
-            && self.has_work_left(store, now)
+            && self.has_work_left(state, now)
         {
-            self.execute_due(raft, term, store, calls, now);
+            self.execute_due(raft, term, state, calls, now);
         }
     }
 
@@ -136,11 +137,11 @@ impl RemoteExecutor {
         &mut self,
         raft: &mut Raft,
         term: Term,
-        store: &ReplicatedState,
+        state: &ReplicatedState,
         calls: &mut Calls,
         now: u64,
     ) {
-        self.scan_queues(store, now);
+        self.scan_queues(state, now);
         let mut budget = self.limits.step_bytes;
         while budget > 0
             && let Some(operation) = self.next_to_propose(now)
@@ -151,12 +152,12 @@ impl RemoteExecutor {
         while budget > 0
             && let Some(operation) = self.next_to_call(now)
         {
-            self.call(&mut budget, operation, (raft, term), store, calls);
+            self.call(&mut budget, operation, raft, term, state, calls);
         }
     }
 
     /// Handles the completion of an operation. The next one of its map becomes active.
-    pub(crate) fn on_completed(&mut self, operation: Index, store: &ReplicatedState, now: u64) {
+    pub(crate) fn on_completed(&mut self, operation: Index, state: &ReplicatedState, now: u64) {
         let Some(entry) = self.active.remove(&operation) else { return };
         match entry.stage {
             Stage::ToCall { at, .. } => drop(self.to_call.remove(&(at, operation))),
@@ -164,7 +165,7 @@ impl RemoteExecutor {
             Stage::Completed { at, .. } => drop(self.to_propose.remove(&(at, operation))),
             Stage::Proposed => {}
         }
-        if let Some(next) = store.first_queued_index(&entry.map) {
+        if let Some(next) = state.first_queued_index(&entry.map) {
             self.activate(next, entry.map, now);
         }
     }
@@ -174,7 +175,8 @@ impl RemoteExecutor {
         &mut self,
         call: RemoteCallId,
         result: RemoteResult,
-        (raft, store): (&Raft, &ReplicatedState),
+        raft: &Raft,
+        state: &ReplicatedState,
         now: u64,
     ) {
         let Some(operation) = self.in_flight.remove(&call).flatten() else {
@@ -182,7 +184,7 @@ impl RemoteExecutor {
         };
         let Some(entry) = self.active.get_mut(&operation) else { return self.ignore(call) };
         match result {
-            RemoteResult::Completed(outcome) if accepts(store, &entry.map, operation, &outcome) => {
+            RemoteResult::Completed(outcome) if accepts(state, &entry.map, operation, &outcome) => {
                 let command =
                     self.limits.completion(&entry.map, operation, outcome, raft.version());
                 entry.stage = Stage::Completed { command, at: now };
@@ -209,10 +211,10 @@ impl RemoteExecutor {
 
     /// Returns whether another step would make progress.
     #[inline(always)]
-    pub(crate) fn has_work_left(&self, store: &ReplicatedState, now: u64) -> bool {
+    pub(crate) fn has_work_left(&self, state: &ReplicatedState, now: u64) -> bool {
         self.term.is_some()
-            && store.queued_operations() > 0
-            && store.next_queued(self.scanned).is_some()
+            && state.queued_operations() > 0
+            && state.next_queued(self.scanned).is_some()
             || self.next_to_propose(now).is_some()
             || self.next_to_call(now).is_some()
     }
@@ -256,14 +258,14 @@ impl RemoteExecutor {
     }
 
     /// Activates the newly queued operations that are first in their queues.
-    fn scan_queues(&mut self, store: &ReplicatedState, now: u64) {
+    fn scan_queues(&mut self, state: &ReplicatedState, now: u64) {
         let mut budget = self.limits.step_bytes;
         while budget > 0
-            && let Some((operation, map)) = store.next_queued(self.scanned)
+            && let Some((operation, map)) = state.next_queued(self.scanned)
         {
             budget = budget.saturating_sub(SCAN_COST);
             self.scanned = operation;
-            if store.first_queued_index(map) == Some(operation) {
+            if state.first_queued_index(map) == Some(operation) {
                 self.activate(operation, map.clone(), now);
             }
         }
@@ -298,15 +300,16 @@ impl RemoteExecutor {
         &mut self,
         budget: &mut u64,
         operation: Index,
-        (raft, term): (&Raft, Term),
-        store: &ReplicatedState,
+        raft: &Raft,
+        term: Term,
+        state: &ReplicatedState,
         calls: &mut Calls,
     ) {
         self.to_call.pop_first();
         let entry = self.active.get_mut(&operation).expect("operations to call are active");
         let map = &entry.map;
-        let (index, queued) = store.first_queued(map).expect("active operations are queued");
-        let progress = store.collection(map.as_str()).map(CollectionRef::progress);
+        let (index, queued) = state.first_queued(map).expect("active operations are queued");
+        let progress = state.collection(map.as_str()).map(CollectionRef::progress);
         let progress = progress.expect("a map with a queue exists");
         let fence = RemoteFence {
             group: raft.group().expect("a leader has a group"),
@@ -387,8 +390,8 @@ impl ActiveOperation {
 }
 
 /// Returns whether the operation is the first of its queue and can have this outcome.
-fn accepts(store: &ReplicatedState, map: &Name, operation: Index, outcome: &RemoteOutcome) -> bool {
-    let first = store.first_queued(map).filter(|(index, _)| *index == operation);
+fn accepts(state: &ReplicatedState, map: &Name, operation: Index, outcome: &RemoteOutcome) -> bool {
+    let first = state.first_queued(map).filter(|(index, _)| *index == operation);
     first.is_some_and(|(_, queued)| match outcome {
         RemoteOutcome::Done(answer) => queued.operation.may_answer(answer),
         RemoteOutcome::Failed(_) => true,
@@ -430,11 +433,11 @@ mod tests {
 
     /// Returns a store with one queued operation per map, from index 4 on.
     fn queued(maps: &[&str]) -> ReplicatedState {
-        let mut store = ReplicatedState::new(0);
-        store.set_limits(SessionLimits::default(), RemoteQueueLimits::default());
+        let mut state = ReplicatedState::new(0);
+        state.set_limits(SessionLimits::default(), RemoteQueueLimits::default());
         let peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
         let owner = Identity { peer, life: Life::FIRST };
-        store.applied(Index::new(3), Command::OpenSession { owner });
+        state.applied(Index::new(3), Command::OpenSession { owner });
         for (number, map) in (1..).zip(maps) {
             let command = RemoteCommand::Run { operation: RemoteOperation::Clear, events: false };
             let name = Name::new(map).expect("short");
@@ -443,15 +446,15 @@ mod tests {
             let (session, sequence) = (SessionId::new(Index::new(3)), Sequence::new(number));
             let answered_below = Sequence::new(1);
             let command = Command::Execute { session, sequence, answered_below, operation };
-            store.applied(Index::new(3 + number), command);
+            state.applied(Index::new(3 + number), command);
         }
-        store
+        state
     }
 
     struct Driver {
         execution: RemoteExecutor,
         raft: Raft,
-        store: ReplicatedState,
+        state: ReplicatedState,
         calls: Calls,
     }
 
@@ -460,17 +463,23 @@ mod tests {
             let mut config = config();
             configure(&mut config);
             let (execution, raft) = (RemoteExecutor::new(&config), leader());
-            Self { execution, raft, store: queued(maps), calls: Calls::default() }
+            Self { execution, raft, state: queued(maps), calls: Calls::default() }
         }
 
         fn advance(&mut self, now: u64, may: bool) -> Vec<Output> {
-            let state = (&self.store, Index::new(4));
-            self.execution.advance(&mut self.raft, state, &mut self.calls, (now, may));
+            self.execution.advance(
+                &mut self.raft,
+                &self.state,
+                Index::new(4),
+                &mut self.calls,
+                now,
+                may,
+            );
             self.outputs()
         }
 
         fn result(&mut self, call: RemoteCallId, result: RemoteResult, now: u64) -> Vec<Output> {
-            self.execution.on_result(call, result, (&self.raft, &self.store), now);
+            self.execution.on_result(call, result, &self.raft, &self.state, now);
             self.outputs()
         }
 
@@ -484,13 +493,13 @@ mod tests {
         fn complete(&mut self, index: u64, map: &str, operation: u64, now: u64) {
             let (name, operation) = (Name::new(map).expect("short"), Index::new(operation));
             let outcome = RemoteOutcome::Done(RemoteAnswer::Count(1));
-            self.store
+            self.state
                 .applied(Index::new(index), Command::CompleteRemote { name, operation, outcome });
-            self.execution.on_completed(operation, &self.store, now);
+            self.execution.on_completed(operation, &self.state, now);
         }
 
         fn has_work_left(&self, now: u64) -> bool {
-            self.execution.has_work_left(&self.store, now)
+            self.execution.has_work_left(&self.state, now)
         }
     }
 

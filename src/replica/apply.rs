@@ -27,7 +27,7 @@ use crate::types::{Configuration, Identity, Index, Name, Owner, Peer, Shape};
 
 /// Executes the command of one log entry.
 pub(super) struct Executor<'a> {
-    pub(super) store: &'a mut ReplicatedState,
+    pub(super) state: &'a mut ReplicatedState,
     pub(super) index: Index,
     pub(super) applied: &'a mut Applied,
     /// The shapes that the command states.
@@ -63,10 +63,10 @@ impl ReplicatedState {
                 } else {
                     &[]
                 };
-                Executor { store: self, index, applied, shapes }.execute_once(id, operation);
+                Executor { state: self, index, applied, shapes }.execute_once(id, operation);
             }
             Command::CompleteRemote { name, operation, outcome } => {
-                let mut executor = Executor { store: self, index, applied, shapes: &[] };
+                let mut executor = Executor { state: self, index, applied, shapes: &[] };
                 applied.effect = Some(executor.complete_remote(name, *operation, outcome));
             }
             Command::EndOwners(owners) => applied.changes = self.end_owners(index, owners),
@@ -101,7 +101,7 @@ impl ReplicatedState {
 impl Executor<'_> {
     /// Executes a session command, unless it was executed before.
     fn execute_once(&mut self, id: CommandId, operation: &Operation) {
-        self.applied.effect = Some(match self.store.sessions.begin_command(self.index, id) {
+        self.applied.effect = Some(match self.state.sessions.begin_command(self.index, id) {
             CommandCheck::Execute => return self.execute(id, operation),
             CommandCheck::Reply { outcome, duplicate } => {
                 Effect::Executed { command: id, outcome, duplicate }
@@ -125,7 +125,7 @@ impl Executor<'_> {
                 None => Effect::Queued { command: id, operation: index, duplicate: false },
             });
         }
-        self.store.sessions.store_reply(id, index, result);
+        self.state.sessions.store_reply(id, index, result);
     }
 
     /// Completes an operation on a remote map, if it is the first of its queue.
@@ -137,7 +137,7 @@ impl Executor<'_> {
         outcome: &RemoteOutcome,
     ) -> Effect {
         let ignored = Effect::CompletionIgnored { operation };
-        if self.store.queued.map_of(operation) != Some(name) {
+        if self.state.queued.map_of(operation) != Some(name) {
             return ignored;
         }
         let completed = self.edit(name, CollectionKind::RemoteMap, |map| {
@@ -146,9 +146,9 @@ impl Executor<'_> {
         let Some(command) = completed.expect("only remote maps queue operations") else {
             return ignored;
         };
-        self.store.queued.remove(operation);
+        self.state.queued.remove(operation);
         let answer = Answer(AnswerData::Remote(outcome.clone()));
-        self.store.sessions.complete_queued(command, operation, answer.clone());
+        self.state.sessions.complete_queued(command, operation, answer.clone());
         Effect::Completed { operation, outcome: Outcome::Done { index: operation, answer } }
     }
 
@@ -156,7 +156,7 @@ impl Executor<'_> {
         let result = match operation {
             Operation::OpenSession => {
                 let expired = &mut self.applied.expired;
-                Ok(Answer(AnswerData::Session(self.store.sessions.open(self.index, None, expired))))
+                Ok(Answer(AnswerData::Session(self.state.sessions.open(self.index, None, expired))))
             }
             Operation::Submit(payload) => {
                 self.applied.message = Some(payload.clone());
@@ -184,11 +184,11 @@ impl Executor<'_> {
         let changes = &mut self.applied.changes;
         Answer(match command {
             ProcessCommand::End => {
-                *changes = self.store.end_owners(self.index, &[process.into()]);
+                *changes = self.state.end_owners(self.index, &[process.into()]);
                 AnswerData::Nothing
             }
             ProcessCommand::RemoveEntries => {
-                AnswerData::Flag(self.store.remove_map_entries(self.index, process.into(), changes))
+                AnswerData::Flag(self.state.remove_map_entries(self.index, process.into(), changes))
             }
         })
     }
@@ -222,7 +222,7 @@ impl Executor<'_> {
             }
             // The subscription of a node that has left would never be removed.
             CollectionCommand::Emitter { subscriber, .. }
-                if !self.store.members.contains(*subscriber) =>
+                if !self.state.members.contains(*subscriber) =>
             {
                 Err(Refusal::NotAMember)
             }
@@ -249,13 +249,13 @@ impl Executor<'_> {
     /// Refuses entries whose owner does not exist. The group would not detect its end.
     pub(super) fn check_owner(&self, command: &CollectionCommand) -> Result<(), Refusal> {
         match command.owner() {
-            Some(Owner::Process(process)) if !self.store.members.contains(process.peer) => {
+            Some(Owner::Process(process)) if !self.state.members.contains(process.peer) => {
                 Err(Refusal::NotAMember)
             }
-            Some(Owner::Process(process)) if self.store.has_ended(process) => {
+            Some(Owner::Process(process)) if self.state.has_ended(process) => {
                 Err(Refusal::ProcessEnded)
             }
-            Some(Owner::Lease(lease)) if self.store.time_of(lease).is_none() => {
+            Some(Owner::Lease(lease)) if self.state.time_of(lease).is_none() => {
                 Err(Refusal::LeaseEnded)
             }
             Some(_) | None => Ok(()),
@@ -282,7 +282,7 @@ impl Executor<'_> {
 
     /// Refuses anything but a map with a complete index. No part of a transaction removes an index.
     pub(super) fn check_index(&self, name: &Name) -> Result<(), Refusal> {
-        match self.store.collection(name.as_str()) {
+        match self.state.collection(name.as_str()) {
             Some(found) if found.kind() != CollectionKind::Map => {
                 Err(Refusal::WrongKind { actual: found.kind() })
             }
@@ -292,7 +292,7 @@ impl Executor<'_> {
     }
 
     fn edit_leases(&mut self, name: &Name, command: &LeaseCommand) -> Result<Answer, Refusal> {
-        let len = self.store.collection(name.as_str()).map_or(0, CollectionRef::len);
+        let len = self.state.collection(name.as_str()).map_or(0, CollectionRef::len);
         if matches!(command, LeaseCommand::Open { .. }) && len >= MAX_LEASES {
             return Err(Refusal::TooManyLeases);
         }
@@ -306,7 +306,7 @@ impl Executor<'_> {
         command: &LockCommand,
     ) -> Result<Answer, Refusal> {
         let owner = owner.ok_or(Refusal::NotAMember)?;
-        let found = self.store.collection(name.as_str());
+        let found = self.state.collection(name.as_str());
         let found = found.filter(|found| found.kind() == CollectionKind::Lock);
         if let (Some(actual), LockCommand::Acquire { permits, .. }) =
             (found.and_then(lock::permits), command)
@@ -316,13 +316,13 @@ impl Executor<'_> {
         }
         let answer =
             self.edit(name, CollectionKind::Lock, |lock| lock::apply(lock, owner, command));
-        self.store.remove_free_lock(name);
+        self.state.remove_free_lock(name);
         answer
     }
 
     /// Creates a collection, unless it exists.
     fn create(&mut self, name: &Name, contents: &Contents) -> Result<Answer, Refusal> {
-        match self.store.collection(name.as_str()).map(CollectionRef::kind) {
+        match self.state.collection(name.as_str()).map(CollectionRef::kind) {
             Some(actual) if actual != contents.kind() => Err(Refusal::WrongKind { actual }),
             Some(_) if !self.has_stated_shapes() => Err(Refusal::OtherShape),
             Some(_) => Ok(Answer(AnswerData::Flag(false))),
@@ -345,11 +345,11 @@ impl Executor<'_> {
         kind: CollectionKind,
         execute: impl FnOnce(&mut CollectionMut<'_>) -> R,
     ) -> Result<R, Refusal> {
-        let (index, time) = (self.index, self.store.time);
-        let ended = &self.store.ended;
+        let (index, time) = (self.index, self.state.time);
+        let ended = &self.state.ended;
         let edit = Edit { index, time, ended, changes: &mut self.applied.changes };
         let stated = self.shapes.iter().find(|(stated, _)| stated == name);
-        let edited = self.store.collections.edit(name, kind, edit, |collection| {
+        let edited = self.state.collections.edit(name, kind, edit, |collection| {
             if stated.is_none_or(|(_, shape)| collection.accepts(shape)) {
                 Ok(execute(collection))
             } else {
@@ -365,11 +365,11 @@ impl Executor<'_> {
         id: CommandId,
         command: &RemoteCommand,
     ) -> Result<(), Refusal> {
-        let limits = self.store.remote_queue;
+        let limits = self.state.remote_queue;
         self.edit(name, CollectionKind::RemoteMap, |map| {
             remote_map::enqueue(map, id, command, limits)
         })??;
-        self.store.queued.insert(self.index, name.clone());
+        self.state.queued.insert(self.index, name.clone());
         Ok(())
     }
 
@@ -378,7 +378,7 @@ impl Executor<'_> {
         let is_needed = |found: CollectionRef<'_>| {
             found.len() > 0 || found.has_index() || kind == CollectionKind::RemoteMap
         };
-        let found = self.store.collection(name.as_str());
+        let found = self.state.collection(name.as_str());
         if found.is_some_and(|found| found.kind() == kind && is_needed(found)) {
             return Ok(Answer(AnswerData::Flag(false)));
         }
@@ -386,7 +386,7 @@ impl Executor<'_> {
     }
 
     fn drop_collection(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {
-        let Some(found) = self.store.collection(name.as_str()) else {
+        let Some(found) = self.state.collection(name.as_str()) else {
             return Ok(Answer(AnswerData::Flag(false)));
         };
         if found.kind() != kind {
@@ -401,7 +401,7 @@ impl Executor<'_> {
         if kind == CollectionKind::Leases && found.len() > 0 {
             return Err(Refusal::LeasesOpen);
         }
-        self.store.collections.drop_collection(name);
+        self.state.collections.drop_collection(name);
         let (index, name, kind) = (self.index, name.clone(), ChangeKind::Dropped(kind));
         self.applied.changes.push(Change { index, name, kind, shape: None });
         Ok(Answer(AnswerData::Flag(true)))

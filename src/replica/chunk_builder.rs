@@ -134,12 +134,12 @@ mod tests {
 
     const PEER: Peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
 
-    fn store() -> ReplicatedState {
-        let mut store = ReplicatedState::new(0);
-        store.set_members(Index::new(1), Configuration::from_voters([PEER]));
+    fn state() -> ReplicatedState {
+        let mut state = ReplicatedState::new(0);
+        state.set_members(Index::new(1), Configuration::from_voters([PEER]));
         let owner = Identity { peer: PEER, life: Life::FIRST };
-        store.applied(Index::new(1), Command::OpenSession { owner });
-        store
+        state.applied(Index::new(1), Command::OpenSession { owner });
+        state
     }
 
     fn name(name: &str) -> Name {
@@ -147,7 +147,7 @@ mod tests {
     }
 
     fn execute(
-        store: &mut ReplicatedState,
+        state: &mut ReplicatedState,
         index: u64,
         collection: &str,
         command: CollectionCommand,
@@ -158,7 +158,7 @@ mod tests {
         let answered_below = sequence;
         let command =
             Command::ExecuteWithShapes { session, sequence, answered_below, operation, shapes };
-        store.applied(Index::new(index), command)
+        state.applied(Index::new(index), command)
     }
 
     fn set(key: u64, value: u8) -> CollectionCommand {
@@ -170,51 +170,51 @@ mod tests {
         CollectionCommand::Map(MapCommand::Remove([Bytes::copy_from(&key.to_le_bytes())].into()))
     }
 
-    fn snapshot(store: &mut ReplicatedState, at: u64, chunk_bytes: u64) -> Vec<Bytes> {
-        store.freeze(Index::new(at));
+    fn snapshot(state: &mut ReplicatedState, at: u64, chunk_bytes: u64) -> Vec<Bytes> {
+        state.freeze(Index::new(at));
         let mut chunks = Vec::new();
-        while let Next::Some(chunk) = store.next_chunk(chunk_bytes, &mut 0) {
+        while let Next::Some(chunk) = state.next_chunk(chunk_bytes, &mut 0) {
             chunks.push(chunk);
         }
         chunks
     }
 
     /// Returns the memory of all slots.
-    fn memory(store: &ReplicatedState) -> Vec<Arc<[u8]>> {
-        let all = store.collections().filter_map(|(name, ..)| store.collection(name.as_str()));
+    fn memory(state: &ReplicatedState) -> Vec<Arc<[u8]>> {
+        let all = state.collections().filter_map(|(name, ..)| state.collection(name.as_str()));
         let slots = all.flat_map(CollectionRef::slots);
         slots.map(|slot| slot.value.memory().clone()).collect()
     }
 
     fn is_in(memory: &Arc<[u8]>, chunks: &[Bytes]) -> bool {
-        let mut others = chunks.iter().filter_map(Bytes::memory);
-        others.any(|(other, _)| Arc::ptr_eq(memory, other))
+        let mut others = chunks.iter().map(Bytes::memory);
+        others.any(|other| Arc::ptr_eq(memory, other))
     }
 
     /// Returns how many chunks have memory of their own.
     fn new_chunks(chunks: &[Bytes], before: &[Bytes]) -> usize {
-        let memory = chunks.iter().filter_map(Bytes::memory);
-        memory.filter(|(memory, _)| !is_in(memory, before)).count()
+        let memory = chunks.iter().map(Bytes::memory);
+        memory.filter(|memory| !is_in(memory, before)).count()
     }
 
     #[test]
     fn the_state_is_only_in_the_memory_of_its_snapshot() {
-        let mut store = store();
+        let mut state = state();
         for index in (2..200).step_by(3) {
             let value = Bytes::from(vec![7; 50]);
             let change =
                 SubscriptionChange::Subscribe { event: value.clone(), metadata: value.clone() };
             let subscribe = CollectionCommand::Emitter { subscriber: PEER, change };
-            execute(&mut store, index, &alloc::format!("emitter {index}"), subscribe);
-            execute(&mut store, index + 1, "map", set(index, 7));
+            execute(&mut state, index, &alloc::format!("emitter {index}"), subscribe);
+            execute(&mut state, index + 1, "map", set(index, 7));
             let push = CollectionCommand::Queue(QueueCommand::Push([value].into()));
-            execute(&mut store, index + 2, "queue", push);
+            execute(&mut state, index + 2, "queue", push);
         }
-        let before: Vec<_> = memory(&store).iter().map(Arc::downgrade).collect();
-        let chunks = snapshot(&mut store, 200, 1000);
+        let before: Vec<_> = memory(&state).iter().map(Arc::downgrade).collect();
+        let chunks = snapshot(&mut state, 200, 1000);
         assert!(before.iter().all(|memory| memory.upgrade().is_none()), "a slot has a copy");
-        assert!(memory(&store).iter().all(|memory| is_in(memory, &chunks)));
-        store.collections.check();
+        assert!(memory(&state).iter().all(|memory| is_in(memory, &chunks)));
+        state.collections.check();
 
         let mut loader = Loader::new(0);
         chunks.iter().for_each(|chunk| loader.load(chunk).expect("a valid snapshot"));
@@ -224,61 +224,61 @@ mod tests {
 
     #[test]
     fn unchanged_chunks_keep_their_memory() {
-        let mut store = store();
+        let mut state = state();
         for index in 2..500 {
-            execute(&mut store, index, "map", set(index, 7));
+            execute(&mut state, index, "map", set(index, 7));
         }
-        let first = snapshot(&mut store, 500, 1000);
+        let first = snapshot(&mut state, 500, 1000);
         assert!(first.len() > 20);
         // The first chunk contains the session, and the last one the digest.
-        execute(&mut store, 501, "map", set(250, 8));
-        let second = snapshot(&mut store, 501, 1000);
+        execute(&mut state, 501, "map", set(250, 8));
+        let second = snapshot(&mut state, 501, 1000);
         assert_eq!(new_chunks(&second, &first), 3);
         // Later chunks have the same boundaries, although a slot is missing before them.
-        execute(&mut store, 502, "map", remove(250));
-        let third = snapshot(&mut store, 502, 1000);
+        execute(&mut state, 502, "map", remove(250));
+        let third = snapshot(&mut state, 502, 1000);
         assert_eq!(new_chunks(&third, &second), 3);
         drop((first, second));
-        assert!(memory(&store).iter().all(|memory| is_in(memory, &third)));
+        assert!(memory(&state).iter().all(|memory| is_in(memory, &third)));
     }
 
     #[test]
     fn slots_that_change_while_a_chunk_is_written_are_skipped() {
-        let mut store = store();
+        let mut state = state();
         for index in 2..20 {
-            execute(&mut store, index, "map", set(index, 7));
+            execute(&mut state, index, "map", set(index, 7));
         }
-        store.freeze(Index::new(20));
-        let Next::Some(first) = store.next_chunk(1000, &mut 0) else { panic!("no chunk") };
+        state.freeze(Index::new(20));
+        let Next::Some(first) = state.next_chunk(1000, &mut 0) else { panic!("no chunk") };
         // The next chunk begins with a slot that was read already.
         let mut chunks = vec![first];
-        let written = memory(&store).iter().filter(|memory| is_in(memory, &chunks)).count();
+        let written = memory(&state).iter().filter(|memory| is_in(memory, &chunks)).count();
         let next = written as u64 + 2;
-        execute(&mut store, 21, "map", remove(2));
-        execute(&mut store, 22, "map", remove(next));
-        execute(&mut store, 23, "map", set(next, 8));
-        while let Next::Some(chunk) = store.next_chunk(1000, &mut 100) {
+        execute(&mut state, 21, "map", remove(2));
+        execute(&mut state, 22, "map", remove(next));
+        execute(&mut state, 23, "map", set(next, 8));
+        while let Next::Some(chunk) = state.next_chunk(1000, &mut 100) {
             chunks.push(chunk);
         }
-        store.collections.check();
-        let own = memory(&store).iter().filter(|memory| !is_in(memory, &chunks)).count();
+        state.collections.check();
+        let own = memory(&state).iter().filter(|memory| !is_in(memory, &chunks)).count();
         assert_eq!(own, 1, "only the last written slot is not in the snapshot");
     }
 
     #[test]
     fn answers_and_events_do_not_keep_a_chunk_in_memory() {
-        let mut store = store();
+        let mut state = state();
         for index in 2..20 {
-            execute(&mut store, index, "map", set(index, 7));
+            execute(&mut state, index, "map", set(index, 7));
         }
-        assert_eq!(snapshot(&mut store, 20, 10_000).len(), 1);
+        assert_eq!(snapshot(&mut state, 20, 10_000).len(), 1);
         let is_small = |entry: &KeyValue| entry.shared_memory().is_some_and(|all| all.len() < 100);
         let key = Bytes::copy_from(&2_u64.to_le_bytes());
         let query = Query::Map { name: name("map"), query: MapQuery::Get([key].into()) };
-        let answer = store.query(&query).expect("a map");
+        let answer = state.query(&query).expect("a map");
         assert!(matches!(&answer.0, AnswerData::Entries(found) if found.iter().all(is_small)));
         for (index, command) in [(21, set(2, 8)), (22, remove(3))] {
-            let applied = execute(&mut store, index, "map", command);
+            let applied = execute(&mut state, index, "map", command);
             let ChangeKind::Map(EntryChange::Update { old, .. } | EntryChange::Remove(old)) =
                 &applied.changes[0].kind
             else {

@@ -188,10 +188,10 @@ mod tests {
 
     /// Returns a store that has applied these commands, from entry 2 on.
     fn store(commands: &[(&str, CollectionCommand)]) -> ReplicatedState {
-        let mut store = ReplicatedState::new(0);
-        store.set_members(Index::new(1), Configuration::from_voters([PEER]));
+        let mut state = ReplicatedState::new(0);
+        state.set_members(Index::new(1), Configuration::from_voters([PEER]));
         let owner = Identity { peer: PEER, life: Life::FIRST };
-        store.applied(Index::new(1), Command::OpenSession { owner });
+        state.applied(Index::new(1), Command::OpenSession { owner });
         for (index, (name, command)) in (2..).zip(commands) {
             let operation = Operation::Collection {
                 name: Name::new(name).expect("short"),
@@ -201,9 +201,9 @@ mod tests {
             let session = SessionId::new(Index::new(1));
             let command =
                 Command::Execute { session, sequence, answered_below: sequence, operation };
-            store.applied(Index::new(index), command);
+            state.applied(Index::new(index), command);
         }
-        store
+        state
     }
 
     /// Returns the differences between two states as text.
@@ -254,10 +254,10 @@ mod tests {
         let both = Configuration::from_voters([PEER, other]);
         let absent = both.without_silent(PEER).expect("n2 remains").leave_joint();
         let with = |members: &Configuration| {
-            let mut store = store(&[("e", subscribe("tick", "m"))]);
-            store.set_members(Index::new(3), both.clone());
-            store.set_members(Index::new(4), members.clone());
-            store
+            let mut state = store(&[("e", subscribe("tick", "m"))]);
+            state.set_members(Index::new(3), both.clone());
+            state.set_members(Index::new(4), members.clone());
+            state
         };
         let (removed, added) = (
             r#"emitter "e" at 9: "tick" unsubscribed by n1#1 ("m")"#,

@@ -32,12 +32,12 @@ impl ReplicatedState {
             let steps = match self.collection(name.as_str()).expect("it is listed").kind() {
                 CollectionKind::Schedule => {
                     let due = self.edit(index, &name, &mut changes, |it| it.remove_expired());
-                    self.run_scheduled(index, &name, (due, deadline), &mut changes)
+                    self.run_scheduled(index, &name, due, deadline, &mut changes)
                 }
                 CollectionKind::Leases => {
                     let (_, lease) =
                         self.ended_leases().next().expect("only leases have these keys");
-                    self.remove_lease(index, (&name, lease), left, &mut changes)
+                    self.remove_lease(index, &name, lease, left, &mut changes)
                 }
                 CollectionKind::Jobs => {
                     self.edit(index, &name, &mut changes, |jobs| jobs::expire(jobs, left))
@@ -139,7 +139,7 @@ impl ReplicatedState {
                 if left == 0 {
                     return;
                 }
-                let steps = self.remove_lease(index, (&name, lease), share.min(left), changes);
+                let steps = self.remove_lease(index, &name, lease, share.min(left), changes);
                 left = left.saturating_sub(steps);
             }
         }
@@ -172,7 +172,8 @@ impl ReplicatedState {
     fn remove_lease(
         &mut self,
         index: Index,
-        (name, lease): (&Name, Lease),
+        name: &Name,
+        lease: Lease,
         limit: u64,
         changes: &mut Vec<Change>,
     ) -> u64 {
@@ -201,7 +202,7 @@ impl ReplicatedState {
             let removed = match (kind, owner) {
                 (CollectionKind::Schedule, _) => {
                     let due = self.edit(index, &name, changes, |it| it.remove_owned(owner));
-                    self.run_scheduled(index, &name, (due, self.time), changes)
+                    self.run_scheduled(index, &name, due, self.time, changes)
                 }
                 (CollectionKind::Lock, Owner::Process(process)) => {
                     self.edit(index, &name, changes, |it| lock::remove_owned(it, process, left))
@@ -282,10 +283,10 @@ mod tests {
     use crate::commands::Expiry;
     use crate::types::{Incarnation, KeyValue, Life, NodeId, Peer, Versions};
 
-    fn fill(store: &mut ReplicatedState, name: &str, entries: u64, expiry: Expiry) {
+    fn fill(state: &mut ReplicatedState, name: &str, entries: u64, expiry: Expiry) {
         let (name, changes) = (Name::new(name).expect("it is short"), &mut Vec::new());
-        let edit = Edit { index: Index::new(1), time: 0, ended: &store.ended, changes };
-        let filled = store.collections.edit(&name, CollectionKind::Map, edit, |map| {
+        let edit = Edit { index: Index::new(1), time: 0, ended: &state.ended, changes };
+        let filled = state.collections.edit(&name, CollectionKind::Map, edit, |map| {
             for key in 0..entries {
                 map.write(KeyValue::new(&key.to_be_bytes(), &[]), expiry);
             }
@@ -297,13 +298,13 @@ mod tests {
     fn a_process_with_100_000_entries_delays_no_deadline_from_version_3_on() {
         let peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
         let owner = Owner::Process(Identity { peer, life: Life::FIRST });
-        let mut store = ReplicatedState::new(0);
-        fill(&mut store, "owned", 100_000, Expiry::WithOwner(Some(owner)));
-        fill(&mut store, "timed", 1, Expiry::After(0));
-        store.end_owners(Index::new(2), &[owner]);
+        let mut state = ReplicatedState::new(0);
+        fill(&mut state, "owned", 100_000, Expiry::WithOwner(Some(owner)));
+        fill(&mut state, "timed", 1, Expiry::After(0));
+        state.end_owners(Index::new(2), &[owner]);
         for (index, format, expired) in [(3, 2, 0), (4, 3, 1)] {
-            store.members = store.members.with_versions(Versions { format, schema: 0 }).into();
-            let changes = store.pass_time(Index::new(index), 1);
+            state.members = state.members.with_versions(Versions { format, schema: 0 }).into();
+            let changes = state.pass_time(Index::new(index), 1);
             let count = |name| changes.iter().filter(|it| it.collection() == name).count();
             assert_eq!((count("owned"), count("timed")), (256, expired));
         }

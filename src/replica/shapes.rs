@@ -85,7 +85,7 @@ impl Executor<'_> {
         let mut shapes = BTreeMap::new();
         self.shapes.iter().all(|(name, stated)| {
             // An earlier part of the command may determine the shape.
-            *shapes.entry(name).or_insert_with(|| self.store.shape(name).unwrap_or(stated))
+            *shapes.entry(name).or_insert_with(|| self.state.shape(name).unwrap_or(stated))
                 == stated
         })
     }
@@ -106,7 +106,7 @@ mod tests {
     }
 
     /// Pushes a value as entry `index`, with this shape.
-    fn push(store: &mut ReplicatedState, index: u64, shape: Option<&str>) -> Option<Refusal> {
+    fn push(state: &mut ReplicatedState, index: u64, shape: Option<&str>) -> Option<Refusal> {
         let command = CollectionCommand::Queue(QueueCommand::Push(vec![[1][..].into()].into()));
         let shapes = shape.map(|shape| (name("q"), Shape::new(shape)));
         let command = Command::ExecuteWithShapes {
@@ -117,7 +117,7 @@ mod tests {
             shapes: shapes.into_iter().collect(),
         };
         let Applied { effect: Some(Effect::Executed { outcome, .. }), .. } =
-            store.applied(Index::new(index), command)
+            state.applied(Index::new(index), command)
         else {
             panic!("the command was not executed");
         };
@@ -126,24 +126,24 @@ mod tests {
 
     #[test]
     fn the_first_stated_shape_determines_that_of_the_collection() {
-        let mut store = ReplicatedState::new(0);
+        let mut state = ReplicatedState::new(0);
         let peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
         let owner = Identity { peer, life: Life::FIRST };
-        store.applied(Index::new(1), Command::OpenSession { owner });
-        assert_eq!(push(&mut store, 2, None), None);
-        assert_eq!(push(&mut store, 3, Some("u8")), None);
+        state.applied(Index::new(1), Command::OpenSession { owner });
+        assert_eq!(push(&mut state, 2, None), None);
+        assert_eq!(push(&mut state, 3, Some("u8")), None);
         // A node that had not applied the last command yet.
-        assert_eq!(push(&mut store, 4, Some("u16")), Some(Refusal::OtherShape));
-        assert_eq!(push(&mut store, 5, Some("u8")), None);
-        assert_eq!(store.collection("q").map(CollectionRef::len), Some(3));
+        assert_eq!(push(&mut state, 4, Some("u16")), Some(Refusal::OtherShape));
+        assert_eq!(push(&mut state, 5, Some("u8")), None);
+        assert_eq!(state.collection("q").map(CollectionRef::len), Some(3));
 
         let [same, other] = ["u8", "u16"].map(Shape::new);
         let types: [fn() -> Option<Shape>; 3] =
             [|| None, || Some(Shape::new("u8")), || Some(Shape::new("u16"))];
         let [unchecked, bytes, numbers] = types.map(HandleTypes::new);
-        assert_eq!(store.unknown_shape(&name("q"), bytes), None);
-        assert_eq!(store.unknown_shape(&name("q"), numbers), Some(other));
-        assert_eq!(store.unknown_shape(&name("r"), bytes), Some(same));
-        assert_eq!(store.unknown_shape(&name("r"), unchecked), None);
+        assert_eq!(state.unknown_shape(&name("q"), bytes), None);
+        assert_eq!(state.unknown_shape(&name("q"), numbers), Some(other));
+        assert_eq!(state.unknown_shape(&name("r"), bytes), Some(same));
+        assert_eq!(state.unknown_shape(&name("r"), unchecked), None);
     }
 }

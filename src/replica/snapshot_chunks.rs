@@ -53,7 +53,8 @@ impl SnapshotWriter {
         &mut self,
         bytes: u64,
         budget: &mut u64,
-        (sessions, collections): (&mut Sessions, &mut Collections),
+        sessions: &mut Sessions,
+        collections: &mut Collections,
     ) -> Next<Bytes> {
         loop {
             let item = match self.next_item(budget, sessions, collections) {
@@ -461,31 +462,31 @@ mod tests {
     }
 
     fn founded() -> ReplicatedState {
-        let mut store = ReplicatedState::new(0);
-        store.set_limits(LIMITS, RemoteQueueLimits { operations: 3, bytes: 60 });
-        store.set_members(Index::new(1), Configuration::from_voters(MEMBERS));
-        store
+        let mut state = ReplicatedState::new(0);
+        state.set_limits(LIMITS, RemoteQueueLimits { operations: 3, bytes: 60 });
+        state.set_members(Index::new(1), Configuration::from_voters(MEMBERS));
+        state
     }
 
     /// Applies an entry. Returns all its effects as text.
-    fn apply(store: &mut ReplicatedState, (index, what): &Entry) -> alloc::string::String {
+    fn apply(state: &mut ReplicatedState, (index, what): &Entry) -> alloc::string::String {
         match what {
             EntryKind::Command(command) => {
-                alloc::format!("{:?}", store.applied(*index, command.clone()))
+                alloc::format!("{:?}", state.applied(*index, command.clone()))
             }
             EntryKind::Members(members) => {
-                let changes = store.set_members(*index, members.clone());
-                alloc::format!("{changes:?} {:?}", store.advance(*index))
+                let changes = state.set_members(*index, members.clone());
+                alloc::format!("{changes:?} {:?}", state.advance(*index))
             }
-            EntryKind::Time(ticks) => alloc::format!("{:?}", store.pass_time(*index, *ticks)),
-            EntryKind::Nothing => alloc::format!("{:?}", store.advance(*index)),
+            EntryKind::Time(ticks) => alloc::format!("{:?}", state.pass_time(*index, *ticks)),
+            EntryKind::Nothing => alloc::format!("{:?}", state.advance(*index)),
         }
     }
 
     /// Returns the next chunk, or `None` at the end.
-    fn next_chunk(store: &mut ReplicatedState, bytes: u64) -> Option<Bytes> {
+    fn next_chunk(state: &mut ReplicatedState, bytes: u64) -> Option<Bytes> {
         loop {
-            match store.next_chunk(bytes, &mut 1) {
+            match state.next_chunk(bytes, &mut 1) {
                 Next::Some(chunk) => return Some(chunk),
                 Next::Later => {}
                 Next::End => return None,
@@ -493,9 +494,9 @@ mod tests {
         }
     }
 
-    fn chunks(store: &mut ReplicatedState, bytes: u64) -> Vec<Bytes> {
-        store.freeze(Index::MAX);
-        core::iter::from_fn(|| next_chunk(store, bytes)).collect()
+    fn chunks(state: &mut ReplicatedState, bytes: u64) -> Vec<Bytes> {
+        state.freeze(Index::MAX);
+        core::iter::from_fn(|| next_chunk(state, bytes)).collect()
     }
 
     fn load(chunks: &[impl AsRef<[u8]>]) -> Result<ReplicatedState, Unreadable> {
@@ -505,15 +506,15 @@ mod tests {
     }
 
     fn assert_equal(left: &ReplicatedState, right: &ReplicatedState) {
-        for store in [left, right] {
-            store.sessions.check();
-            store.collections.check();
+        for state in [left, right] {
+            state.sessions.check();
+            state.collections.check();
         }
         assert_eq!(left.digest(), right.digest());
         assert_eq!(left.sessions(), right.sessions());
         assert!(left.collections().eq(right.collections()));
         for (name, _, len) in left.collections() {
-            let [ours, theirs] = [left, right].map(|store| store.collection(name.as_str()));
+            let [ours, theirs] = [left, right].map(|state| state.collection(name.as_str()));
             let slots = |map: Option<CollectionRef<'_>>| -> Vec<(Bytes, Bytes, Index)> {
                 let slots = map.into_iter().flat_map(CollectionRef::slots);
                 slots.map(|slot| (slot.key.clone(), slot.value.clone(), slot.version)).collect()
@@ -540,28 +541,28 @@ mod tests {
             chunk_bytes in 0..400_u64,
         ) {
             let mut log = Log::new();
-            let (mut store, mut reference) = (founded(), founded());
+            let (mut state, mut reference) = (founded(), founded());
             for step in &before {
                 if let Some(entry) = log.entry(step) {
-                    prop_assert_eq!(apply(&mut store, &entry), apply(&mut reference, &entry));
+                    prop_assert_eq!(apply(&mut state, &entry), apply(&mut reference, &entry));
                 } else if let Step::Free(elements) = step {
-                    store.free_discarded(*elements);
+                    state.free_discarded(*elements);
                 }
             }
-            store.freeze(log.last);
+            state.freeze(log.last);
             let (mut written, mut rest) = (Vec::new(), Vec::new());
             for step in &meanwhile {
                 if let Some(entry) = log.entry(step) {
-                    apply(&mut store, &entry);
+                    apply(&mut state, &entry);
                     rest.push(entry);
                 } else if let Step::Free(elements) = step {
-                    store.free_discarded(*elements);
+                    state.free_discarded(*elements);
                 } else {
-                    written.extend(next_chunk(&mut store, chunk_bytes));
+                    written.extend(next_chunk(&mut state, chunk_bytes));
                 }
             }
-            written.extend(core::iter::from_fn(|| next_chunk(&mut store, chunk_bytes)));
-            prop_assert!(!store.is_frozen());
+            written.extend(core::iter::from_fn(|| next_chunk(&mut state, chunk_bytes)));
+            prop_assert!(!state.is_frozen());
 
             let mut loaded = load(&written).expect("a valid snapshot");
             loaded.set_members(log.last, (**reference.members()).clone());
@@ -572,9 +573,9 @@ mod tests {
                 prop_assert_eq!(apply(&mut loaded, entry), apply(&mut reference, entry));
                 assert_equal(&loaded, &reference);
             }
-            assert_equal(&store, &loaded);
-            while store.free_discarded(1) {}
-            assert_equal(&store, &loaded);
+            assert_equal(&state, &loaded);
+            while state.free_discarded(1) {}
+            assert_equal(&state, &loaded);
         }
 
         #[test]
@@ -585,11 +586,11 @@ mod tests {
             cut in any::<prop::sample::Index>(),
         ) {
             let mut log = Log::new();
-            let mut store = founded();
+            let mut state = founded();
             let entries: Vec<_> = steps.iter().filter_map(|step| log.entry(step)).collect();
-            entries.iter().for_each(|entry| drop(apply(&mut store, entry)));
+            entries.iter().for_each(|entry| drop(apply(&mut state, entry)));
             let whole: Vec<Vec<u8>> =
-                chunks(&mut store, chunk_bytes).iter().map(|chunk| chunk.to_vec()).collect();
+                chunks(&mut state, chunk_bytes).iter().map(|chunk| chunk.to_vec()).collect();
             let place = cut.index(whole.len());
 
             let mut missing = whole.clone();
@@ -612,7 +613,7 @@ mod tests {
                 chunk[at] = *byte;
             }
             if let Ok(loaded) = load(&damaged) {
-                assert_equal(&loaded, &load(&chunks(&mut store, 1 << 20)).expect("a valid snapshot"));
+                assert_equal(&loaded, &load(&chunks(&mut state, 1 << 20)).expect("a valid snapshot"));
             }
         }
 
@@ -624,7 +625,7 @@ mod tests {
 
     #[test]
     fn the_encoding_of_snapshots_is_stable() {
-        let mut store = founded();
+        let mut state = founded();
         let mut log = Log::new();
         let map = CollectionCommand::Map;
         let set = |key: &str, value: &str| map(MapCommand::Set([entry(key, value)].into()));
@@ -643,7 +644,7 @@ mod tests {
             execute(4, CollectionCommand::Queue(QueueCommand::Clear)),
         ];
         for step in steps {
-            apply(&mut store, &log.entry(&step).expect("an entry"));
+            apply(&mut state, &log.entry(&step).expect("an entry"));
         }
         let golden: [&[u8]; 11] = [
             // The limits.
@@ -666,11 +667,11 @@ mod tests {
             // The digest.
             &[1, 6, 180, 158, 187, 163, 221, 231, 213, 128, 64],
         ];
-        let written = chunks(&mut store, 0);
+        let written = chunks(&mut state, 0);
         assert_eq!(written.iter().map(|chunk| &**chunk).collect::<Vec<_>>(), golden);
         let bodies: Vec<&[u8]> = golden.iter().map(|chunk| &chunk[1..]).collect();
         let whole = [&[VERSION], &*bodies.concat()].concat();
-        assert!(chunks(&mut store, 1000).iter().map(|chunk| &**chunk).eq([&*whole]));
+        assert!(chunks(&mut state, 1000).iter().map(|chunk| &**chunk).eq([&*whole]));
     }
 
     #[test]
@@ -701,7 +702,7 @@ mod tests {
 
     #[test]
     fn an_item_that_exceeds_the_chunk_size_gets_its_own_chunk() {
-        let mut store = founded();
+        let mut state = founded();
         let mut log = Log::new();
         let entries = vec![entry("a", ""), KeyValue::new(b"b", &[7; 500]), entry("c", "")];
         let operation = on("m", MapCommand::Set(entries.into()));
@@ -710,43 +711,43 @@ mod tests {
             Step::Execute { back: 0, sequence: 0, answered_below: 0, operation },
         ];
         for step in steps {
-            apply(&mut store, &log.entry(&step).expect("an entry"));
+            apply(&mut state, &log.entry(&step).expect("an entry"));
         }
-        let lengths: Vec<usize> = chunks(&mut store, 200).iter().map(|chunk| chunk.len()).collect();
+        let lengths: Vec<usize> = chunks(&mut state, 200).iter().map(|chunk| chunk.len()).collect();
         assert_eq!(lengths, [40, 509, 19]);
-        let lengths: Vec<usize> = chunks(&mut store, 0).iter().map(|chunk| chunk.len()).collect();
+        let lengths: Vec<usize> = chunks(&mut state, 0).iter().map(|chunk| chunk.len()).collect();
         assert_eq!(lengths.len(), 9);
     }
 
     #[test]
     fn an_abandoned_snapshot_leaves_only_discarded_data() {
-        let mut store = founded();
-        assert_eq!(next_chunk(&mut store, 100), None);
-        store.unfreeze();
-        let whole = chunks(&mut store, 100);
+        let mut state = founded();
+        assert_eq!(next_chunk(&mut state, 100), None);
+        state.unfreeze();
+        let whole = chunks(&mut state, 100);
         assert_eq!(whole.len(), 1);
-        store.freeze(Index::MAX);
-        store.unfreeze();
-        assert!(!store.is_frozen() && !store.free_discarded(0));
-        assert_eq!(chunks(&mut store, 100), whole);
+        state.freeze(Index::MAX);
+        state.unfreeze();
+        assert!(!state.is_frozen() && !state.free_discarded(0));
+        assert_eq!(chunks(&mut state, 100), whole);
         let mut loader = Loader::new(0);
         loader.load(&whole[0]).expect("a valid snapshot");
-        store.discard(loader.into_discarded());
-        store.discard(store_with_one_entry().into_discarded());
-        assert!(store.free_discarded(2));
-        while store.free_discarded(1) {}
-        assert_eq!(chunks(&mut store, 100), whole);
+        state.discard(loader.into_discarded());
+        state.discard(store_with_one_entry().into_discarded());
+        assert!(state.free_discarded(2));
+        while state.free_discarded(1) {}
+        assert_eq!(chunks(&mut state, 100), whole);
     }
 
     fn store_with_one_entry() -> ReplicatedState {
-        let mut store = founded();
+        let mut state = founded();
         let mut log = Log::new();
         let command = MapCommand::Set(vec![entry("k", "v")].into());
         let operation = on("m", command);
         let execute = Step::Execute { back: 0, sequence: 0, answered_below: 0, operation };
         for step in [Step::Open { node: 7, life: 1 }, execute] {
-            apply(&mut store, &log.entry(&step).expect("an entry"));
+            apply(&mut state, &log.entry(&step).expect("an entry"));
         }
-        store
+        state
     }
 }

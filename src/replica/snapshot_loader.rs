@@ -13,7 +13,7 @@ use crate::types::{Bytes, Lifetime, Reader};
 /// A state that is being rebuilt. Discard it after an error.
 #[derive(Debug)]
 pub(crate) struct Loader {
-    store: ReplicatedState,
+    state: ReplicatedState,
     section: Section,
 }
 
@@ -40,7 +40,7 @@ enum Section {
 
 impl Loader {
     pub(crate) fn new(hash_seed: u64) -> Self {
-        Self { store: ReplicatedState::new(hash_seed), section: Section::Start }
+        Self { state: ReplicatedState::new(hash_seed), section: Section::Start }
     }
 
     /// Loads the next chunk, whose memory the state then shares.
@@ -63,7 +63,7 @@ impl Loader {
     /// Returns the state after all chunks were loaded.
     pub(crate) fn finish(self) -> Result<ReplicatedState, Unreadable> {
         match self.section {
-            Section::End => Ok(self.store),
+            Section::End => Ok(self.state),
             Section::Start | Section::Time | Section::Sessions | Section::Collections => {
                 Err(Unreadable::Malformed)
             }
@@ -72,12 +72,12 @@ impl Loader {
 
     /// Discards the state. O(1).
     pub(crate) fn into_discarded(self) -> Discarded {
-        self.store.into_discarded()
+        self.state.into_discarded()
     }
 
     /// Adds an item and returns its section, or `None` if the item is not valid at this place.
     fn add(&mut self, item: Item) -> Option<Section> {
-        let ReplicatedState { sessions, collections, queued, .. } = &mut self.store;
+        let ReplicatedState { sessions, collections, queued, .. } = &mut self.state;
         let in_sessions = self.section == Section::Sessions;
         let in_collections = self.section == Section::Collections;
         let (is_valid, section) = match item {
@@ -113,7 +113,7 @@ impl Loader {
             Item::End { digest } => {
                 let is_allowed = in_sessions || in_collections;
                 let is_complete = is_allowed && collections.is_last_complete();
-                (is_complete && digest == self.store.digest(), Section::End)
+                (is_complete && digest == self.state.digest(), Section::End)
             }
         };
         is_valid.then_some(section)
@@ -121,17 +121,17 @@ impl Loader {
 
     /// Adds one of the first two items.
     fn add_head(&mut self, item: &Item) -> Option<Section> {
-        let store = &mut self.store;
+        let state = &mut self.state;
         match (self.section, item) {
             (Section::Start, Item::Limits(sessions, queues, lock_timeout)) => {
-                store.set_limits(*sessions, *queues);
-                store.set_lock_timeout(*lock_timeout);
+                state.set_limits(*sessions, *queues);
+                state.set_lock_timeout(*lock_timeout);
                 Some(Section::Time)
             }
             (Section::Time, Item::Time { time, entries, ended }) => {
-                store.ended = ended.iter().copied().collect();
-                store.time = *time;
-                store.sessions.set_time_entries(*entries);
+                state.ended = ended.iter().copied().collect();
+                state.time = *time;
+                state.sessions.set_time_entries(*entries);
                 Some(Section::Sessions)
             }
             _ => None,
@@ -241,7 +241,7 @@ mod tests {
     #[test]
     fn items_that_describe_no_valid_state_are_rejected() {
         let after_end = |item| {
-            let digest = load(&[]).0.store.digest();
+            let digest = load(&[]).0.state.digest();
             vec![Item::End { digest }, item]
         };
         // Valid items, and items that must not follow them.
@@ -286,14 +286,14 @@ mod tests {
         let items = [session(2, Some(1)), reply(3), forgotten(4), collection("m", 2), slot(1, "")];
         let (loader, result) = load(&items);
         assert_eq!(result, Ok(()));
-        let digest = loader.store.digest();
+        let digest = loader.state.digest();
         assert_eq!(loader.finish().map(drop), Err(Unreadable::Malformed));
         let (loader, result) = load(&[&items[..], &[Item::End { digest }]].concat());
         assert_eq!(result, Ok(()));
-        let store = loader.finish().expect("a complete snapshot");
-        assert_eq!(store.digest(), digest);
+        let state = loader.finish().expect("a complete snapshot");
+        assert_eq!(state.digest(), digest);
         assert_eq!(
-            store
+            state
                 .collection("m")
                 .and_then(|map| map.get(&Bytes::default()))
                 .map(|slot| slot.version),

@@ -327,7 +327,7 @@ impl ReplicatedState {
     pub(crate) fn next_chunk(&mut self, bytes: u64, budget: &mut u64) -> Next<Bytes> {
         let Self { writer, sessions, collections, .. } = self;
         let Some(writer) = writer else { return Next::End };
-        let chunk = writer.next_chunk(bytes, budget, (sessions, collections));
+        let chunk = writer.next_chunk(bytes, budget, sessions, collections);
         if matches!(chunk, Next::End) {
             self.unfreeze();
         }
@@ -384,8 +384,8 @@ mod tests {
         Operation::Collection { name: Name::new(name).expect("short"), command }
     }
 
-    fn apply(store: &mut ReplicatedState, index: u64, command: &Command) -> Applied {
-        store.applied(Index::new(index), command.clone())
+    fn apply(state: &mut ReplicatedState, index: u64, command: &Command) -> Applied {
+        state.applied(Index::new(index), command.clone())
     }
 
     fn outcome(applied: &Applied) -> (&Outcome, bool) {
@@ -397,25 +397,25 @@ mod tests {
 
     #[test]
     fn a_duplicate_returns_the_first_result_and_has_no_effect() {
-        let mut store = ReplicatedState::new(0);
-        let opened = apply(&mut store, 2, &open(7));
+        let mut state = ReplicatedState::new(0);
+        let opened = apply(&mut state, 2, &open(7));
         let session = SessionId::new(Index::new(2));
         assert_eq!(opened.effect, Some(Effect::Opened { owner: owner(7), session }));
-        let first = apply(&mut store, 3, &execute(2, 1, set("scores", "k", "1")));
+        let first = apply(&mut state, 3, &execute(2, 1, set("scores", "k", "1")));
         assert_eq!(first.changes[0].to_string(), r#"map "scores" at 3: insert "k" = "1""#);
-        apply(&mut store, 4, &execute(2, 2, set("scores", "k", "2")));
-        let duplicate = apply(&mut store, 5, &execute(2, 1, set("scores", "k", "1")));
+        apply(&mut state, 4, &execute(2, 2, set("scores", "k", "2")));
+        let duplicate = apply(&mut state, 5, &execute(2, 1, set("scores", "k", "1")));
         assert_eq!(outcome(&duplicate), (outcome(&first).0, true));
         assert!(duplicate.changes.is_empty());
-        let map = store.collection("scores").expect("a command created it");
+        let map = state.collection("scores").expect("a command created it");
         let slot = map.get(b"k");
         assert_eq!(slot.map(|slot| slot.value), Some(b"2".as_slice().into()));
     }
 
     #[test]
     fn a_collection_contains_a_limited_number_of_leases() {
-        let mut store = ReplicatedState::new(0);
-        apply(&mut store, 1, &open(7));
+        let mut state = ReplicatedState::new(0);
+        apply(&mut state, 1, &open(7));
         let mut open_lease = |index| {
             let lease = LeaseCommand::Open { value: Bytes::default(), time: 100, mark: index };
             let command = Command::Execute {
@@ -426,7 +426,7 @@ mod tests {
             };
             let refused =
                 Outcome::Refused { index: Index::new(index), reason: Refusal::TooManyLeases };
-            outcome(&apply(&mut store, index, &command)).0 == &refused
+            outcome(&apply(&mut state, index, &command)).0 == &refused
         };
         let first_refused = (2..70_000).find(|index| open_lease(*index));
         assert_eq!(first_refused, Some(2 + 65_536));
@@ -434,59 +434,59 @@ mod tests {
 
     #[test]
     fn a_command_of_an_unknown_session_has_no_effect() {
-        let mut store = ReplicatedState::new(0);
-        let before = store.digest();
-        let applied = apply(&mut store, 2, &execute(1, 1, set("scores", "k", "1")));
+        let mut state = ReplicatedState::new(0);
+        let before = state.digest();
+        let applied = apply(&mut state, 2, &execute(1, 1, set("scores", "k", "1")));
         let expired = Outcome::Unknown(Unknown::SessionExpired);
         assert_eq!(outcome(&applied), (&expired, false));
-        assert!(applied.changes.is_empty() && store.collection("scores").is_none());
-        assert_eq!(store.digest(), before);
+        assert!(applied.changes.is_empty() && state.collection("scores").is_none());
+        assert_eq!(state.digest(), before);
     }
 
     #[test]
     fn sessions_also_expire_by_entries_without_commands() {
-        let mut store = ReplicatedState::new(0);
+        let mut state = ReplicatedState::new(0);
         let limits = SessionLimits { lifetime_entries: 10, ..SessionLimits::default() };
-        store.set_limits(limits, RemoteQueueLimits::default());
-        apply(&mut store, 2, &open(7));
-        let before = store.digest();
+        state.set_limits(limits, RemoteQueueLimits::default());
+        apply(&mut state, 2, &open(7));
+        let before = state.digest();
         let far = Index::new(1000);
-        assert_eq!(store.advance(far), [SessionId::new(Index::new(2))]);
-        assert_ne!(store.digest(), before);
+        assert_eq!(state.advance(far), [SessionId::new(Index::new(2))]);
+        assert_ne!(state.digest(), before);
     }
 
     #[test]
     fn a_session_may_be_evicted_by_one_that_it_opens() {
-        let mut store = ReplicatedState::new(0);
+        let mut state = ReplicatedState::new(0);
         let limits = SessionLimits { max_sessions: 1, ..SessionLimits::default() };
-        store.set_limits(limits, RemoteQueueLimits::default());
-        apply(&mut store, 2, &open(7));
-        let applied = apply(&mut store, 3, &execute(2, 1, Operation::OpenSession));
+        state.set_limits(limits, RemoteQueueLimits::default());
+        apply(&mut state, 2, &open(7));
+        let applied = apply(&mut state, 3, &execute(2, 1, Operation::OpenSession));
         let answer = Answer(AnswerData::Session(SessionId::new(Index::new(3))));
         let done = Outcome::Done { index: Index::new(3), answer };
         assert_eq!(outcome(&applied), (&done, false));
         assert_eq!(applied.expired, [SessionId::new(Index::new(2))]);
-        assert_eq!(store.sessions(), 1);
-        let duplicate = apply(&mut store, 4, &execute(2, 1, Operation::OpenSession));
+        assert_eq!(state.sessions(), 1);
+        let duplicate = apply(&mut state, 4, &execute(2, 1, Operation::OpenSession));
         let expired = Outcome::Unknown(Unknown::SessionExpired);
         assert_eq!(outcome(&duplicate), (&expired, false));
     }
 
     #[test]
     fn a_missing_map_reads_as_empty_and_any_command_creates_it() {
-        let mut store = ReplicatedState::new(0);
+        let mut state = ReplicatedState::new(0);
         let name = || Name::new("m").expect("short");
         let query = Query::Map { name: name(), query: MapQuery::Len };
-        assert_eq!(store.query(&query), Ok(Answer(AnswerData::Count(0))));
-        apply(&mut store, 2, &open(7));
-        let before = store.collections.digest();
+        assert_eq!(state.query(&query), Ok(Answer(AnswerData::Count(0))));
+        apply(&mut state, 2, &open(7));
+        let before = state.collections.digest();
         let clear = on("m", CollectionCommand::Map(MapCommand::Clear));
-        let applied = apply(&mut store, 3, &execute(2, 1, clear));
+        let applied = apply(&mut state, 3, &execute(2, 1, clear));
         assert!(applied.changes.is_empty());
-        assert!(store.collection("m").is_some());
-        assert_ne!(store.collections.digest(), before);
-        assert!(store.collections().eq([(&name(), CollectionKind::Map, 0)]));
-        assert_eq!(store.query(&Query::Nothing), Ok(Answer(AnswerData::Nothing)));
+        assert!(state.collection("m").is_some());
+        assert_ne!(state.collections.digest(), before);
+        assert!(state.collections().eq([(&name(), CollectionKind::Map, 0)]));
+        assert_eq!(state.query(&Query::Nothing), Ok(Answer(AnswerData::Nothing)));
     }
 
     #[test]
@@ -514,9 +514,9 @@ mod tests {
 
     #[test]
     fn a_process_loses_all_its_entries_although_it_continues_to_run() {
-        let mut store = ReplicatedState::new(0);
-        store.set_members(Index::ZERO, Configuration::from_voters([owner(1).peer]));
-        store.applied(Index::new(1), open(1));
+        let mut state = ReplicatedState::new(0);
+        state.set_members(Index::ZERO, Configuration::from_voters([owner(1).peer]));
+        state.applied(Index::new(1), open(1));
         let write = |number: u64| {
             let entry = KeyValue::new(&number.to_be_bytes(), b"");
             let expiry = Expiry::WithOwner(Some(owner(1).into()));
@@ -524,29 +524,29 @@ mod tests {
             on("m", CollectionCommand::ExpiringMap { expiry, command })
         };
         for number in 0..600 {
-            store.applied(Index::new(number + 2), execute(1, number, write(number)));
+            state.applied(Index::new(number + 2), execute(1, number, write(number)));
         }
-        store.applied(Index::new(602), Command::EndOwners(vec![owner(1).into()]));
-        assert!(store.has_ended(owner(1)));
-        assert_eq!(store.time_to_deadline(), Some(0));
-        let refused = store.applied(Index::new(603), execute(1, 600, write(600)));
+        state.applied(Index::new(602), Command::EndOwners(vec![owner(1).into()]));
+        assert!(state.has_ended(owner(1)));
+        assert_eq!(state.time_to_deadline(), Some(0));
+        let refused = state.applied(Index::new(603), execute(1, 600, write(600)));
         let Some(Effect::Executed { outcome, .. }) = refused.effect else { panic!("{refused:?}") };
         assert!(matches!(outcome, Outcome::Refused { reason: Refusal::ProcessEnded, .. }));
         let removed: Vec<usize> =
-            (604..607).map(|index| store.pass_time(Index::new(index), 0).len()).collect();
+            (604..607).map(|index| state.pass_time(Index::new(index), 0).len()).collect();
         assert_eq!(removed, [256, 88, 0]);
-        assert!(!store.has_ended(owner(1)) && !store.is_owner(owner(1)));
-        assert_eq!(store.time_to_deadline(), None);
+        assert!(!state.has_ended(owner(1)) && !state.is_owner(owner(1)));
+        assert_eq!(state.time_to_deadline(), None);
     }
 
     #[test]
     fn the_job_of_a_process_that_has_ended_goes_to_no_other_that_has_ended() {
-        let mut store = ReplicatedState::new(0);
-        store.set_members(
+        let mut state = ReplicatedState::new(0);
+        state.set_members(
             Index::ZERO,
             Configuration::from_voters([1, 2, 3].map(|id| owner(id).peer)),
         );
-        store.applied(Index::new(1), open(1));
+        state.applied(Index::new(1), open(1));
         let options = JobOptions { delay: 0, priority: 0, max_attempts: 2, ordering_key: None };
         let push = JobsCommand::Push { value: Bytes::default(), options };
         let claim = |id| {
@@ -555,27 +555,27 @@ mod tests {
         };
         for (number, command) in (0..).zip([push, claim(1), claim(2), claim(3)]) {
             let command = on("jobs", CollectionCommand::Jobs(command));
-            store.applied(Index::new(number + 2), execute(1, number, command));
+            state.applied(Index::new(number + 2), execute(1, number, command));
         }
         let owners = [1, 2, 3].map(|id| owner(id).into()).to_vec();
-        let ended = store.applied(Index::new(6), Command::EndOwners(owners));
+        let ended = state.applied(Index::new(6), Command::EndOwners(owners));
         let changes: Vec<_> = ended.changes.iter().map(|change| change.kind.to_string()).collect();
         assert_eq!(changes.len(), 1, "{changes:?}");
-        assert!(!store.is_owner(owner(1)) && !store.is_owner(owner(2)));
+        assert!(!state.is_owner(owner(1)) && !state.is_owner(owner(2)));
     }
 
     #[test]
     fn a_repeated_transaction_skips_missed_periods() {
-        let mut store = ReplicatedState::new(0);
-        store.applied(Index::new(1), open(1));
+        let mut state = ReplicatedState::new(0);
+        state.applied(Index::new(1), open(1));
         let set = ScheduleCommand::Set {
             key: Bytes::default(),
             expiry: Expiry::After(2),
             period: 2,
             transaction: TransactionCommand::default().encode(),
         };
-        store.applied(Index::new(2), execute(1, 0, on("s", CollectionCommand::Schedule(set))));
-        let mut executed = |ticks| store.pass_time(Index::new(3), ticks).len();
+        state.applied(Index::new(2), execute(1, 0, on("s", CollectionCommand::Schedule(set))));
+        let mut executed = |ticks| state.pass_time(Index::new(3), ticks).len();
         assert_eq!([2, 1, 1, 10, 0, 2, 1].map(&mut executed), [0, 1, 0, 1, 0, 0, 1]);
     }
 }

@@ -21,7 +21,7 @@ use crate::types::{Bytes, EntryId, GroupVersion, Index, Versions};
 /// The replicated state of one node, and the tasks in progress on it.
 #[derive(Debug)]
 pub(crate) struct StateMachine {
-    store: ReplicatedState,
+    state: ReplicatedState,
     applied: EntryId,
     /// The digest of the state after the entry `applied`, if it was computed.
     digest: Option<u64>,
@@ -86,7 +86,7 @@ struct Loading {
 impl StateMachine {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
-            store: ReplicatedState::new(config.seed),
+            state: ReplicatedState::new(config.seed),
             applied: EntryId::ZERO,
             digest: None,
             limits: Limits {
@@ -111,12 +111,12 @@ impl StateMachine {
         }
     }
 
-    pub(crate) fn store(&self) -> &ReplicatedState {
-        &self.store
+    pub(crate) fn state(&self) -> &ReplicatedState {
+        &self.state
     }
 
-    pub(crate) fn into_store(self) -> ReplicatedState {
-        self.store
+    pub(crate) fn into_state(self) -> ReplicatedState {
+        self.state
     }
 
     pub(crate) fn last_applied(&self) -> EntryId {
@@ -125,12 +125,12 @@ impl StateMachine {
 
     /// Returns the digest of the state.
     pub(crate) fn digest(&self) -> u64 {
-        self.digest.unwrap_or_else(|| self.store.digest())
+        self.digest.unwrap_or_else(|| self.state.digest())
     }
 
     /// Computes the digest of the state, unless it is known.
     pub(crate) fn compute_digest(&mut self) -> u64 {
-        *self.digest.get_or_insert_with(|| self.store.digest())
+        *self.digest.get_or_insert_with(|| self.state.digest())
     }
 
     pub(crate) fn applied(&self) -> Index {
@@ -176,12 +176,12 @@ impl StateMachine {
 
     /// Frees some of the memory that cleared or replaced state occupied.
     pub(crate) fn free_discarded(&mut self) {
-        self.has_discarded = self.store.free_discarded(FREED_PER_STEP);
+        self.has_discarded = self.state.free_discarded(FREED_PER_STEP);
     }
 
     /// Begins to load a snapshot, which replaces one that is being loaded or written.
     pub(crate) fn begin_loading(&mut self, snapshot: Arc<Snapshot>) {
-        self.store.unfreeze();
+        self.state.unfreeze();
         self.taking = None;
         // The snapshot covers the entry that halted this node, or the entry is reached again after
         // it.
@@ -189,7 +189,7 @@ impl StateMachine {
         let loading =
             Loading { snapshot, loader: Loader::new(self.limits.hash_seed), next_chunk: 0 };
         if let Some(previous) = self.loading.replace(loading) {
-            self.store.discard(previous.loader.into_discarded());
+            self.state.discard(previous.loader.into_discarded());
         }
     }
 
@@ -226,7 +226,7 @@ impl StateMachine {
     fn stop_loading(&mut self, error: SnapshotError) -> SnapshotError {
         self.halted = true;
         let loader = self.loading.take().map(|loading| loading.loader);
-        loader.into_iter().for_each(|loader| self.store.discard(loader.into_discarded()));
+        loader.into_iter().for_each(|loader| self.state.discard(loader.into_discarded()));
         error
     }
 
@@ -240,7 +240,7 @@ impl StateMachine {
             return Err(damaged);
         }
         loaded.set_members(head.last.index, head.configuration.clone());
-        let before = core::mem::replace(&mut self.store, loaded);
+        let before = core::mem::replace(&mut self.state, loaded);
         (self.applied, self.digest) = (head.last, None);
         self.uncovered = (0, 0);
         self.snapshot_bytes = head.bytes;
@@ -252,13 +252,13 @@ impl StateMachine {
     /// Returns the next differences between the states before and after a snapshot was loaded.
     pub(crate) fn next_differences(&mut self) -> Vec<Difference> {
         let Some(comparing) = &mut self.comparing else { return Vec::new() };
-        let store = &self.store;
+        let state = &self.state;
         let differences: Vec<Difference> =
-            core::iter::from_fn(|| comparing.next(store)).take(COMPARED_PER_STEP).collect();
+            core::iter::from_fn(|| comparing.next(state)).take(COMPARED_PER_STEP).collect();
         if differences.len() < COMPARED_PER_STEP
             && let Some(comparing) = self.comparing.take()
         {
-            self.store.discard(comparing.into_before().into_discarded());
+            self.state.discard(comparing.into_before().into_discarded());
         }
         differences
     }
@@ -282,31 +282,31 @@ impl StateMachine {
         let (index, size) = (entry.id().index, entry.size());
         applied.clear();
         match &entry.payload {
-            Payload::Noop => applied.expired = self.store.advance(index),
-            Payload::Time(ticks) => applied.changes = self.store.pass_time(index, *ticks),
+            Payload::Noop => applied.expired = self.state.advance(index),
+            Payload::Time(ticks) => applied.changes = self.state.pass_time(index, *ticks),
             Payload::Members(configuration) => {
                 let group = configuration.versions();
                 if let Some(version) = group.unsupported_by(self.limits.versions) {
                     self.halted = true;
                     return Err(version);
                 }
-                applied.changes = self.store.set_members(index, (**configuration).clone());
-                applied.expired = self.store.advance(index);
+                applied.changes = self.state.set_members(index, (**configuration).clone());
+                applied.expired = self.state.advance(index);
             }
             Payload::Founding(founding) => {
-                self.store.set_limits(founding.sessions, founding.remote_queue);
-                self.store.set_lock_timeout(founding.lock_timeout);
-                self.store.set_members(index, founding.configuration.clone());
+                self.state.set_limits(founding.sessions, founding.remote_queue);
+                self.state.set_lock_timeout(founding.lock_timeout);
+                self.state.set_members(index, founding.configuration.clone());
             }
             Payload::Command(bytes) => {
                 match self.command.decode_from(bytes, self.limits.versions.format) {
-                    Ok(()) => self.store.apply(index, &self.command, applied),
+                    Ok(()) => self.state.apply(index, &self.command, applied),
                     Err(CommandError::TooNew(version)) => {
                         self.halted = true;
                         return Err(GroupVersion::Format(version));
                     }
                     Err(CommandError::Unreadable) => {
-                        applied.expired = self.store.advance(index);
+                        applied.expired = self.state.advance(index);
                         applied.unreadable = true;
                     }
                 }
@@ -336,7 +336,7 @@ impl StateMachine {
         if !is_long || bytes < self.snapshot_bytes || self.taking.is_some() {
             return;
         }
-        self.store.freeze(self.applied.index);
+        self.state.freeze(self.applied.index);
         self.uncovered = (0, 0);
         self.taking = Some(TakenSnapshot {
             last: self.applied,
@@ -352,7 +352,7 @@ impl StateMachine {
         let taking = self.taking.as_mut()?;
         let mut skipped = SKIPPED_PER_STEP;
         loop {
-            match self.store.next_chunk(self.limits.chunk_bytes, &mut skipped) {
+            match self.state.next_chunk(self.limits.chunk_bytes, &mut skipped) {
                 Next::Some(chunk) => {
                     taking.sum.add(&chunk);
                     budget = budget.saturating_sub(chunk.len_u64());

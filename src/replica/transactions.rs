@@ -22,7 +22,8 @@ impl ReplicatedState {
         &mut self,
         index: Index,
         schedule: &Name,
-        (due, deadline): (Option<KeyValue>, u64),
+        due: Option<KeyValue>,
+        deadline: u64,
         changes: &mut Vec<Change>,
     ) -> u64 {
         let Some(due) = due else { return 1 };
@@ -36,7 +37,7 @@ impl ReplicatedState {
             self.edit(index, schedule, changes, |it| it.write(due, Expiry::After(next)));
         }
         let mut applied = Applied { changes: core::mem::take(changes), ..Applied::default() };
-        let mut executor = Executor { store: self, index, applied: &mut applied, shapes: &shapes };
+        let mut executor = Executor { state: self, index, applied: &mut applied, shapes: &shapes };
         let change = match executor.run_transaction(&transaction) {
             Ok(AnswerData::ConditionFailed(position)) => {
                 let failure = ScheduleFailure::Condition { position };
@@ -80,7 +81,7 @@ impl Executor<'_> {
         let scheduled =
             ScheduledTransaction { period, shapes: self.shapes_of(&transaction), transaction };
         let entry = KeyValue::new(key, &scheduled.encode());
-        let keeps_rhythm = self.store.members.version() >= KEEPS_RHYTHM_FROM_VERSION;
+        let keeps_rhythm = self.state.members.version() >= KEEPS_RHYTHM_FROM_VERSION;
         self.edit(name, CollectionKind::Schedule, |schedule| {
             let regular = schedule.as_ref().entry(key).filter(|_| period > 0);
             if regular == Some(&entry) {
@@ -113,7 +114,7 @@ impl Executor<'_> {
         if !has_end || TransactionCommand::decode(transaction).is_none() {
             return Err(Refusal::NotTransactional);
         }
-        let schedule = self.store.collection(name.as_str());
+        let schedule = self.state.collection(name.as_str());
         let len = schedule.map_or(0, CollectionRef::len);
         let is_replaced = schedule.is_some_and(|schedule| schedule.entry(key).is_some());
         if !is_replaced && len + added > MAX_SCHEDULED {
@@ -132,7 +133,7 @@ impl Executor<'_> {
     ) -> Result<AnswerData, Refusal> {
         self.check_transaction(transaction)?;
         let fails = |condition: &NamedCondition| {
-            !holds(self.store.collection(condition.name.as_str()), &condition.condition)
+            !holds(self.state.collection(condition.name.as_str()), &condition.condition)
         };
         if let Some(position) = transaction.conditions.iter().position(fails) {
             return Ok(AnswerData::ConditionFailed(position as u64));
@@ -150,7 +151,7 @@ impl Executor<'_> {
         let mut kinds = BTreeMap::new();
         for (name, kind) in transaction.collections() {
             let kind = kind.ok_or(Refusal::NotTransactional)?;
-            let found = self.store.collection(name.as_str()).map_or(kind, CollectionRef::kind);
+            let found = self.state.collection(name.as_str()).map_or(kind, CollectionRef::kind);
             // An earlier command of the transaction may create it.
             let actual = *kinds.entry(name).or_insert(found);
             if actual != kind {

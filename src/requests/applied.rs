@@ -19,7 +19,7 @@ impl Requests {
         effect: &mut Option<Effect>,
     ) -> Option<u64> {
         self.remove_replaced(entry);
-        effect.as_ref()?;
+        effect.as_ref()?; // Mostly there is none, and nothing needs to be moved.
         match effect.take()? {
             Effect::Opened { owner, session } if owner == self.me => {
                 self.on_session_opened(session)
@@ -48,17 +48,17 @@ impl Requests {
 
     /// Answers the reads that waited for an index up to `applied`.
     #[inline]
-    pub(crate) fn serve_reads(&mut self, applied: Index, store: &ReplicatedState) {
+    pub(crate) fn serve_reads(&mut self, applied: Index, state: &ReplicatedState) {
         if !self.reads.is_empty() {
-            self.serve_due_reads(applied, store);
+            self.serve_due_reads(applied, state);
         }
     }
 
-    fn serve_due_reads(&mut self, applied: Index, store: &ReplicatedState) {
+    fn serve_due_reads(&mut self, applied: Index, state: &ReplicatedState) {
         while let Some((index, key)) = self.reads.pop_first_if(|(index, _)| *index <= applied) {
             match self.pending.get(&key).map(|pending| &pending.kind) {
                 Some(PendingKind::Read(read)) => {
-                    let outcome = match self.guarded(|| store.query_types(&read.query, read.types))
+                    let outcome = match self.guarded(|| state.query_types(&read.query, read.types))
                     {
                         Some(Ok(answer)) => Outcome::Done { index: applied, answer },
                         Some(Err(reason)) => Outcome::Refused { index: applied, reason },
@@ -75,10 +75,10 @@ impl Requests {
 
     /// Handles a snapshot that was loaded. It replaces the entries up to `index`, so the results of
     /// their commands are taken from the sessions in it.
-    pub(crate) fn on_restored(&mut self, index: Index, store: &ReplicatedState) {
+    pub(crate) fn on_restored(&mut self, index: Index, state: &ReplicatedState) {
         self.applied = index;
         while self.appended.pop_first_if(|(appended, _)| *appended <= index).is_some() {}
-        self.restore_own_session(index, store);
+        self.restore_own_session(index, state);
         let commands: Vec<(RequestKey, CommandId)> = self
             .pending
             .iter()
@@ -87,25 +87,25 @@ impl Requests {
         let still_queued: BTreeSet<RequestKey> = self
             .remote_operations
             .iter()
-            .filter(|(operation, _)| store.is_queued(*operation))
+            .filter(|(operation, _)| state.is_queued(*operation))
             .map(|(_, key)| *key)
             .collect();
         for (key, command) in commands {
             if still_queued.contains(&key) {
                 continue;
             }
-            if let Some(outcome) = store.outcome_of(command) {
+            if let Some(outcome) = state.outcome_of(command) {
                 self.finish(key, outcome);
-            } else if let Some(operation) = store.queued_operation_of(command) {
+            } else if let Some(operation) = state.queued_operation_of(command) {
                 self.wait_for_remote_operation(key, operation);
-            } else if store.has_session(command.session) {
+            } else if state.has_session(command.session) {
                 self.remove_appended_up_to(key, index);
             } else {
                 // The command may have been executed before its session was dropped.
                 self.lose_track(key);
             }
         }
-        self.finish_without_result(store);
+        self.finish_without_result(state);
     }
 
     fn on_executed(&mut self, command: CommandId, outcome: Outcome) -> Option<u64> {
@@ -159,9 +159,9 @@ impl Requests {
 
     /// Ends the commands whose remote operation completed in an entry that a snapshot covers. Their
     /// results are lost, unless a session has kept them.
-    fn finish_without_result(&mut self, store: &ReplicatedState) {
+    fn finish_without_result(&mut self, state: &ReplicatedState) {
         let completed =
-            self.remote_operations.iter().filter(|(operation, _)| !store.is_queued(*operation));
+            self.remote_operations.iter().filter(|(operation, _)| !state.is_queued(*operation));
         let keys: Vec<RequestKey> = completed.map(|(_, key)| *key).collect();
         for key in keys {
             self.finish(key, Outcome::Unknown(Unknown::ResultUnavailable));

@@ -126,11 +126,11 @@ mod tests {
 
     /// Executes a command on a state without collections.
     fn execute(command: CollectionCommand) -> Option<Answer> {
-        let mut store = ReplicatedState::new(0);
+        let mut state = ReplicatedState::new(0);
         let peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
         let owner = Identity { peer, life: Life::FIRST };
-        store.applied(Index::new(1), Command::OpenSession { owner });
-        let applied = store.applied(
+        state.applied(Index::new(1), Command::OpenSession { owner });
+        let applied = state.applied(
             Index::new(2),
             Command::Execute {
                 session: SessionId::new(Index::new(1)),

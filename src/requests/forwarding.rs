@@ -15,16 +15,16 @@ use crate::wire::Proposal;
 impl Requests {
     /// Forwards the requests that are due.
     #[inline]
-    pub(crate) fn forward(&mut self, raft: &mut Raft, store: &ReplicatedState, now: u64) {
+    pub(crate) fn forward(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
         if !self.due.is_empty()
             || !self.deferred_publishes.is_empty()
             || self.send_windows.has_due()
         {
-            self.forward_due(raft, store, now);
+            self.forward_due(raft, state, now);
         }
     }
 
-    fn forward_due(&mut self, raft: &mut Raft, store: &ReplicatedState, now: u64) {
+    fn forward_due(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
         if !self.deferred_publishes.is_empty() && self.can_publish(raft) {
             self.due.extend(core::mem::take(&mut self.deferred_publishes));
         }
@@ -33,7 +33,7 @@ impl Requests {
             let mut due = core::mem::take(&mut self.due);
             due.sort_unstable();
             due.dedup();
-            due.iter().for_each(|key| self.forward_request(*key, raft, store, now));
+            due.iter().for_each(|key| self.forward_request(*key, raft, state, now));
             due.clear();
             if self.due.is_empty() {
                 self.due = due;
@@ -48,7 +48,7 @@ impl Requests {
         &mut self,
         key: RequestKey,
         raft: &mut Raft,
-        store: &ReplicatedState,
+        state: &ReplicatedState,
         now: u64,
     ) {
         match self.pending.get(&key).map(|pending| &pending.kind) {
@@ -62,7 +62,7 @@ impl Requests {
             {
                 self.wait_for_version(key, command.operation.first_version(), raft, now);
             }
-            Some(PendingKind::Command(_)) => self.forward_command(key, raft, store, now),
+            Some(PendingKind::Command(_)) => self.forward_command(key, raft, state, now),
             // It waits for this index to be applied.
             Some(PendingKind::Read(read)) if read.index.is_some() => {}
             // It waits for `on_members_changed`.
@@ -71,7 +71,7 @@ impl Requests {
             Some(PendingKind::Read(_)) => self.forward_read(key, raft, now),
             Some(PendingKind::RemoteRead(_)) => self.forward_remote_read(key, raft, now),
             Some(PendingKind::Admin(_)) => self.forward_admin_request(key, raft, now),
-            Some(PendingKind::Publish(_)) => self.forward_publish(key, raft, store, now),
+            Some(PendingKind::Publish(_)) => self.forward_publish(key, raft, state, now),
             None if key == RequestKey::SESSION => self.forward_session_opening(raft, now),
             None => {}
         }
@@ -98,10 +98,10 @@ impl Requests {
         &mut self,
         key: RequestKey,
         raft: &mut Raft,
-        store: &ReplicatedState,
+        state: &ReplicatedState,
         now: u64,
     ) {
-        let Some(command_id) = self.assign_command_id(key, store) else { return };
+        let Some(command_id) = self.assign_command_id(key, state) else { return };
         let Some(command) = self.pending.get_mut(&key).and_then(|pending| pending.command_mut())
         else {
             return;
@@ -111,9 +111,10 @@ impl Requests {
         }
         let CommandId { session, sequence, answered_below } = command_id;
         let (id, proposals) = ((session, sequence, answered_below), command.proposals);
-        let (content, buffer) = ((&command.operation, &*command.shapes), &mut self.buffer);
+        let (operation, shapes) = (&command.operation, &command.shapes);
         let needs_time = command.operation.needs_time();
-        let command = Command::encode_execution(id, content, raft.version(), buffer);
+        let command =
+            Command::encode_execution(id, operation, shapes, raft.version(), &mut self.buffer);
         let (bytes, limit) = (command.len() as u64, self.limits.entry_bytes);
         // The encoded length grows with `answered_below`, so an earlier proposal may have been
         // short enough.

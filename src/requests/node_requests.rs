@@ -38,12 +38,12 @@ impl Requests {
         &mut self,
         id: RequestId,
         request: NodeRequest,
-        store: &ReplicatedState,
+        state: &ReplicatedState,
     ) {
         match request {
             NodeRequest::Close(name) => self.close(name),
             NodeRequest::Reopen(name) => drop(Arc::make_mut(&mut self.closed).remove(&name)),
-            NodeRequest::Stop => self.stop(store),
+            NodeRequest::Stop => self.stop(state),
         }
         let answer = Answer(AnswerData::Nothing);
         self.reply(id, Outcome::Done { index: self.applied, answer });
@@ -57,13 +57,13 @@ impl Requests {
         }
     }
 
-    fn stop(&mut self, store: &ReplicatedState) {
+    fn stop(&mut self, state: &ReplicatedState) {
         self.cancel(|_| true, CancelReason::Stopped);
         if self.is_stopped {
             return;
         }
         self.is_stopped = true;
-        let collections = store.collections().map(|(name, ..)| name);
+        let collections = state.collections().map(|(name, ..)| name);
         let open: Vec<Name> =
             collections.filter(|name| !self.closed.contains(*name)).cloned().collect();
         for name in &open {

@@ -34,7 +34,8 @@ impl Requests {
     pub(crate) fn on_acknowledged(
         &mut self,
         from: Peer,
-        (sequence, delivered): (Sequence, bool),
+        sequence: Sequence,
+        delivered: bool,
         now: u64,
     ) {
         let Some(key) = self.send_windows.acknowledge(from, sequence, now) else { return };
@@ -68,7 +69,7 @@ impl Requests {
         &mut self,
         key: RequestKey,
         raft: &mut Raft,
-        store: &ReplicatedState,
+        state: &ReplicatedState,
         now: u64,
     ) {
         let Some(publish) = self.pending.get(&key).and_then(|pending| pending.publish()) else {
@@ -82,10 +83,10 @@ impl Requests {
             return;
         }
         let publish = publish.publish.clone();
-        if let Some(outcome) = self.publish_refusal(&publish, store) {
+        if let Some(outcome) = self.publish_refusal(&publish, state) {
             return self.finish(key, outcome);
         }
-        self.publish(key, publish, (raft, store), now);
+        self.publish(key, publish, raft, state, now);
     }
 
     /// Whether this node is a member and has caught up since its start. Before that, it may lack
@@ -106,12 +107,12 @@ impl Requests {
     }
 
     /// Returns why an event cannot be published, if it cannot.
-    fn publish_refusal(&self, publish: &Publish, store: &ReplicatedState) -> Option<Outcome> {
+    fn publish_refusal(&self, publish: &Publish, state: &ReplicatedState) -> Option<Outcome> {
         let (bytes, limit) = (publish.content_size(), self.limits.entry_bytes);
         if bytes > limit {
             return Some(Outcome::NotExecuted(NotExecuted::TooLarge { bytes, limit }));
         }
-        let kind = store.collection(publish.emitter.as_str()).map(CollectionRef::kind);
+        let kind = state.collection(publish.emitter.as_str()).map(CollectionRef::kind);
         kind.filter(|kind| *kind != CollectionKind::Emitter).map(|actual| Outcome::Refused {
             index: self.applied,
             reason: Refusal::WrongKind { actual },
@@ -123,11 +124,12 @@ impl Requests {
         &mut self,
         key: RequestKey,
         publish: Publish,
-        (raft, store): (&mut Raft, &ReplicatedState),
+        raft: &mut Raft,
+        state: &ReplicatedState,
         now: u64,
     ) {
         let Publish { emitter, event, payload, answered } = publish;
-        let subscribers: Vec<Peer> = store.subscribers(&emitter, &event).collect();
+        let subscribers: Vec<Peer> = state.subscribers(&emitter, &event).collect();
         let event = PublishedEvent { emitter, event, payload, as_of: self.applied };
         self.event_counters.published += 1;
         let me = self.me.peer;

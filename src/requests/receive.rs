@@ -24,7 +24,7 @@ impl Requests {
         &mut self,
         id: RequestId,
         request: Request,
-        store: &ReplicatedState,
+        state: &ReplicatedState,
         now: u64,
         is_halted: bool,
     ) {
@@ -40,13 +40,13 @@ impl Requests {
             return self.reply(id, Outcome::Done { index: self.applied, answer });
         }
         let kind = match *requested {
-            RequestKind::NodeRequest(request) => return self.on_node_request(id, request, store),
+            RequestKind::NodeRequest(request) => return self.on_node_request(id, request, state),
             RequestKind::Command { ref mut operation, id: command_id } => {
                 operation.set_owner(self.me);
                 if let ExpectedTypes::OfCollections(types) = &types {
                     self.report_outside_fields(&types.outside);
                 }
-                let Some(shapes) = self.guarded(|| store.compare_types(operation, types)) else {
+                let Some(shapes) = self.guarded(|| state.compare_types(operation, types)) else {
                     return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
                 };
                 return self.add_command(id, operation, command_id, shapes, deadline);

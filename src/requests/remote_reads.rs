@@ -26,7 +26,8 @@ impl Requests {
         &mut self,
         call: RemoteCallId,
         result: RemoteResult,
-        (group, now): (Option<GroupId>, u64),
+        group: Option<GroupId>,
+        now: u64,
     ) -> Option<RemoteResult> {
         let Some(key) = self.remote_reads.calls.remove(&call) else { return Some(result) };
         let ignored = Output::Event(Event::RemoteResultIgnored { call });
@@ -76,13 +77,14 @@ impl Requests {
     /// Calls the stores for the reads that are due.
     pub(crate) fn read_stores(
         &mut self,
-        (applied, store): (Index, &ReplicatedState),
+        applied: Index,
+        state: &ReplicatedState,
         calls: &mut Calls,
     ) {
         let reads = &mut self.remote_reads;
         let mut ready = Vec::new();
         reads.by_operation.retain(|map, waiting| {
-            let first_queued = store.first_queued_index(map);
+            let first_queued = state.first_queued_index(map);
             while let Some(&(index, key)) = waiting.first()
                 && first_queued.is_none_or(|first_queued| first_queued > index)
             {
@@ -93,7 +95,7 @@ impl Requests {
         });
         reads.due.extend(ready);
         while let Some(key) = self.remote_reads.due.pop_first() {
-            self.read_store(key, (applied, store), calls);
+            self.read_store(key, applied, state, calls);
         }
     }
 
@@ -153,7 +155,8 @@ impl Requests {
     fn read_store(
         &mut self,
         key: RequestKey,
-        (applied, store): (Index, &ReplicatedState),
+        applied: Index,
+        state: &ReplicatedState,
         calls: &mut Calls,
     ) {
         let Some(remote) = self.pending.get_mut(&key).and_then(|pending| pending.remote_read_mut())
@@ -161,7 +164,7 @@ impl Requests {
             return;
         };
         let read = &remote.read;
-        let collection = store.collection(read.map.as_str());
+        let collection = state.collection(read.map.as_str());
         let actual = collection.map_or(CollectionKind::RemoteMap, CollectionRef::kind);
         if actual != CollectionKind::RemoteMap {
             let reason = Refusal::WrongKind { actual };

@@ -18,9 +18,9 @@ impl Requests {
     pub(super) fn assign_command_id(
         &mut self,
         key: RequestKey,
-        store: &ReplicatedState,
+        state: &ReplicatedState,
     ) -> Option<CommandId> {
-        let window = store.session_window();
+        let window = state.session_window();
         let command = self.pending.get_mut(&key)?.command_mut()?;
         if !command.in_own_session {
             return command.command_id;
@@ -88,14 +88,14 @@ impl Requests {
     }
 
     /// Finds out whether the session was opened or dropped by an entry that a snapshot covers.
-    pub(super) fn restore_own_session(&mut self, index: Index, store: &ReplicatedState) {
+    pub(super) fn restore_own_session(&mut self, index: Index, state: &ReplicatedState) {
         match &self.session {
             OwnSession::Closed => {}
-            OwnSession::Opening { .. } => match store.session_of(self.me) {
+            OwnSession::Opening { .. } => match state.session_of(self.me) {
                 Some(session) => self.on_session_opened(session),
                 None => self.remove_appended_up_to(RequestKey::SESSION, index),
             },
-            OwnSession::Open { id, .. } if store.has_session(*id) => {}
+            OwnSession::Open { id, .. } if state.has_session(*id) => {}
             OwnSession::Open { id, .. } => {
                 let id = *id;
                 // Commands with a proposal may have been executed before the session was dropped.

@@ -64,7 +64,8 @@ pub(crate) struct Edit<'a> {
 impl Collection {
     pub(super) fn new(
         name: &Name,
-        (metadata, next_position): (Metadata, u64),
+        metadata: Metadata,
+        next_position: u64,
         hash_seed: u64,
         created_after: u64,
     ) -> Self {
@@ -90,8 +91,14 @@ impl Collection {
     pub(super) fn freeze(&mut self, moment: Moment) -> &mut FrozenCollection {
         let frozen = self.frozen.take().filter(|frozen| frozen.moment == moment);
         let frozen = frozen.unwrap_or_else(|| {
-            let header = (self.metadata, self.next_position, self.shape.clone());
-            Box::new(FrozenCollection::new(moment, header, &self.contents))
+            let Self { metadata, next_position, shape, contents, .. } = self;
+            Box::new(FrozenCollection::new(
+                moment,
+                *metadata,
+                *next_position,
+                shape.clone(),
+                contents,
+            ))
         });
         self.frozen.insert(frozen)
     }
@@ -314,7 +321,7 @@ impl CollectionMut<'_> {
         collection.slots.remove(before.digest);
         let lifetime = expiry.lifetime(self.edit.time, replaced);
         if lifetime != replaced {
-            self.owners.on_changed((collection.metadata.kind, self.name), replaced, lifetime);
+            self.owners.on_changed(collection.metadata.kind, self.name, replaced, lifetime);
             keyed.set_lifetime(place, lifetime);
         }
         let digest = digest(entry.encoded(), version, position, lifetime);
@@ -333,7 +340,7 @@ impl CollectionMut<'_> {
         else {
             return;
         };
-        self.owners.on_changed((metadata.kind, self.name), Lifetime::Unlimited, lifetime);
+        self.owners.on_changed(metadata.kind, self.name, Lifetime::Unlimited, lifetime);
         let digest = digest(entry.encoded(), version, position, lifetime);
         slots.add(digest);
         keyed.push(SnapshotSlot { position, entry, version, lifetime }, digest);
@@ -368,7 +375,7 @@ impl CollectionMut<'_> {
         let Collection { contents, slots, metadata, frozen, .. } = &mut *self.collection;
         let Contents::Keyed(keyed) = contents else { return None };
         let Removed { mut slot, lifetime, moved_from } = keyed.remove(place);
-        self.owners.on_changed((metadata.kind, self.name), lifetime, Lifetime::Unlimited);
+        self.owners.on_changed(metadata.kind, self.name, lifetime, Lifetime::Unlimited);
         slots.remove(slot.digest);
         if let Some(frozen) = frozen {
             frozen.preserve(slot.version, slot.position, || slot.to_snapshot(lifetime));
@@ -386,7 +393,7 @@ impl CollectionMut<'_> {
             return 0;
         }
         for owner in collection.contents.owners() {
-            self.owners.remove(owner, (collection.metadata.kind, self.name));
+            self.owners.remove(owner, collection.metadata.kind, self.name);
         }
         let (kind, next) = (collection.metadata.kind, collection.next_position);
         let empty = Contents::new(kind, next, collection.hash_seed);

@@ -116,7 +116,7 @@ impl Collections {
         let collection = match directory.get_mut(name) {
             Some(found) => found,
             None => {
-                let created = Collection::new(name, (Metadata::new(kind), 0), *hash_seed, *freezes);
+                let created = Collection::new(name, Metadata::new(kind), 0, *hash_seed, *freezes);
                 digest.add(created.digest());
                 directory.insert(name.clone(), created);
                 directory.get_mut(name).expect("it was just inserted")
@@ -141,7 +141,7 @@ impl Collections {
         let result = execute(&mut CollectionMut { collection, discarded, owners, name, edit });
         digest.add(collection.digest());
         if collection.contents.first_deadline() != deadline {
-            deadlines.replace((kind, name), deadline, collection.contents.first_deadline());
+            deadlines.replace(kind, name, deadline, collection.contents.first_deadline());
         }
         Ok(result)
     }
@@ -151,9 +151,9 @@ impl Collections {
         let Some(mut collection) = self.directory.remove(name) else { return };
         self.digest.remove(collection.digest());
         let deadline = collection.contents.first_deadline();
-        self.deadlines.replace((collection.metadata.kind, name), deadline, None);
+        self.deadlines.replace(collection.metadata.kind, name, deadline, None);
         for owner in collection.contents.owners() {
-            self.owners.remove(owner, (collection.metadata.kind, name));
+            self.owners.remove(owner, collection.metadata.kind, name);
         }
         match &mut self.freeze {
             Some(freeze) if freeze.needs(name, &collection) => {
@@ -330,16 +330,16 @@ impl Collections {
         let is_valid = collection.load_slot(slot);
         self.digest.add(collection.digest());
         let loaded = collection.contents.first_deadline();
-        self.deadlines.replace((collection.metadata.kind, name), deadline, loaded);
+        self.deadlines.replace(collection.metadata.kind, name, deadline, loaded);
         if is_valid {
-            self.owners.on_changed((collection.metadata.kind, name), Lifetime::Unlimited, lifetime);
+            self.owners.on_changed(collection.metadata.kind, name, Lifetime::Unlimited, lifetime);
         }
         is_valid
     }
 
     fn create(&mut self, name: Name, metadata: Metadata, next_position: u64) {
-        let header = (metadata, next_position);
-        let collection = Collection::new(&name, header, self.hash_seed, self.freezes);
+        let collection =
+            Collection::new(&name, metadata, next_position, self.hash_seed, self.freezes);
         self.digest.add(collection.digest());
         self.directory.insert(name, collection);
     }
@@ -371,9 +371,9 @@ impl Collections {
             collection.check();
             digest.add(collection.digest());
             let deadline = collection.contents.first_deadline();
-            deadlines.replace((collection.metadata.kind, name), None, deadline);
+            deadlines.replace(collection.metadata.kind, name, None, deadline);
             for (_, lifetime) in CollectionRef(collection).entries_with_lifetimes() {
-                owners.on_changed((collection.metadata.kind, name), Lifetime::Unlimited, lifetime);
+                owners.on_changed(collection.metadata.kind, name, Lifetime::Unlimited, lifetime);
             }
         }
         assert_eq!(self.digest, digest);

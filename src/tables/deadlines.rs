@@ -34,7 +34,8 @@ impl Deadlines {
     /// Replaces the earliest deadline of a collection.
     pub(super) fn replace(
         &mut self,
-        (kind, name): (CollectionKind, &Name),
+        kind: CollectionKind,
+        name: &Name,
         before: Option<u64>,
         after: Option<u64>,
     ) {

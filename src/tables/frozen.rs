@@ -47,7 +47,9 @@ pub(crate) enum Next<T> {
 impl FrozenCollection {
     pub(super) fn new(
         moment: Moment,
-        (metadata, next_position, shape): (Metadata, u64, Option<Shape>),
+        metadata: Metadata,
+        next_position: u64,
+        shape: Option<Shape>,
         contents: &Contents,
     ) -> Self {
         Self {

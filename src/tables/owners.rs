@@ -46,7 +46,8 @@ impl Owners {
     /// Records that an entry of a collection has another lifetime, has been added or is removed.
     pub(super) fn on_changed(
         &mut self,
-        (kind, name): (CollectionKind, &Name),
+        kind: CollectionKind,
+        name: &Name,
         before: Lifetime,
         after: Lifetime,
     ) {
@@ -62,13 +63,13 @@ impl Owners {
                 collections.get_mut(&(kind, name.clone())).expect("owned entries are counted");
             *count -= 1;
             if *count == 0 {
-                self.remove(owner, (kind, name));
+                self.remove(owner, kind, name);
             }
         }
     }
 
     /// Records that a collection has lost all entries of an owner.
-    pub(super) fn remove(&mut self, owner: Owner, (kind, name): (CollectionKind, &Name)) {
+    pub(super) fn remove(&mut self, owner: Owner, kind: CollectionKind, name: &Name) {
         if let Some(collections) = self.entries.get_mut(&owner) {
             collections.remove(&(kind, name.clone()));
             if collections.is_empty() {

@@ -606,7 +606,7 @@ mod tests {
         let call = SCORES.clear().with_timeout(Ticks::new(9)).in_session(session, high, low);
         let (request, _) = call.into_parts().expect("it encodes");
         assert_eq!(request.timeout, Some(Ticks::new(9)));
-        let RequestKind::Command { id: place, .. } = request.kind else { panic!("{request:?}") };
+        let RequestKind::Command { id: place, .. } = *request.kind else { panic!("{request:?}") };
         assert_eq!(place, Some(CommandId { session, sequence: high, answered_below: low }));
     }
 

@@ -178,17 +178,17 @@ mod tests {
 
     /// Returns a store with one session and these limits for the queues.
     fn store(operations: u64, bytes: u64) -> ReplicatedState {
-        let mut store = ReplicatedState::new(0);
+        let mut state = ReplicatedState::new(0);
         let sessions = SessionLimits { lifetime_entries: 50, ..SessionLimits::default() };
-        store.set_limits(sessions, RemoteQueueLimits { operations, bytes });
+        state.set_limits(sessions, RemoteQueueLimits { operations, bytes });
         let peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
         let owner = Identity { peer, life: Life::FIRST };
-        store.applied(Index::new(1), Command::OpenSession { owner });
-        store
+        state.applied(Index::new(1), Command::OpenSession { owner });
+        state
     }
 
     fn run(
-        store: &mut ReplicatedState,
+        state: &mut ReplicatedState,
         index: u64,
         sequence: u64,
         command: RemoteCommand,
@@ -200,27 +200,27 @@ mod tests {
             answered_below: Sequence::new(1),
             operation: Operation::Collection { name: name(), command },
         };
-        store.applied(Index::new(index), command).effect.expect("a command has an effect")
+        state.applied(Index::new(index), command).effect.expect("a command has an effect")
     }
 
-    fn clear(store: &mut ReplicatedState, index: u64, sequence: u64) -> Effect {
+    fn clear(state: &mut ReplicatedState, index: u64, sequence: u64) -> Effect {
         let operation = RemoteOperation::Clear;
-        run(store, index, sequence, RemoteCommand::Run { operation, events: true })
+        run(state, index, sequence, RemoteCommand::Run { operation, events: true })
     }
 
-    fn set(store: &mut ReplicatedState, index: u64, bytes: usize) -> Effect {
+    fn set(state: &mut ReplicatedState, index: u64, bytes: usize) -> Effect {
         let operation = RemoteOperation::Set(vec![(Bytes::default(), vec![0; bytes].into())]);
-        run(store, index, index, RemoteCommand::Run { operation, events: true })
+        run(state, index, index, RemoteCommand::Run { operation, events: true })
     }
 
     fn complete(
-        store: &mut ReplicatedState,
+        state: &mut ReplicatedState,
         index: u64,
         operation: u64,
         outcome: RemoteOutcome,
     ) -> Applied {
         let (name, operation) = (name(), Index::new(operation));
-        store.applied(Index::new(index), Command::CompleteRemote { name, operation, outcome })
+        state.applied(Index::new(index), Command::CompleteRemote { name, operation, outcome })
     }
 
     fn is_queued(effect: &Effect) -> bool {
@@ -234,56 +234,56 @@ mod tests {
         None
     }
 
-    fn progress(store: &ReplicatedState) -> RemoteProgress {
-        store.collection("m").expect("the map exists").progress()
+    fn progress(state: &ReplicatedState) -> RemoteProgress {
+        state.collection("m").expect("the map exists").progress()
     }
 
     #[test]
     fn a_queue_has_a_limit_of_operations_and_of_bytes() {
-        let mut store = store(3, 200);
+        let mut state = store(3, 200);
         let full = |operations| Some(Refusal::RemoteQueueFull { operations });
-        assert!(is_queued(&set(&mut store, 2, 500)), "an empty queue accepts any size");
-        assert_eq!(refusal(&set(&mut store, 3, 1)), full(1));
-        complete(&mut store, 4, 2, RemoteOutcome::Failed(StoreError::new("full")));
-        assert_eq!(progress(&store).queued_bytes, 0);
+        assert!(is_queued(&set(&mut state, 2, 500)), "an empty queue accepts any size");
+        assert_eq!(refusal(&set(&mut state, 3, 1)), full(1));
+        complete(&mut state, 4, 2, RemoteOutcome::Failed(StoreError::new("full")));
+        assert_eq!(progress(&state).queued_bytes, 0);
         for index in 5..8 {
-            assert!(is_queued(&set(&mut store, index, 1)), "{index}");
+            assert!(is_queued(&set(&mut state, index, 1)), "{index}");
         }
-        assert_eq!(refusal(&set(&mut store, 8, 1)), full(3));
-        complete(&mut store, 9, 5, RemoteOutcome::Done(RemoteAnswer::Values(vec![None])));
-        assert!(is_queued(&set(&mut store, 10, 1)));
-        assert_eq!(progress(&store).executed, Index::new(5));
+        assert_eq!(refusal(&set(&mut state, 8, 1)), full(3));
+        complete(&mut state, 9, 5, RemoteOutcome::Done(RemoteAnswer::Values(vec![None])));
+        assert!(is_queued(&set(&mut state, 10, 1)));
+        assert_eq!(progress(&state).executed, Index::new(5));
     }
 
     #[test]
     fn only_the_first_operation_is_completed_and_only_once() {
-        let mut store = store(9, 900);
-        assert!(is_queued(&clear(&mut store, 2, 1)) && is_queued(&clear(&mut store, 3, 2)));
+        let mut state = store(9, 900);
+        assert!(is_queued(&clear(&mut state, 2, 1)) && is_queued(&clear(&mut state, 3, 2)));
         let ignored =
             |operation| Some(Effect::CompletionIgnored { operation: Index::new(operation) });
         let invalid = RemoteOutcome::Done(RemoteAnswer::Nothing);
         // Not the first operation, no operation, and an invalid outcome.
         for (index, operation, outcome) in [(4, 3, DONE), (5, 4, DONE), (6, 2, invalid)] {
-            let digest = store.digest();
-            assert_eq!(complete(&mut store, index, operation, outcome).effect, ignored(operation));
-            assert_eq!(store.digest(), digest);
+            let digest = state.digest();
+            assert_eq!(complete(&mut state, index, operation, outcome).effect, ignored(operation));
+            assert_eq!(state.digest(), digest);
         }
-        let completed = complete(&mut store, 7, 2, DONE);
+        let completed = complete(&mut state, 7, 2, DONE);
         let Some(Effect::Completed { operation, outcome }) = completed.effect else {
             panic!("{completed:?}")
         };
         assert_eq!((operation, &*outcome.to_string()), (Index::new(2), "done at 2: 3"));
         assert_eq!(completed.changes[0].to_string(), r#"remote map "m" at 7: clear by 2"#);
         // The same outcome again, from a leader that had not applied the first.
-        assert_eq!(complete(&mut store, 8, 2, DONE).effect, ignored(2));
+        assert_eq!(complete(&mut state, 8, 2, DONE).effect, ignored(2));
         assert_eq!(
-            (progress(&store).executed, store.is_queued(Index::new(3))),
+            (progress(&state).executed, state.is_queued(Index::new(3))),
             (Index::new(2), true)
         );
         // A retry returns the first result, or waits for the queued operation.
-        let retry = clear(&mut store, 9, 1);
+        let retry = clear(&mut state, 9, 1);
         assert!(matches!(retry, Effect::Executed { duplicate: true, .. }), "{retry:?}");
-        let retry = clear(&mut store, 10, 2);
+        let retry = clear(&mut state, 10, 2);
         assert!(
             matches!(retry, Effect::Queued { operation, duplicate: true, .. }
             if operation == Index::new(3)),
@@ -293,29 +293,29 @@ mod tests {
 
     #[test]
     fn a_result_that_is_too_large_completes_an_operation_without_changes() {
-        let mut store = store(9, 900);
-        assert!(is_queued(&set(&mut store, 2, 1)));
+        let mut state = store(9, 900);
+        assert!(is_queued(&set(&mut state, 2, 1)));
         let completed =
-            complete(&mut store, 3, 2, RemoteOutcome::Done(RemoteAnswer::TooLarge { bytes: 9 }));
+            complete(&mut state, 3, 2, RemoteOutcome::Done(RemoteAnswer::TooLarge { bytes: 9 }));
         assert!(matches!(completed.effect, Some(Effect::Completed { .. })));
-        assert_eq!((completed.changes.len(), store.next_queued(Index::ZERO)), (0, None));
+        assert_eq!((completed.changes.len(), state.next_queued(Index::ZERO)), (0, None));
     }
 
     #[test]
     fn operations_remain_queued_after_their_session_expires() {
-        let mut store = store(9, 900);
-        assert!(is_queued(&clear(&mut store, 2, 1)));
-        assert!(is_queued(&run(&mut store, 3, 2, RemoteCommand::Adopt)));
-        assert_eq!(progress(&store).adopted, Index::new(3));
-        assert_eq!(store.advance(Index::new(90)), [SessionId::new(Index::new(1))]);
-        let expired = clear(&mut store, 91, 1);
+        let mut state = store(9, 900);
+        assert!(is_queued(&clear(&mut state, 2, 1)));
+        assert!(is_queued(&run(&mut state, 3, 2, RemoteCommand::Adopt)));
+        assert_eq!(progress(&state).adopted, Index::new(3));
+        assert_eq!(state.advance(Index::new(90)), [SessionId::new(Index::new(1))]);
+        let expired = clear(&mut state, 91, 1);
         let Effect::Executed { outcome, .. } = expired else { panic!("{expired:?}") };
         assert_eq!(outcome, Outcome::Unknown(Unknown::SessionExpired));
-        assert_eq!(store.next_queued(Index::ZERO), Some((Index::new(2), &name())));
-        assert_eq!(store.next_queued(Index::new(2)), Some((Index::new(3), &name())));
-        assert_eq!(store.next_queued(Index::new(3)), None);
-        assert!(matches!(complete(&mut store, 92, 2, DONE).effect, Some(Effect::Completed { .. })));
-        let (index, first) = store.first_queued(&name()).expect("the adoption");
+        assert_eq!(state.next_queued(Index::ZERO), Some((Index::new(2), &name())));
+        assert_eq!(state.next_queued(Index::new(2)), Some((Index::new(3), &name())));
+        assert_eq!(state.next_queued(Index::new(3)), None);
+        assert!(matches!(complete(&mut state, 92, 2, DONE).effect, Some(Effect::Completed { .. })));
+        let (index, first) = state.first_queued(&name()).expect("the adoption");
         assert_eq!((index, first.operation), (Index::new(3), RemoteOperation::Adopt));
     }
 }

@@ -84,7 +84,7 @@ impl<K, C: Codec<K>> Schedule<K, C> {
         time: Ticks,
         transaction: Transaction,
     ) -> Call<bool> {
-        self.set(key, (Expiry::After(time.get()), Ticks::ZERO), transaction)
+        self.set(key, Expiry::After(time.get()), Ticks::ZERO, transaction)
     }
 
     /// Lets the group execute a transaction after each `period`, until it is cancelled. Otherwise like
@@ -122,7 +122,7 @@ impl<K, C: Codec<K>> Schedule<K, C> {
         transaction: Transaction,
     ) -> Call<bool> {
         let period = period.max(Ticks::new(1));
-        self.set(key, (Expiry::After(period.get()), period), transaction)
+        self.set(key, Expiry::After(period.get()), period, transaction)
     }
 
     /// Lets the group execute a transaction when the process that executes this call has ended, after
@@ -135,7 +135,7 @@ impl<K, C: Codec<K>> Schedule<K, C> {
         key: impl EncodeAs<K, C>,
         transaction: Transaction,
     ) -> Call<bool> {
-        self.set(key, (Expiry::WithOwner(None), Ticks::ZERO), transaction)
+        self.set(key, Expiry::WithOwner(None), Ticks::ZERO, transaction)
     }
 
     /// Lets the group execute a transaction when a [lease](crate::Leases) has ended, after everything that
@@ -146,7 +146,7 @@ impl<K, C: Codec<K>> Schedule<K, C> {
         lease: Lease,
         transaction: Transaction,
     ) -> Call<bool> {
-        self.set(key, (Expiry::WithOwner(Some(Owner::Lease(lease))), Ticks::ZERO), transaction)
+        self.set(key, Expiry::WithOwner(Some(Owner::Lease(lease))), Ticks::ZERO, transaction)
     }
 
     /// Removes the transaction of a key. Returns whether there was one. Emits no event.
@@ -189,7 +189,8 @@ impl<K, C: Codec<K>> Schedule<K, C> {
     fn set(
         &self,
         key: impl EncodeAs<K, C>,
-        (expiry, period): (Expiry, Ticks),
+        expiry: Expiry,
+        period: Ticks,
         transaction: Transaction,
     ) -> Call<bool> {
         let request = encode::<K, C>(key).and_then(|key| {

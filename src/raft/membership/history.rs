@@ -192,6 +192,6 @@ mod tests {
         assert_eq!(membership.at(Index::new(2)).0, Index::new(5), "the oldest one left");
         membership.on_truncate(Index::new(6));
         assert_eq!((voters(&membership), membership.index()), (2, Index::new(5)));
-        assert_eq!(membership.others().iter().copied().collect::<Vec<_>>(), [peer(2)]);
+        assert_eq!(membership.others(), [peer(2)]);
     }
 }
