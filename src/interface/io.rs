@@ -1,5 +1,6 @@
 //! The inputs and outputs of a [`Node`](crate::Node).
 
+use alloc::vec::Vec;
 use core::fmt;
 
 use super::event::Event;
@@ -65,6 +66,19 @@ pub enum Output {
     /// Make this call to an external store. Then return its result as [`Input::Remote`]. Emitted
     /// only if the group uses a [`RemoteMap`](crate::RemoteMap).
     Remote(RemoteCall),
+}
+
+/// Moves outputs to the end of `to`, without a copy if possible.
+#[inline(always)]
+pub(crate) fn move_outputs(from: &mut Vec<Output>, to: &mut Vec<Output>) {
+    if from.is_empty() {
+        return;
+    }
+    if to.is_empty() && to.capacity() >= from.len() {
+        core::mem::swap(from, to);
+    } else {
+        to.append(from);
+    }
 }
 
 impl fmt::Display for Output {

@@ -12,6 +12,7 @@ mod reasons;
 mod request;
 mod status;
 
+pub(crate) use self::io::move_outputs;
 pub(crate) use self::request::{
     CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Publish, RemoteRead,
     RequestKind, UsedTypes,

@@ -14,7 +14,7 @@ use crate::config::{RemoteQueueLimits, SessionLimits};
 use crate::types::{Bytes, Configuration, EntryId, GroupId, Index, List, Malformed, Term};
 
 /// An entry of the replicated log.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Debug, PartialEq)]
 pub struct Entry {
     pub(crate) id: EntryId,
     pub(crate) payload: Payload,
@@ -106,6 +106,17 @@ impl Entry {
     }
 }
 
+// Not derived, so that the clone of a command needs no call.
+impl Clone for Entry {
+    #[inline(always)]
+    fn clone(&self) -> Self {
+        if let Payload::Command(command) = &self.payload {
+            return Self { id: self.id, payload: Payload::Command(command.clone()) };
+        }
+        Self { id: self.id, payload: self.payload.clone() }
+    }
+}
+
 impl Payload {
     /// Returns the bytes that an entry with this payload counts against limits.
     #[inline(always)]
@@ -142,13 +153,19 @@ impl LogSlice {
     /// Creates a slice of consecutive entries of a log, which are valid already.
     #[inline]
     pub(crate) fn from_log(previous: EntryId, entries: List<Entry>) -> Self {
+        let size = entries.iter().map(Entry::size).sum();
+        Self::with_size(previous, entries, size)
+    }
+
+    /// Like [`from_log`](Self::from_log), if the size of the entries is known.
+    #[inline]
+    pub(super) fn with_size(previous: EntryId, entries: List<Entry>, size: u64) -> Self {
         debug_assert!(
             entries.first().is_none_or(|first| first.id.index == previous.index.next()),
             "the slice after {previous} starts with {:?}",
             entries.first().map(Entry::id)
         );
-        let (last, size) =
-            (entries.last().map_or(previous, Entry::id), entries.iter().map(Entry::size).sum());
+        let last = entries.last().map_or(previous, Entry::id);
         Self(Arc::new(Entries { previous, last, size, list: entries }))
     }
 

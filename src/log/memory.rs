@@ -1,9 +1,9 @@
 //! The log in memory. It starts at the end of the snapshot, or slightly earlier.
 
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::entries::{Entry, LogSlice, Payload};
+use super::entry_list::EntryList;
 use crate::types::{EntryId, Index, List, Term};
 
 /// The log of a running node.
@@ -11,7 +11,7 @@ use crate::types::{EntryId, Index, List, Term};
 pub(crate) struct Log {
     /// The last compacted entry. The snapshot covers it and all earlier ones.
     start: EntryId,
-    entries: VecDeque<Entry>,
+    entries: EntryList,
     /// The last entry, or `start`.
     last: EntryId,
     bytes: u64,
@@ -44,7 +44,9 @@ impl Log {
     pub(crate) fn new(start: EntryId, entries: Vec<Entry>) -> Self {
         let bytes = entries.iter().map(Entry::size).sum();
         let last = entries.last().map_or(start, Entry::id);
-        Self { start, entries: entries.into(), last, bytes, recent: None }
+        let mut list = EntryList::default();
+        entries.into_iter().for_each(|entry| list.push(entry));
+        Self { start, entries: list, last, bytes, recent: None }
     }
 
     pub(crate) fn start(&self) -> EntryId {
@@ -91,7 +93,7 @@ impl Log {
         let id = EntryId::new(self.last().index.next(), term);
         let entry = Entry { id, payload };
         self.bytes += entry.size();
-        self.entries.push_back(entry);
+        self.entries.push(entry);
         self.last = id;
         id
     }
@@ -119,7 +121,9 @@ impl Log {
             self.truncate(previous);
         }
         self.bytes += bytes;
-        added.iter().for_each(|entry| self.entries.push_back(entry.clone()));
+        for entry in added {
+            self.entries.push(entry.clone());
+        }
         self.last = slice.last();
         self.recent = (shared == 0).then_some(slice);
         Spliced {
@@ -151,18 +155,22 @@ impl Log {
     }
 
     fn copy_after(&self, previous: Index, bytes: u64) -> LogSlice {
-        let mut budget = bytes;
-        let fits = |entry: &&Entry| {
-            let rest = budget.checked_sub(entry.size());
-            budget = rest.unwrap_or(0);
-            rest.is_some()
-        };
-        let entries = match self.after(previous).take_while(fits).count() {
-            0 | 1 => self.entry(previous.next()).cloned().map_or_else(List::new, List::One),
-            count => List::Several(self.after(previous).take(count).cloned().collect()),
-        };
         let term = self.term_at(previous).expect("the log contains `previous`");
-        LogSlice::from_log(EntryId::new(previous, term), entries)
+        let (mut count, mut size) = (0, 0);
+        for entry in self.after(previous) {
+            if count > 0 && size + entry.size() > bytes {
+                break;
+            }
+            (count, size) = (count + 1, size + entry.size());
+        }
+        let mut rest = self.after(previous);
+        let mut next = move |_| rest.next().expect("they were counted").clone();
+        let entries = if count == 1 {
+            List::One(next(0))
+        } else {
+            List::Several((0..count).map(next).collect())
+        };
+        LogSlice::with_size(EntryId::new(previous, term), entries, size)
     }
 
     /// Returns all entries after `index`.
@@ -177,8 +185,7 @@ impl Log {
             self.start
         );
         let position = usize::try_from(index.since(self.start.index));
-        let position = position.expect("an index of the log fits").min(self.entries.len());
-        self.entries.range(position..)
+        self.entries.iter_from(position.expect("an index of the log fits"))
     }
 
     /// Returns the last entry up to `index` with a term of at most `term`, unless it is compacted.
@@ -200,32 +207,26 @@ impl Log {
     pub(crate) fn compact(&mut self, upto: Index, max_count: usize) {
         self.recent = None;
         for _ in 0..max_count {
-            let Some(first) = self.entries.front().filter(|first| first.id.index <= upto) else {
+            let Some(first) = self.entries.get(0).filter(|first| first.id.index <= upto) else {
                 break;
             };
             self.start = first.id;
             self.bytes -= first.size();
-            self.entries.pop_front();
-        }
-        // Release memory after a burst of entries.
-        if self.entries.capacity() > MIN_CAPACITY
-            && self.entries.len() < self.entries.capacity() / 4
-        {
-            self.entries.shrink_to(self.entries.len() * 2);
+            self.entries.remove_first();
         }
     }
 
     /// Removes all entries and continues after `start`. Returns the removed entries.
-    pub(crate) fn reset(&mut self, start: EntryId) -> VecDeque<Entry> {
+    pub(crate) fn reset(&mut self, start: EntryId) -> EntryList {
         core::mem::replace(self, Self::new(start, Vec::new())).entries
     }
 
     fn truncate(&mut self, kept: Index) {
         let length =
             usize::try_from(kept.since(self.start.index)).expect("an index of the log fits");
-        self.bytes -= self.entries.range(length..).map(Entry::size).sum::<u64>();
+        self.bytes -= self.entries.iter_from(length).map(Entry::size).sum::<u64>();
         self.entries.truncate(length);
-        self.last = self.entries.back().map_or(self.start, Entry::id);
+        self.last = self.entry(kept).map_or(self.start, Entry::id);
     }
 
     /// Returns the position of the entry at `index` in `entries`.
@@ -233,9 +234,6 @@ impl Log {
         usize::try_from(index.since(self.start.index).checked_sub(1)?).ok()
     }
 }
-
-/// The capacity that is never released.
-const MIN_CAPACITY: usize = 256;
 
 #[cfg(test)]
 mod tests {
@@ -261,8 +259,12 @@ mod tests {
         LogSlice::new(previous, terms.iter().map(|&term| (Term::new(term), Payload::Noop))).unwrap()
     }
 
+    fn entries_of(log: &Log) -> Vec<Entry> {
+        log.entries.iter_from(0).cloned().collect()
+    }
+
     fn terms(log: &Log) -> Vec<u64> {
-        log.entries.iter().map(|entry| entry.id.term.get()).collect()
+        log.entries.iter_from(0).map(|entry| entry.id.term.get()).collect()
     }
 
     #[test]
@@ -279,7 +281,7 @@ mod tests {
             let spliced = log.splice(slice(previous, added));
             assert_eq!(terms(&log), after, "{before:?} + {added:?} after {previous}");
             assert_eq!(spliced.kept.map(Index::get), kept);
-            let size: u64 = log.entries.iter().map(Entry::size).sum();
+            let size: u64 = log.entries.iter_from(0).map(Entry::size).sum();
             assert_eq!(log.bytes(), size);
         }
     }
@@ -360,15 +362,15 @@ mod tests {
                     continue;
                 }
                 let end = usize::try_from(slice.last().index.get()).unwrap();
-                let before = follower.entries.clone();
+                let before = entries_of(&follower);
                 follower.splice(slice.clone());
-                let once = follower.entries.clone();
+                let once = entries_of(&follower);
                 follower.splice(slice);
-                proptest::prop_assert_eq!(&follower.entries, &once);
+                proptest::prop_assert_eq!(&entries_of(&follower), &once);
                 received = received.max(end);
-                proptest::prop_assert!(once.range(..received).eq(leader.entries.range(..received)));
+                proptest::prop_assert!(once[..received] == entries_of(&leader)[..received]);
                 let conflict = (from..end.min(before.len()))
-                    .any(|at| before[at] != leader.entries[at]);
+                    .any(|at| before[at] != entries_of(&leader)[at]);
                 proptest::prop_assert!(conflict || once.len() >= before.len());
             }
         }

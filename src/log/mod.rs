@@ -4,6 +4,7 @@
 //! the state that is restored from it.
 
 mod entries;
+mod entry_list;
 mod file_format;
 mod memory;
 mod reader;
@@ -16,6 +17,7 @@ pub(crate) mod testing;
 mod write;
 
 pub(crate) use self::entries::{Founding, LogSlice, Payload};
+pub(crate) use self::entry_list::EntryList;
 pub(crate) use self::file_format::{AutomaticReturn, HardState, Record, frame};
 pub(crate) use self::memory::{Added, Log};
 pub(crate) use self::snapshot::{ChunkSum, Snapshot, SnapshotId};

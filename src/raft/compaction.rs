@@ -1,14 +1,13 @@
 //! Log compaction (Raft §7): a snapshot of the replicated state replaces the log entries that it
 //! covers.
 
-use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 
 use super::progress::Progress;
 use super::roles::Leader;
 use super::state::{Core, Raft};
 use crate::interface::Event;
-use crate::log::{ChunkSum, Snapshot, SnapshotHead};
+use crate::log::{ChunkSum, EntryList, Snapshot, SnapshotHead};
 use crate::types::{EntryId, Index};
 
 impl Raft {
@@ -85,7 +84,7 @@ impl Core {
             let left = self.snapshots.discarded.len().saturating_sub(MAX_DISCARDED_PER_STEP);
             self.snapshots.discarded.truncate(left);
             if left == 0 {
-                self.snapshots.discarded = VecDeque::new();
+                self.snapshots.discarded = EntryList::default();
             }
         }
         if let Some(compact_to) = self.compaction_target(leader) {

@@ -1,11 +1,10 @@
 //! Parts of the state that all roles share.
 
-use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::interface::Output;
-use crate::log::{Entry, IncomingSnapshot, Snapshot};
+use crate::interface::{Output, move_outputs};
+use crate::log::{EntryList, IncomingSnapshot, Snapshot};
 use crate::types::{Identity, Index, Peer};
 use crate::wire::{AdminOutcome, EventMessage, ProposeOutcome};
 
@@ -25,7 +24,7 @@ pub(super) struct Snapshots {
     /// The log can be compacted up to here. Each step discards a bounded number of entries.
     pub(super) compact_to: Index,
     /// Entries that an installed snapshot replaced. Each step frees a bounded number of them.
-    pub(super) discarded: VecDeque<Entry>,
+    pub(super) discarded: EntryList,
     /// Whether the replicated state is writing a snapshot.
     pub(super) is_taking: bool,
 }
@@ -86,9 +85,7 @@ impl Outgoing {
 
     #[inline]
     pub(super) fn take_outputs(&mut self, outputs: &mut Vec<Output>) {
-        if !self.outputs.is_empty() {
-            outputs.append(&mut self.outputs);
-        }
+        move_outputs(&mut self.outputs, outputs);
     }
 
     pub(super) fn take_notices(&mut self) -> Vec<Notice> {

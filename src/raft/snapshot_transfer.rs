@@ -132,8 +132,8 @@ impl Core {
         let (index, configuration) =
             (snapshot.head.configuration_index, snapshot.head.configuration.clone());
         self.restart_clock();
-        let replaced = self.log.reset(last);
-        self.snapshots.discarded.extend(replaced);
+        let earlier = core::mem::replace(&mut self.snapshots.discarded, self.log.reset(last));
+        earlier.iter_from(0).for_each(|entry| self.snapshots.discarded.push(entry.clone()));
         self.configurations.reset(index, configuration);
         self.on_members_changed();
         let snapshot = Arc::new(snapshot);

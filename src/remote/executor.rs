@@ -24,7 +24,7 @@ use crate::commands::{
     Calls, Command, RemoteAction, RemoteAnswer, RemoteFence, RemoteOutcome, RemoteResult,
 };
 use crate::config::Config;
-use crate::interface::{Event, Output};
+use crate::interface::{Event, Output, move_outputs};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
@@ -229,9 +229,7 @@ impl RemoteExecutor {
     /// Moves the outputs to `outputs`.
     #[inline]
     pub(crate) fn take_outputs(&mut self, outputs: &mut Vec<Output>) {
-        if !self.outputs.is_empty() {
-            outputs.append(&mut self.outputs);
-        }
+        move_outputs(&mut self.outputs, outputs);
     }
 
     /// Returns the number of calls without a result.

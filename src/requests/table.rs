@@ -9,7 +9,7 @@ use super::pending::{Pending, Proposals, RequestKey};
 use super::usage::{Usage, Usages};
 use crate::config::Config;
 use crate::delivery::SendWindows;
-use crate::interface::{AdminRequest, CommandId, Output, OutsideField, WaitsFor};
+use crate::interface::{AdminRequest, CommandId, Output, OutsideField, WaitsFor, move_outputs};
 use crate::types::{
     Identity, Index, List, Name, RecentMap, RemoteCallId, RequestId, Sequence, SessionId,
 };
@@ -157,9 +157,7 @@ impl Requests {
     /// Moves the outputs to `outputs`.
     #[inline]
     pub(crate) fn take_outputs(&mut self, outputs: &mut Vec<Output>) {
-        if !self.outputs.is_empty() {
-            outputs.append(&mut self.outputs);
-        }
+        move_outputs(&mut self.outputs, outputs);
     }
 
     /// Returns a time before which no request ends and nothing is sent again; `u64::MAX` if there are

@@ -24,6 +24,7 @@ impl<T> List<T> {
         Self::Several(Vec::new())
     }
 
+    #[inline]
     pub(crate) fn push(&mut self, element: T) {
         match self {
             Self::Several(list) if !list.is_empty() => list.push(element),
