@@ -5,7 +5,7 @@ use hamok::{DurabilityClaim, Index, Role, Term};
 
 use super::committed_log::CommittedLog;
 use super::steps::claims;
-use crate::observation::{Checker, Cluster, Invariant, NodeState, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, NodeState, Step, Subject, Violation};
 
 /// Compares the last acknowledged entry with the disk and the log of the sender, and with the log
 /// of the leader if it still leads.
@@ -21,6 +21,10 @@ impl Checker for AcknowledgementDurability {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::ACKNOWLEDGEMENT | Subject::COMMIT
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -9,7 +9,7 @@ use hamok::{
 
 use super::committed_members::CommittedMembers;
 use super::steps::{envelopes, events, replies, requests, stays_leader};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 #[derive(Debug, Default)]
 pub(super) struct Administration {
@@ -41,6 +41,10 @@ impl Checker for Administration {
 
     fn on_crash(&mut self, _: &Cluster<'_>, id: NodeId) {
         self.pending.retain(|(node, _), _| *node != id);
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::CALL | Subject::COMMIT | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -6,7 +6,7 @@ use hamok::{AdminRequest, Admission, Bootstrap, MemberRole, Membership, NodeId, 
 
 use super::committed_members::CommittedMembers;
 use super::steps::{envelopes, requests, stays_leader};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 #[derive(Debug, Default)]
 pub(super) struct Admissions {
@@ -37,6 +37,10 @@ impl Checker for Admissions {
             self.asked.insert((status.identity.peer, joins_as_voter(cluster, id)));
         }
         Ok(())
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::COMMIT | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -1,24 +1,25 @@
 //! Compares what a node claims in replies and in its status with the truth at that moment.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use hamok::{Index, NodeId, NotExecuted, Outcome, RequestId, Term, Ticks, Unknown, WaitsFor};
 
 use super::committed_log::CommittedLog;
 use super::steps::{earliest_tick, replies, requests};
 use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::setup::FastMap;
 
 #[derive(Debug, Default)]
 pub(super) struct Answers {
     log: CommittedLog,
     /// The highest commit index of any node.
     committed: Index,
-    nodes: BTreeMap<NodeId, Process>,
+    nodes: FastMap<NodeId, Process>,
 }
 
 #[derive(Debug, Default)]
 struct Process {
-    pending: BTreeMap<RequestId, Asked>,
+    pending: FastMap<RequestId, Asked>,
     /// The last ticks for their replies.
     deadlines: BTreeSet<(u64, RequestId)>,
     /// What was committed at the start, and the term of the first leader since.
@@ -49,11 +50,11 @@ impl Checker for Answers {
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
-        let (node, after) = (cluster.node(step.node), step.after);
+        let (node, after) = (|| cluster.node(step.node), step.after);
         let process = self.nodes.entry(step.node).or_default();
         let violated = |text| Err(INVARIANT.violated(Some(step.node), text));
         for (id, request) in requests(step) {
-            let demand = request.demand();
+            let (node, demand) = (node(), request.demand());
             let timeout = demand.timeout.unwrap_or(node.config.request_timeout).get();
             let deadline = [earliest_tick(cluster, step), node.ticks];
             let deadline = deadline.map(|tick| tick.saturating_add(timeout)).into();
@@ -71,14 +72,14 @@ impl Checker for Answers {
             self.log.update(cluster, step);
         }
         for reply in replies(step) {
-            let Some(asked) = process.pending.remove(&reply.id()) else { continue };
+            let Some(asked) = process.pending.swap_remove(&reply.id()) else { continue };
             process.deadlines.remove(&(asked.deadline.1, reply.id()));
-            if !asked.allows(reply.outcome(), step, node.ticks) {
-                return violated(format!("{reply}, at tick {} to {asked:?}", node.ticks));
+            if !asked.allows(reply.outcome(), step, node().ticks) {
+                return violated(format!("{reply}, at tick {} to {asked:?}", node().ticks));
             }
         }
         if let Some((deadline, id)) = process.deadlines.first()
-            && after.idle_ticks > Ticks::new(deadline.saturating_sub(node.ticks).max(1))
+            && after.idle_ticks > Ticks::new(deadline.saturating_sub(node().ticks).max(1))
         {
             return violated(format!("it is idle beyond the timeout of {id}, at tick {deadline}"));
         }

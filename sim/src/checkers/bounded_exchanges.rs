@@ -1,6 +1,6 @@
 //! Checks that nodes do not exchange messages without end while no time passes.
 
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Checks the number of messages that caused each other since a node last made progress.
 #[derive(Debug, Default)]
@@ -11,11 +11,15 @@ impl Checker for BoundedExchanges {
         INVARIANT
     }
 
+    fn subject(&self) -> Subject {
+        Subject::MESSAGE
+    }
+
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
-        let Some(envelope) = step.received().last() else { return Ok(()) };
         if step.exchanged <= MOST_MESSAGES {
             return Ok(());
         }
+        let Some(envelope) = step.received().last() else { return Ok(()) };
         let text = format!(
             "{} messages caused each other without a tick, a request or progress, last {envelope}",
             step.exchanged

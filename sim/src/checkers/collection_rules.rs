@@ -34,7 +34,7 @@ impl Checker for RuleChecker {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Collections
+        Subject::COLLECTIONS
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

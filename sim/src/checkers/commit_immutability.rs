@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use hamok::{Entry, EntryId, Index, NodeId, Stored, Term};
 
-use super::committed_log::newly_committed;
-use super::steps::{writes, writes_its_log};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::steps::{digest_of, writes};
+use crate::observation::{
+    Checker, Cluster, Invariant, Step, Subject, Violation, newly_committed, writes_its_log,
+};
 
 /// Compares the log of each node with all committed entries, from its start or its snapshot on.
 #[derive(Clone, Debug, Default, Hash)]
@@ -32,7 +33,7 @@ impl CommitImmutability {
     fn add_committed(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) {
         let committed = |entry: &Entry| Committed {
             term: entry.id().term,
-            digest: entry.digest(),
+            digest: digest_of(entry),
             first: step.node,
         };
         let more = newly_committed(cluster, step, self.committed.len() as u64);
@@ -45,7 +46,7 @@ impl CommitImmutability {
                 format!("the committed entry {index} is missing; the log ends with {}", log.last());
             return Err(INVARIANT.violated(Some(node), text));
         };
-        let (term, digest) = (entry.id().term, entry.digest());
+        let (term, digest) = (entry.id().term, digest_of(entry));
         if (first.term, first.digest) == (term, digest) {
             return Ok(());
         }
@@ -79,7 +80,7 @@ impl Checker for CommitImmutability {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::LOG
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -75,7 +75,7 @@ impl Checker for CommitQuorum {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::COMMIT
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -21,7 +21,7 @@ impl Checker for CommitTerm {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::COMMIT
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -2,8 +2,7 @@
 
 use hamok::{Entry, EntryId, Index, Stored, Term};
 
-use super::steps::writes_its_log;
-use crate::observation::{Cluster, Step};
+use crate::observation::{Cluster, Step, newly_committed};
 
 /// All committed entries, as in the log of the first node that committed them. Each checker has its
 /// own copy.
@@ -60,19 +59,6 @@ impl CommittedLog {
     pub(super) fn contains(&self, log: &Stored, entry: EntryId) -> bool {
         entry == EntryId::ZERO || self.entry_at(log, entry.index) == Some(entry)
     }
-}
-
-/// Returns the entries after the first `known` ones that the node has committed, as far as its log
-/// contains them, or contained them before this step replaced them by a snapshot.
-pub(super) fn newly_committed<'a>(
-    cluster: &'a Cluster<'_>,
-    step: &'a Step<'_>,
-    known: u64,
-) -> impl Iterator<Item = &'a Entry> {
-    let log = &cluster.node(step.node).issued;
-    let known = if writes_its_log(step.after) { known } else { u64::MAX };
-    let entry = move |index| log.entry(index).or_else(|| step.replaced?.entry(index));
-    (known..step.after.committed.get()).map_while(move |index| entry(Index::new(index).next()))
 }
 
 #[cfg(test)]

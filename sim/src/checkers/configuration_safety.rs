@@ -6,19 +6,20 @@
 //! - A leader only changes the configuration after it has committed an entry of its own term.
 //! - No command has a later format version than the configuration before it.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use hamok::{Configuration, EntryId, Index, NodeId, Peer, Role, Status, Stored};
 
 use super::committed_log::CommittedLog;
-use super::steps::{writes, writes_its_log};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::steps::writes;
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation, writes_its_log};
+use crate::setup::FastMap;
 
 /// Finds the configurations in each log, and compares them with the status of the node.
 #[derive(Debug, Default)]
 pub(super) struct ConfigurationSafety {
     committed_log: CommittedLog,
-    logs: BTreeMap<NodeId, LogConfigurations>,
+    logs: FastMap<NodeId, LogConfigurations>,
 }
 
 /// The configurations in one log, as far as it was examined.
@@ -26,7 +27,7 @@ pub(super) struct ConfigurationSafety {
 struct LogConfigurations {
     start: EntryId,
     end: EntryId,
-    found: Vec<(EntryId, Configuration)>,
+    found: Vec<(EntryId, Arc<Configuration>)>,
 }
 
 impl LogConfigurations {
@@ -42,7 +43,7 @@ impl LogConfigurations {
             if let Some(head) = log.snapshot() {
                 // Its term is unknown and irrelevant, because it is committed.
                 let at = EntryId::new(head.configuration_index(), head.last().term);
-                self.found.push((at, head.configuration().clone()));
+                self.found.push((at, Arc::new(head.configuration().clone())));
             }
         }
         let known = usize::try_from(self.end.index.since(self.start.index));
@@ -57,7 +58,7 @@ impl LogConfigurations {
                         )
                     })?;
                 }
-                self.found.push((self.end, configuration.clone()));
+                self.found.push((self.end, Arc::new(configuration.clone())));
             }
             let version = self.found.last().map_or(0, |(_, configuration)| configuration.version());
             if let Some(&first) = entry.command().and_then(<[u8]>::first)
@@ -93,35 +94,41 @@ fn may_follow(before: &Configuration, after: &Configuration) -> Result<(), &'sta
     }
 }
 
-impl ConfigurationSafety {
-    fn check(&self, status: &Status, log: &LogConfigurations) -> Result<(), String> {
+impl LogConfigurations {
+    fn check(&mut self, status: &Status, committed_log: &CommittedLog) -> Result<(), String> {
         let none = Configuration::default();
         let (at, latest) =
-            log.found.last().map_or((Index::ZERO, &none), |(at, latest)| (at.index, latest));
+            self.found.last().map_or((Index::ZERO, &none), |(at, latest)| (at.index, &**latest));
         let (used, used_at) = (&*status.configuration, status.configuration_index);
-        if (at, latest) != (used_at, used) {
+        if at != used_at || !std::ptr::eq(latest, used) && latest != used {
             return Err(format!(
                 "the latest configuration in the log is {latest} at {at}, but the node uses \
                  {used} at {used_at}"
             ));
         }
-        let open = |(at, _): &&(EntryId, Configuration)| {
-            at.index > log.start.index && self.committed_log.committed(at.index) != Some(*at)
+        // A shared configuration cannot change, so the next comparison only needs its address.
+        if let Some((_, latest)) = self.found.last_mut()
+            && !Arc::ptr_eq(latest, &status.configuration)
+        {
+            *latest = Arc::clone(&status.configuration);
+        }
+        let open = |(at, _): &&(EntryId, Arc<Configuration>)| {
+            at.index > self.start.index && committed_log.committed(at.index) != Some(*at)
         };
-        let open: Vec<String> =
-            log.found.iter().filter(open).map(|(at, _)| at.to_string()).collect();
-        if open.len() > 1 {
+        let open = self.found.iter().filter(open);
+        if open.clone().count() > 1 {
+            let open: Vec<String> = open.map(|(at, _)| at.to_string()).collect();
             return Err(format!("several configurations are not committed: {}", open.join(", ")));
         }
         Ok(())
     }
 
     /// Checks that a leader committed an entry of its term before it changed the configuration.
-    fn check_leader(&self, status: &Status, log: &LogConfigurations) -> Result<(), String> {
-        let Some((at, latest)) = log.found.last().filter(|(at, _)| at.term == status.term) else {
+    fn check_leader(&self, status: &Status, committed_log: &CommittedLog) -> Result<(), String> {
+        let Some((at, latest)) = self.found.last().filter(|(at, _)| at.term == status.term) else {
             return Ok(());
         };
-        let committed = self.committed_log.committed(status.committed);
+        let committed = committed_log.committed(status.committed);
         if committed.is_some_and(|committed| committed.term == status.term) {
             return Ok(());
         }
@@ -143,7 +150,7 @@ impl Checker for ConfigurationSafety {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::WRITE | Subject::COMMIT | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
@@ -152,26 +159,24 @@ impl Checker for ConfigurationSafety {
         if !writes_its_log(step.after) || (!changed && !writes(step)) {
             return Ok(());
         }
-        let mut log = self.logs.remove(&step.node).unwrap_or_default();
+        let log = self.logs.entry(step.node).or_default();
         let count = log.found.len();
         let mut result = log.update(&cluster.node(step.node).issued);
-        result = result.and_then(|()| self.check(step.after, &log));
+        result = result.and_then(|()| log.check(step.after, &self.committed_log));
         if step.after.role == Role::Leader && log.found.len() > count {
-            result = result.and_then(|()| self.check_leader(step.after, &log));
+            result = result.and_then(|()| log.check_leader(step.after, &self.committed_log));
         }
-        self.logs.insert(step.node, log);
         result.map_err(|text| INVARIANT.violated(Some(step.node), text))
     }
 
     fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
-        self.logs.remove(&node);
         let state = cluster.node(node);
         let mut log = LogConfigurations::default();
         // A new node may have founded a group that is not on its disk yet.
         let restored = state.status.as_ref().filter(|_| state.issued.peer().is_some());
-        let result = log
-            .update(&state.issued)
-            .and_then(|()| restored.map_or(Ok(()), |status| self.check(status, &log)));
+        let result = log.update(&state.issued).and_then(|()| {
+            restored.map_or(Ok(()), |status| log.check(status, &self.committed_log))
+        });
         self.logs.insert(node, log);
         result.map_err(|text| INVARIANT.violated(Some(node), text))
     }
@@ -194,7 +199,7 @@ mod tests {
 
     /// Returns the configurations of a recording, in order.
     fn configurations() -> Vec<Configuration> {
-        let mut all: BTreeMap<Index, Configuration> = BTreeMap::new();
+        let mut all: FastMap<Index, Configuration> = FastMap::default();
         for step in Recording::of_snapshots().steps() {
             let status = &step.after;
             all.insert(status.configuration_index, (*status.configuration).clone());

@@ -1,21 +1,20 @@
 //! When each leader last had contact with each member, in the leader's ticks.
 
-use std::collections::BTreeMap;
-
 use hamok::{Event, Life, NodeId, Peer, Role};
 
 use super::steps::{events, stays_leader};
 use crate::observation::{Cluster, Step};
+use crate::setup::FastMap;
 
 #[derive(Debug, Default)]
-pub(super) struct Contacts(BTreeMap<NodeId, Leader>);
+pub(super) struct Contacts(FastMap<NodeId, Leader>);
 
 #[derive(Debug, Default)]
 pub(super) struct Leader {
     /// Its current tick.
     now: u64,
     elected: u64,
-    peers: BTreeMap<Peer, Contact>,
+    peers: FastMap<Peer, Contact>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -36,7 +35,7 @@ impl Contacts {
         }
         let (leader, now) = (self.0.entry(step.node).or_default(), cluster.node(step.node).ticks);
         if !stays_leader(step) {
-            *leader = Leader { now, elected: now, peers: BTreeMap::new() };
+            *leader = Leader { now, elected: now, peers: FastMap::default() };
         }
         leader.now = now;
         for envelope in step.received() {

@@ -62,7 +62,7 @@ impl Checker for ElectionSafety {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::CONFIRMATION | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

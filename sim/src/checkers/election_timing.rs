@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hamok::{Event, Input, NodeId, Priority, Role};
 
 use super::steps::{earliest_tick, envelopes, events};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// The tick at which each follower got the last heartbeat of its current leader.
 #[derive(Debug, Default)]
@@ -14,6 +14,10 @@ pub(super) struct ElectionTiming(BTreeMap<NodeId, u64>);
 impl Checker for ElectionTiming {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::HEARTBEAT | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -9,7 +9,9 @@ use super::reported_changes::{ReportedChange, ReportedChanges};
 use super::steps::{replies, requests};
 use crate::collections::Kind;
 use crate::history::{Call, CallId, CallOutcome, History};
-use crate::observation::{Checker, Cluster, EndOfRun, Invariant, LivenessResult, Step, Violation};
+use crate::observation::{
+    Checker, Cluster, EndOfRun, Invariant, LivenessResult, Step, Subject, Violation,
+};
 use crate::setup::SimTime;
 
 /// Counts the requests that each node must answer. At the end, finds the call that wrote each value
@@ -85,6 +87,10 @@ impl Checker for ExactlyOnce {
 
     fn on_group_lost(&mut self) {
         self.changes = ReportedChanges::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::CALL | Subject::COLLECTIONS
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -41,7 +41,7 @@ impl Checker for FenceOrder {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::UNUSUAL
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

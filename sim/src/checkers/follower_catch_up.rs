@@ -14,7 +14,7 @@ impl Checker for FollowerCatchUp {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Nothing
+        Subject::NOTHING
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {

@@ -1,15 +1,14 @@
 //! Checks that the log counts each tick once: never twice, and not less while a leader stays.
 
-use std::collections::BTreeMap;
-
 use hamok::{EntryContent, NodeId, Role};
 
 use super::steps::{appended, earliest_tick, stays_leader};
 use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::setup::FastMap;
 
 /// For each node, the earliest and the latest of its ticks up to which its log contains the time.
 #[derive(Debug, Default)]
-pub(super) struct GroupTime(BTreeMap<NodeId, (u64, u64)>);
+pub(super) struct GroupTime(FastMap<NodeId, (u64, u64)>);
 
 impl Checker for GroupTime {
     fn invariant(&self) -> Invariant {
@@ -22,7 +21,7 @@ impl Checker for GroupTime {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::WRITE
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

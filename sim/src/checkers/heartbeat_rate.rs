@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use hamok::{Envelope, Input, NodeId, Role, Term};
 
 use super::steps::envelopes;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Counts the rounds of heartbeats of each leader, and the reasons for them.
 #[derive(Debug, Default)]
@@ -28,6 +28,10 @@ struct Rounds {
 impl Checker for HeartbeatRate {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::LEADER
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -4,8 +4,9 @@
 use hamok::{EntryId, Index, Status};
 
 use super::committed_log::CommittedLog;
-use super::steps::writes_its_log;
-use crate::observation::{Checker, Cluster, Invariant, NodeState, Step, Subject, Violation};
+use crate::observation::{
+    Checker, Cluster, Invariant, NodeState, Step, Subject, Violation, writes_its_log,
+};
 
 /// Compares the positions in a status with each other, with the previous status, and with the disk.
 #[derive(Clone, Debug, Default, Hash)]
@@ -23,7 +24,7 @@ impl Checker for IndexMonotonicity {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::LOG
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -23,7 +23,7 @@ impl Checker for LeaderAppendOnly {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::WRITE | Subject::COMMIT
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -7,7 +7,7 @@ use hamok::{DurabilityClaim, EntryId, Output, Peer, Term};
 
 use super::committed_log::CommittedLog;
 use super::steps::{claims, elections};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Checks that a new leader has the last entry that was committed in an earlier term. By log
 /// matching, it then has all earlier ones.
@@ -63,6 +63,10 @@ impl Checker for LeaderCompleteness {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::WRITE | Subject::COMMIT | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

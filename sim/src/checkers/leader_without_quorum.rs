@@ -3,18 +3,19 @@
 //! If the network only delivers its messages, its heartbeats would otherwise prevent the election
 //! of a leader that can commit.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use hamok::{Input, NodeId, Peer, Role};
 
 use super::steps::{is_quorum, stays_leader};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::setup::FastMap;
 
 /// Measures, in ticks of each leader, the time since the last message from each member. All
 /// messages count, even those that the leader ignores.
 #[derive(Debug, Default)]
 pub(super) struct LeaderWithoutQuorum {
-    leaders: BTreeMap<NodeId, Leadership>,
+    leaders: FastMap<NodeId, Leadership>,
 }
 
 /// The contacts of one leader in its term.
@@ -24,29 +25,19 @@ struct Leadership {
     now: u64,
     /// When it next checks its quorum at the latest, after a change of the members.
     checks_change_at: u64,
+    /// The tick at which it had contact to a quorum of its current members. Only a tick can end that.
+    had_quorum_at: Option<u64>,
     /// The time of the last message from each member, or of its first appearance.
-    last_contact: BTreeMap<Peer, u64>,
+    last_contact: FastMap<Peer, u64>,
 }
 
-impl Checker for LeaderWithoutQuorum {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
-        if step.after.role != Role::Leader {
-            self.leaders.remove(&step.node);
-            return Ok(());
-        }
-        if !stays_leader(step) {
-            self.leaders.insert(step.node, Leadership::default());
-        }
-        let leadership = self.leaders.entry(step.node).or_default();
+impl Leadership {
+    fn update(&mut self, step: &Step<'_>) {
         for input in step.inputs {
             match input {
-                Input::Tick(ticks) => leadership.now += ticks.get(),
+                Input::Tick(ticks) => self.now += ticks.get(),
                 Input::Receive(envelope) => {
-                    leadership.last_contact.insert(envelope.from().peer, leadership.now);
+                    self.last_contact.insert(envelope.from().peer, self.now);
                 }
                 Input::Resumed
                 | Input::PeerEnded(_)
@@ -55,6 +46,35 @@ impl Checker for LeaderWithoutQuorum {
                 | Input::Request(..)
                 | Input::Remote(..) => {}
             }
+        }
+    }
+}
+
+impl Checker for LeaderWithoutQuorum {
+    fn invariant(&self) -> Invariant {
+        INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::LEADER
+    }
+
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+        if step.after.role != Role::Leader {
+            self.leaders.swap_remove(&step.node);
+            return Ok(());
+        }
+        if !stays_leader(step) {
+            self.leaders.insert(step.node, Leadership::default());
+        }
+        let leadership = self.leaders.entry(step.node).or_default();
+        leadership.update(step);
+        if !Arc::ptr_eq(&step.before.configuration, &step.after.configuration)
+            || step.before.configuration_index != step.after.configuration_index
+        {
+            leadership.had_quorum_at = None;
+        } else if leadership.had_quorum_at == Some(leadership.now) {
+            return Ok(());
         }
         let election = cluster.node(step.node).config.election_timeout.get();
         let (me, now) = (step.after.identity.peer, leadership.now);
@@ -65,10 +85,9 @@ impl Checker for LeaderWithoutQuorum {
         let answers = |peer| peer == me || silence(peer) <= PATIENCE * election;
         // A node with unfinished work has not processed all ticks.
         let is_busy = step.after.idle_ticks.get() == 0;
-        if is_busy
-            || is_quorum(&step.after.configuration, answers)
-            || now < leadership.checks_change_at
-        {
+        let has_quorum = !is_busy && is_quorum(&step.after.configuration, answers);
+        leadership.had_quorum_at = has_quorum.then_some(now);
+        if is_busy || has_quorum || now < leadership.checks_change_at {
             return Ok(());
         }
         let text = format!(

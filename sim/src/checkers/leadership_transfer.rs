@@ -13,7 +13,7 @@ impl Checker for LeadershipTransfer {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Nothing
+        Subject::NOTHING
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {

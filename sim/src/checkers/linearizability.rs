@@ -23,7 +23,7 @@ impl Checker for Linearizability {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Collections
+        Subject::COLLECTIONS
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use hamok::{Entry, EntryId, GroupId, Index, NodeId, Stored, Term};
 
-use super::steps::writes;
+use super::steps::{digest_of, writes};
 use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers the content of each entry and the term of the previous one. If all entries of all logs
@@ -20,7 +20,8 @@ pub(super) struct LogMatching {
     logs: BTreeMap<NodeId, ExaminedLog>,
 }
 
-type Key = (Option<GroupId>, Index, Term);
+/// The index comes first, since it decides most comparisons.
+type Key = (Index, Term, Option<GroupId>);
 
 #[derive(Clone, Copy, Debug, Hash)]
 struct Known {
@@ -58,7 +59,7 @@ impl LogMatching {
         let (group, start) = (log.group(), log.start());
         if known.start != start {
             known.start_after(start);
-            if !self.entries.contains_key(&(group, start.index, start.term)) {
+            if !self.entries.contains_key(&(start.index, start.term, group)) {
                 let text = format!("the snapshot ends with {start}, which was in no log");
                 return Err(INVARIANT.violated(Some(node), text));
             }
@@ -90,8 +91,8 @@ impl LogMatching {
         previous: Term,
     ) -> Result<(), Violation> {
         let EntryId { index, term } = entry.id();
-        let this = Known { digest: entry.digest(), previous, node };
-        let first = *known.entry((group, index, term)).or_insert(this);
+        let this = Known { digest: digest_of(entry), previous, node };
+        let first = *known.entry((index, term, group)).or_insert(this);
         let differs = if first.digest != this.digest {
             format!("their contents differ ({:016x}, {:016x})", first.digest, this.digest)
         } else if first.previous != previous {
@@ -110,7 +111,7 @@ impl Checker for LogMatching {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::WRITE
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -1,6 +1,6 @@
 //! Checks that nobody starts an election in a healthy group (Raft thesis §9.6).
 
-use crate::observation::{Checker, Cluster, Invariant, Phase, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Phase, Step, Subject, Violation};
 use crate::setup::Moment;
 
 /// Checks the time after the group has recovered. A node that is isolated then must not start an
@@ -20,6 +20,10 @@ impl Checker for NeedlessElections {
             Phase::Safety | Phase::Liveness | Phase::Transfer => false,
             Phase::Settled | Phase::Isolation | Phase::Return | Phase::CatchUp => true,
         };
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::UNUSUAL
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -4,14 +4,12 @@
 //! entries that the snapshot covers. A follower that lacks no more than these gets the entries, with
 //! few exceptions.
 
-use std::collections::BTreeMap;
+use hamok::{EntryId, Envelope, Identity, Index, LogPart, NodeId, Peer};
 
-use hamok::{EntryId, Identity, Index, LogPart, NodeId, Peer};
-
-use super::committed_log::newly_committed;
 use super::steps::envelopes;
 use super::waste::Waste;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Violation, newly_committed};
+use crate::setup::FastMap;
 
 /// Measures the entries that the receivers of snapshots lack.
 #[derive(Debug, Default)]
@@ -20,16 +18,16 @@ pub(super) struct NeedlessSnapshots {
     bytes: Vec<u64>,
     /// By node: the entry before the first one that it has had in memory in this process run. A
     /// snapshot from disk or from a leader comes without the entries that it covers.
-    starts: BTreeMap<NodeId, Index>,
+    starts: FastMap<NodeId, Index>,
     /// By leader and by process run of the follower: the last snapshot that was sent.
-    sent: BTreeMap<(NodeId, Identity), EntryId>,
+    sent: FastMap<(NodeId, Identity), EntryId>,
     /// The number of the latest step.
     now: u64,
     /// The commit index of each node from each of these steps on.
-    committed: BTreeMap<NodeId, Vec<(u64, Index)>>,
+    committed: FastMap<NodeId, Vec<(u64, Index)>>,
     /// By leader and follower: the latest step of the follower from which a reply about its log has
     /// arrived. An earlier incarnation of a node can be a member at the same time.
-    seen: BTreeMap<(NodeId, Peer), u64>,
+    seen: FastMap<(NodeId, Peer), u64>,
     waste: Waste,
 }
 
@@ -46,7 +44,7 @@ impl NeedlessSnapshots {
             self.record_committed(step.node, step.moment.step, step.after.committed);
         }
         for (envelope, sent) in step.received_with_origin() {
-            if LOG_REPLIES.contains(&envelope.kind())
+            if is_log_reply(envelope)
                 && let Some(sent) = sent
             {
                 let seen = self.seen.entry((step.node, envelope.from().peer)).or_default();
@@ -128,8 +126,11 @@ impl Checker for NeedlessSnapshots {
     }
 }
 
-/// The replies that show how far the log of a follower matches.
-const LOG_REPLIES: [&str; 3] = ["AppendEntriesReply", "HeartbeatReply", "InstallSnapshotReply"];
+/// Returns whether a message shows how far the log of a follower matches.
+fn is_log_reply(envelope: &Envelope) -> bool {
+    matches!(envelope.kind(), "AppendEntriesReply" | "HeartbeatReply" | "InstallSnapshotReply")
+}
+
 const INVARIANT: Invariant =
     Invariant::new("TX", "a follower that is slightly behind gets entries, not a snapshot");
 /// What an entry counts in addition to its command.

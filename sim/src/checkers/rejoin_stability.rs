@@ -16,7 +16,7 @@ impl Checker for RejoinStability {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Nothing
+        Subject::NOTHING
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {

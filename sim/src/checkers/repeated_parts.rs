@@ -4,31 +4,39 @@
 //! after it. Until then the reply to the part itself can still arrive, and a copy is of no use. So
 //! each part is sent at most once per round trip, with few exceptions.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 
 use hamok::{EntryId, Identity, LogPart, NodeId, Role, Term};
 
 use super::steps::envelopes;
 use super::waste::Waste;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::setup::FastMap;
 
 /// Compares what leaders send with what they know about the messages that have arrived.
 #[derive(Debug, Default)]
 pub(super) struct RepeatedParts {
     contacts: Contacts,
     /// By leader and by process run of the follower. The next run needs some parts again.
-    streams: BTreeMap<(NodeId, Identity), Streams>,
+    streams: FastMap<(NodeId, Identity), Streams>,
     waste: Waste,
 }
 
 /// Which messages have arrived, and who can know it.
 #[derive(Debug, Default)]
 struct Contacts {
-    /// By receiver and sender: the steps in which the receiver got a message, and the latest step of
-    /// the sender that it had seen by then. Both increase.
-    seen: BTreeMap<(NodeId, NodeId), Vec<(u64, u64)>>,
-    /// By node and peer: the latest step of the node to which the peer has replied.
-    answered: BTreeMap<(NodeId, NodeId), u64>,
+    /// By receiver and sender.
+    links: FastMap<(NodeId, NodeId), Contact>,
+}
+
+/// What a node has received from a peer.
+#[derive(Debug, Default)]
+struct Contact {
+    /// The steps in which the node got a message, and the latest step of the peer that it had seen by
+    /// then. Both increase.
+    seen: Vec<(u64, u64)>,
+    /// The latest step of the node to which the peer has replied.
+    answered: u64,
 }
 
 /// What a leader sends to a follower in one term.
@@ -46,8 +54,8 @@ struct Streams {
 struct Stream {
     /// The number after the last sent part.
     next: u64,
-    /// The parts without a reply to them or to a later message.
-    unanswered: Vec<Sent>,
+    /// The parts without a reply to them or to a later message, in the order of their steps.
+    unanswered: VecDeque<Sent>,
 }
 
 /// Parts in one message.
@@ -63,9 +71,8 @@ impl Contacts {
     fn receive(&mut self, (node, now): (NodeId, u64), from: NodeId, origin: Option<u64>) {
         let sent = origin.unwrap_or(now);
         let seen_by_sender = origin.map_or(now, |sent| self.seen_by(from, node, sent));
-        let answered = self.answered.entry((node, from)).or_default();
+        let Contact { seen, answered } = self.links.entry((node, from)).or_default();
         *answered = seen_by_sender.max(*answered);
-        let seen = self.seen.entry((node, from)).or_default();
         if seen.last().is_none_or(|(_, latest)| *latest < sent) {
             seen.push((now, sent));
         }
@@ -73,13 +80,16 @@ impl Contacts {
 
     /// Returns the latest step of `peer` that `node` had seen in its step `at`.
     fn seen_by(&self, node: NodeId, peer: NodeId, at: u64) -> u64 {
-        let Some(seen) = self.seen.get(&(node, peer)) else { return 0 };
+        let Some(Contact { seen, .. }) = self.links.get(&(node, peer)) else { return 0 };
         // Most messages are recent.
-        seen.iter().rfind(|(step, _)| *step <= at).map_or(0, |(_, latest)| *latest)
+        let is_before = |(step, _): &(u64, u64)| *step <= at;
+        let recent = seen.iter().rev().take(8).find(|it| is_before(it));
+        let found = recent.or_else(|| seen[..seen.partition_point(is_before)].last());
+        found.map_or(0, |(_, latest)| *latest)
     }
 
     fn answered(&self, node: NodeId, peer: NodeId) -> u64 {
-        self.answered.get(&(node, peer)).copied().unwrap_or(0)
+        self.links.get(&(node, peer)).map_or(0, |contact| contact.answered)
     }
 }
 
@@ -110,14 +120,17 @@ impl Streams {
 
 impl Stream {
     fn send(&mut self, sent: Sent, answered: u64) -> Option<Sent> {
-        self.unanswered.retain(|earlier| earlier.step > answered);
+        while self.unanswered.front().is_some_and(|earlier| earlier.step <= answered) {
+            self.unanswered.pop_front();
+        }
         // Those after a part that was lost are repeated with it, since the follower needs them in
         // order.
         let goes_back = sent.first < self.next;
         let contains = |earlier: &&Sent| (earlier.first..=earlier.last).contains(&sent.first);
-        let useless = self.unanswered.iter().rfind(contains).copied().filter(|_| goes_back);
+        let useless =
+            if goes_back { self.unanswered.iter().rfind(contains).copied() } else { None };
         self.next = sent.last + 1;
-        self.unanswered.push(sent);
+        self.unanswered.push_back(sent);
         useless
     }
 }
@@ -125,6 +138,10 @@ impl Stream {
 impl Checker for RepeatedParts {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::MESSAGE | Subject::LEADER
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

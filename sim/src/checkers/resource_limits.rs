@@ -33,9 +33,14 @@ impl Checker for ResourceLimits {
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
         let config = &cluster.node(step.node).config;
         let before = &step.before.load;
-        let excess = above_limit(config, &step.after.load)
+        let excess = check_limits(config, &step.after.load)
+            .err()
             .or_else(|| too_many_sessions(config, &step.after.load).filter(|_| !self.hostile))
-            .or_else(|| grown_above_limit(config, before, &without_exceptions(cluster, step)))
+            .or_else(|| {
+                // Exceptions only lower the load.
+                check_growth(config, before, &step.after.load).err()?;
+                check_growth(config, before, &without_exceptions(cluster, step)).err()
+            })
             .or_else(|| too_long_message(config, step.outputs));
         let Some((what, value, limit)) = excess else { return Ok(()) };
         let text = format!("{what}: {value}, the limit is {limit}");
@@ -46,30 +51,39 @@ impl Checker for ResourceLimits {
 /// A name, its value and its limit.
 type Excess = (&'static str, u64, u64);
 
-/// Returns a value above a limit without exceptions.
-fn above_limit(config: &Config, load: &Load) -> Option<Excess> {
-    let limits = [
-        ("pending requests", load.pending_requests, config.max_pending_requests),
-        ("pending remote requests", load.pending_remote_requests, config.max_pending_requests),
-        ("pending events", load.pending_events + load.offered_events, config.max_pending_events),
-        ("pending reads", load.pending_reads, config.max_pending_reads),
-        ("messages in flight", load.inflight_messages, config.max_inflight_messages),
-        ("bytes of an incoming snapshot", load.incoming_snapshot_bytes, config.max_snapshot_bytes),
-        ("bytes of the log", load.log_bytes, max_log_bytes(config, load)),
-        ("external calls", load.remote_calls, max_calls(config)),
-        (
-            "unacknowledged events",
-            load.unacknowledged_events,
-            config.max_pending_events * MAX_MEMBERS,
-        ),
-        ("early events", load.buffered_events, config.max_inflight_messages * MAX_MEMBERS),
-        (
-            "bytes of early events",
-            load.buffered_event_bytes,
-            config.max_inflight_bytes.saturating_mul(MAX_MEMBERS),
-        ),
-    ];
-    limits.into_iter().find(|(_, value, limit)| value > limit)
+fn within(what: &'static str, value: u64, limit: u64) -> Result<(), Excess> {
+    if value > limit { Err((what, value, limit)) } else { Ok(()) }
+}
+
+fn growth_within(what: &'static str, old: u64, new: u64, limit: u64) -> Result<(), Excess> {
+    if new > limit && old > 0 && new > old { Err((what, new, limit)) } else { Ok(()) }
+}
+
+/// Checks the limits without exceptions.
+fn check_limits(config: &Config, load: &Load) -> Result<(), Excess> {
+    within("pending requests", load.pending_requests, config.max_pending_requests)?;
+    within("pending remote requests", load.pending_remote_requests, config.max_pending_requests)?;
+    within("pending events", load.pending_events + load.offered_events, config.max_pending_events)?;
+    within("pending reads", load.pending_reads, config.max_pending_reads)?;
+    within("messages in flight", load.inflight_messages, config.max_inflight_messages)?;
+    within(
+        "bytes of an incoming snapshot",
+        load.incoming_snapshot_bytes,
+        config.max_snapshot_bytes,
+    )?;
+    within("bytes of the log", load.log_bytes, max_log_bytes(config, load))?;
+    within("external calls", load.remote_calls, max_calls(config))?;
+    within(
+        "unacknowledged events",
+        load.unacknowledged_events,
+        config.max_pending_events * MAX_MEMBERS,
+    )?;
+    within("early events", load.buffered_events, config.max_inflight_messages * MAX_MEMBERS)?;
+    within(
+        "bytes of early events",
+        load.buffered_event_bytes,
+        config.max_inflight_bytes.saturating_mul(MAX_MEMBERS),
+    )
 }
 
 /// Returns the number of sessions if it is above the limit.
@@ -120,39 +134,40 @@ fn without_exceptions(cluster: &Cluster<'_>, step: &Step<'_>) -> Load {
     load
 }
 
-/// Returns a value that grew above its limit although something was pending before.
-fn grown_above_limit(config: &Config, before: &Load, after: &Load) -> Option<Excess> {
-    let limits = [
-        ("pending bytes", before.pending_bytes, after.pending_bytes, config.max_pending_bytes),
-        (
-            "pending remote bytes",
-            before.pending_remote_bytes,
-            after.pending_remote_bytes,
-            config.max_pending_bytes,
-        ),
-        (
-            "bytes of pending events",
-            before.pending_event_bytes,
-            after.pending_event_bytes,
-            config.max_pending_event_bytes,
-        ),
-        (
-            "uncommitted bytes",
-            before.uncommitted_bytes,
-            after.uncommitted_bytes,
-            config.max_uncommitted_bytes,
-        ),
-        // The load is the sum over all followers. One of them may get a single entry or snapshot
-        // part of any size while others get several messages.
-        (
-            "bytes in flight",
-            before.inflight_bytes,
-            after.inflight_bytes,
-            config.max_inflight_bytes.max(max_part_bytes(config)),
-        ),
-    ];
-    let over = limits.into_iter().find(|(_, old, new, limit)| *old > 0 && new > old && new > limit);
-    over.map(|(what, _, new, limit)| (what, new, limit))
+/// Checks that no value grew above its limit although something was pending before.
+fn check_growth(config: &Config, before: &Load, after: &Load) -> Result<(), Excess> {
+    growth_within(
+        "pending bytes",
+        before.pending_bytes,
+        after.pending_bytes,
+        config.max_pending_bytes,
+    )?;
+    growth_within(
+        "pending remote bytes",
+        before.pending_remote_bytes,
+        after.pending_remote_bytes,
+        config.max_pending_bytes,
+    )?;
+    growth_within(
+        "bytes of pending events",
+        before.pending_event_bytes,
+        after.pending_event_bytes,
+        config.max_pending_event_bytes,
+    )?;
+    growth_within(
+        "uncommitted bytes",
+        before.uncommitted_bytes,
+        after.uncommitted_bytes,
+        config.max_uncommitted_bytes,
+    )?;
+    // The load is the sum over all followers. One of them may get a single entry or snapshot
+    // part of any size while others get several messages.
+    growth_within(
+        "bytes in flight",
+        before.inflight_bytes,
+        after.inflight_bytes,
+        config.max_inflight_bytes.max(max_part_bytes(config)),
+    )
 }
 
 /// Returns the maximum size of an entry or of a snapshot part, which ends with the item that fills

@@ -6,7 +6,7 @@ use hamok::{AdminRequest, Config, EntryContent, Event, Identity, NodeId, Peer};
 
 use super::contacts::{Contacts, Leader};
 use super::steps::{appended, earliest_tick, events, requests};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 #[derive(Debug, Default)]
 pub(super) struct SilentMembers {
@@ -35,6 +35,10 @@ impl Checker for SilentMembers {
         let versions = (node.config.newest_version, node.config.schema_version);
         self.versions.extend(node.status.as_ref().map(|status| (status.identity, versions)));
         Ok(())
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::LEADER | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 
 use hamok::{Configuration, EntryId, Event, Index, NodeId, SnapshotHead, Stored};
 
-use super::committed_log::newly_committed;
 use super::steps::events;
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation, newly_committed};
 
 /// Remembers the digest of the first node that applied each entry, and all committed
 /// configurations. Compares each snapshot when it is first written, and the state of each node that
@@ -108,7 +107,7 @@ impl Checker for SnapshotCorrectness {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::COMMIT | Subject::COLLECTIONS | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

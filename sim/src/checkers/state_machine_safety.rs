@@ -28,7 +28,7 @@ struct Applied {
 }
 
 impl StateMachineSafety {
-    fn apply(&mut self, applied: Applied) -> Result<(), Violation> {
+    fn apply(&mut self, applied: Applied, events: Option<&[&Event]>) -> Result<(), Violation> {
         let node = applied.first;
         let done = self.positions.entry(node).or_default();
         let index = applied.entry.index;
@@ -38,9 +38,9 @@ impl StateMachineSafety {
         }
         *done = index;
         match self.applied.get_mut(position(index)) {
-            Some(first) => first.compare(applied),
+            Some(first) => first.compare(&applied, events),
             None => {
-                self.applied.push(applied);
+                self.applied.push(Applied { events: events.map(copies), ..applied });
                 Ok(())
             }
         }
@@ -77,7 +77,7 @@ impl StateMachineSafety {
 
 impl Applied {
     /// Compares the effects of the same entry on another node. That may be the first with events.
-    fn compare(&mut self, other: Self) -> Result<(), Violation> {
+    fn compare(&mut self, other: &Self, events: Option<&[&Event]>) -> Result<(), Violation> {
         let node = other.first;
         if self.entry != other.entry {
             return Err(self.difference(node, "the entries are", &self.entry, &other.entry));
@@ -86,10 +86,10 @@ impl Applied {
             return Err(self.difference(node, "the results are", &self.outcome, &other.outcome));
         }
         let digest = other.digest;
-        if let (Some(first), Some(then)) = (&self.events, &other.events) {
+        if let (Some(first), Some(then)) = (&self.events, events) {
             self.compare_events(first, (node, then))?;
         } else if self.events.is_none() {
-            self.events = other.events;
+            self.events = events.map(copies);
         }
         self.compare_state(node, digest)
     }
@@ -97,11 +97,11 @@ impl Applied {
     fn compare_events(
         &self,
         events: &[Event],
-        (node, others): (NodeId, &[Event]),
+        (node, others): (NodeId, &[&Event]),
     ) -> Result<(), Violation> {
         let shown = |event: Option<&Event>| event.map_or("none".to_owned(), Event::to_string);
         for place in 0..events.len().max(others.len()) {
-            let (first, then) = (events.get(place), others.get(place));
+            let (first, then) = (events.get(place), others.get(place).copied());
             if first != then {
                 return Err(self.difference(node, "events are", &shown(first), &shown(then)));
             }
@@ -139,20 +139,20 @@ impl Checker for StateMachineSafety {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Collections
+        Subject::COLLECTIONS
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
-        let mut effects = Vec::new();
+        let (mut effects, is_complete) = (Vec::new(), !stops(step));
         for event in events(step) {
             if let Event::Applied { entry, digest, outcome } = *event {
-                let collected = std::mem::take(&mut effects);
-                let events = (!stops(step)).then_some(collected);
-                self.apply(Applied { first: step.node, entry, digest, outcome, events })?;
+                let applied = Applied { first: step.node, entry, digest, outcome, events: None };
+                self.apply(applied, is_complete.then_some(&effects))?;
+                effects.clear();
             } else if let Event::SnapshotLoaded { last } = *event {
                 self.load(step.node, last)?;
             } else if is_effect(event) {
-                effects.push(event.clone());
+                effects.push(event);
             }
         }
         let (before, after) = (step.before, step.after);
@@ -166,6 +166,10 @@ impl Checker for StateMachineSafety {
         self.positions.remove(&node);
         Ok(())
     }
+}
+
+fn copies(events: &[&Event]) -> Vec<Event> {
+    events.iter().copied().cloned().collect()
 }
 
 fn is_effect(event: &Event) -> bool {

@@ -1,9 +1,10 @@
 //! Questions that several checkers ask about a step.
 
 use hamok::{
-    Configuration, DurabilityClaim, Entry, Envelope, Event, Index, Input, Membership, Output, Peer,
-    Reply, Request, RequestId, Role, Status, Term, Ticks,
+    Configuration, DurabilityClaim, Entry, Envelope, Event, Index, Input, Output, Peer, Reply,
+    Request, RequestId, Role, Term, Ticks,
 };
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::observation::{Cluster, Step};
 
@@ -12,11 +13,9 @@ pub(super) fn writes(step: &Step<'_>) -> bool {
     step.outputs.iter().any(|output| matches!(output, Output::Persist(_)))
 }
 
-/// Returns whether the writes of a node contain its whole log.
-///
-/// Not once it is out of service: it may have received entries in the step in which its disk failed.
-pub(super) fn writes_its_log(status: &Status) -> bool {
-    status.membership != Membership::OutOfService
+/// Returns a digest of an entry. A command is hashed in place, without encoding the entry.
+pub(super) fn digest_of(entry: &Entry) -> u64 {
+    entry.command().map_or_else(|| entry.digest(), |it| xxh3_64(it) ^ entry.id().index.get())
 }
 
 /// Returns the messages that the node sends in a step.
@@ -42,7 +41,7 @@ pub(super) fn events<'a>(step: &Step<'a>) -> impl Iterator<Item = &'a Event> {
 
 /// Returns whether the node stops in this step. It then reports no more changes.
 pub(super) fn stops(step: &Step<'_>) -> bool {
-    events(step).any(|event| *event == Event::Stopped)
+    events(step).any(|event| matches!(event, Event::Stopped))
 }
 
 /// Returns whether `holds` is true for a majority of the voters, on both sides of a joint
@@ -51,12 +50,12 @@ pub(super) fn is_quorum(
     configuration: &Configuration,
     mut holds: impl FnMut(Peer) -> bool,
 ) -> bool {
-    let mut majority = |voters: &mut dyn Iterator<Item = Peer>| {
-        let (held, all) =
-            voters.fold((0, 0), |(held, all), peer| (held + u64::from(holds(peer)), all + 1));
-        2 * held > all
-    };
-    majority(&mut configuration.old_voters()) && majority(&mut configuration.new_voters())
+    is_majority(configuration.old_voters().map(&mut holds))
+        && is_majority(configuration.new_voters().map(holds))
+}
+
+fn is_majority(votes: impl Iterator<Item = bool>) -> bool {
+    votes.map(|holds| if holds { 1 } else { -1 }).sum::<i64>() > 0
 }
 
 /// Returns the terms in which the node became leader in this step.

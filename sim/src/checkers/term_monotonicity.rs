@@ -50,7 +50,7 @@ impl Checker for TermMonotonicity {
     }
 
     fn subject(&self) -> Subject {
-        Subject::Log
+        Subject::CONFIRMATION
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use hamok::{DropReason, Event, Input, NodeId};
 
 use super::steps::events;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Looks for events that report an input which no correct member, disk or client produces.
 #[derive(Clone, Debug, Default, Hash)]
@@ -24,6 +24,10 @@ impl Checker for UnexpectedErrors {
     fn on_start(&mut self, cluster: &Cluster<'_>, id: NodeId) -> Result<(), Violation> {
         self.upgraded.extend((cluster.node(id).config.schema_version > 0).then_some(id));
         Ok(())
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

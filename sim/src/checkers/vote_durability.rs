@@ -4,7 +4,7 @@
 use hamok::DurabilityClaim;
 
 use super::steps::claims;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Examines the disk of each node that sends a vote. A request for votes implies a vote for the
 /// sender.
@@ -14,6 +14,10 @@ pub(super) struct VoteDurability;
 impl Checker for VoteDurability {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hamok::{DurabilityClaim, Peer, Term};
 
 use super::steps::claims;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers every vote. A request for votes implies a vote for the sender.
 #[derive(Clone, Debug, Default, Hash)]
@@ -16,6 +16,10 @@ pub(super) struct VoteUniqueness {
 impl Checker for VoteUniqueness {
     fn invariant(&self) -> Invariant {
         INVARIANT
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::UNUSUAL
     }
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

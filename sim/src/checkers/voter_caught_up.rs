@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use hamok::{Index, MemberRole, NodeId, Output, Peer, Role};
 
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 /// Remembers the commit index of each leader when it last sent heartbeats.
 #[derive(Debug, Default)]
@@ -20,6 +20,14 @@ impl Checker for VoterCaughtUp {
 
     fn on_group_lost(&mut self) {
         *self = Self::default();
+    }
+
+    fn on_crash(&mut self, _: &Cluster<'_>, node: NodeId) {
+        self.committed.remove(&node);
+    }
+
+    fn subject(&self) -> Subject {
+        Subject::HEARTBEAT | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::{Event, Index, Membership, NodeId, Output, Role, Status, Stored, VoteRefusal};
 
 use super::mark::{Coverage, Mark};
-use crate::observation::{NodeState, Step};
+use crate::observation::{NodeState, Step, Subject};
 
 /// Counts the situations of one run.
 #[derive(Debug, Default)]
@@ -30,14 +30,16 @@ impl Observer {
         self.coverage.count(mark, 1);
     }
 
-    pub(crate) fn on_step(&mut self, step: &Step<'_>) {
-        for output in step.outputs {
-            if let Output::Event(event) = output {
-                self.on_event(step, event);
+    pub(crate) fn on_step(&mut self, step: &Step<'_>, kinds: Subject) {
+        if kinds.overlaps(Subject::UNUSUAL) {
+            for output in step.outputs {
+                if let Output::Event(event) = output {
+                    self.on_event(step, event);
+                }
             }
+            self.compare_counters(step);
+            self.compare_configurations(step);
         }
-        self.compare_counters(step);
-        self.compare_configurations(step);
         let is_member = matches!(step.after.membership, Membership::Voter | Membership::Learner);
         if is_member && self.removed.remove(&step.node) {
             self.count(Mark::RemovedMemberReturns);

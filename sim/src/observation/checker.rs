@@ -1,9 +1,10 @@
 //! The interface of checkers.
 
-use hamok::{Event, Input, NodeId, Output, RemoteCall, RemoteResult, Status};
+use hamok::{NodeId, RemoteCall, RemoteResult};
 
 use super::cluster::{Cluster, Step};
 use super::phase::{CatchUpResult, LivenessResult, Phase, RejoinResult, TransferResult};
+use super::subject::Subject;
 use super::violation::{Invariant, Violation};
 use crate::history::History;
 use crate::setup::Moment;
@@ -15,7 +16,7 @@ pub trait Checker {
 
     /// Returns which steps this checker needs. A run asks once, and may skip the others.
     fn subject(&self) -> Subject {
-        Subject::Everything
+        Subject::EVERYTHING
     }
 
     /// Checks one step of a node. `cluster` is the state after the step.
@@ -71,56 +72,6 @@ pub trait Checker {
     fn on_end(&mut self, cluster: &Cluster<'_>, end: &EndOfRun<'_>) -> Result<(), Violation> {
         let _ = (cluster, end);
         Ok(())
-    }
-}
-
-/// The steps that a checker needs. Each kind includes those of the later ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Subject {
-    /// All steps.
-    Everything,
-    /// Those that change the disk, the log, the term, the role or the commit index of a node.
-    Log,
-    /// Those that apply an entry or load a snapshot.
-    Collections,
-    /// No steps.
-    Nothing,
-}
-
-impl Subject {
-    /// Returns the last kind that includes this step.
-    pub(crate) fn of(step: &Step<'_>) -> Self {
-        let log = |it: &Status| {
-            (
-                it.term,
-                it.role,
-                it.last,
-                it.durable,
-                it.committed,
-                it.snapshot,
-                it.compacted,
-                it.fence,
-                it.configuration_index,
-            )
-        };
-        let mut writes = step.inputs.iter().any(|input| matches!(input, Input::Persisted(_)));
-        for output in step.outputs {
-            if let Output::Event(
-                Event::Applied { .. } | Event::SnapshotLoaded { .. } | Event::Changed(_),
-            ) = output
-            {
-                return Self::Collections;
-            }
-            writes |= matches!(output, Output::Persist(_));
-        }
-        if (step.before.applied, step.before.digest) != (step.after.applied, step.after.digest) {
-            Self::Collections
-        } else if writes || log(step.before) != log(step.after) {
-            Self::Log
-        } else {
-            Self::Everything
-        }
     }
 }
 

@@ -5,10 +5,16 @@
 
 mod checker;
 mod cluster;
+mod commits;
 mod phase;
+mod selection;
+mod subject;
 mod violation;
 
-pub use checker::{Checker, EndOfRun, Subject};
+pub use checker::{Checker, EndOfRun};
 pub use cluster::{Cluster, NodeState, Step};
+pub(crate) use commits::{newly_committed, writes_its_log};
 pub use phase::{CatchUpResult, LivenessResult, LoadResult, Phase, RejoinResult, TransferResult};
+pub(crate) use selection::Selection;
+pub use subject::Subject;
 pub use violation::{Invariant, Violation};

@@ -113,6 +113,7 @@ impl World {
         };
         if !self.nodes.values().any(has_log) {
             self.checkers.iter_mut().for_each(|checker| checker.on_group_lost());
+            self.selection.on_group_lost();
             // A new group would have to adopt the maps of the old one, so it gets an empty store.
             self.external_store = ExternalStore::default();
         }

@@ -21,7 +21,7 @@ use super::recorder::Recorder;
 use super::steady_load::SteadyLoad;
 use super::trace_hash::TraceHash;
 use crate::coverage::{Observer, Usage};
-use crate::observation::{Checker, Invariant, NodeState, Subject, Violation};
+use crate::observation::{Checker, Invariant, NodeState, Selection, Violation};
 use crate::recording::Place;
 use crate::setup::{Draws, Fault, Moment, Options, PastRuns, Plan, SimTime};
 
@@ -45,8 +45,7 @@ pub(crate) struct World {
     /// What checkers see of each node.
     pub(crate) nodes: BTreeMap<NodeId, NodeState>,
     pub(crate) checkers: Vec<Box<dyn Checker>>,
-    /// The subject of each checker.
-    pub(super) subjects: Vec<Subject>,
+    pub(super) selection: Selection,
     pub(crate) trace: TraceHash,
     /// Only set if the run is shown.
     pub(crate) recorder: Option<Recorder>,
@@ -131,7 +130,7 @@ impl World {
             network: Network::default(),
             machines,
             nodes,
-            subjects: checkers.iter().map(|checker| checker.subject()).collect(),
+            selection: Selection::new(&checkers),
             checkers,
             trace: TraceHash::new(),
             recorder: None,

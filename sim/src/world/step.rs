@@ -12,7 +12,7 @@ use super::machine::Arrival;
 use super::members::is_configuration_committed;
 use super::panics::catch_panic;
 use super::state::{StopReason, World};
-use crate::observation::{Cluster, Invariant, NodeState, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, NodeState, Step, Violation};
 use crate::recording::Place;
 use crate::setup::{Fault, Moment};
 
@@ -250,14 +250,12 @@ impl World {
         if let Some(recorder) = &mut self.recorder {
             recorder.state(cluster.node(id));
         }
-        self.observer.on_step(&step);
+        let kinds = self.selection.classify(&cluster, &step);
+        self.observer.on_step(&step, kinds);
         if self.plan.options.model {
             self.applied.on_step(&cluster, &step);
         }
-        let changed = Subject::of(&step);
-        let mut needed =
-            self.checkers.iter_mut().zip(&self.subjects).filter(|(_, it)| **it <= changed);
-        needed.try_for_each(|(checker, _)| checker.on_step(&cluster, &step))?;
+        self.selection.check(&mut self.checkers, &cluster, &step, kinds)?;
         self.check_promise(id, inputs)
     }
 
