@@ -9,9 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::fast_map::FastMap;
+
 /// The random decisions of one run.
 #[derive(Clone, Debug)]
 pub(crate) struct Draws {
+    /// The hash of the seed.
     seed: u64,
     overridden: BTreeMap<(u64, u64, u64), u64>,
     /// The events that can happen. `None` if each happens by chance.
@@ -150,6 +153,7 @@ pub enum Stream {
 impl Draws {
     pub(crate) fn new(seed: u64, overrides: &[Override]) -> Self {
         let overridden = overrides.iter().map(|o| ((o.stream as u64, o.a, o.b), o.value)).collect();
+        let seed = finish(seed.wrapping_add(GOLDEN));
         Self { seed, overridden, chosen: None, happened: RefCell::default(), recorded: None }
     }
 
@@ -160,10 +164,9 @@ impl Draws {
 
     /// Returns the events that have happened, in order and without repetitions.
     pub(crate) fn take_events(&mut self) -> Vec<RandomEvent> {
-        let mut seen = BTreeSet::new();
-        let mut events = self.happened.take();
-        events.retain(|event| seen.insert(*event));
-        events
+        let events: FastMap<_, _> =
+            self.happened.take().into_iter().map(|it| ((it.stream, it.a, it.b), it)).collect();
+        events.into_values().collect()
     }
 
     /// Records all decisions from now on.
@@ -178,6 +181,14 @@ impl Draws {
 
     /// Returns the number for the decision that the key identifies.
     pub(crate) fn raw(&self, stream: Stream, a: u64, b: u64) -> u64 {
+        if self.overridden.is_empty() && self.recorded.is_none() {
+            return mix(self.seed, stream as u64, a, b);
+        }
+        self.override_and_record(stream, a, b)
+    }
+
+    #[cold]
+    fn override_and_record(&self, stream: Stream, a: u64, b: u64) -> u64 {
         let overridden = self.overridden.get(&(stream as u64, a, b)).copied();
         let value = overridden.unwrap_or_else(|| mix(self.seed, stream as u64, a, b));
         if let Some(recorded) = &self.recorded {
@@ -188,6 +199,7 @@ impl Draws {
 
     /// Returns whether an event happens: in `ppm` of a million cases, unless the events of the run
     /// were chosen.
+    #[inline]
     pub(crate) fn chance(&self, ppm: u32, stream: Stream, a: u64, b: u64) -> bool {
         let by_chance = || self.raw(stream, a, b) % MILLION < u64::from(ppm);
         ppm > 0 && self.decide(RandomEvent { stream, a, b }, by_chance)
@@ -279,9 +291,9 @@ fn within(raw: u64, low: u64, high: u64) -> u64 {
 /// Hashes four words into one. Each word has its own round, so the results of neighbouring keys are
 /// unrelated.
 fn mix(seed: u64, stream: u64, a: u64, b: u64) -> u64 {
-    [stream, a, b].into_iter().fold(finish(seed.wrapping_add(GOLDEN)), |state, word| {
-        finish(state ^ word.wrapping_mul(GOLDEN).wrapping_add(GOLDEN))
-    })
+    [stream, a, b]
+        .into_iter()
+        .fold(seed, |state, word| finish(state ^ word.wrapping_mul(GOLDEN).wrapping_add(GOLDEN)))
 }
 
 /// The output function of SplitMix64 (Steele, Lea and Flood 2014).

@@ -47,7 +47,7 @@ fn check_outsider(
         !world.group.was_member(peer) || configuration.absent().any(|absent| absent == peer);
     if world.plan.options.stranger == Some(id) {
         Ok(())
-    } else if world.machines[&id].rejoins || (is_expected && world.group.returns(peer)) {
+    } else if world.machines[id].rejoins || (is_expected && world.group.returns(peer)) {
         Err(format!("{id} has not joined"))
     } else if status.membership == Membership::Removed {
         Ok(())

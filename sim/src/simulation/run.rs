@@ -33,6 +33,7 @@ impl<'a> Run<'a> {
         world.queue.push(SimTime::ZERO, SimEvent::DrawFaults(0));
         world.queue.push(SimTime::ZERO, SimEvent::CheckPhase);
         self.call(|workload, context| workload.on_start(context));
+        let mut emitted = Vec::new();
         loop {
             if let Some(reason) = self.world.stopped.take() {
                 return self.finish(reason);
@@ -43,10 +44,14 @@ impl<'a> Run<'a> {
             assert!(at >= now, "an event at {at} is handled after {now}");
             self.world.now = at;
             self.handle(event);
-            self.world.record_calls(self.workload.history());
-            for (node, event) in std::mem::take(&mut self.world.emitted) {
-                self.call(|workload, context| workload.on_event(context, node, &event));
+            if self.world.recorder.is_some() {
+                self.world.record_calls(self.workload.history());
             }
+            std::mem::swap(&mut emitted, &mut self.world.emitted);
+            for (node, event) in &emitted {
+                self.call(|workload, context| workload.on_event(context, *node, event));
+            }
+            emitted.clear();
         }
     }
 

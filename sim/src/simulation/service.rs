@@ -65,7 +65,7 @@ impl Run<'_> {
         if service.ends.take_if(|ends| *ends <= world.now).is_some() && fault != OrdinaryFault::Down
         {
             world.resume(victim);
-            world.start(victim, world.machines[&victim].starts);
+            world.start(victim, world.machines[victim].starts);
         }
         self.phases.stage = Stage::Service(service);
         if world.now >= service.until {

@@ -9,7 +9,7 @@ use crate::faults;
 use crate::history::Tally;
 use crate::observation::Invariant;
 use crate::recording::Place;
-use crate::setup::{Fault, Moment, PastRuns, Plan, Rng, SimTime, Stream};
+use crate::setup::{Fault, Moment, PastRuns, Plan, Rates, Rng, SimTime, Stream};
 use crate::world::{AppliedEntry, Requester, SimEvent, World};
 
 /// The access of a workload to the simulated nodes.
@@ -193,6 +193,7 @@ impl<'a> Context<'a> {
     /// Puts the [options](crate::Options) of the run into effect, before any node starts.
     pub(crate) fn use_options(&mut self) {
         self.world.plan.use_options(self.world.options);
+        self.world.rates = Rates::new(&self.world.plan);
     }
 
     /// Takes the next entry of the committed log, once a node has applied it.
@@ -244,18 +245,18 @@ impl<'a> Context<'a> {
 
     /// Returns the running member that has applied the most entries.
     pub(crate) fn latest_member(&self) -> Option<&Node> {
-        let members = self.plan().node_ids().filter_map(|id| self.member(id));
-        members.max_by_key(|node| node.status().applied)
+        let members = self.plan().node_ids().filter(|id| self.member(*id).is_some());
+        self.node(members.max_by_key(|id| self.status(*id).map(|status| status.applied))?)
     }
 
     /// Returns whether a node is not paused.
     pub(crate) fn is_awake(&self, id: NodeId) -> bool {
-        self.world.machines.get(&id).is_some_and(|machine| machine.pause.is_none())
+        self.world.machines.get(id).is_some_and(|machine| machine.pause.is_none())
     }
 
     /// Returns the number of starts of a node.
     pub(crate) fn starts(&self, id: NodeId) -> u64 {
-        self.world.machines.get(&id).map_or(0, |machine| machine.starts)
+        self.world.machines.get(id).map_or(0, |machine| machine.starts)
     }
 
     /// Replaces the node of a machine while a function reads it.
@@ -265,17 +266,17 @@ impl<'a> Context<'a> {
 
     /// Returns the time on the clock of a node, in microseconds.
     pub(crate) fn local_time(&self, id: NodeId) -> u64 {
-        self.world.machines[&id].clock.time(self.world.now)
+        self.world.machines[id].clock.time(self.world.now)
     }
 
     /// Returns when the clock of a node probably reaches this time, in microseconds from now.
     pub(crate) fn time_until(&self, id: NodeId, end: u64) -> u64 {
-        self.world.machines[&id].clock.time_until(self.world.now, end).unwrap_or(STALL_CHECK)
+        self.world.machines[id].clock.time_until(self.world.now, end).unwrap_or(STALL_CHECK)
     }
 
     /// Returns how long the process of a node can use its locks, in microseconds of its clock.
     pub(crate) fn confirmed_for(&self, id: NodeId) -> u64 {
-        self.world.machines[&id].confirmed_until().saturating_sub(self.local_time(id))
+        self.world.machines[id].confirmed_until().saturating_sub(self.local_time(id))
     }
 
     /// Returns a configuration with the limits of a node.
@@ -308,7 +309,7 @@ impl<'a> Context<'a> {
     }
 
     fn assert_exists(&self, id: NodeId) {
-        assert!(self.world.machines.contains_key(&id), "there is no node {id}");
+        assert!(self.world.machines.get(id).is_some(), "there is no node {id}");
     }
 }
 

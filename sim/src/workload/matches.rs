@@ -17,7 +17,7 @@ use super::pending_call::{self, PendingCall};
 use super::rounds::Rounds;
 use crate::history::Tally;
 use crate::observation::{Invariant, Violation};
-use crate::setup::{Rng, Stream, parts_of};
+use crate::setup::{Moment, Rng, Stream, parts_of};
 
 pub(super) const ROUNDS: Rounds = Rounds::new(1 << 39, Stream::Match);
 const OLD_MATCHES: Map<u64, OldRules, Cbor> = Map::new("matches");
@@ -29,6 +29,8 @@ const ENDS: Schedule<u64> = Schedule::new("match ends");
 #[derive(Debug, Default)]
 pub(super) struct Matches {
     tasks: BTreeMap<NodeId, Task>,
+    /// The last comparison. A node changes only in a step, however many events that has.
+    compared: Option<(NodeId, Moment)>,
     violation: Option<Violation>,
 }
 
@@ -110,10 +112,12 @@ impl Matches {
 
     /// Checks the matches of a node after each change.
     pub(super) fn on_event(&mut self, context: &Context<'_>, id: NodeId, event: &Event) {
+        let now = (id, context.moment());
         let is_changed =
             matches!(event, Event::Changed(it) if it.collection().starts_with("match"));
         if (is_changed || matches!(event, Event::SnapshotLoaded { .. }))
             && !self.tasks.is_empty()
+            && self.compared.replace(now) != Some(now)
             && let Some(node) = context.node(id)
             && let Some(text) = (0..=LAST_MATCH).find_map(|game| inconsistency(node, game))
         {

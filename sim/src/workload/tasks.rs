@@ -105,12 +105,14 @@ impl Tasks {
     }
 
     pub(super) fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
-        self.leases.on_event(context, node, event);
-        self.locks.on_event(context, event);
-        self.workers.on_event(context, event);
-        self.transfers.on_event(context, node, event);
-        self.versions.on_event(context, node, event);
-        self.players.on_event(context, node, event);
+        if matches!(event, Event::Changed(_)) {
+            self.leases.on_event(context, node, event);
+            self.locks.on_event(context, event);
+            self.workers.on_event(context, event);
+            self.transfers.on_event(context, node, event);
+            self.versions.on_event(context, node, event);
+            self.players.on_event(context, node, event);
+        }
         self.matches.on_event(context, node, event);
         self.model.on_event(context, node, event);
         self.scripts.on_event(context, node, event);

@@ -15,7 +15,7 @@ use super::pending_call::{self, PendingCall};
 use super::rounds::Rounds;
 use crate::history::Tally;
 use crate::observation::{Invariant, Violation};
-use crate::setup::{Stream, parts_of};
+use crate::setup::{Moment, Stream, parts_of};
 
 pub(super) const ROUNDS: Rounds = Rounds::new(1 << 36, Stream::Payment);
 const ACCOUNTS: Map<u64, i64> = Map::new("accounts");
@@ -27,6 +27,8 @@ const MISTAKE: Queue<i64> = Queue::new("accounts");
 #[derive(Debug, Default)]
 pub(super) struct Transfers {
     tasks: BTreeMap<NodeId, Task>,
+    /// The last comparison. A node changes only in a step, however many events that has.
+    compared: Option<(NodeId, Moment)>,
     violation: Option<Violation>,
 }
 
@@ -84,7 +86,10 @@ impl Transfers {
     /// Checks the accounts of a node after each change.
     pub(super) fn on_event(&mut self, context: &Context<'_>, id: NodeId, event: &Event) {
         let Event::Changed(change) = event else { return };
-        if change.collection() != hamok::Collection::name(&ACCOUNTS) {
+        let now = (id, context.moment());
+        if change.collection() != hamok::Collection::name(&ACCOUNTS)
+            || self.compared.replace(now) == Some(now)
+        {
             return;
         }
         if let Some(text) = context.node(id).and_then(inconsistency) {

@@ -55,6 +55,10 @@ impl Clock {
     /// them.
     pub(crate) fn take_due(&mut self, now: SimTime) -> u64 {
         self.read_at(now);
+        // Most steps need no division.
+        if self.local < (u128::from(self.delivered) + 1) * self.tick_scaled() {
+            return 0;
+        }
         let passed = u64::try_from(self.local / self.tick_scaled()).unwrap_or(u64::MAX);
         let due_ticks = passed.saturating_sub(self.delivered);
         self.delivered = passed;

@@ -59,7 +59,7 @@ impl Disk {
         self.written += 1;
         // Some images only make the file smaller. A crash may come before they have replaced it.
         let is_late = draws.chance(LATE_IMAGES, Stream::LateImage, node, number);
-        let appended = write.to_append().filter(|_| is_late);
+        let appended = if is_late { write.to_append() } else { None };
         self.pending.push_back(appended.unwrap_or(write));
         let (low, high) = if self.healed { plan.healed_disk() } else { plan.disk };
         let mut due = now.plus(draws.between(low, high, Stream::DiskLatency, node, number));
@@ -156,7 +156,7 @@ impl Disk {
             }
             self.file.push(write);
         }
-        let mut bytes: Vec<u8> = self.file.iter().flat_map(Write::encode).collect();
+        let mut bytes = Vec::from_iter(self.file.iter().map(Write::encode)).concat();
         let mut image = Stored::decode(&bytes).map_err(DiskError::Unreadable)?;
         if image != self.replay()? {
             return Err(DiskError::Differs);

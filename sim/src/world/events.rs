@@ -12,8 +12,9 @@ use crate::setup::SimTime;
 /// Future events. Events at the same time keep the order in which they were added.
 #[derive(Debug, Default)]
 pub(crate) struct EventQueue {
-    /// The time, the number and the place of each event. Small items are moved faster.
-    heap: BinaryHeap<Reverse<(SimTime, u64, usize)>>,
+    /// The time, the number and the place of each event, from the highest bits to the lowest. One
+    /// integer is compared without branches.
+    heap: BinaryHeap<Reverse<u128>>,
     events: Vec<Option<SimEvent>>,
     free: Vec<usize>,
     count: u64,
@@ -135,15 +136,21 @@ impl EventQueue {
             self.events.len() - 1
         });
         self.events[place] = Some(event);
-        self.heap.push(Reverse((at, self.count, place)));
+        assert!(place < 1 << PLACE_BITS && self.count < 1 << (64 - PLACE_BITS), "too many events");
+        let low = self.count << PLACE_BITS | place as u64;
+        self.heap.push(Reverse(u128::from(at.micros()) << 64 | u128::from(low)));
     }
 
     pub(crate) fn pop(&mut self) -> Option<(SimTime, SimEvent)> {
-        let Reverse((at, _, place)) = self.heap.pop()?;
+        let Reverse(key) = self.heap.pop()?;
+        let (at, place) =
+            (SimTime::from_micros((key >> 64) as u64), key as usize % (1 << PLACE_BITS));
         self.free.push(place);
         Some((at, self.events[place].take()?))
     }
 }
+
+const PLACE_BITS: u32 = 27;
 
 #[cfg(test)]
 mod tests {

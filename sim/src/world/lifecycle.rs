@@ -87,7 +87,7 @@ impl World {
         self.machine(id).past.replaced = true;
         self.wipe(id, downtime);
         // If the node was down already, its restart is scheduled for another time.
-        let (back, start) = (self.now.plus(downtime), self.machines[&id].starts);
+        let (back, start) = (self.now.plus(downtime), self.machines[id].starts);
         self.queue.push(back, SimEvent::Start { node: id, start });
         true
     }
@@ -104,7 +104,7 @@ impl World {
             let machine = self.machine(id);
             machine.past = PastRuns { upgraded: machine.past.upgraded, ..PastRuns::default() };
             self.counts.count_fault(Fault::Wipe);
-            let (back, start) = (self.now.plus(downtime), self.machines[&id].starts);
+            let (back, start) = (self.now.plus(downtime), self.machines[id].starts);
             self.queue.push(back, SimEvent::Start { node: id, start });
         }
         let has_log = |node: &NodeState| {
@@ -174,7 +174,7 @@ impl World {
             checker.on_crash(&cluster, id);
         }
         let may_lose = !self.healed && self.can_lose(&[id].into());
-        let machine = self.machines.get_mut(&id).expect("every node has a machine");
+        let machine = &mut self.machines[id];
         machine.crash();
         let start = machine.starts;
         let key = (id.get(), start);

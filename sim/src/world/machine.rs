@@ -1,8 +1,9 @@
 //! A machine: a node with its clock and its disk.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::{Index, IndexMut};
 
-use hamok::{Input, Node, RequestId};
+use hamok::{Input, Node, NodeId, RequestId, Ticks};
 
 use super::clock::Clock;
 use super::disk::Disk;
@@ -22,7 +23,9 @@ pub(crate) struct Machine {
     pub(crate) disk: Disk,
     pub(crate) pause: Option<Pause>,
     /// The inputs that its program has collected for the next step.
-    pub(super) collected: Vec<Arrival>,
+    pub(super) collected: Collected,
+    /// What the status after a step announced, until the wake-up for it is scheduled.
+    pub(super) idle_ticks: Option<Ticks>,
     /// The time of its next [`Wake`](super::events::SimEvent::Wake).
     pub(crate) wake: Option<SimTime>,
     /// The requests of this process run that have no reply.
@@ -43,14 +46,19 @@ pub(crate) struct Machine {
     pub(super) arrived: u64,
 }
 
-/// An input that has reached a node.
+/// The machines of a run. Their nodes have the ids from 1 on.
 #[derive(Debug)]
-pub(super) struct Arrival {
-    pub(super) input: Input,
-    /// See [`Step::exchanged`](crate::observation::Step::exchanged).
-    pub(super) exchanged: u64,
+pub(crate) struct Machines(Vec<Machine>);
+
+/// The inputs that have reached a node.
+#[derive(Debug, Default)]
+pub(super) struct Collected {
+    pub(super) inputs: Vec<Input>,
     /// See [`Step::sent`](crate::observation::Step::sent).
-    pub(super) sent: Option<u64>,
+    pub(super) sent: Vec<Option<u64>>,
+    /// See [`Step::exchanged`](crate::observation::Step::exchanged). The minimum of the inputs, since any
+    /// of them may cause the outputs.
+    pub(super) exchanged: Option<u64>,
 }
 
 /// A suspension of the node.
@@ -70,7 +78,8 @@ impl Machine {
             clock,
             disk: Disk::default(),
             pause: None,
-            collected: Vec::new(),
+            collected: Collected::default(),
+            idle_ticks: None,
             wake: None,
             pending: BTreeMap::new(),
             requests: 0,
@@ -95,6 +104,7 @@ impl Machine {
     /// Crashes the node. Only its disk remains.
     pub(crate) fn crash(&mut self) {
         self.node = None;
+        self.idle_ticks = None;
         self.pause = None;
         self.collected.clear();
         self.wake = None;
@@ -113,7 +123,7 @@ impl Machine {
 
     /// Returns the local time until which the process can use its locks.
     pub(crate) fn confirmed_until(&self) -> u64 {
-        let has_resumed = self.collected.iter().any(|it| matches!(it.input, Input::Resumed));
+        let has_resumed = self.collected.inputs.iter().any(|it| matches!(it, Input::Resumed));
         let node = self.node.as_ref().filter(|_| !has_resumed);
         node.map_or(0, |node| self.clock.time_after(node.locks_confirmed_for().get()))
     }
@@ -136,6 +146,53 @@ impl Machine {
             inbox.push_front(Input::Resumed);
         }
         inbox
+    }
+}
+
+impl Machines {
+    pub(super) fn new(count: usize, clock: &Clock) -> Self {
+        Self((0..count).map(|_| Machine::new(clock.clone())).collect())
+    }
+
+    pub(crate) fn get(&self, id: NodeId) -> Option<&Machine> {
+        self.0.get(position(id))
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Machine> {
+        self.0.iter()
+    }
+}
+
+impl Index<NodeId> for Machines {
+    type Output = Machine;
+
+    fn index(&self, id: NodeId) -> &Machine {
+        &self.0[position(id)]
+    }
+}
+
+impl IndexMut<NodeId> for Machines {
+    fn index_mut(&mut self, id: NodeId) -> &mut Machine {
+        &mut self.0[position(id)]
+    }
+}
+
+/// Returns the position of a machine. It is out of range for an unknown id.
+fn position(id: NodeId) -> usize {
+    usize::try_from(id.get().wrapping_sub(1)).unwrap_or(usize::MAX)
+}
+
+impl Collected {
+    pub(super) fn push(&mut self, input: Input, exchanged: u64, sent: Option<u64>) {
+        self.inputs.push(input);
+        self.sent.push(sent);
+        self.exchanged = Some(self.exchanged.map_or(exchanged, |least| least.min(exchanged)));
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.inputs.clear();
+        self.sent.clear();
+        self.exchanged = None;
     }
 }
 

@@ -1,16 +1,16 @@
 //! The network: whether, when and how often a message arrives.
 
-use std::collections::BTreeMap;
-
 use hamok::Envelope;
 
 use super::link::Link;
-use crate::setup::{Draws, Fault, Plan, Rng, SimTime, Stream};
+use crate::setup::{Draws, FastMap, Fault, Plan, Rates, Rng, SimTime, Stream};
 
 /// The network between nodes and clients.
 #[derive(Debug, Default)]
 pub(crate) struct Network {
-    links: BTreeMap<Link, LinkState>,
+    links: FastMap<Link, LinkState>,
+    /// Read from the plan at the first message.
+    rates: Option<Rates>,
     healed: bool,
     keeps_order: bool,
 }
@@ -25,8 +25,8 @@ struct LinkState {
     sample: Vec<Vec<Vec<u8>>>,
     /// The run in the sample that the next message belongs to.
     last_run: usize,
-    /// The last message of each kind. Some kinds are too rare for a sample.
-    last_of_kind: BTreeMap<&'static str, Vec<u8>>,
+    /// The last message of each kind, sorted by kind. Some kinds are too rare for a sample.
+    last_of_kind: FastMap<&'static str, Vec<u8>>,
     is_slow: bool,
     last_arrival: SimTime,
 }
@@ -76,7 +76,8 @@ impl Network {
         if self.healed {
             return delivery;
         }
-        let occurs = |fault, stream| draws.chance(plan.rate(fault), stream, key, number);
+        let rates = self.rates.get_or_insert_with(|| Rates::new(plan));
+        let occurs = |fault, stream| draws.chance(rates.of(fault), stream, key, number);
         if occurs(Fault::Delay, Stream::Delay) {
             let longer = draws.rng(Stream::Delay, key, number).magnitude(200_000, LONGEST);
             delivery.arrives = Some(now.plus(longer));
@@ -102,16 +103,7 @@ impl Network {
 
     /// Keeps a message that was just sent in the sample of its link. The first message of a run replaces
     /// another run.
-    pub(crate) fn keep(
-        &mut self,
-        plan: &Plan,
-        draws: &Draws,
-        link: Link,
-        (kind, bytes): (&'static str, &[u8]),
-    ) {
-        if self.healed || plan.rate(Fault::Replay) == 0 {
-            return;
-        }
+    pub(crate) fn keep(&mut self, draws: &Draws, link: Link, (kind, bytes): (&'static str, &[u8])) {
         let Some(state) = self.links.get_mut(&link) else { return };
         let (run, position) = ((state.sent - 1) / RUN, (state.sent - 1) % RUN);
         if position == 0 {
@@ -124,7 +116,10 @@ impl Network {
             }
         }
         state.sample[state.last_run].push(bytes.to_vec());
-        bytes.clone_into(state.last_of_kind.entry(kind).or_default());
+        match state.last_of_kind.get_mut(kind) {
+            Some(last) => bytes.clone_into(last),
+            None => _ = state.last_of_kind.insert_sorted(kind, bytes.to_vec()),
+        }
     }
 
     /// Returns messages that were sent on a link: some runs of consecutive messages from all times, and
@@ -139,13 +134,14 @@ impl Network {
     /// Returns a forged copy of the last message on `link`, and its delay. The copy can be decoded.
     pub(crate) fn forge(
         &self,
-        plan: &Plan,
+        rates: &Rates,
         draws: &Draws,
         link: Link,
         bytes: &[u8],
     ) -> Option<(u64, Vec<u8>)> {
+        let rate = Some(rates.of(Fault::Forge)).filter(|rate| *rate > 0)?;
         let number = self.links.get(&link)?.sent;
-        if !draws.chance(plan.rate(Fault::Forge), Stream::Forge, link.key(), number) {
+        if !draws.chance(rate, Stream::Forge, link.key(), number) {
             return None;
         }
         let mut rng = draws.rng(Stream::Forge, link.key(), number);

@@ -9,15 +9,15 @@ use super::state::World;
 use crate::setup::{Fault, Stream, request_of};
 
 impl World {
-    /// Carries out the outputs in order, up to a crash.
-    pub(super) fn carry_out_all(&mut self, id: NodeId, outputs: Vec<Output>) {
-        let crash = self.crash_position(id, &outputs);
+    /// Removes the outputs and carries them out in order, up to a crash.
+    pub(super) fn carry_out_all(&mut self, id: NodeId, outputs: &mut Vec<Output>) {
+        let crash = self.crash_position(id, outputs);
         // If the snapshot of this step survives the crash, no node may ever report its last changes. The
         // models of the workloads need them.
         let is_image = |output: &Output| matches!(output, Output::Persist(it) if it.starts_file());
         let hides_changes =
             crash.is_some_and(|(_, first_lost)| outputs[..first_lost].iter().any(is_image));
-        for (position, output) in outputs.into_iter().enumerate() {
+        for (position, output) in outputs.drain(..).enumerate() {
             let lost = crash.is_some_and(|(_, first_lost)| position >= first_lost);
             let encoded = match &output {
                 Output::Send(envelope) => envelope.encode(),
@@ -28,7 +28,7 @@ impl World {
             self.trace.output(&output, &encoded);
             if !lost {
                 if let Some(recorder) = &mut self.recorder {
-                    recorder.output(&output, &self.machines[&id].pending);
+                    recorder.output(&output, &self.machines[id].pending);
                 }
                 self.carry_out(id, output, encoded);
             } else if hides_changes
@@ -63,7 +63,7 @@ impl World {
             return None;
         }
         let occurs = |fault: Fault, stream, count| {
-            let ppm = self.plan.rate(fault);
+            let ppm = self.rates.of(fault);
             let position = || {
                 let mut rng = self.draws.rng(stream, id.get(), count);
                 usize::try_from(rng.between(0, outputs.len() as u64)).ok()
@@ -85,7 +85,7 @@ impl World {
         let rate = if departs && self.isolates_departing_leader {
             1_000_000
         } else {
-            self.plan.rate(Fault::IsolateOnChange)
+            self.rates.of(Fault::IsolateOnChange)
         };
         if self.healed
             || !leads
@@ -178,7 +178,7 @@ impl World {
         };
         let leads = self.leader().is_some_and(|leader| leader.identity.peer.id == node);
         let reacts =
-            self.plan.options.reactions && self.plan.rate(fault) > 0 && leads && !self.healed;
+            self.plan.options.reactions && self.rates.of(fault) > 0 && leads && !self.healed;
         if reacts && self.draws.chance(700_000, Stream::Reaction, node.get(), self.now.micros()) {
             let mut rng = self.draws.rng(Stream::Reaction, node.get(), self.now.micros());
             let begins = self.now.plus(rng.between(0, self.plan.tick));

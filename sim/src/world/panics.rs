@@ -1,41 +1,33 @@
 //! Catches panics of nodes and workloads, which are violations and must not abort the simulator.
 
-use std::cell::RefCell;
+use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 thread_local! {
-    static CAUGHT: RefCell<Caught> = const { RefCell::new(Caught { active: false, message: None }) };
-}
-
-struct Caught {
-    active: bool,
-    message: Option<String>,
+    /// Whether a panic of this thread will be caught.
+    static ACTIVE: Cell<bool> = const { Cell::new(false) };
+    static MESSAGE: Cell<Option<String>> = const { Cell::new(None) };
 }
 
 /// Runs `action`. If it panics, returns the message and location, and prints nothing.
+#[inline]
 pub(crate) fn catch_panic<T>(action: impl FnOnce() -> T) -> Result<T, String> {
     HOOK.call_once(install_hook);
     // A workload can cause steps of nodes, so calls are nested.
-    let outer = CAUGHT.with_borrow_mut(|caught| std::mem::replace(&mut caught.active, true));
+    let outer = ACTIVE.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(action));
-    CAUGHT.with_borrow_mut(|caught| {
-        caught.active = outer;
-        result.map_err(|_| caught.message.take().unwrap_or_else(|| "no message".to_owned()))
-    })
+    ACTIVE.set(outer);
+    result.map_err(|_| MESSAGE.take().unwrap_or_else(|| "no message".to_owned()))
 }
 
 /// Installs a panic hook that stores the messages of caught panics and leaves all others unchanged.
 fn install_hook() {
     let default = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
-        let caught_here = CAUGHT.with_borrow_mut(|caught| {
-            if caught.active {
-                caught.message = Some(info.to_string().replace('\n', " "));
-            }
-            caught.active
-        });
-        if !caught_here {
+        if ACTIVE.get() {
+            MESSAGE.set(Some(info.to_string().replace('\n', " ")));
+        } else {
             default(info);
         }
     }));

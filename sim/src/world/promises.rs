@@ -12,6 +12,10 @@ impl World {
     /// A message arrives that was sent at this tick of its sender, if the tick is known.
     pub(super) fn on_arrival(&mut self, envelope: &Envelope, tick: Option<u64>) {
         let from = envelope.from();
+        let arrived = self.machines.get(from.peer.id).map(|machine| machine.arrived);
+        if tick.is_some() && tick <= arrived {
+            return;
+        }
         let Some(sender) = self.nodes.get(&from.peer.id) else { return };
         if sender.status.as_ref().is_some_and(|status| status.identity == from) {
             let tick = tick.unwrap_or(sender.ticks);
@@ -22,8 +26,8 @@ impl World {
 
     /// Checks the claim of a node after a step with these inputs.
     pub(super) fn check_promise(&mut self, id: NodeId, inputs: &[Input]) -> Result<(), Violation> {
-        let (state, machine) = (&self.nodes[&id], self.machines.get_mut(&id));
-        let (Some(status), Some(machine)) = (&state.status, machine) else { return Ok(()) };
+        let (state, machine) = (&self.nodes[&id], &mut self.machines[id]);
+        let Some(status) = &state.status else { return Ok(()) };
         // It needs no message if it is a quorum by itself.
         if status.role == Role::Leader && status.configuration.old_voters().nth(1).is_none() {
             machine.arrived = state.ticks;

@@ -17,7 +17,7 @@ impl World {
     pub(crate) fn can_lose(&self, lost: &BTreeSet<NodeId>) -> bool {
         let founded = self.plan.founders().all(|id| {
             let has_log = |node: &NodeState| node.confirmed.last().index > Index::ZERO;
-            self.machines[&id].past.wiped || has_log(&self.nodes[&id])
+            self.machines[id].past.wiped || has_log(&self.nodes[&id])
         });
         founded && self.keeps_majority(lost, &BTreeSet::new())
     }

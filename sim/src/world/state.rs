@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use hamok::{
-    AdminRequest, Envelope, Event, Input, Node, NodeId, Outcome, Reply, Request, Role, Status,
-    Stored,
+    AdminRequest, Envelope, Event, Input, Node, NodeId, Outcome, Output, Reply, Request, Role,
+    Status, Stored,
 };
 
 use super::applied::AppliedLog;
@@ -13,7 +13,7 @@ use super::counts::Counts;
 use super::events::{EventQueue, Message, Requester, SimEvent};
 use super::external_store::ExternalStore;
 use super::link::{Endpoint, Link};
-use super::machine::Machine;
+use super::machine::{Collected, Machine, Machines};
 use super::members::GroupHistory;
 use super::network::{Network, damaged};
 use super::panics::catch_panic;
@@ -23,11 +23,13 @@ use super::trace_hash::TraceHash;
 use crate::coverage::{Observer, Usage};
 use crate::observation::{Checker, Invariant, NodeState, Selection, Violation};
 use crate::recording::Place;
-use crate::setup::{Draws, Fault, Moment, Options, PastRuns, Plan, SimTime};
+use crate::setup::{Draws, Fault, Moment, Options, PastRuns, Plan, Rates, SimTime};
 
 /// The state of the world.
 pub(crate) struct World {
     pub(crate) plan: Plan,
+    /// The fault rates of the plan.
+    pub(crate) rates: Rates,
     /// The options of the plan. They only apply if the workload uses them.
     pub(crate) options: Options,
     pub(crate) usage: Usage,
@@ -41,7 +43,7 @@ pub(crate) struct World {
     pub(crate) now: SimTime,
     pub(crate) queue: EventQueue,
     pub(crate) network: Network,
-    pub(crate) machines: BTreeMap<NodeId, Machine>,
+    pub(crate) machines: Machines,
     /// What checkers see of each node.
     pub(crate) nodes: BTreeMap<NodeId, NodeState>,
     pub(crate) checkers: Vec<Box<dyn Checker>>,
@@ -74,6 +76,9 @@ pub(crate) struct World {
     pub(crate) healed: bool,
     /// Events of nodes that the workload has not seen yet.
     pub(crate) emitted: Vec<(NodeId, Event)>,
+    /// Empty buffers for the next step.
+    pub(super) spare_inputs: Collected,
+    pub(super) spare_outputs: Vec<Output>,
     pub(crate) stopped: Option<StopReason>,
 }
 
@@ -110,7 +115,7 @@ impl World {
     pub(crate) fn new(mut plan: Plan, draws: Draws, checkers: Vec<Box<dyn Checker>>) -> Self {
         let (now, options) = (SimTime::ZERO, std::mem::take(&mut plan.options));
         let clock = Clock::new(now, plan.tick);
-        let machines = plan.node_ids().map(|id| (id, Machine::new(clock.clone()))).collect();
+        let machines = Machines::new(plan.node_ids().count(), &clock);
         let nodes = plan.node_ids().map(|id| {
             let config = plan.config(&draws, (id, 0), PastRuns::default());
             let (issued, confirmed) = (Stored::new(), Stored::new());
@@ -118,6 +123,7 @@ impl World {
         });
         let nodes = nodes.collect();
         Self {
+            rates: Rates::new(&plan),
             plan,
             options,
             usage: Usage::default(),
@@ -150,6 +156,8 @@ impl World {
             isolates_departing_leader: false,
             healed: false,
             emitted: Vec::new(),
+            spare_inputs: Collected::default(),
+            spare_outputs: Vec::new(),
             stopped: None,
         }
     }
@@ -160,7 +168,7 @@ impl World {
 
     /// Returns the node, unless it is down.
     pub(crate) fn running(&self, id: NodeId) -> Option<&Node> {
-        self.machines.get(&id)?.node.as_ref()
+        self.machines.get(id)?.node.as_ref()
     }
 
     /// Returns the latest status of the leader with the highest term.
@@ -178,7 +186,7 @@ impl World {
     }
 
     pub(crate) fn machine(&mut self, id: NodeId) -> &mut Machine {
-        self.machines.get_mut(&id).expect("every node has a machine")
+        &mut self.machines[id]
     }
 
     pub(crate) fn node_mut(&mut self, id: NodeId) -> &mut NodeState {
@@ -200,7 +208,7 @@ impl World {
     pub(crate) fn send(&mut self, from: NodeId, envelope: &Envelope, bytes: Vec<u8>) {
         let to = envelope.to();
         self.counts.sent += 1;
-        if !self.machines.contains_key(&to) {
+        if self.machines.get(to).is_none() {
             return;
         }
         let link = Link::new(Endpoint::node(from), Endpoint::node(to));
@@ -221,11 +229,13 @@ impl World {
             sent,
             tick,
         };
-        if let Some((after, forged)) = self.network.forge(&self.plan, &self.draws, link, &bytes) {
+        if let Some((after, forged)) = self.network.forge(&self.rates, &self.draws, link, &bytes) {
             self.counts.count_fault(Fault::Forge);
             self.queue.push(self.now.plus(after), SimEvent::Deliver(message(forged, false)));
         }
-        self.network.keep(&self.plan, &self.draws, link, (envelope.kind(), &bytes));
+        if !self.healed && self.rates.of(Fault::Replay) > 0 {
+            self.network.keep(&self.draws, link, (envelope.kind(), &bytes));
+        }
         self.keep_for_leader(from, to, &bytes);
         if delivery.delayed {
             self.counts.count_fault(Fault::Delay);
@@ -366,7 +376,7 @@ impl World {
 
     /// Returns whether a request of the administrator has no reply.
     pub(crate) fn has_admin_requests(&self) -> bool {
-        let pending = self.machines.values().flat_map(|machine| machine.pending.values());
+        let pending = self.machines.iter().flat_map(|machine| machine.pending.values());
         pending
             .into_iter()
             .any(|requester| matches!(requester, Requester::Admin | Requester::AdminJoin))

@@ -1,6 +1,8 @@
 //! How a node takes a step: it gets an input, the checkers see the step, and the world [carries out](super::outputs)
 //! its outputs.
 
+use std::mem;
+
 use hamok::{
     Input, Membership, NodeId, Output, RemoteCall, RemoteCallId, RemoteResult, Role, Status,
     Stored, Ticks, Write,
@@ -8,7 +10,6 @@ use hamok::{
 
 use super::events::SimEvent;
 use super::external_store::CallDelivery;
-use super::machine::Arrival;
 use super::members::is_configuration_committed;
 use super::panics::catch_panic;
 use super::state::{StopReason, World};
@@ -30,26 +31,23 @@ impl World {
         } else if collects == 0 {
             return self.step_after_ticks(id, exchanged, &[input], &[sent]);
         }
-        machine.collected.push(Arrival { input, exchanged, sent });
-        if machine.collected.len() == 1 {
+        machine.collected.push(input, exchanged, sent);
+        if machine.collected.inputs.len() == 1 {
             self.queue.push(now.plus(collects), SimEvent::StepAll(id));
         }
     }
 
     /// Passes the collected inputs to a node, after the ticks that are due.
     pub(crate) fn step_collected(&mut self, id: NodeId) {
-        let machine = self.machine(id);
-        let collected = std::mem::take(&mut machine.collected);
+        let machine = &mut self.machines[id];
+        let mut collected = mem::replace(&mut machine.collected, mem::take(&mut self.spare_inputs));
         if let Some(pause) = &mut machine.pause {
-            return collected.into_iter().for_each(|arrival| pause.hold(arrival.input));
+            collected.inputs.drain(..).for_each(|input| pause.hold(input));
+        } else if let Some(exchanged) = collected.exchanged {
+            self.step_after_ticks(id, exchanged, &collected.inputs, &collected.sent);
         }
-        // Any of the inputs may cause the outputs.
-        let Some(exchanged) = collected.iter().map(|arrival| arrival.exchanged).min() else {
-            return;
-        };
-        let (inputs, sent): (Vec<_>, Vec<_>) =
-            collected.into_iter().map(|it| (it.input, it.sent)).unzip();
-        self.step_after_ticks(id, exchanged, &inputs, &sent);
+        collected.clear();
+        self.spare_inputs = collected;
     }
 
     fn step_after_ticks(
@@ -90,7 +88,7 @@ impl World {
         let now = self.now;
         let machine = self.machine(id);
         let Some(node) = &machine.node else { return };
-        let due = match node.idle_ticks() {
+        let due = match machine.idle_ticks.take().unwrap_or_else(|| node.idle_ticks()) {
             Ticks::ZERO => Some(now.plus(STEP)),
             Ticks::FOREVER => None,
             ticks => machine.clock.due_at(ticks.get()).map(|due| due.max(now)),
@@ -151,13 +149,13 @@ impl World {
         if self.stopped.is_some() {
             return;
         }
-        let machine = self.machines.get_mut(&id).expect("every node has a machine");
+        let machine = &mut self.machines[id];
         let Some(node) = &mut machine.node else { return };
         self.counts.steps += 1;
-        let announced = node.idle_ticks();
+        machine.idle_ticks = None;
         let idle = matches!(
             inputs[..],
-            [Input::Tick(ticks)] if (Ticks::new(1)..announced).contains(&ticks)
+            [Input::Tick(ticks)] if ticks > Ticks::ZERO && ticks < node.idle_ticks()
         );
         if let Some(recorder) = &mut self.recorder {
             let moment = Moment { at: self.now, step: self.counts.steps };
@@ -183,20 +181,21 @@ impl World {
         {
             node.set_replaceable(status.configuration.peers().map(|peer| (peer, Ticks::FOREVER)));
         }
-        let step = || {
-            let mut outputs = Vec::with_capacity(8);
-            node.step_all(inputs.iter().cloned(), &mut outputs);
-            outputs
-        };
-        let outputs = match catch_panic(step) {
-            Ok(outputs) if idle && outputs.is_empty() => return self.stop_if_too_long(),
-            Ok(outputs) => outputs,
-            Err(panic) => return self.report(Err(Violation::panic(id, &panic))),
-        };
+        let outputs = &mut self.spare_outputs;
+        match catch_panic(|| node.step_all(inputs.iter().cloned(), outputs)) {
+            Ok(()) if idle && outputs.is_empty() => return self.stop_if_too_long(),
+            Ok(()) => {}
+            Err(panic) => {
+                outputs.clear();
+                return self.report(Err(Violation::panic(id, &panic)));
+            }
+        }
+        let mut outputs = mem::take(outputs);
         let result = if idle { Err(not_idle(id, &inputs[0], &outputs)) } else { Ok(()) };
         let result = result.and_then(|()| self.check_step(id, (inputs, sent), &outputs));
         self.report(result);
-        self.carry_out_all(id, outputs);
+        self.carry_out_all(id, &mut outputs);
+        self.spare_outputs = outputs;
         self.stop_if_too_long();
     }
 
@@ -208,33 +207,35 @@ impl World {
         outputs: &[Output],
     ) -> Result<(), Violation> {
         let moment = self.moment();
-        let node = self.machines[&id].node.as_ref().expect("a node that took a step is running");
+        let node = self.machines[id].node.as_ref().expect("a node that took a step is running");
         let state = self.nodes.get_mut(&id).expect("every node has a state from the start");
         let replaced = issue_writes(state, outputs)?;
-        let before = state.status.replace(node.status()).expect("a node that runs has a status");
+        let before = state.status.replace(node.status());
+        let before = before.as_ref().expect("a node that runs has a status");
         let cluster = Cluster { nodes: &self.nodes };
         let after = cluster.node(id).status.as_ref().expect("the status was just stored");
         self.trace.state(after);
+        self.machines[id].idle_ticks = Some(after.idle_ticks);
         let life = after.identity.life;
         self.counts.add_step(&before.counters, &after.counters);
         let is_member = matches!(after.membership, Membership::Voter | Membership::Learner);
         if is_member && is_configuration_committed(after) {
-            self.machines.get_mut(&id).expect("every node has a machine").rejoins = false;
+            self.machines[id].rejoins = false;
         }
         let members = |it: &Status| {
             (it.group, it.configuration_index, is_configuration_committed(it), it.version)
         };
-        if members(&before) != members(after) || !is_configuration_committed(after) {
+        if members(before) != members(after) || !is_configuration_committed(after) {
             self.counts.versions_raised += u64::from(self.group.update(after));
             if !self.plan.is_hostile() {
                 self.group.check_removals(self.now, after)?;
             }
         }
-        if is_progress(&before, after) {
+        if is_progress(before, after) {
             self.exchanged = 0;
-            self.machines.get_mut(&id).expect("every node has a machine").progress = moment.step;
+            self.machines[id].progress = moment.step;
         }
-        let (before, replaced, exchanged) = (&before, replaced.as_ref(), self.exchanged);
+        let (replaced, exchanged) = (replaced.as_deref(), self.exchanged);
         let step = Step {
             moment,
             node: id,
@@ -271,13 +272,16 @@ impl World {
 }
 
 /// Adds the writes of a step to the state of its node. Returns the file that they replace, if any.
-fn issue_writes(state: &mut NodeState, outputs: &[Output]) -> Result<Option<Stored>, Violation> {
+fn issue_writes(
+    state: &mut NodeState,
+    outputs: &[Output],
+) -> Result<Option<Box<Stored>>, Violation> {
     let id = state.id;
     let mut replaced = None;
     for output in outputs {
         if let Output::Persist(write) = output {
             if write.starts_file() && replaced.is_none() {
-                replaced = Some(state.issued.clone());
+                replaced = Some(Box::new(state.issued.clone()));
             }
             write.torn().try_for_each(|part| check_torn_write(id, &state.issued, &part))?;
             state.issued.apply(write).map_err(|error| {

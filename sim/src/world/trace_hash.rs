@@ -72,18 +72,22 @@ impl Hasher for TraceHash {
         self.buffer.extend_from_slice(bytes);
     }
 
+    #[inline]
     fn write_u16(&mut self, number: u16) {
         self.write(&number.to_le_bytes());
     }
 
+    #[inline]
     fn write_u32(&mut self, number: u32) {
         self.write(&number.to_le_bytes());
     }
 
+    #[inline]
     fn write_u64(&mut self, number: u64) {
         self.write(&number.to_le_bytes());
     }
 
+    #[inline]
     fn write_usize(&mut self, number: usize) {
         self.write_u64(number as u64);
     }

@@ -11,12 +11,12 @@ impl World {
     /// Starts a write, and schedules its confirmation or failure.
     pub(super) fn write(&mut self, id: NodeId, write: Write) {
         self.counts.writes += 1;
-        let machine = self.machines.get_mut(&id).expect("every node has a machine");
+        let machine = &mut self.machines[id];
         let (node, start, write_id) = (id, machine.starts, write.id());
         let due = machine.disk.write(&self.plan, &self.draws, self.now, id.get(), write);
         let number = machine.disk.last_number();
         let occurs = |fault, stream| {
-            !self.healed && self.draws.chance(self.plan.rate(fault), stream, id.get(), number)
+            !self.healed && self.draws.chance(self.rates.of(fault), stream, id.get(), number)
         };
         if occurs(Fault::WriteFails, Stream::WriteFails) && !self.plan.diskless {
             return self.queue.push(due, SimEvent::WriteFailed { node, start, write: write_id });

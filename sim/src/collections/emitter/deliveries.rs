@@ -1,18 +1,19 @@
 //! Checks that events are delivered at most once per process run of the receiver, in the order in
 //! which each publisher sent them, and that publishers get correct lists of receivers.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use crate::setup::FastMap;
 use hamok::{Identity, NodeId};
 
 /// All events that were sent, and who received them.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
     /// By payload. No two events have the same.
-    sent: BTreeMap<String, SentEvent>,
+    sent: FastMap<String, SentEvent>,
     /// By receiver and publisher: the number of the last event. Published events and notifications
     /// are ordered separately.
-    last_received: BTreeMap<(Identity, Identity, bool), u64>,
+    last_received: FastMap<(Identity, Identity, bool), u64>,
 }
 
 /// An event that was sent.

@@ -8,8 +8,8 @@ mod model;
 use std::collections::BTreeMap;
 
 use hamok::{
-    Event, Fence, FenceCheck, Lock, LockEvent, LockHolder, LockRequest, Node, NodeId, Reply,
-    Request, Ticket,
+    Event, Fence, FenceCheck, Lock, LockEvent, LockHolder, LockRequest, NodeId, Reply, Request,
+    Ticket,
 };
 
 use super::call_log::{CallLog, index_of};
@@ -94,10 +94,10 @@ impl Locks {
         let task = self.tasks.get_mut(&node).expect("each node has a task");
         let Some(running) = context.node(node).filter(|_| task.pending.is_none()) else { return };
         // The reply to an earlier request may be lost.
-        let held = own_request(running).or(task.request);
+        let held = own_request(context, node).or(task.request);
         let mut rng = context.rng(Stream::Lock, node.get(), task.rounds);
         let value = format!("{node}.{}", task.rounds);
-        let process = running.status().identity;
+        let process = context.identity(node).expect("it runs");
         let holder = running.lock(&LOCK).holder().ok().flatten();
         let operation = match (held, holder) {
             (Some(request), _) if rng.chance(RELEASE) || task.released == Some(request) => {
@@ -148,10 +148,10 @@ impl Locks {
 
     /// Checks that at most one running node reports the lock as held.
     fn compare_holders(&mut self, context: &mut Context<'_>) {
-        self.usable |= self.settled.is_some() && self.is_usable(context);
+        self.usable = self.usable || self.settled.is_some() && self.is_usable(context);
         let mut held = self.tasks.iter().filter_map(|(&id, task)| {
             let node = context.node(id).filter(|_| context.is_awake(id))?;
-            let request = own_request(node).filter(|own| task.released != Some(*own))?;
+            let request = own_request(context, id).filter(|own| task.released != Some(*own))?;
             Some((id, node.lock(&LOCK).fence(request)?))
         });
         let Some((first, fence)) = held.next() else { return };
@@ -205,9 +205,10 @@ impl Locks {
 }
 
 /// Returns the request by which a node holds the lock, as far as it has applied the log.
-fn own_request(node: &Node) -> Option<LockRequest> {
-    let holder = node.lock(&LOCK).holder().ok().flatten()?;
-    (holder.owner == node.status().identity).then_some(holder.request)
+fn own_request(context: &Context<'_>, id: NodeId) -> Option<LockRequest> {
+    let holder = context.node(id)?.lock(&LOCK).holder().ok().flatten()?;
+    (holder.owner.peer.id == id && Some(holder.owner) == context.identity(id))
+        .then_some(holder.request)
 }
 
 fn call(operation: &Operation) -> (Request, AnyTicket) {

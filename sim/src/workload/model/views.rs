@@ -14,12 +14,16 @@ pub(super) fn same<T: Debug + PartialEq>(
     found: impl IntoIterator<Item = T>,
     expected: impl IntoIterator<Item = T>,
 ) -> Result<(), String> {
-    let (found, expected) = (Vec::from_iter(found), Vec::from_iter(expected));
-    if found == expected {
-        return Ok(());
-    }
-    let equal = found.iter().zip(&expected).take_while(|(a, b)| a == b).count();
-    let [found, expected] = [&found, &expected].map(|all| &all[equal..all.len().min(equal + 4)]);
+    let (mut found, mut expected, mut equal) = (found.into_iter(), expected.into_iter(), 0);
+    let first = loop {
+        match (found.next(), expected.next()) {
+            (None, None) => return Ok(()),
+            (found, expected) if found == expected => equal += 1,
+            different => break different,
+        }
+    };
+    let found = Vec::from_iter(first.0.into_iter().chain(found).take(4));
+    let expected = Vec::from_iter(first.1.into_iter().chain(expected).take(4));
     Err(format!("{what}: {found:?} instead of {expected:?}, from position {equal} on"))
 }
 
