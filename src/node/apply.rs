@@ -100,11 +100,12 @@ impl Engine {
         if applied.unreadable {
             emit(Event::CommandUnreadable { index });
         }
+        if requests.closed().is_none_or(|closed| !closed.is_empty()) {
+            applied.changes.retain(|change| !requests.is_closed(&change.name));
+        }
         applied.changes.reverse(); // A drain costs more.
         while let Some(change) = applied.changes.pop() {
-            if !requests.is_closed(&change.name) {
-                emit(Event::Changed(change));
-            }
+            emit(Event::Changed(change));
         }
         if let Some(payload) = applied.message.take() {
             emit(Event::Message { index, payload });

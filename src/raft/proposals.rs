@@ -26,7 +26,7 @@ pub(super) enum LeaderLocation<'a> {
 
 impl Raft {
     /// Proposes a command. `number` identifies this copy of it and must be unique in this life.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn propose(&mut self, number: u64, proposal: Proposal) -> Forwarding<EntryId> {
         match self.role.locate_leader(&self.core) {
             LeaderLocation::Here(leader) => match leader.append_command(&mut self.core, proposal) {

@@ -31,6 +31,7 @@ impl Raft {
 
 impl Leader {
     /// Appends an entry to the leader's log. It is sent at the end of the step.
+    #[inline]
     pub(super) fn append_entry(&mut self, core: &mut Core, payload: Payload) -> EntryId {
         let bytes = payload.size();
         let id = core.log.append(core.hard.term, payload);

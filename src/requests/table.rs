@@ -275,7 +275,7 @@ impl Requests {
     }
 
     /// Sets or clears the time at which a request is forwarded again.
-    #[inline]
+    #[inline(always)]
     pub(super) fn set_retry(&mut self, key: RequestKey, at: Option<u64>) {
         let retry = match (self.pending.get_mut(&key), &mut self.session) {
             (Some(pending), _) => &mut pending.retry,

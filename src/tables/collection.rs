@@ -31,6 +31,8 @@ pub(super) struct Collection {
     name: Digest,
     /// The digest of the slots.
     slots: SetDigest,
+    /// Its whole digest after the last command, if there was one.
+    pub(super) edited: Option<Digest>,
     /// The number of freezes before it was created.
     pub(super) created_after: u64,
     /// The frozen state, if it is needed.
@@ -77,6 +79,7 @@ impl Collection {
             hash_seed,
             name: metadata.kind.digest().bytes(name.as_str().as_bytes()),
             slots: SetDigest::default(),
+            edited: None,
             created_after,
             frozen: None,
         }

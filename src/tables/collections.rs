@@ -136,10 +136,11 @@ impl Collections {
                 }
             }
         }
-        digest.remove(collection.digest());
+        digest.remove(collection.edited.unwrap_or_else(|| collection.digest()));
         let deadline = collection.contents.first_deadline();
         let result = execute(&mut CollectionMut { collection, discarded, owners, name, edit });
-        digest.add(collection.digest());
+        let edited = collection.digest();
+        digest.add(*collection.edited.insert(edited));
         if collection.contents.first_deadline() != deadline {
             deadlines.replace(kind, name, deadline, collection.contents.first_deadline());
         }

@@ -137,7 +137,7 @@ impl KeyedSlots {
         self.lifetimes.owners()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn find(&self, key: &[u8]) -> Option<Place> {
         let buckets = match &self.index {
             KeyIndex::Hashed(buckets) => buckets,

@@ -30,6 +30,7 @@ impl Digest {
     }
 
     // The digest so far is the seed for the next field. So the boundaries between fields matter.
+    #[inline]
     pub(crate) fn bytes(self, bytes: &[u8]) -> Self {
         Self(xxh3_64_with_seed(bytes, self.0))
     }

@@ -35,7 +35,7 @@ impl Writer<'_> {
         self.0.extend_from_slice(bytes);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn list<T>(&mut self, list: &List<T>, write: impl Fn(&mut Self, &T)) {
         self.number(list.len() as u64);
         list.iter().for_each(|element| write(self, element));
