@@ -57,7 +57,8 @@ pub use crate::types::{
     Ticks, WriteId,
 };
 pub use crate::wire::{
-    AdminRefusal, DecodeError, DurabilityClaim, Envelope, JoinRefusal, LogPart, MAX_ENVELOPE_BYTES,
+    AdminRefusal, Bundle, DecodeError, DurabilityClaim, Envelope, JoinRefusal, LogPart,
+    MAX_ENVELOPE_BYTES,
 };
 
 extern crate alloc;

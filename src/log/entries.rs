@@ -187,6 +187,11 @@ impl LogSlice {
     pub(crate) fn size(&self) -> u64 {
         self.0.size
     }
+
+    /// Returns about how many bytes the encoding needs.
+    pub(crate) fn encoded_bytes(&self) -> usize {
+        usize::try_from(self.size() - (OVERHEAD - 8) * self.entries().len() as u64).unwrap_or(0)
+    }
 }
 
 impl Serialize for LogSlice {

@@ -189,6 +189,11 @@ fn may_be_interrupted(bytes: &[u8], start: usize, end: usize) -> bool {
 /// Appends `record` as a frame to `bytes`.
 pub(crate) fn frame(record: &Record, mut bytes: Vec<u8>) -> Vec<u8> {
     let start = bytes.len();
+    if let Record::Append(entries) = record {
+        bytes.reserve(3 * HEADER + entries.encoded_bytes());
+    } else if let Record::SnapshotChunk(chunk) = record {
+        bytes.reserve(2 * HEADER + chunk.len());
+    }
     bytes.resize(start + HEADER, 0);
     bytes = postcard::to_extend(record, bytes).expect("serialization into memory does not fail");
     let length =

@@ -66,6 +66,19 @@ fn number(reader: &mut Reader<'_>) -> Result<u64, Malformed> {
 }
 
 impl Message {
+    /// Returns about how many bytes its entries, its command or its chunk need.
+    pub(super) fn content_bytes(&self) -> usize {
+        if let Self::AppendEntries { entries, .. } = self {
+            entries.encoded_bytes()
+        } else if let Self::Propose { proposal: Proposal { command: bytes, .. }, .. }
+        | Self::InstallSnapshot { bytes, .. } = self
+        {
+            bytes.len()
+        } else {
+            0
+        }
+    }
+
     pub(super) fn write(&self, writer: &mut Writer<'_>) {
         if let Self::AppendEntries { term, entries, commit } = self {
             writer.numbers([APPEND_ENTRIES.into(), term.get()]);

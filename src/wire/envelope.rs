@@ -236,12 +236,16 @@ impl Envelope {
     /// Encodes the envelope in at most [`MAX_ENVELOPE_BYTES`].
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        // Enough for a message without entries.
-        let mut bytes = Vec::with_capacity(128);
+        let mut bytes = self.encode_without_checksum();
+        Self::update_checksum(&mut bytes);
+        bytes
+    }
+
+    pub(super) fn encode_without_checksum(&self) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(128 + self.message.content_bytes());
         bytes.extend([VERSION, 0, 0, 0, 0]);
         self.header.write(&mut bytes);
         self.message.write(&mut Writer(&mut bytes));
-        Self::update_checksum(&mut bytes);
         bytes
     }
 
@@ -258,11 +262,7 @@ impl Envelope {
         if version != VERSION {
             return Err(DecodeError::Version { found: version });
         }
-        let (prefix, body) = bytes.split_first_chunk::<PREFIX>().ok_or(DecodeError::Checksum)?;
-        if prefix[1..] != checksum(version, body) {
-            return Err(DecodeError::Checksum);
-        }
-        Self::read(body).map_err(|Malformed| DecodeError::Malformed)
+        Self::read(checked_body(bytes)?).map_err(|Malformed| DecodeError::Malformed)
     }
 
     fn read(body: &[u8]) -> Result<Self, Malformed> {
@@ -283,6 +283,15 @@ impl Envelope {
             prefix[1..].copy_from_slice(&sum);
         }
     }
+}
+
+/// Returns the bytes after the version and the checksum, if that is valid.
+pub(super) fn checked_body(bytes: &[u8]) -> Result<&[u8], DecodeError> {
+    let (prefix, body) = bytes.split_first_chunk::<PREFIX>().ok_or(DecodeError::Checksum)?;
+    if prefix[1..] != checksum(prefix[0], body) {
+        return Err(DecodeError::Checksum);
+    }
+    Ok(body)
 }
 
 impl Address {

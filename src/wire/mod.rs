@@ -3,6 +3,7 @@
 //! `message.rs` defines the messages of consensus and `event_message.rs` those for published
 //! events. `envelope.rs` adds the sender and receiver, and `encoding.rs` encodes all.
 
+mod bundle;
 mod encoding;
 mod envelope;
 mod event_message;
@@ -19,6 +20,7 @@ pub(crate) use self::message::{
     Scope, Task, TermRule,
 };
 
+pub use self::bundle::Bundle;
 pub use self::envelope::{DecodeError, DurabilityClaim, Envelope, LogPart, MAX_ENVELOPE_BYTES};
 pub use self::join::JoinRefusal;
 pub use self::message::AdminRefusal;

@@ -191,7 +191,9 @@ impl Driver {
     fn accept(&mut self, message: Message) -> Result<(), StopError> {
         let work = &mut self.work;
         match message {
-            Message::Receive(envelope, _permit) => work.inputs.push(Input::Receive(envelope)),
+            Message::Receive(envelopes, _permit) => {
+                work.inputs.extend(envelopes.into_iter().map(Input::Receive))
+            }
             Message::Persisted(id) => {
                 self.storage.restart_timeout(Some(id));
                 work.inputs.push(Input::Persisted(id));
@@ -254,6 +256,7 @@ impl Driver {
                 },
             }
         }
+        self.network.flush();
         self.work.outputs = outputs;
         Ok(())
     }

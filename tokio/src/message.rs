@@ -9,8 +9,8 @@ use tokio::sync::OwnedSemaphorePermit;
 /// What the driver receives from other tasks and threads.
 #[derive(Debug)]
 pub(crate) enum Message {
-    /// A message from another node. The permit limits the memory of all that are waiting.
-    Receive(Envelope, OwnedSemaphorePermit),
+    /// Messages from another node. The permit limits the memory of all that are waiting.
+    Receive(Vec<Envelope>, OwnedSemaphorePermit),
     /// This write and all earlier ones are durable.
     Persisted(WriteId),
     StorageFailed {

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hamok::{Envelope, NodeId};
+use hamok::{Bundle, NodeId};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
@@ -160,13 +160,15 @@ async fn receive(context: &Context, source: Source, stream: &mut Stream) -> io::
     }
 }
 
-/// Passes a message to the driver.
+/// Passes the messages of a bundle to the driver.
 async fn deliver(context: &Context, bytes: BytesMut) -> io::Result<()> {
-    let envelope =
-        Envelope::decode(&bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
-    let size = u32::try_from(bytes.len() / 1024 + 1).unwrap_or(u32::MAX).min(MAX_WAITING_KIB);
+    let envelopes =
+        Bundle::decode(&bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
+    let size = u32::try_from((bytes.len() + size_of_val(&*envelopes)) / 1024 + 1)
+        .unwrap_or(u32::MAX)
+        .min(MAX_WAITING_KIB);
     let permit = Arc::clone(&context.incoming).acquire_many_owned(size).await;
-    let message = Message::Receive(envelope, permit.map_err(io::Error::other)?);
+    let message = Message::Receive(envelopes, permit.map_err(io::Error::other)?);
     context.driver.send(message).await.map_err(|_| io::Error::other("the node has stopped"))
 }
 

@@ -90,9 +90,14 @@ impl Network {
     pub(crate) fn send(&mut self, envelope: &Envelope) {
         let to = envelope.to();
         self.connect(to);
-        if let Some(peer) = self.peers.get(&to) {
+        if let Some(peer) = self.peers.get_mut(&to) {
             peer.send(envelope);
         }
+    }
+
+    /// Ends a series of calls of [`send`](Self::send), whose envelopes wait to share a bundle.
+    pub(crate) fn flush(&mut self) {
+        self.peers.values_mut().for_each(Peer::flush);
     }
 
     /// Opens a connection to a node, if its address is known and there is none yet.

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Envelope, NodeId};
+use hamok::{Bundle, Envelope, NodeId};
 use tokio::time::{Instant, sleep};
 
 use super::backoff::Backoff;
@@ -14,12 +14,16 @@ use super::dialing::{address_of, connect, redial};
 use super::handshake::HandshakeError;
 use super::link::queue::{Inlet, MAX_IDLE, Queue};
 use super::link::sender::Sender;
-use super::link::{STREAMS, plain};
+use super::link::{BUNDLES, STREAMS, plain};
 use crate::message::Message;
 
 /// The queue of a task that connects to a node and sends messages.
 #[derive(Debug)]
-pub(super) struct Peer(Inlet);
+pub(super) struct Peer {
+    inlet: Inlet,
+    /// The last envelopes, to which more may be added.
+    bundle: Option<Bundle>,
+}
 
 const MAX_DELAY: Duration = Duration::from_secs(2);
 /// Two nodes that refuse each other must not wake each other without a pause.
@@ -31,16 +35,26 @@ impl Peer {
     pub(super) fn start(context: &Arc<Context>, id: NodeId) -> Self {
         let (inlet, queue) = Queue::new(id, Arc::clone(&context.links.backlogs));
         context.spawn(run(Arc::clone(context), id, queue));
-        Self(inlet)
+        Self { inlet, bundle: None }
     }
 
     /// Whether the task still sends messages. It ends when it has had none for a while.
     pub(super) fn is_running(&self) -> bool {
-        self.0.is_open()
+        self.inlet.is_open()
     }
 
-    pub(super) fn send(&self, envelope: &Envelope) {
-        self.0.send(envelope.encode(), envelope.may_overtake());
+    pub(super) fn send(&mut self, envelope: &Envelope) {
+        if !self.bundle.as_mut().is_some_and(|bundle| bundle.add(envelope)) {
+            self.flush();
+            self.bundle = Some(Bundle::new(envelope));
+        }
+    }
+
+    pub(super) fn flush(&mut self) {
+        if let Some(bundle) = self.bundle.take() {
+            let may_overtake = bundle.may_overtake();
+            self.inlet.send(bundle.into_bytes(), may_overtake);
+        }
     }
 }
 
@@ -132,14 +146,16 @@ async fn deliver(
     connection: Connection,
     queue: &mut Queue,
 ) -> io::Result<()> {
+    let features = connection.features;
+    queue.splits_bundles = !connection.supports(BUNDLES);
     if !connection.supports(STREAMS) {
         context.links.reconnected.notify_waiters();
         return plain::send(connection, queue).await;
     }
     let replace = || async {
         tracing::debug!(%id, "a connection is silent");
-        let connection = Some(redial(context, id).await).filter(|it| it.supports(STREAMS));
-        connection.ok_or_else(|| io::Error::other("the node has restarted with an older version"))
+        let connection = Some(redial(context, id).await).filter(|it| it.features == features);
+        connection.ok_or_else(|| io::Error::other("the node has restarted with another version"))
     };
     Sender::new(connection, queue)?.run(replace).await
 }

@@ -80,6 +80,8 @@ impl Log {
                 // It contains everything that was written before it.
                 appended.clear();
                 self.replace(write)?;
+            } else if appended.is_empty() {
+                appended = write.encode();
             } else {
                 appended.extend(write.encode());
             }

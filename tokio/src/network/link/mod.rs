@@ -39,9 +39,11 @@ use self::queue::Backlogs;
 use self::routes::Routes;
 
 /// The features of the transport that this node supports, one per bit.
-pub(super) const FEATURES: u64 = STREAMS;
+pub(super) const FEATURES: u64 = STREAMS | BUNDLES;
 /// Messages are sent in acknowledged pieces.
 pub(super) const STREAMS: u64 = 1;
+/// A message may be a [`hamok::Bundle`].
+pub(super) const BUNDLES: u64 = 2;
 
 /// What the connections of a node share.
 #[derive(Debug, Default)]

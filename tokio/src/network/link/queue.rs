@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use hamok::{NodeId, Ticks};
+use hamok::{Bundle, NodeId, Ticks};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
 
@@ -27,10 +27,12 @@ pub(crate) struct Queue {
     messages: mpsc::UnboundedReceiver<Queued>,
     /// Messages that were queued before this time are dropped.
     oldest: Instant,
+    /// Whether the peer decodes only single envelopes.
+    pub(crate) splits_bundles: bool,
     backlogs: Arc<Backlogs>,
 }
 
-/// An encoded envelope.
+/// An encoded envelope or bundle.
 #[derive(Debug)]
 pub(super) struct Queued {
     pub(super) bytes: Vec<u8>,
@@ -38,7 +40,8 @@ pub(super) struct Queued {
     /// The uptime of the core node before it sent the envelope.
     uptime: Ticks,
     queued_at: Instant,
-    _room: OwnedSemaphorePermit,
+    /// The last part of a split bundle has that of all.
+    _room: Option<OwnedSemaphorePermit>,
 }
 
 /// The oldest message for each peer that has waited for its link since the last step of the core.
@@ -67,11 +70,12 @@ impl Inlet {
     pub(crate) fn send(&self, bytes: Vec<u8>, may_overtake: bool) {
         let size = u32::try_from(bytes.len()).unwrap_or(u32::MAX).min(MAX_BYTES);
         let room = Arc::clone(&self.room[usize::from(may_overtake)]);
-        let Ok(_room) = room.try_acquire_many_owned(size) else {
+        let Ok(room) = room.try_acquire_many_owned(size) else {
             return measure::dropped_message();
         };
         let uptime = Ticks::new(self.backlogs.uptime.load(Ordering::Relaxed));
-        let message = Queued { bytes, may_overtake, uptime, queued_at: Instant::now(), _room };
+        let message =
+            Queued { bytes, may_overtake, uptime, queued_at: Instant::now(), _room: Some(room) };
         if self.messages.send(message).is_err() {
             measure::dropped_message();
         }
@@ -84,7 +88,7 @@ impl Queue {
         let room =
             [MAX_BYTES, MAX_OVERTAKING_BYTES].map(|it| Arc::new(Semaphore::new(it as usize)));
         let inlet = Inlet { messages: sender, room, backlogs: Arc::clone(&backlogs) };
-        (inlet, Self { to, messages, oldest: Instant::now(), backlogs })
+        (inlet, Self { to, messages, oldest: Instant::now(), splits_bundles: false, backlogs })
     }
 
     /// Waits for messages and moves them to `batch`. Returns `false` if the node has ended.
@@ -92,6 +96,9 @@ impl Queue {
     pub(super) async fn receive(&mut self, batch: &mut Vec<Queued>) -> bool {
         let count = self.messages.recv_many(batch, MAX_BATCH).await;
         batch.retain(|message| message.queued_at >= self.oldest);
+        if self.splits_bundles {
+            mem::take(batch).into_iter().for_each(|message| message.split_into(batch));
+        }
         count > 0
     }
 
@@ -109,6 +116,19 @@ impl Queue {
     pub(super) fn report_backlog(&self, oldest: &Queued) {
         let mut since = self.backlogs.since.lock().unwrap_or_else(PoisonError::into_inner);
         since.entry(self.to).or_insert(oldest.uptime);
+    }
+}
+
+impl Queued {
+    /// Adds its envelopes to `batch`, each as one message.
+    fn split_into(mut self, batch: &mut Vec<Self>) {
+        if self.bytes.len() <= Bundle::MAX_BYTES
+            && let Ok([earlier @ .., last]) = Bundle::decode(&self.bytes).as_deref()
+        {
+            batch.extend(earlier.iter().map(|it| Self { bytes: it.encode(), _room: None, ..self }));
+            self.bytes = last.encode();
+        }
+        batch.push(self);
     }
 }
 

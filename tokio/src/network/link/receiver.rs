@@ -9,7 +9,8 @@ use bytes::BytesMut;
 use hamok::MAX_ENVELOPE_BYTES;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::frame::{Frame, Kind, MAX_CONTENT, damaged};
+use super::frame::{Frame, Kind, damaged};
+use super::window::MIN_BYTES;
 use crate::network::connection::{Connection, MAX_SILENCE, MAX_STALL};
 
 /// What has arrived of a stream. It outlasts a connection that is replaced.
@@ -86,7 +87,8 @@ impl Receiver {
                 self.due.get_or_insert_with(|| Instant::now() + ACKNOWLEDGEMENT_DELAY);
                 return Ok(frame);
             }
-            let is_much = self.position - self.acknowledged >= MAX_CONTENT as u64;
+            // Below this, no sender waits for an acknowledgement.
+            let is_much = self.position - self.acknowledged >= MIN_BYTES as u64;
             if is_much || self.due.is_some_and(|due| due <= Instant::now()) {
                 self.acknowledge().await?;
             }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId, Output, Ticks};
+use hamok::{Bootstrap, Bundle, Config, Envelope, Incarnation, Input, Node, NodeId, Output, Ticks};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, duplex, split};
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::task::JoinHandle;
@@ -52,6 +52,21 @@ async fn a_link_that_is_so_slow_that_it_seems_silent_delivers() {
     let (inlet, mut arrived) = link(Wire { bytes_per_ms: 5, latency: MS, lost_after: usize::MAX });
     inlet.send(vec![1; 10_000], false);
     assert!(matches!(timeout(10_000 * MS, arrived.recv()).await, Ok(Some(_))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peer_without_bundles_gets_single_envelopes() {
+    let single = Envelope::decode(&envelope()).expect("it is valid");
+    let mut bundle = Bundle::new(&single);
+    assert!(bundle.add(&single) && bundle.add(&single));
+    let bytes = bundle.into_bytes();
+    for (splits, expected) in [(false, vec![bytes.clone()]), (true, vec![envelope(); 3])] {
+        let ((inlet, mut queue), mut batch) = (Queue::new(single.to(), Arc::default()), Vec::new());
+        inlet.send(bytes.clone(), true);
+        queue.splits_bundles = splits;
+        assert!(queue.receive(&mut batch).await);
+        assert!(batch.into_iter().map(|message| message.bytes).eq(expected));
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -19,7 +19,7 @@ pub(super) struct Window {
 }
 
 const DELAY: Duration = Duration::from_millis(50);
-const MIN_BYTES: usize = 16 << 10;
+pub(super) const MIN_BYTES: usize = 16 << 10;
 pub(super) const MAX_BYTES: usize = 4 << 20;
 
 impl Window {
