@@ -92,3 +92,19 @@ fn a_leader_has_an_election_timeout_to_check_the_quorum_of_a_new_configuration()
 fn a_leader_with_a_slow_disk_may_transfer_its_leadership() {
     assert_passes(Profile::Swarm, 3897, |_| {});
 }
+
+#[test]
+fn a_leader_cannot_know_of_a_restart_while_the_first_write_hangs() {
+    assert_passes(Profile::Storm, 1552, |_| {});
+    assert_passes(Profile::Storm, 1753, |_| {});
+}
+
+#[test]
+fn a_publisher_may_be_stopped_before_its_time_limit() {
+    assert_passes(Profile::Storm, 1800, |_| {});
+}
+
+#[test]
+fn a_leader_ends_many_leases_with_several_commands() {
+    assert_passes(Profile::Swarm, 103_544, without_options);
+}

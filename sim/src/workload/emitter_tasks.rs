@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Event, Failure, Membership, NodeId, Reply, Request};
+use hamok::{Event, Failure, Identity, Membership, NodeId, Reply, Request};
 
 use super::context::Context;
 use super::rounds::{PAUSE_ENDS, Rounds};
@@ -31,6 +31,8 @@ pub(super) struct EmitterTasks {
 
 #[derive(Debug, Default)]
 struct Task {
+    /// The process that has got the last request.
+    publisher: Option<Identity>,
     /// The requests without a reply, by token.
     pending: BTreeMap<u64, PendingRequest>,
     /// The number of requests.
@@ -71,7 +73,10 @@ impl EmitterTasks {
             }
             self.pause(context, node);
         } else if let Some(request) = token.checked_sub(IS_OVERDUE) {
-            self.check_answered(node, request);
+            // A later phase may have stopped the publisher before its time limit.
+            if context.status(node).map(|status| status.identity) == task.publisher {
+                self.check_answered(node, request);
+            }
         } else if let Some(request) = task.pending.remove(&token) {
             // The node has crashed, or is very slow.
             tally.end(request.label(), &CallOutcome::Unknown);
@@ -217,6 +222,7 @@ impl EmitterTasks {
     ) {
         let publisher = context.identity(node).expect("a running node has started");
         let task = self.tasks.get_mut(&node).expect("each node has a task");
+        task.publisher = Some(publisher);
         let number = task.requests;
         if let PendingRequest::Publish { .. } | PendingRequest::Notify(_) = &pending {
             let acknowledged = matches!(pending, PendingRequest::Publish { .. });

@@ -148,8 +148,13 @@ impl Timing {
                 Some(self.leases.get(&lease)?.ticks + checks)
             }
             Owner::Process(process) if !state.ended.contains(&process) => {
-                let running = context.status(process.peer.id).map(|status| status.identity);
-                let is_replaced = running.is_some_and(|it| it.peer == process.peer)
+                let status = context.status(process.peer.id);
+                let running = status.map(|status| status.identity);
+                // A process whose first write hangs sends nothing, so no leader knows of it.
+                let is_known = status
+                    .is_some_and(|it| it.counters.envelopes_sent > 0 || it.identity == leader);
+                let is_replaced = is_known
+                    && running.is_some_and(|it| it.peer == process.peer)
                     && state.members.contains(&process.peer);
                 let silence = if is_replaced { 0 } else { knobs.lock_timeout };
                 let has_ended =
