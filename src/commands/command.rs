@@ -261,6 +261,7 @@ impl Operation {
     }
 
     /// Sets the owner of the entries that it writes, if they are to have one.
+    #[inline]
     pub(crate) fn set_owner(&mut self, owner: Identity) {
         match self {
             Self::Collection { command, .. } => command.set_owner(owner),
@@ -289,6 +290,7 @@ impl Operation {
     }
 
     /// Returns the size of its names, keys and values in bytes.
+    #[inline]
     pub(crate) fn size(&self) -> u64 {
         match self {
             Self::OpenSession | Self::Process { .. } => 0,

@@ -24,6 +24,7 @@ struct OlderForms<'a> {
 
 impl ReplicatedState {
     /// Replaces the value that a command on a map expects by its stored form.
+    #[inline]
     pub(super) fn accept_older_form(
         &self,
         name: &Name,
@@ -128,6 +129,7 @@ impl OlderForms<'_> {
 }
 
 /// Replaces what a command on a map expects, if `find` returns an entry for that key and value.
+#[inline]
 fn replace_in_map<'a>(
     command: &mut CollectionCommand,
     find: impl FnOnce(&[u8], &[u8]) -> Option<&'a KeyValue>,

@@ -37,6 +37,7 @@ pub(super) fn answer_if_empty(request: &RequestKind) -> Option<Answer> {
     answer.map(Answer)
 }
 
+#[inline(always)]
 fn of_command(command: &CollectionCommand) -> Option<AnswerData> {
     let (is_empty, answer) = match command {
         CollectionCommand::Map(MapCommand::Set(entries) | MapCommand::Insert(entries))

@@ -31,8 +31,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (page, found) = self.search(key);
-        found.ok().map(|at| &self.pages[page][at].1)
+        self.find(key).map(|(page, at)| &self.pages[page][at].1)
     }
 
     #[inline(always)]
@@ -40,12 +39,22 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let recent = self.pages.get(self.recent.0).and_then(|page| page.get(self.recent.1));
-        if recent.is_none_or(|(recent, _)| recent.borrow() != key) {
-            let (page, found) = self.search(key);
-            self.recent = (page, found.ok()?);
-        }
+        self.recent = self.find(key)?;
         Some(&mut make_mut(&mut self.pages[self.recent.0])[self.recent.1].1)
+    }
+
+    /// Returns the page and the position of a key. Mostly, it is the one that was last changed.
+    #[inline(always)]
+    fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(usize, usize)>
+    where
+        K: Borrow<Q>,
+    {
+        let recent = self.pages.get(self.recent.0).and_then(|page| page.get(self.recent.1));
+        if recent.is_some_and(|(recent, _)| recent.borrow() == key) {
+            return Some(self.recent);
+        }
+        let (page, found) = self.search(key);
+        Some((page, found.ok()?))
     }
 
     #[inline]
@@ -142,11 +151,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         K: Borrow<Q>,
     {
         let Some((_, earlier)) = self.pages.split_last() else { return (0, Err(0)) };
-        let page = if earlier.is_empty() {
-            0
-        } else {
-            earlier.partition_point(|page| page[page.len() - 1].0.borrow() < key)
-        };
+        let page = earlier.partition_point(|page| page[page.len() - 1].0.borrow() < key);
         (page, self.pages[page].binary_search_by(|(other, _)| other.borrow().cmp(key)))
     }
 }
