@@ -279,16 +279,16 @@ mod tests {
         let entry = |index| EntryId::new(Index::new(index), Term::new(2));
         let configuration = configurations().remove(0);
         let log = |open: &[u64]| LogConfigurations {
-            found: open.iter().map(|&at| (entry(at), configuration.clone())).collect(),
+            found: open.iter().map(|&at| (entry(at), Arc::new(configuration.clone()))).collect(),
             ..LogConfigurations::default()
         };
         let recording = Recording::correct();
         let mut status = recording.steps().next().expect("the recording has steps").after.clone();
         status.configuration = Arc::new(configuration.clone());
         status.configuration_index = Index::new(9);
-        let checker = ConfigurationSafety::default();
-        assert_eq!(checker.check(&status, &log(&[9])), Ok(()));
-        let text = checker.check(&status, &log(&[7, 9])).expect_err("two are not committed");
+        let committed = CommittedLog::default();
+        assert_eq!(log(&[9]).check(&status, &committed), Ok(()));
+        let text = log(&[7, 9]).check(&status, &committed).expect_err("two are not committed");
         assert!(text.contains("7@2, 9@2"), "{text}");
     }
 

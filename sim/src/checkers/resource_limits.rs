@@ -347,7 +347,7 @@ mod tests {
             let mut steps = alone.steps().filter(|step| step.commits_as_leader());
             let first = steps.next().expect("a leader commits");
             let (config, before) = (&first.nodes[&first.node].config, &first.before.load);
-            assert_eq!(grown_above_limit(config, before, &first.after.load), None);
+            assert_eq!(check_growth(config, before, &first.after.load), Ok(()));
         }
     }
 
