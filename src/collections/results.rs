@@ -1,4 +1,4 @@
-//! Decoding of the store's answers into results of calls.
+//! Decoding of the group's answers into results of calls.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -49,7 +49,7 @@ impl Group {
             | RequestKind::Publish(_)
             | RequestKind::NodeRequest(_)
             | RequestKind::AdminRequest(_) => {
-                panic!("a store does not execute this request")
+                panic!("the replicated state does not execute this request")
             }
         };
         ticket.redeem(Reply { id: RequestId::new(1), outcome })

@@ -186,7 +186,7 @@ mod tests {
 
     const PEER: Peer = Peer { id: NodeId::new(1), incarnation: Incarnation::new(1) };
 
-    /// Returns a store that has applied these commands, from entry 2 on.
+    /// Returns a state that has applied these commands, from entry 2 on.
     fn store(commands: &[(&str, CollectionCommand)]) -> ReplicatedState {
         let mut state = ReplicatedState::new(0);
         state.set_members(Index::new(1), Configuration::from_voters([PEER]));

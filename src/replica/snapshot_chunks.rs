@@ -190,7 +190,7 @@ mod tests {
         WriteChunk,
     }
 
-    /// An entry of the log, as the store applies it.
+    /// An entry of the log, as the state applies it.
     type Entry = (Index, EntryKind);
 
     #[derive(Clone, Debug)]
