@@ -54,6 +54,8 @@ impl Quantity {
                         (names[at].clone(), write % KEYS)
                     };
                     let mut group = found(1);
+                    // The first write to a map records its types, and the second one compares them.
+                    group.write(maps, map);
                     group.write(maps, map);
                     report(maps, group.write(WRITES, map));
                 }

@@ -9,18 +9,18 @@ use crate::writes::Workload;
 
 /// The instructions per write that are allowed for a transport and a number of outstanding writes.
 ///
-/// Each is slightly above the measured value, since compilers differ. Lower them after an improvement.
+/// Each is about 5 % above the measured value, since compilers differ. Lower them after an improvement.
 const LIMITS: [(Transport, u64, u64); 5] = [
-    (Transport::Structs, 1, 27_500),
-    (Transport::Structs, 16, 13_900),
-    (Transport::Structs, 256, 13_700),
-    (Transport::Wire, 1, 37_000),
-    (Transport::Wire, 256, 15_900),
+    (Transport::Structs, 1, 27_200),
+    (Transport::Structs, 16, 13_400),
+    (Transport::Structs, 256, 13_000),
+    (Transport::Wire, 1, 36_200),
+    (Transport::Wire, 256, 14_900),
 ];
 
 /// The same for a single call on other kinds of collections.
 const OF_KINDS: [(Kind, u64); 4] =
-    [(Kind::Queue, 28_700), (Kind::Record, 34_000), (Kind::Jobs, 70_000), (Kind::Lock, 50_600)];
+    [(Kind::Queue, 28_100), (Kind::Record, 33_600), (Kind::Jobs, 70_000), (Kind::Lock, 50_400)];
 
 /// Measures hamok, and returns an error if it exceeds a limit.
 pub(crate) fn check() -> Result<(), Box<dyn Error>> {
