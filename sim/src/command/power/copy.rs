@@ -99,7 +99,7 @@ fn copy(
     for entry in fs::read_dir(&from).map_err(|error| failed(&from, error))? {
         let path = entry.map_err(|error| failed(&from, error))?.path();
         let name = path.file_name().unwrap_or_default();
-        if name == "target" || name.as_encoded_bytes().starts_with(b".") {
+        if name == "target" || name == "node_modules" || name.as_encoded_bytes().starts_with(b".") {
             continue;
         }
         let (relative, copied) = (relative.join(name), to.join(name));
