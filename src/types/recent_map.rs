@@ -89,7 +89,7 @@ impl<K: Sequential, V> RecentMap<K, V> {
         while let Some((_, None)) = self.ascending.get(self.first) {
             self.first += 1;
         }
-        if self.removed == self.ascending.len() || self.removed > FEW + self.ascending.len() / 2 {
+        if self.removed == self.ascending.len() || self.removed > FEW + 3 * self.len() {
             self.compact();
         }
         Some(removed)
