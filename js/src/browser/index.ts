@@ -1,0 +1,3 @@
+export { connectToRelay, type PageConfig } from './page.js';
+export type { WebSocketLike } from './protocol.js';
+export { joinTabs, type TabsConfig } from './tabs.js';

@@ -1,0 +1,153 @@
+import type { HamokConfig } from '../config.js';
+import { HamokError } from '../error.js';
+import { Hamok } from '../hamok.js';
+import { backoff, closeSocket, PAGE, PROTOCOL, REFUSED, sendUnlessSlow, warn } from './protocol.js';
+import type { PageReport, RelayGreeting, WebSocketLike } from './protocol.js';
+
+/** The settings of a page. */
+export interface PageConfig extends Omit<HamokConfig, 'peerId' | 'metadata' | 'storage' | 'found'> {
+  /** Whether the page is a learner. Default `true`: a page has no disk, and may end at any time. */
+  onlyFollower?: boolean;
+  /** Receives why the relay refuses the page. By default, it goes to the console. */
+  onProblem?: (problem: HamokError) => void;
+}
+
+/**
+ * Starts a node that joins a group of servers through a relay (`createRelay` in `hamok/node`).
+ *
+ * **Every member can read and change everything, so this is for trusted users.**
+ *
+ * The node reconnects until it is stopped or closed, and joins again if it was removed meanwhile.
+ *
+ * @param relay The URL of the relay, or a function that opens a new socket for each attempt.
+ * @example
+ * const hamok = connectToRelay('wss://example.com/hamok');
+ * await hamok.waitUntilReady();
+ */
+export function connectToRelay(
+  relay: string | URL | (() => WebSocketLike),
+  config: PageConfig = {},
+): Hamok {
+  if (typeof relay !== 'function' && typeof WebSocket === 'undefined') {
+    throw new HamokError('Unsupported', 'there is no WebSocket; pass a function that opens one');
+  }
+  const open = typeof relay === 'function' ? relay : () => new WebSocket(relay);
+  const page = new PageNode(open, config);
+  page.start();
+  return page;
+}
+
+/** The time without a message after which a socket is replaced. */
+const MAX_SILENCE = 10_000;
+
+class PageNode extends Hamok {
+  readonly #open: () => WebSocketLike;
+  readonly #onProblem: (problem: HamokError) => void;
+  #socket: WebSocketLike | undefined;
+  /** Checks the socket, or opens the next one. */
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #attempts = 0;
+  #isSilent = false;
+  #isAdmitted = false;
+  #mayRejoin = true;
+  #lastProblem = '';
+
+  constructor(open: () => WebSocketLike, config: PageConfig) {
+    super({ ...config, onlyFollower: config.onlyFollower ?? true, metadata: PAGE });
+    [this.#open, this.#onProblem] = [open, config.onProblem ?? warn];
+    this.on('message', (message) => this.#isAdmitted && sendUnlessSlow(this.#socket!, message));
+    const announceEnd = () => this.#report(true);
+    globalThis.addEventListener?.('pagehide', announceEnd);
+    this.on('close', () => {
+      globalThis.removeEventListener?.('pagehide', announceEnd);
+      announceEnd();
+      this.#disconnect();
+    });
+  }
+
+  override start(): void {
+    super.start();
+    if (this.run && this.#timer === undefined) this.#connect();
+  }
+
+  override stop(): void {
+    super.stop();
+    this.#disconnect();
+  }
+
+  override join(): Promise<void> {
+    this.#mayRejoin = true;
+    return super.join();
+  }
+
+  override leave(): Promise<void> {
+    this.#mayRejoin = false;
+    return super.leave();
+  }
+
+  #connect(): void {
+    let socket: WebSocketLike;
+    try {
+      socket = this.#socket = this.#open();
+    } catch (error) {
+      return this.#reconnect(`InvalidConfig: cannot open a WebSocket: ${String(error)}`);
+    }
+    socket.binaryType = 'arraybuffer';
+    // The socket is closed afterwards.
+    socket.addEventListener('error', () => {});
+    socket.addEventListener('close', ({ code, reason }) => {
+      if (socket === this.#socket) this.#reconnect(code === REFUSED ? reason : undefined);
+    });
+    socket.addEventListener('message', ({ data }) => {
+      if (socket !== this.#socket) return;
+      this.#isSilent = false;
+      if (typeof data === 'string') this.#onGreeting(data);
+      else this.accept(new Uint8Array(data as ArrayBuffer));
+    });
+    this.#watch();
+  }
+
+  #watch(): void {
+    this.#isSilent = true;
+    const check = () => (this.#isSilent ? this.#reconnect() : this.#watch());
+    this.#timer = setTimeout(check, MAX_SILENCE);
+  }
+
+  #onGreeting(text: string): void {
+    try {
+      const { hamok, contacts } = JSON.parse(text) as RelayGreeting;
+      if (hamok !== PROTOCOL) throw new RangeError();
+      this.#isAdmitted = contacts.length > 0;
+      if (this.#isAdmitted) this.setContacts(contacts, false);
+    } catch {
+      return this.#reconnect('Refused: the other side is not a relay of this version');
+    }
+    this.#report(false);
+    if (!this.#isAdmitted) return;
+    [this.#attempts, this.#lastProblem] = [0, ''];
+    // After a failure, the next greeting causes another attempt.
+    if (this.#mayRejoin && this.status.membership === 'removed') this.join().catch(() => {});
+  }
+
+  #report(leaves: boolean): void {
+    const { peerId, incarnation, groupId, appliedIndex: index, ready } = this.status;
+    const report = { hamok: PROTOCOL, peerId, incarnation, groupId, index, ready, leaves };
+    if (this.#socket) sendUnlessSlow(this.#socket, JSON.stringify(report satisfies PageReport));
+  }
+
+  #reconnect(problem?: string): void {
+    this.#disconnect();
+    this.#timer = setTimeout(() => this.#connect(), backoff(this.#attempts++));
+    if (!problem || problem === this.#lastProblem) return;
+    this.#lastProblem = problem;
+    const [code = '', ...text] = problem.split(': ');
+    this.#onProblem(new HamokError(code, text.join(': ')));
+  }
+
+  #disconnect(): void {
+    const socket = this.#socket;
+    clearTimeout(this.#timer);
+    [this.#socket, this.#timer, this.#isAdmitted] = [undefined, undefined, false];
+    if (socket) closeSocket(socket);
+  }
+}

@@ -1,0 +1,77 @@
+// What pages and servers share.
+//
+// On the WebSocket between a page and its relay, each binary message is an envelope or a bundle.
+// Text messages are JSON: the relay sends a greeting each second, and the page replies with a report.
+
+/** The parts of a WebSocket that hamok uses. Those of browsers and of the package `ws` have them. */
+export interface WebSocketLike {
+  /** hamok sets it to `arraybuffer`. */
+  binaryType: string;
+  /** 1 while the socket is open. */
+  readonly readyState: number;
+  /** The number of bytes that wait to be sent. */
+  readonly bufferedAmount: number;
+  /** Sends a message. */
+  send(data: string | Uint8Array): void;
+  /** Begins to close the socket. */
+  close(code?: number, reason?: string): void;
+  /** Closes the socket without waiting for the other side. */
+  terminate?(): void;
+  /** Adds a listener for messages. */
+  addEventListener(type: 'message', listener: (event: { data: unknown }) => void): void;
+  /** Adds a listener for the end of the socket. */
+  addEventListener(
+    type: 'close',
+    listener: (event: { code: number; reason: string }) => void,
+  ): void;
+  /** Adds a listener for failures. */
+  addEventListener(type: 'error', listener: () => void): void;
+}
+
+export interface RelayGreeting {
+  hamok: number;
+  /** Empty until the relay has admitted the page. */
+  contacts: string[];
+}
+
+export interface PageReport {
+  hamok: number;
+  peerId: string;
+  incarnation: string;
+  groupId: string | undefined;
+  index: number;
+  ready: boolean;
+  /** Whether the page ends. */
+  leaves: boolean;
+}
+
+export const PROTOCOL = 1;
+/** The code with which a relay closes a socket that it refuses. The reason is `Code: text`. */
+export const REFUSED = 4000;
+/** The most bytes that wait for a slow node. The core repeats what is dropped and still needed. */
+export const MAX_QUEUED_BYTES = 16 << 20;
+/** The metadata of a page. It is not UTF-8, so servers do not take it for an address. */
+export const PAGE = /* @__PURE__ */ Uint8Array.of(0xff, 0x70);
+
+export function isPage({ metadata }: { metadata: Uint8Array }): boolean {
+  return metadata[0] === PAGE[0] && metadata[1] === PAGE[1];
+}
+
+export function sendUnlessSlow(socket: WebSocketLike, message: string | Uint8Array): void {
+  if (socket.readyState === 1 && socket.bufferedAmount <= MAX_QUEUED_BYTES) socket.send(message);
+}
+
+export function closeSocket(socket: WebSocketLike, code?: number, reason?: string): void {
+  socket.close(code, reason);
+  // Another side that does not reply would keep a process of Node.js alive.
+  if (socket.terminate) setTimeout(() => socket.terminate?.(), 1000).unref?.();
+}
+
+/** Returns a delay that doubles. It is random, so that nodes do not return together. */
+export function backoff(attempts: number, limit = 2000): number {
+  return (Math.min(50 * 2 ** attempts, limit) * (1 + Math.random())) / 2;
+}
+
+export function warn(problem: Error): void {
+  console.warn(`hamok: ${problem.message}`);
+}

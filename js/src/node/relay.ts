@@ -1,0 +1,260 @@
+import { closeSocket, isPage, PROTOCOL, REFUSED, sendUnlessSlow } from '../browser/protocol.js';
+import type { PageReport, RelayGreeting, WebSocketLike } from '../browser/protocol.js';
+import { HamokError, type Hamok } from '../index.js';
+import type { Card } from './card.js';
+import { Endpoint, routeOf, type Occupant } from './endpoint.js';
+import { servers, type Server } from './server.js';
+import { split } from './sockets.js';
+
+/** The settings of a relay. */
+export interface RelayConfig {
+  /**
+   * The first and the last port for pages. Each page gets one, at the host of the server, since
+   * servers expect one node per address. Only servers need to reach them. Default: any free ports.
+   */
+  ports?: [number, number];
+  /** The most pages in the group, of all relays. A group has at most 63 members. Default 50. */
+  maxPages?: number;
+  /** The time after which a page that no relay serves is removed from the group. Default 10,000. */
+  removeAfterInMs?: number;
+}
+
+/** Connects pages to the group of a server. It ends with that server. */
+export interface Relay {
+  /**
+   * Serves a page that has called `connectToRelay`.
+   *
+   * **Authenticate the user first, and check the origin.** The page can read and change everything.
+   */
+  accept(socket: WebSocketLike): void;
+}
+
+/**
+ * Creates the relay of a server. Pass it the sockets of your WebSocket server.
+ *
+ * @param hamok The result of `startServer`.
+ * @example
+ * const relay = createRelay(hamok);
+ * new WebSocketServer({ port: 7400, verifyClient }).on('connection', (it) => relay.accept(it));
+ */
+export function createRelay(hamok: Hamok, config: RelayConfig = {}): Relay {
+  const server = servers.get(hamok);
+  if (!server) throw new HamokError('InvalidConfig', 'a relay needs the result of startServer');
+  return new Pages(hamok, server, config);
+}
+
+/** The seconds without a message after which the socket of a page is closed. */
+const MAX_SILENCE = 15;
+const MAX_SOCKETS = 256;
+const MAX_REPORT_LENGTH = 1024;
+
+class Pages implements Relay {
+  readonly all = new Set<Page>();
+  /** When to check each member that is a page without a socket here, and remove it. */
+  readonly #deadlines = new Map<string, number>();
+  #isRemoving = false;
+
+  constructor(
+    readonly hamok: Hamok,
+    readonly server: Server,
+    readonly config: RelayConfig,
+  ) {
+    server.network.checks.add(() => this.#check());
+  }
+
+  accept(socket: WebSocketLike): void {
+    const page = new Page(this, socket);
+    if (this.server.network.isPaused || this.all.size > MAX_SOCKETS) page.close();
+    else page.greet();
+  }
+
+  /** Returns why a page must not connect. */
+  objection({ peerId, groupId }: PageReport): string | undefined {
+    const { status } = this.hamok;
+    if (groupId !== undefined && groupId !== status.groupId) {
+      return 'WrongGroup: the servers have another group than this page; reload it';
+    }
+    if (status.members.some((member) => member.peerId === peerId && !isPage(member))) {
+      return 'Refused: a server has the id of this page';
+    }
+    const pages = new Set([...this.#members(), ...[...this.all].flatMap((page) => page.id ?? [])]);
+    const isFull = !pages.has(peerId) && pages.size >= (this.config.maxPages ?? 50);
+    return isFull ? 'Refused: the group has as many pages as `maxPages` allows' : undefined;
+  }
+
+  /** Removes a page from the group soon, unless a relay serves it. */
+  onLeft(id: string): void {
+    this.#deadlines.set(id, 0);
+  }
+
+  #members(): string[] {
+    return this.hamok.status.members.filter(isPage).map((member) => member.peerId);
+  }
+
+  #check(): void {
+    const { isPaused, endpoints } = this.server.network;
+    if (isPaused) return this.all.forEach((page) => page.close());
+    this.all.forEach((page) => page.check());
+    const absent = this.#members().filter((id) => !endpoints.has(id));
+    const [deadlines, now] = [this.#deadlines, performance.now()];
+    deadlines.forEach((_, id) => absent.includes(id) || deadlines.delete(id));
+    absent.forEach((id) => deadlines.has(id) || this.#postpone(id));
+    const due = absent.filter((id) => (deadlines.get(id) ?? now) < now);
+    if (this.#isRemoving) return;
+    this.#isRemoving = true;
+    void this.#remove(due).finally(() => (this.#isRemoving = false));
+  }
+
+  /** A mistake is safe: a page that was removed joins again. A failed removal is repeated. */
+  async #remove(ids: string[]): Promise<void> {
+    const [{ network }, me] = [this.server, this.server.card()];
+    const ask = (id: string) => network.ask(me, network.addresses.get(id) ?? '', 'probe');
+    const replies = await Promise.all(ids.map((id) => ask(id).catch(() => {})));
+    for (const [position, id] of ids.entries()) {
+      if (replies[position]?.id === id || network.endpoints.has(id)) this.#postpone(id);
+      else if (!network.isPaused) await this.hamok.removeRemotePeerId(id).catch(() => {});
+    }
+  }
+
+  #postpone(id: string): void {
+    this.#deadlines.set(id, performance.now() + (this.config.removeAfterInMs ?? 10_000));
+  }
+}
+
+/** The socket of a page. To the other members, the page is a server without a disk. */
+class Page implements Occupant {
+  readonly #endpoint: Endpoint;
+  /** Set once the page is admitted. */
+  #report: PageReport | undefined;
+  /** Set once servers can connect. */
+  #address: string | undefined;
+  #silence = 0;
+
+  constructor(
+    private readonly pages: Pages,
+    private readonly socket: WebSocketLike,
+  ) {
+    this.#endpoint = new Endpoint(pages.server.network, this);
+    pages.all.add(this);
+    socket.binaryType = 'arraybuffer';
+    socket.addEventListener('error', () => this.close());
+    socket.addEventListener('close', () => this.close());
+    socket.addEventListener('message', ({ data }) => {
+      if (!pages.all.has(this)) return;
+      this.#silence = 0;
+      if (data instanceof ArrayBuffer) this.#forward(Buffer.from(data));
+      else this.#onReport(parseReport(data));
+    });
+  }
+
+  get id(): string | undefined {
+    return this.#report?.peerId;
+  }
+
+  /** The page has the group of the server from the start, so it never counts as a founder. */
+  card(): Card {
+    const [server, page] = [this.pages.server.card(), this.#report!];
+    const profile = {
+      ...server.profile!,
+      // It is the same on each relay, so a page that moves is not taken for a copy.
+      process: page.incarnation,
+      data: page.incarnation,
+      ...{ starts: 1, hasDisk: false, seeds: [], founders: [], contacts: [] },
+      progress: { index: page.index, isReady: page.ready },
+    };
+    return { ...server, id: page.peerId, address: this.#address ?? '', profile };
+  }
+
+  deliver(message: Uint8Array): void {
+    sendUnlessSlow(this.socket, message);
+  }
+
+  /** The page replies with a report. It needs no timer for that, which a browser may delay. */
+  greet(): void {
+    const contacts = this.#address ? [this.pages.hamok.localPeerId] : [];
+    const greeting: RelayGreeting = { hamok: PROTOCOL, contacts };
+    sendUnlessSlow(this.socket, JSON.stringify(greeting));
+  }
+
+  check(): void {
+    if (++this.#silence > MAX_SILENCE) return this.close();
+    this.greet();
+    if (this.#address) this.#connectToServers();
+  }
+
+  close(refusal?: string): void {
+    if (!this.pages.all.delete(this)) return;
+    const { endpoints } = this.pages.server.network;
+    if (this.id && endpoints.get(this.id) === this.#endpoint) endpoints.delete(this.id);
+    this.#endpoint.close();
+    closeSocket(this.socket, refusal ? REFUSED : 1000, refusal);
+  }
+
+  #onReport(report: PageReport | undefined): void {
+    const { pages, id } = this;
+    if (!report || (id && id !== report.peerId)) return this.close('Refused: invalid message');
+    if (id) {
+      this.#report = report;
+      if (!report.leaves) return;
+      this.close();
+      return pages.onLeft(id);
+    }
+    // The next greeting causes another attempt.
+    if (!pages.hamok.status.ready) return;
+    const objection = pages.objection(report);
+    if (objection) return this.close(objection);
+    pages.all.forEach((page) => page.id === report.peerId && page.close());
+    this.#report = report;
+    this.#listen(report.peerId).catch((problem: HamokError) => {
+      this.close('Refused: the relay has no free port');
+      pages.server.report(problem);
+    });
+  }
+
+  async #listen(id: string): Promise<void> {
+    const [{ network, config }, endpoint] = [this.pages.server, this.#endpoint];
+    const { host } = split(config.listen ?? config.address);
+    const listener = await network.sockets.listen(
+      host,
+      this.pages.config.ports ?? [0, 0],
+      endpoint.accept,
+    );
+    endpoint.listener = listener;
+    if (!this.pages.all.has(this)) return endpoint.close();
+    this.#address = config.address.replace(
+      /\d+$/,
+      `${(listener.address() as { port: number }).port}`,
+    );
+    network.endpoints.set(id, endpoint);
+    network.addresses.learn(this.card());
+    this.#connectToServers();
+    this.greet();
+  }
+
+  /** A page publishes no address. Each server learns it from a connection, before it leads. */
+  #connectToServers(): void {
+    for (const member of this.pages.hamok.status.members) {
+      if (!isPage(member)) this.#endpoint.connect(member.peerId);
+    }
+  }
+
+  #forward(message: Buffer): void {
+    const route = routeOf(message);
+    if (!route || route.from !== this.id) this.close('Refused: invalid message');
+    else if (this.#address) this.#endpoint.send(message, route.to);
+  }
+}
+
+function parseReport(data: unknown): PageReport | undefined {
+  const isId = (id: unknown) =>
+    typeof id === 'string' && String(BigInt.asUintN(64, BigInt(id))) === id;
+  try {
+    if (typeof data !== 'string' || data.length > MAX_REPORT_LENGTH) return undefined;
+    const report = JSON.parse(data) as PageReport;
+    const { hamok, peerId, incarnation, index } = report;
+    const isValid = isId(peerId) && isId(incarnation) && Number.isSafeInteger(index) && index >= 0;
+    return hamok === PROTOCOL && isValid ? { ...report, ready: report.ready === true } : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,110 @@
+import { X509Certificate } from 'node:crypto';
+import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
+import * as net from 'node:net';
+import * as tls from 'node:tls';
+import { HamokError } from '../index.js';
+import type { ServerConfig, TlsConfig } from './config.js';
+import { Connection } from './connection.js';
+import { MAX_ADDRESS_BYTES } from './handshake.js';
+
+export const HANDSHAKE_TIMEOUT = 5000;
+const MAX_CONNECTIONS = 512;
+
+/** Opens and accepts connections, with or without TLS. */
+export class Sockets {
+  readonly #tls: tls.SecureContextOptions | undefined;
+  readonly #context: tls.SecureContext | undefined;
+  readonly #mayBePublic: boolean;
+  readonly #open = new Set<net.Socket>();
+
+  constructor(config: ServerConfig) {
+    this.#mayBePublic = Boolean(config.tls) || config.allowUnencrypted === true;
+    if (config.tls) [this.#tls, this.#context] = loadCertificates(config.tls);
+  }
+
+  /** Listens at the first free port of a range. */
+  async listen(
+    host: string,
+    [first, last]: [number, number],
+    accept: (connection: Connection) => void,
+  ): Promise<net.Server> {
+    const server = this.#createServer(accept);
+    try {
+      const { address } = await lookup(host);
+      if (!this.#mayBePublic && !/^(127\.|::1$)/.test(address)) {
+        const advice = 'set `tls`, or `allowUnencrypted` if only members can reach the address';
+        throw new HamokError('Unencrypted', `other machines could reach ${address}; ${advice}`);
+      }
+      for (let port = first; ; port++) {
+        try {
+          await once(server.listen({ host: address, port, exclusive: true }), 'listening');
+          return server;
+        } catch (error) {
+          if (port >= last) throw error;
+        }
+      }
+    } catch (error) {
+      if (error instanceof HamokError) throw error;
+      throw new HamokError('Listen', `cannot listen at ${host}: ${(error as Error).message}`);
+    }
+  }
+
+  /** Connects to an address, or to one of the IP addresses of its host. */
+  connect(address: string, ip?: string): Connection {
+    const { host, port } = split(address);
+    const target = { host: ip ?? host, port };
+    const secureContext = this.#context;
+    const name = net.isIP(host) ? {} : { servername: host };
+    const socket = secureContext
+      ? tls.connect({ ...target, ...name, secureContext, rejectUnauthorized: true })
+      : net.connect(target);
+    return new Connection(this.#track(socket));
+  }
+
+  closeAll(): void {
+    this.#open.forEach((socket) => socket.destroy());
+  }
+
+  #createServer(accept: (connection: Connection) => void): net.Server {
+    const onSocket = (socket: net.Socket) => accept(new Connection(socket));
+    const checks = { requestCert: true, rejectUnauthorized: true };
+    const server: net.Server = this.#tls
+      ? tls.createServer({ ...this.#tls, ...checks, handshakeTimeout: HANDSHAKE_TIMEOUT }, onSocket)
+      : net.createServer(onSocket);
+    server.maxConnections = MAX_CONNECTIONS;
+    server.on('connection', (socket) => this.#track(socket));
+    server.on('tlsClientError', (_, socket: net.Socket) => socket.destroy());
+    // The sender repeats a connection that could not be accepted.
+    return server.on('error', () => {});
+  }
+
+  #track(socket: net.Socket): net.Socket {
+    this.#open.add(socket);
+    return socket.on('close', () => this.#open.delete(socket));
+  }
+}
+
+/** Returns the host and the port of an address. An IPv6 address is in brackets. */
+export function split(address: string): { host: string; port: number } {
+  const [, ip, name, digits] = /^(?:\[([^\]]+)\]|([^:/, ]+)):(\d+)$/.exec(address) ?? [];
+  const [host, port] = [ip ?? name, Number(digits)];
+  if (host && port > 0 && port < 65536 && Buffer.byteLength(address) <= MAX_ADDRESS_BYTES) {
+    return { host, port };
+  }
+  const advice = 'write a host and a port, such as server1:7401';
+  throw new HamokError('InvalidConfig', `"${address}" is not an address; ${advice}`);
+}
+
+function loadCertificates(pem: TlsConfig): [tls.SecureContextOptions, tls.SecureContext] {
+  try {
+    const [ca, cert, key] = [Buffer.from(pem.ca), Buffer.from(pem.cert), Buffer.from(pem.key)];
+    // Node.js ignores an authority that it cannot read.
+    new X509Certificate(ca);
+    const options = { ca, cert, key, minVersion: 'TLSv1.3' as const };
+    return [options, tls.createSecureContext(options)];
+  } catch (error) {
+    const reason = (error as Error).message;
+    throw new HamokError('InvalidConfig', `\`tls\` needs ca, cert and key as PEM: ${reason}`);
+  }
+}

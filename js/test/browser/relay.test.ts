@@ -1,0 +1,171 @@
+// The pages of these tests run in Node.js, with the sockets of the package `ws`.
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { describe } from 'node:test';
+import { connectToRelay, Hamok, joinTabs, type HamokError } from 'hamok';
+import { createRelay, type RelayConfig } from 'hamok/node';
+import { WebSocket, WebSocketServer } from 'ws';
+import { asParty, assertShared, insist, portOf, reports, scenario } from '../servers/support.js';
+import { until, type Local, type World } from '../servers/support.js';
+
+/** With this, a leader removes no page by itself during a test. */
+const PATIENT = { lockTimeoutInMs: 600_000 };
+
+async function serve(world: World, { hamok }: Local, address: string, config?: RelayConfig) {
+  const relay = createRelay(hamok, config);
+  const server = new WebSocketServer({ host: '127.0.0.1', port: portOf(address) });
+  server.on('connection', (socket) => relay.accept(socket));
+  world.defer(() => server.close());
+  await once(server, 'listening');
+  return server;
+}
+
+/** Starts a page. Its `route.to` is the address of the relay for the next connection. */
+function open(world: World, to: string) {
+  const [route, problems] = [
+    { to, socket: undefined as WebSocket | undefined },
+    new Array<HamokError>(),
+  ];
+  const hamok = connectToRelay(() => (route.socket = new WebSocket(`ws://${route.to}`)), {
+    onProblem: (problem) => problems.push(problem),
+  });
+  world.defer(() => hamok.close());
+  return { hamok, problems, route, ...asParty(hamok) };
+}
+
+const lists = (server: Local, page: Local) =>
+  server.hamok.status.members.some((member) => member.peerId === page.hamok.localPeerId);
+
+describe('a relay', { concurrency: 4 }, () => {
+  scenario(
+    'admits pages as learners up to its limit, and removes closed ones',
+    [],
+    async (world) => {
+      const [address, web] = await world.addresses();
+      const server = await world.local({ address, ...PATIENT });
+      await serve(world, server, web, { maxPages: 2, removeAfterInMs: 1e9 });
+      const [one, other] = [open(world, web), open(world, web)];
+      await assertShared(server, one, other);
+      assert.equal(one.hamok.status.membership, 'learner');
+      const third = open(world, web);
+      assert.match((await reports(third, 'Refused')).message, /maxPages/);
+      await one.hamok.close();
+      await assertShared(other, third);
+      assert.ok(!lists(server, one));
+    },
+  );
+
+  scenario('removes a silent page, which joins again when it returns', [], async (world) => {
+    const [address, web] = await world.addresses();
+    const server = await world.local({ address, ...PATIENT });
+    await serve(world, server, web, { removeAfterInMs: 100 });
+    const page = open(world, web);
+    await assertShared(server, page);
+    page.hamok.stop();
+    await until('it is removed', () => !lists(server, page));
+    await insist(server, 'set ada 7');
+    page.hamok.start();
+    assert.equal(await insist(page, 'get ada'), '7');
+    await assertShared(server, page);
+    assert.equal(page.hamok.status.membership, 'learner');
+  });
+
+  scenario(
+    'passes events to the pages of another relay, and takes them over',
+    [],
+    async (world) => {
+      const [a, b, webA, webB, first, second] = await world.addresses();
+      const start = (address: string) => world.local({ address, seeds: [a, b] });
+      const [one, other] = await Promise.all([start(a), start(b)]);
+      await serve(world, one, webA, { ports: [portOf(first), portOf(second)] });
+      await serve(world, other, webB);
+      const [staying, moving] = [open(world, webA), open(world, webB)];
+      await assertShared(staying, moving);
+      const [sender, receiver] = [staying, moving].map(({ hamok }) =>
+        hamok.createEmitter<{ news: [string] }>({ emitterId: 'chat' }),
+      );
+      const received = new Set<string>();
+      await until('it subscribes', () =>
+        receiver!.subscribe('news', (it) => received.add(it)).then(() => true),
+      );
+      const delivers = (text: string) =>
+        until('it is delivered', () =>
+          sender!.publish('news', text).then(() => received.has(text)),
+        );
+      await delivers('far');
+      moving.route.to = webA;
+      moving.route.socket?.terminate();
+      await delivers('near');
+      await assertShared(other, moving);
+    },
+  );
+
+  scenario('refuses a page of another group', [], async (world) => {
+    const [address, web] = await world.addresses();
+    const former = await world.local({ address });
+    const sockets = await serve(world, former, web);
+    const page = open(world, web);
+    await assertShared(former, page);
+    await former.hamok.close();
+    sockets.close();
+    const server = await world.local({ address });
+    await serve(world, server, web);
+    await reports(page, 'WrongGroup');
+    assert.equal(await insist(server, 'members'), '1');
+  });
+
+  scenario('closes sockets with invalid messages', [], async (world) => {
+    const [address, web] = await world.addresses();
+    const server = await world.local({ address });
+    await serve(world, server, web);
+    await insist(server, 'set ada 7');
+    const report = (fields: object) =>
+      JSON.stringify({ hamok: 1, peerId: '5', incarnation: '6', index: 0, ...fields });
+    const fromOtherNode = Buffer.alloc(64, 1);
+    const invalid = [
+      ['null'],
+      ['{'],
+      [report({ hamok: 2 })],
+      [report({ peerId: '-1' })],
+      [report({ incarnation: 'x' })],
+      [report({ index: 0.5 })],
+      [report({ peerId: server.hamok.localPeerId })],
+      [Buffer.of()],
+      [report({}), fromOtherNode],
+      [report({}), report({ peerId: '7' })],
+    ];
+    for (const messages of invalid) {
+      const socket = new WebSocket(`ws://${web}`);
+      socket.on('message', () => messages.forEach((message) => socket.send(message)));
+      assert.equal((await once(socket, 'close'))[0], 4000, `${messages}`);
+    }
+    await assertShared(server, open(world, web));
+  });
+
+  scenario('needs a server, as tabs need a browser', [], async (world) => {
+    const hamok = new Hamok();
+    world.defer(() => hamok.close());
+    assert.throws(() => createRelay(hamok), { code: 'InvalidConfig' });
+    assert.throws(() => joinTabs('shop'), { code: 'Unsupported' });
+  });
+
+  scenario(
+    'lets a leader of the first release reach a page',
+    ['HAMOK_RELEASED_SERVER'],
+    async (world) => {
+      const [a, b, web] = await world.addresses();
+      const released = world.released([a, world.folder()]);
+      // The relay is a learner, so only the other server can lead.
+      const server = await world.local({ address: b, seeds: [a], onlyFollower: true });
+      await serve(world, server, web);
+      const page = open(world, web);
+      await assertShared(server, page);
+      await released.kill();
+      released.start();
+      await assertShared(server, page);
+      await page.hamok.close();
+      await until('it is removed', () => !lists(server, page));
+    },
+  );
+});

@@ -1,0 +1,111 @@
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { open, type FileHandle } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, mock } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { insist, PATIENCE, scenario, until } from './support.js';
+
+describe('a data folder', { concurrency: 3 }, () => {
+  scenario('passes between Node.js and Rust', ['with_typescript', 'flock'], async (world) => {
+    const [address, other] = await world.addresses();
+    const dataDir = world.folder();
+    const first = await world.local({ address, dataDir });
+    await insist(first, 'set ada 7');
+    const refused = world.rust([other, dataDir]);
+    assert.equal(await refused.ended, 1);
+    assert.match(refused.errors, /FolderInUse/);
+    await first.hamok.close();
+
+    const rust = world.rust([address, dataDir]);
+    assert.equal(await insist(rust, 'id'), first.hamok.localPeerId);
+    assert.equal(await insist(rust, 'get ada'), '7');
+    await insist(rust, 'set bob 8');
+    await assert.rejects(world.local({ address: other, dataDir }), { code: 'FolderInUse' });
+    await rust.kill();
+
+    const last = await world.local({ address, dataDir });
+    assert.deepEqual([await insist(last, 'get ada'), await insist(last, 'get bob')], ['7', '8']);
+  });
+
+  for (const [name, env] of [
+    ['with', {}],
+    ['without', { PATH: '/nonexistent' }],
+  ] as const) {
+    scenario(`admits one process until it is killed, ${name} flock`, ['flock'], async (world) => {
+      const [address, other] = await world.addresses();
+      const dataDir = world.folder();
+      const owner = world.node('examples/server.ts', [address, dataDir], env);
+      await insist(owner, 'set ada 7');
+      await assert.rejects(world.local({ address: other, dataDir }), { code: 'FolderInUse' });
+      await owner.kill();
+      assert.equal(owner.errors.includes('are not kept out'), name === 'without');
+      assert.equal(await insist(await world.local({ address: other, dataDir }), 'get ada'), '7');
+    });
+  }
+
+  scenario('survives a torn write and a lost id, and is refused if damaged', [], async (world) => {
+    const [address] = await world.addresses();
+    const dataDir = world.folder();
+    const [log, id] = [join(dataDir, 'log'), join(dataDir, 'id')];
+    const first = await world.local({ address, dataDir });
+    await insist(first, 'set ada 7');
+    await first.hamok.close();
+    const bytes = readFileSync(log);
+
+    const damaged = bytes.map((byte, position) => (position === 40 ? ~byte : byte));
+    writeFileSync(log, damaged);
+    await assert.rejects(world.local({ address, dataDir }), { code: 'Damaged' });
+    assert.deepEqual(readFileSync(log), damaged);
+
+    writeFileSync(log, Buffer.concat([bytes, Buffer.of(9, 0, 0)]));
+    rmSync(id);
+    assert.equal(await insist(await world.local({ address, dataDir }), 'get ada'), '7');
+    assert.equal(readFileSync(id, 'utf8'), `${first.hamok.localPeerId}\n`);
+  });
+});
+
+scenario(
+  'a write is acknowledged after its sync, and a rename is between two',
+  [],
+  async (world) => {
+    const [address] = await world.addresses();
+    const dataDir = world.folder();
+    const handle = await open(process.execPath);
+    const methods = Object.getPrototypeOf(handle) as FileHandle;
+    await handle.close();
+    const [{ sync, datasync }, steps] = [methods, new Array<string>()];
+    world.defer(() => mock.restoreAll());
+    mock.method(methods, 'sync', async function (this: FileHandle) {
+      const files = ['id.new', 'id', 'log.new', 'log'].filter((it) =>
+        existsSync(join(dataDir, it)),
+      );
+      steps.push(`${(await this.stat()).isFile() ? 'file' : 'folder'}: ${files.join(' ')}`);
+      return sync.call(this);
+    });
+    const server = await world.local({ address, dataDir, requestTimeoutInMs: PATIENCE });
+    await insist(server, 'set ada 7');
+    const expected = [
+      'folder: ',
+      'file: id.new',
+      'folder: id',
+      'file: id log.new',
+      'folder: id log',
+    ];
+    assert.deepEqual(steps.slice(0, 5), expected);
+
+    let resume = () => {};
+    const resumed = new Promise<void>((resolve) => (resume = resolve));
+    world.defer(resume);
+    const syncs = mock.method(methods, 'datasync', async function (this: FileHandle) {
+      await resumed;
+      return datasync.call(this);
+    });
+    const reply = server.ask('set ada 8');
+    await until('the log is synced', () => syncs.mock.callCount() > 0);
+    assert.equal(await Promise.race([reply, sleep(200, 'pending')]), 'pending');
+    resume();
+    await reply;
+    assert.equal(await insist(server, 'get ada'), '8');
+  },
+);

@@ -1,0 +1,138 @@
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe } from 'node:test';
+import { promisify } from 'node:util';
+import { assertShared, insist, scenario, until, type World } from './support.js';
+
+/** Creates an authority and a certificate, and returns their folder and their content. */
+async function certificates(world: World, host = '127.0.0.1', authority?: string) {
+  const cwd = world.folder();
+  mkdirSync(cwd);
+  const common = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2';
+  const openssl = (args: string) =>
+    promisify(execFile)('openssl', `${common} ${args}`.split(' '), { cwd });
+  if (!authority) await openssl('-subj /CN=authority -keyout authority.key -out authority.pem');
+  for (const name of authority ? ['authority.key', 'authority.pem'] : []) {
+    copyFileSync(join(authority!, name), join(cwd, name));
+  }
+  await openssl(
+    '-subj /CN=server -keyout key.pem -out certificate.pem -CA authority.pem -CAkey authority.key ' +
+      `-addext basicConstraints=CA:FALSE -addext subjectAltName=IP:${host}`,
+  );
+  const read = (name: string) => readFileSync(join(cwd, `${name}.pem`));
+  return { cwd, tls: { ca: read('authority'), cert: read('certificate'), key: read('key') } };
+}
+
+describe('with servers in Rust', { concurrency: 3 }, () => {
+  scenario(
+    'Node.js founds a group over TLS, and each leads',
+    ['with_typescript', 'openssl'],
+    async (world) => {
+      const [a, b] = await world.addresses();
+      const { cwd, tls } = await certificates(world);
+      const rust = world.rust([a, world.folder(), a, b], { CERTIFICATES: cwd });
+      const node = world.node('examples/server.ts', [b, world.folder(), a, b], {
+        CERTIFICATES: cwd,
+      });
+      const [, , learner] = await world.addresses();
+      const observer = await world.local({
+        address: learner,
+        seeds: [a, b],
+        tls,
+        onlyFollower: true,
+      });
+      for (const leader of [rust, node]) {
+        const id = await insist(leader, 'id');
+        await until(
+          'it leads',
+          async () => (await leader.ask('lead')) && observer.hamok.status.leaderId === id,
+        );
+        await assertShared(rust, node, observer);
+      }
+      assert.equal(observer.hamok.status.membership, 'learner');
+      assert.equal(await node.finish(), 0);
+    },
+  );
+
+  scenario(
+    'TLS refuses other authorities, other hosts and plain text',
+    ['openssl'],
+    async (world) => {
+      const [a, b, c, d, e, f] = await world.addresses();
+      const [ours, theirs] = [await certificates(world), await certificates(world)];
+      const elsewhere = await certificates(world, '127.0.0.2', ours.cwd);
+      const member = await world.local({ address: a, tls: ours.tls });
+      await world.local({ address: e, tls: elsewhere.tls });
+      const refused = await Promise.all([
+        world.local({ address: b, seeds: [a], tls: { ...theirs.tls, ca: ours.tls.ca } }),
+        world.local({ address: c, seeds: [a], tls: { ...ours.tls, ca: theirs.tls.ca } }),
+        world.local({ address: d, seeds: [a] }),
+        world.local({ address: f, seeds: [e], tls: ours.tls }),
+      ]);
+      for (const { problems, hamok } of refused) {
+        await until('it reports', () => problems.length > 0 || hamok.status.groupId);
+        // A server that has completed a handshake waits for the group instead.
+        problems.forEach((it) => assert.match(it.message, /a new group needs all seeds/));
+        assert.equal(hamok.status.groupId, undefined);
+      }
+      assert.equal(await insist(member, 'members'), '1');
+    },
+  );
+
+  scenario('Node.js joins Rust, and Rust joins Node.js', ['with_typescript'], async (world) => {
+    const [a, b, c] = await world.addresses();
+    const founder = world.rust([a, world.folder()]);
+    await insist(founder, 'set ada 7');
+    const node = await world.local({ address: b, seeds: [a] });
+    assert.equal(await insist(node, 'get ada'), '7');
+    await assertShared(founder, node, world.rust([c, world.folder(), b]));
+  });
+
+  scenario('Rust refuses the copy of a folder of Node.js', ['with_typescript'], async (world) => {
+    const [a, b] = await world.addresses();
+    const [dataDir, copy] = [world.folder(), world.folder()];
+    const before = await world.local({ address: a, dataDir });
+    await insist(before, 'set ada 7');
+    await before.hamok.close();
+    cpSync(dataDir, copy, { recursive: true });
+    await world.local({ address: a, dataDir });
+    const rust = world.rust([b, copy, a]);
+    // On a busy machine, the reply comes too late for the start, and a later survey reports it.
+    await until('it is refused', () => /is a copy/.test(rust.errors));
+  });
+
+  scenario(
+    'the first release founds a group with Node.js',
+    ['HAMOK_RELEASED_SERVER'],
+    async (world) => {
+      const [a, b, c] = await world.addresses();
+      const [seeds, dataDir, folder] = [[a, b, c], world.folder(), world.folder()];
+      const released = world.released([a, folder, ...seeds]);
+      const one = await world.local({ address: b, seeds });
+      let other = await world.local({ address: c, seeds, dataDir });
+      await assertShared(one, other);
+      await released.ask('lead');
+
+      // The leader has the first release, which only replaces a member by one with the same id.
+      await other.hamok.close();
+      rmSync(dataDir, { recursive: true });
+      other = await world.local({ address: c, seeds, dataDir });
+      await assertShared(one, other);
+      await until('three members remain', async () => (await one.ask('members')) === '3');
+
+      await insist(one, 'lead');
+      await released.ask('ada');
+      const players = other.hamok.createMap<number, { name: string }>({ mapId: 'mixed cbor' });
+      await until('Node.js has the value', () => players.get(1)?.name === 'ada');
+      await until('all have the same state', async () => {
+        const [state, { digest, appliedIndex }] = [await released.ask('state'), one.hamok.status];
+        return state === `version 1, ${BigInt(digest).toString(16)} at ${appliedIndex}`;
+      });
+
+      await released.kill();
+      await assertShared(one, await world.local({ address: a, seeds, dataDir: folder }));
+    },
+  );
+});

@@ -1,0 +1,33 @@
+// The programs that some tests need.
+
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const target =
+  process.env.CARGO_TARGET_DIR ?? fileURLToPath(new URL('../../../target', import.meta.url));
+const ELSEWHERE: Record<string, string> = {
+  with_typescript: process.env.HAMOK_RUST_SERVER ?? join(target, 'debug/examples/with_typescript'),
+  HAMOK_RELEASED_SERVER: process.env.HAMOK_RELEASED_SERVER ?? '',
+};
+
+/** Returns the path of a program, or throws. */
+export function program(name: string): string {
+  const path = find(name);
+  if (!path) throw new Error(`needs ${name}`);
+  return path;
+}
+
+/**
+ * Returns the options of a test that is skipped if a program is missing. With `HAMOK_REQUIRE_ALL`,
+ * the test runs, and fails when it calls `program`.
+ */
+export function needs(...names: string[]): { skip: string | false } {
+  const missing = names.filter((name) => !find(name)).join(', ');
+  return { skip: missing && !process.env.HAMOK_REQUIRE_ALL ? `needs ${missing}` : false };
+}
+
+function find(name: string): string | undefined {
+  const onPath = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, name));
+  return (name in ELSEWHERE ? [ELSEWHERE[name]!] : onPath).find(existsSync);
+}
