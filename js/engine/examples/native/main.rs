@@ -1,0 +1,24 @@
+//! The native side of the tests and the benchmark in `js/`. It writes to the standard output.
+//!
+//! | arguments | output |
+//! |---|---|
+//! | `record RUNS` | the inputs and outputs of all nodes in simulated runs |
+//! | `cbor` | the encodings of some values |
+//! | `writes COUNT WINDOW` | the writes per second of three nodes |
+
+mod cbor;
+mod record;
+mod workload;
+mod writes;
+
+#[expect(clippy::disallowed_methods, reason = "this is the edge of the program")]
+fn main() {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let number = |at: usize| arguments[at].parse::<u64>().expect("the argument is a number");
+    match arguments.first().map(String::as_str) {
+        Some("record") => (0..number(1)).for_each(record::run),
+        Some("cbor") => cbor::print(),
+        Some("writes") => println!("{}", writes::per_second(number(1), number(2))),
+        _ => panic!("expected `record`, `cbor` or `writes`"),
+    }
+}

@@ -1,0 +1,120 @@
+//! Errors, in the form of `HamokError`.
+
+use std::fmt::{Debug, Display};
+
+use hamok::{ConfigError, EncodeError, Failure, ImportError, NameTooLong, RestoreError};
+use hamok::{ValueError, ViewError};
+
+use crate::list;
+use crate::value::Value;
+
+/// A code, a message, and whether the call has taken effect.
+#[derive(Debug)]
+pub struct Error(Value);
+
+const NOT_EXECUTED: &str = "not-executed";
+const UNKNOWN: &str = "unknown";
+const EXECUTED: &str = "executed";
+
+impl Error {
+    fn new(code: &str, message: &dyn Display, outcome: &str) -> Self {
+        Self(list![code, message.to_string(), outcome])
+    }
+
+    /// The code is the name of the variant of `reason`.
+    fn of(reason: &dyn Debug, message: &dyn Display, outcome: &str) -> Self {
+        let text = format!("{reason:?}");
+        let name = text.split(|letter: char| !letter.is_ascii_alphabetic()).next();
+        Self::new(name.unwrap_or_default(), message, outcome)
+    }
+
+    pub(crate) fn invalid(message: &dyn Display) -> Self {
+        Self::new("InvalidArgument", message, NOT_EXECUTED)
+    }
+
+    pub(crate) fn expected(what: &str) -> Self {
+        Self::invalid(&format_args!("expected {what}"))
+    }
+
+    pub(crate) fn unknown(name: &str) -> Self {
+        Self::invalid(&format_args!("the engine has no {name:?}"))
+    }
+
+    /// The node cannot continue.
+    pub(crate) fn fatal(code: &str, message: &dyn Display) -> Self {
+        Self::new(code, message, UNKNOWN)
+    }
+}
+
+impl From<Error> for Value {
+    fn from(error: Error) -> Self {
+        error.0
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match &failure {
+            Failure::Encode(reason) => Self::of(reason, &failure, NOT_EXECUTED),
+            Failure::Refused(reason) => Self::of(reason, &failure, NOT_EXECUTED),
+            Failure::NotExecuted(reason) => Self::of(reason, &failure, NOT_EXECUTED),
+            Failure::Store(_) => Self::new("StoreFailed", &failure, NOT_EXECUTED),
+            Failure::Unknown(reason) => Self::of(reason, &failure, UNKNOWN),
+            Failure::Value(reason) => Self::of(reason, &failure, EXECUTED),
+            Failure::Partial { .. } => Self::new("Partial", &failure, UNKNOWN),
+            _ => Self::new("Failed", &failure, UNKNOWN),
+        }
+    }
+}
+
+impl From<EncodeError> for Error {
+    fn from(error: EncodeError) -> Self {
+        Failure::Encode(error).into()
+    }
+}
+
+impl From<ValueError> for Error {
+    fn from(error: ValueError) -> Self {
+        Self::of(&error, &error, NOT_EXECUTED)
+    }
+}
+
+impl From<ViewError> for Error {
+    fn from(error: ViewError) -> Self {
+        match error {
+            ViewError::Value(error) => error.into(),
+            ViewError::WrongKind { .. } => Self::new("WrongKind", &error, NOT_EXECUTED),
+            _ => Self::invalid(&error),
+        }
+    }
+}
+
+impl From<RestoreError> for Error {
+    fn from(error: RestoreError) -> Self {
+        match error {
+            RestoreError::Config(error) => error.into(),
+            RestoreError::DataLost => Self::new("DataLost", &error, NOT_EXECUTED),
+            RestoreError::WrongNode { .. } => Self::new("WrongNode", &error, NOT_EXECUTED),
+            RestoreError::Version { .. } => Self::new("Version", &error, NOT_EXECUTED),
+            _ => Self::new("Damaged", &error, NOT_EXECUTED),
+        }
+    }
+}
+
+impl From<ConfigError> for Error {
+    fn from(error: ConfigError) -> Self {
+        Self::new("InvalidConfig", &error, NOT_EXECUTED)
+    }
+}
+
+impl From<ImportError> for Error {
+    fn from(error: ImportError) -> Self {
+        Self::of(&error, &error, NOT_EXECUTED)
+    }
+}
+
+impl From<NameTooLong> for Error {
+    fn from(error: NameTooLong) -> Self {
+        Self::invalid(&error)
+    }
+}

@@ -1,0 +1,81 @@
+//! What the engine answers at once.
+
+use hamok::{Envelope, Incarnation, Input, Output, Peer, RequestId, Ticks};
+
+use crate::calls::request_of;
+use crate::engine::Engine;
+use crate::error::Error;
+use crate::handles::Data;
+use crate::value::{Arguments, Value};
+use crate::{list, reads};
+
+impl Engine {
+    /// Answers a question at the time `now`.
+    ///
+    /// # Errors
+    /// If the question is invalid, or a collection has another kind or other types.
+    pub fn answer(&mut self, now: u64, mut from: Arguments) -> Result<Value, Error> {
+        self.host.get().now = now;
+        match from.text()?.as_str() {
+            "read" => return reads::read(&self.host.get().node, &mut from),
+            "status" => return Ok(reads::status(&self.host.get().node.status())),
+            "fence" => return Ok(self.application.fence(from.number()?).into()),
+            "nextToken" => return self.remote_calls.next_token(&mut from),
+            "step" => return self.step_node(&mut from),
+            "slept" => self.host.get().node.suspend_locks(),
+            "contacts" => {
+                self.host.get().node.set_contacts(&from.each(Arguments::node)?, from.flag())
+            }
+            "replaceable" => self.host.get().node.set_replaceable(from.each(replaceable)?),
+            other => return Err(Error::unknown(other)),
+        }
+        Ok(Value::Nothing)
+    }
+
+    /// Passes inputs to the node, without its clock and application layer. This lets tests compare the
+    /// shipped module with the native library.
+    fn step_node(&mut self, from: &mut Arguments) -> Result<Value, Error> {
+        let (mut inputs, mut outputs) = (Vec::new(), Vec::new());
+        while !from.is_empty() {
+            let mut from = from.list()?;
+            inputs.push(match from.text()?.as_str() {
+                "tick" => Input::Tick(from.ticks()?),
+                "resumed" => Input::Resumed,
+                "peerEnded" => Input::PeerEnded(from.node()?),
+                "receive" => Input::Receive(
+                    Envelope::decode(&from.bytes()?).map_err(|error| Error::invalid(&error))?,
+                ),
+                "persisted" => Input::Persisted(self.confirm(from.number()?)?),
+                "persistFailed" => Input::PersistFailed(self.confirm(from.number()?)?),
+                "request" => {
+                    Input::Request(RequestId::new(from.number()?), request_of(from.value())?)
+                }
+                other => return Err(Error::unknown(other)),
+            });
+        }
+        self.host.get().node.step_all(inputs, &mut outputs);
+        for output in &outputs {
+            if let Output::Persist(write) = output {
+                self.writes.get_or_insert_default().push_back(write.id());
+            }
+        }
+        Ok(describe_outputs(&outputs))
+    }
+}
+
+/// Returns the bytes of each message and write, and the text of each other output.
+#[must_use]
+pub fn describe_outputs(outputs: &[Output]) -> Value {
+    let describe = |output: &Output| match output {
+        Output::Send(envelope) => Data(envelope.encode()).into(),
+        Output::Persist(write) => list![Data(write.encode()), write.starts_file()],
+        Output::Reply(reply) => reply.to_string().into(),
+        Output::Event(event) => event.to_string().into(),
+        Output::Remote(call) => call.to_string().into(),
+    };
+    Value::List(outputs.iter().map(describe).collect())
+}
+
+fn replaceable(from: &mut Arguments) -> Result<(Peer, Ticks), Error> {
+    Ok((Peer { id: from.node()?, incarnation: Incarnation::new(from.number()?) }, from.ticks()?))
+}

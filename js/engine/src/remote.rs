@@ -1,0 +1,140 @@
+//! Calls on external stores. `js/src/remote-store.ts` performs them.
+//!
+//! The store keeps the row of a map as text, its *token*: `group.term.last.outcome`.
+
+use std::collections::BTreeMap;
+
+use hamok::{
+    Bytes, GroupId, Index, Input, RemoteAction, RemoteAnswer, RemoteCall, RemoteCallId,
+    RemoteFence, RemoteOperation, RemoteOutcome, RemoteQuery, RemoteResult, RemoteRow,
+    RemoteVerdict, StoreError, Term,
+};
+
+use crate::error::Error;
+use crate::list;
+use crate::value::{Arguments, Value};
+
+/// The calls that TypeScript performs, with their deadlines. Reads have no fence.
+#[derive(Debug, Default)]
+pub(crate) struct RemoteCalls(BTreeMap<u64, (Option<RemoteFence>, u64)>);
+
+/// The microseconds after which a call counts as unanswered, so that the node repeats it.
+const TIMEOUT: u64 = 10_000_000;
+
+impl RemoteCalls {
+    /// Returns the output for a call.
+    pub(crate) fn begin(&mut self, call: &RemoteCall, now: u64) -> Value {
+        let (fence, action) = match call.action() {
+            RemoteAction::Execute { fence, operation } => (Some(*fence), describe(operation)),
+            RemoteAction::Read(RemoteQuery::Get(keys)) => (None, list!["get", Value::list(keys)]),
+            RemoteAction::Read(RemoteQuery::Len) => (None, list!["size"]),
+            _ => (None, list!["unsupported"]),
+        };
+        self.0.insert(call.id().get(), (fence, now + TIMEOUT));
+        list!["remote", call.id().get(), call.map(), action]
+    }
+
+    /// Takes the id of an operation, the stored token, and the answer if that is known already.
+    ///
+    /// Returns the token to store, `true` if the answer is needed for that, or `undefined` if the store
+    /// must not be changed.
+    pub(crate) fn next_token(&self, from: &mut Arguments) -> Result<Value, Error> {
+        let Some((Some(fence), _)) = self.0.get(&from.number()?) else { return Ok(Value::Nothing) };
+        let outcome = match fence.judge(from.optional(row)?.as_ref()) {
+            RemoteVerdict::Execute if from.is_empty() => return Ok(true.into()),
+            RemoteVerdict::Execute => outcome(from)?,
+            RemoteVerdict::Repeat(outcome) => outcome,
+            RemoteVerdict::Refuse(_) => return Ok(Value::Nothing),
+        };
+        let RemoteRow { group, term, last, outcome } = fence.row(outcome);
+        let hex: String = outcome.encode().iter().map(|byte| format!("{byte:02x}")).collect();
+        Ok(format!("{}.{}.{}.{hex}", group.get(), term.get(), last.get()).into())
+    }
+
+    /// Takes the id of a call and whether the store has responded. Then follow the token that it
+    /// contains now, and the answer of a read.
+    pub(crate) fn end(&mut self, from: &mut Arguments) -> Result<Option<Input>, Error> {
+        let id = from.number()?;
+        let Some((fence, _)) = self.0.remove(&id) else { return Ok(None) };
+        let result = if from.flag() { result(fence, from).ok() } else { None };
+        Ok(Some(Input::Remote(RemoteCallId::new(id), result.unwrap_or(RemoteResult::Unanswered))))
+    }
+
+    /// Ends the calls whose deadline has passed.
+    pub(crate) fn expire(&mut self, now: u64, inputs: &mut Vec<Input>) {
+        self.0.retain(|id, (_, deadline)| {
+            if *deadline <= now {
+                inputs.push(Input::Remote(RemoteCallId::new(*id), RemoteResult::Unanswered));
+            }
+            *deadline > now
+        });
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<u64> {
+        self.0.values().map(|(_, deadline)| *deadline).min()
+    }
+}
+
+fn result(fence: Option<RemoteFence>, from: &mut Arguments) -> Result<RemoteResult, Error> {
+    let row = from.optional(row)?;
+    Ok(match fence.map(|fence| fence.judge(row.as_ref())) {
+        None => {
+            RemoteResult::Read { row: row.map(|it| (it.group, it.last)), outcome: outcome(from)? }
+        }
+        Some(RemoteVerdict::Repeat(outcome)) => RemoteResult::Completed(outcome),
+        Some(RemoteVerdict::Refuse(reason)) => RemoteResult::Refused(reason),
+        Some(RemoteVerdict::Execute) => RemoteResult::Unanswered,
+    })
+}
+
+fn describe(operation: &RemoteOperation) -> Value {
+    let keys = |entries: &[(Bytes, Bytes)]| Value::list(entries.iter().map(|(key, _)| key));
+    let values = |entries: &[(Bytes, Bytes)]| Value::list(entries.iter().map(|(_, value)| value));
+    match operation {
+        RemoteOperation::Set(entries) => list!["set", keys(entries), values(entries)],
+        RemoteOperation::Insert(entries) => list!["insert", keys(entries), values(entries)],
+        RemoteOperation::UpdateIf { key, value, expected } => {
+            list!["updateIf", list![key], list![value, expected]]
+        }
+        RemoteOperation::Remove(keys) => list!["remove", Value::list(keys)],
+        RemoteOperation::RemoveIf { key, expected } => {
+            list!["removeIf", list![key], list![expected]]
+        }
+        RemoteOperation::Delete(keys) => list!["delete", Value::list(keys)],
+        RemoteOperation::Clear => list!["clear"],
+        RemoteOperation::Adopt => list!["adopt"],
+        _ => list!["unsupported"],
+    }
+}
+
+fn outcome(from: &mut Arguments) -> Result<RemoteOutcome, Error> {
+    let mut from = from.list()?;
+    Ok(RemoteOutcome::Done(match from.text()?.as_str() {
+        "values" => RemoteAnswer::Values(
+            from.each(|from| Ok(from.optional(Arguments::bytes)?.map(Bytes::from)))?,
+        ),
+        "flags" => RemoteAnswer::Flags(from.each(|from| Ok(from.flag()))?),
+        "count" => RemoteAnswer::Count(from.number()?),
+        "nothing" => RemoteAnswer::Nothing,
+        _ => return Ok(RemoteOutcome::Failed(StoreError::new(&from.text()?))),
+    }))
+}
+
+fn row(from: &mut Arguments) -> Result<RemoteRow, Error> {
+    parse(&from.text()?).ok_or_else(|| Error::expected("the token that `commit` has stored"))
+}
+
+fn parse(token: &str) -> Option<RemoteRow> {
+    let mut parts = token.split('.');
+    let mut number = || parts.next()?.parse::<u64>().ok();
+    let (group, term, last) = (number()?, number()?, number()?);
+    let hex = parts.next()?;
+    let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
+    let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+    Some(RemoteRow {
+        group: GroupId::new(group),
+        term: Term::try_from(term).ok()?,
+        last: Index::try_from(last).ok()?,
+        outcome: RemoteOutcome::decode(&bytes)?,
+    })
+}
