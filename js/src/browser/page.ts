@@ -1,7 +1,16 @@
 import type { HamokConfig } from '../config.js';
 import { HamokError } from '../error.js';
 import { Hamok } from '../hamok.js';
-import { backoff, closeSocket, PAGE, PROTOCOL, REFUSED, sendUnlessSlow, warn } from './protocol.js';
+import {
+  backoff,
+  closeSocket,
+  isPage,
+  PAGE,
+  PROTOCOL,
+  REFUSED,
+  sendUnlessSlow,
+  warn,
+} from './protocol.js';
 import type { PageReport, RelayGreeting, WebSocketLike } from './protocol.js';
 
 /** The settings of a page. */
@@ -51,11 +60,14 @@ class PageNode extends Hamok {
   #isAdmitted = false;
   #mayRejoin = true;
   #lastProblem = '';
+  #ungreeted: string[] = [];
 
   constructor(open: () => WebSocketLike, config: PageConfig) {
     super({ ...config, onlyFollower: config.onlyFollower ?? true, metadata: PAGE });
     [this.#open, this.#onProblem] = [open, config.onProblem ?? warn];
-    this.on('message', (message) => this.#isAdmitted && sendUnlessSlow(this.#socket!, message));
+    this.on('message', (message, to) => this.#send(message, to));
+    this.on('leader-changed', () => this.#updateUngreeted());
+    this.on('members-changed', () => this.#updateUngreeted());
     const announceEnd = () => this.#report(true);
     globalThis.addEventListener?.('pagehide', announceEnd);
     this.on('close', () => {
@@ -83,6 +95,18 @@ class PageNode extends Hamok {
   override leave(): Promise<void> {
     this.#mayRejoin = false;
     return super.leave();
+  }
+
+  #send(message: Uint8Array, to: string): void {
+    if (!this.#isAdmitted || (this.#ungreeted.includes(to) && isHello(message))) return;
+    sendUnlessSlow(this.#socket!, message);
+  }
+
+  /** A node without a leader greets all members. Among pages, that only overloads the relay. */
+  #updateUngreeted(): void {
+    const { leaderId, members } = this.status;
+    const learners = leaderId ? [] : members.filter((member) => isPage(member) && !member.voter);
+    this.#ungreeted = learners.map((member) => member.peerId);
   }
 
   #connect(): void {
@@ -150,4 +174,10 @@ class PageNode extends Hamok {
     [this.#socket, this.#timer, this.#isAdmitted] = [undefined, undefined, false];
     if (socket) closeSocket(socket);
   }
+}
+
+/** Reads the code of the message, which follows the header. See `src/wire/encoding.rs`. */
+function isHello(envelope: Uint8Array): boolean {
+  const [hasGroup, hasRun] = [envelope[5]! & 1, envelope[5]! & 2];
+  return envelope[38 + (hasGroup ? 8 : 0) + (hasRun ? 16 : 0)] === 0;
 }

@@ -43,7 +43,7 @@ export class Endpoint {
     else this.connect(to)?.send(message);
   }
 
-  /** Keeps a connection to a node for another minute, if its address is known. */
+  /** Keeps a connection to a node for a while, if its address is known. */
   connect(id: string): Link | undefined {
     const link = this.#links.get(id);
     if (link) return link.keep();

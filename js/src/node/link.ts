@@ -3,7 +3,7 @@ import type { Connection } from './connection.js';
 
 /** The seconds without a reply after which a connection is first replaced. */
 const PATIENCE = 5;
-/** The seconds after which an unused link ends. */
+/** The seconds after which an unused connection is closed. */
 const MAX_IDLE = 60;
 
 /** Keeps a connection to one node, and sends messages on it. */
@@ -65,7 +65,7 @@ export class Link {
       this.#unanswered = undefined;
       this.#open();
     }
-    return ++this.#idle <= MAX_IDLE;
+    return ++this.#idle <= (this.#connection ? MAX_IDLE : 2 * PATIENCE);
   }
 
   close(): void {
