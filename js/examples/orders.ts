@@ -1,4 +1,4 @@
-// The collections of `tokio/examples/with_typescript.rs`, and its orders. Servers and pages use them.
+// The collections of `tokio/examples/with_typescript.rs` and its orders, for servers and pages.
 
 import { cbor, type Hamok } from 'hamok';
 

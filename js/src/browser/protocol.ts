@@ -1,9 +1,9 @@
 // What pages and servers share.
 //
 // On the WebSocket between a page and its relay, each binary message is an envelope or a bundle.
-// Text messages are JSON: the relay sends a greeting each second, and the page replies with a report.
+// Text messages are JSON: a greeting of the relay each second, and a report of the page in reply.
 
-/** The parts of a WebSocket that hamok uses. Those of browsers and of the package `ws` have them. */
+/** The parts of a WebSocket that hamok uses. Browsers and the package `ws` provide them. */
 export interface WebSocketLike {
   /** hamok sets it to `arraybuffer`. */
   binaryType: string;

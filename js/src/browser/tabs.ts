@@ -27,7 +27,7 @@ const INTERVAL = 1000;
  * `hamok <name>`, even when the last tab is closed. At most 62 tabs can be members.
  *
  * @param name Tabs with the same name form a group.
- * @throws A `HamokError` with the code `Unsupported` without Web Locks, which need HTTPS or localhost.
+ * @throws `HamokError` `Unsupported` without Web Locks, which need HTTPS or localhost.
  * @example
  * const hamok = joinTabs('shop');
  * await hamok.waitUntilReady();
@@ -71,7 +71,7 @@ function connect(node: Hamok, group: string): void {
   });
 }
 
-/** Runs the voter whenever this tab has the lock. Hidden tabs have slow timers, so they yield it. */
+/** Runs the voter whenever this tab has the lock. Hidden tabs yield it: their timers are slow. */
 async function takeTurns(group: string, config: TabsConfig, closed: AbortSignal): Promise<void> {
   const channel = new BroadcastChannel(JSON.stringify([group]));
   const isHidden = () => globalThis.document?.hidden === true;

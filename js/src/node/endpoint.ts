@@ -110,7 +110,7 @@ export class Endpoint {
   }
 
   /**
-   * Returns another process that runs in the seat of a visitor, as `tokio/src/network/gate.rs` does.
+   * Returns another process in the seat of a visitor. See `tokio/src/network/gate.rs`.
    *
    * The core takes any later run of a member for a restart, and ends the earlier one and its locks.
    * So the messages of a new process only reach it if the former process no longer replies.

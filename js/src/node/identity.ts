@@ -1,4 +1,4 @@
-// What follows from a survey. These are the rules of `tokio/src/identity/`, which has their reasons.
+// What follows from a survey. `tokio/src/identity/` has the same rules, and their reasons.
 // Servers in both languages found a group together, so both must apply the same ones.
 
 import { HamokError } from '../index.js';

@@ -71,6 +71,32 @@ class Ledger {
   }
 }
 
+async function assertNothingLost(ledger: Ledger, parties: Victim[]): Promise<void> {
+  for (const party of parties) {
+    for (const [name, level] of ledger.players)
+      assert.equal(await insist(party, `get ${name}`), level);
+  }
+  const popped: string[] = [];
+  // Each pop that fails may have taken a letter.
+  let failures = 0;
+  for (let turn = 0, letter = ''; letter !== '-'; turn++) {
+    letter = await parties[turn % 3]!.ask('pop');
+    if (letter.startsWith('error')) failures++;
+    else popped.push(letter);
+  }
+  assert.equal(new Set(popped).size, popped.length, 'a letter is there twice');
+  const lost = ledger.letters.filter((letter) => !popped.includes(letter));
+  assert.ok(lost.length <= failures, `lost: ${lost}`);
+  for (const { name } of parties) {
+    const own = (letters: string[]) =>
+      letters.filter((it) => it.startsWith(name) && !lost.includes(it));
+    assert.deepEqual(
+      own(popped).filter((it) => ledger.letters.includes(it)),
+      own(ledger.letters),
+    );
+  }
+}
+
 const NAME = 'Rust, Node.js and a page share a map, a queue and a lock while each is killed';
 scenario(NAME, ['with_typescript', 'chromium'], async (world) => {
   const { rust, node, relay, page, reload } = await startGroup(world);
@@ -109,28 +135,6 @@ scenario(NAME, ['with_typescript', 'chromium'], async (world) => {
   await Promise.all(stops.map((stop) => stop()));
   await reload();
 
-  for (const party of parties) {
-    for (const [name, level] of ledger.players)
-      assert.equal(await insist(party, `get ${name}`), level);
-  }
-  const popped: string[] = [];
-  // Each pop that fails may have taken a letter.
-  let failures = 0;
-  for (let turn = 0, letter = ''; letter !== '-'; turn++) {
-    letter = await parties[turn % 3]!.ask('pop');
-    if (letter.startsWith('error')) failures++;
-    else popped.push(letter);
-  }
-  assert.equal(new Set(popped).size, popped.length, 'a letter is there twice');
-  const lost = ledger.letters.filter((letter) => !popped.includes(letter));
-  assert.ok(lost.length <= failures, `lost: ${lost}`);
-  for (const { name } of parties) {
-    const own = (letters: string[]) =>
-      letters.filter((it) => it.startsWith(name) && !lost.includes(it));
-    assert.deepEqual(
-      own(popped).filter((it) => ledger.letters.includes(it)),
-      own(ledger.letters),
-    );
-  }
+  await assertNothingLost(ledger, parties);
   await until('the former pages are removed', async () => (await rust.ask('members')) === '4');
 });

@@ -18,7 +18,8 @@ async function certificates(world: World, host = '127.0.0.1', authority?: string
     copyFileSync(join(authority!, name), join(cwd, name));
   }
   await openssl(
-    '-subj /CN=server -keyout key.pem -out certificate.pem -CA authority.pem -CAkey authority.key ' +
+    '-subj /CN=server -keyout key.pem -out certificate.pem ' +
+      '-CA authority.pem -CAkey authority.key ' +
       `-addext basicConstraints=CA:FALSE -addext subjectAltName=IP:${host}`,
   );
   const read = (name: string) => readFileSync(join(cwd, `${name}.pem`));

@@ -20,7 +20,7 @@ export const PACKAGE = fileURLToPath(new URL('../..', import.meta.url));
 /** Only a failing test waits this long. */
 export const PATIENCE = 120_000;
 
-/** Defines a test that needs these programs. If it fails, it shows the last lines that they logged. */
+/** Defines a test that needs these programs. If it fails, it shows their last log lines. */
 export function scenario(name: string, programs: string[], run: (world: World) => Promise<void>) {
   void test(name, { ...needs(...programs), timeout: 3 * PATIENCE }, async (context) => {
     programs.forEach(program);
