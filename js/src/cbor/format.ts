@@ -1,0 +1,185 @@
+// CBOR (RFC 8949), in the form that the codec `Cbor` of the Rust library writes.
+
+import { ByteWriter, textOf, utf8 } from '../bytes.js';
+
+/** The major types of §3.1. */
+export const UNSIGNED = 0;
+export const NEGATIVE = 1;
+export const BYTES = 2;
+export const TEXT = 3;
+export const ARRAY = 4;
+export const MAP = 5;
+export const TAG = 6;
+
+/** The first bytes of §3.3. */
+export const FALSE = 0xf4;
+export const TRUE = 0xf5;
+export const NULL = 0xf6;
+export const UNDEFINED = 0xf7;
+export const FLOAT32 = 0xfa;
+export const FLOAT64 = 0xfb;
+const BREAK = 0xff;
+const INDEFINITE = 31;
+
+/** Well below the depth at which Rust stops reading. */
+export const MAX_DEPTH = 100;
+
+export class Writer extends ByteWriter {
+  /** Writes the type of an item, and its length or value in the shortest form. */
+  head(major: number, argument: number | bigint): void {
+    if (argument < 24) return this.byte((major << 5) | Number(argument));
+    const size = argument < 0x100 ? 1 : argument < 0x1_0000 ? 2 : argument < 2 ** 32 ? 4 : 8;
+    this.byte((major << 5) | (24 + Math.log2(size)));
+    const at = this.reserve(size);
+    if (size === 1) this.view.setUint8(at, Number(argument));
+    else if (size === 2) this.view.setUint16(at, Number(argument));
+    else if (size === 4) this.view.setUint32(at, Number(argument));
+    else this.view.setBigUint64(at, BigInt(argument));
+  }
+
+  integer(value: number | bigint): void {
+    if (value >= 0) this.head(UNSIGNED, value);
+    else this.head(NEGATIVE, typeof value === 'number' ? -1 - value : -1n - value);
+  }
+
+  float(value: number, bits: 32 | 64): void {
+    this.byte(bits === 32 ? FLOAT32 : FLOAT64);
+    const at = this.reserve(bits / 8);
+    // JavaScript may write any of the many forms of NaN.
+    if (Number.isNaN(value)) {
+      this.bytes.fill(0, at, this.length);
+      this.view.setUint16(at, bits === 32 ? 0x7fc0 : 0x7ff8);
+    } else if (bits === 32) this.view.setFloat32(at, value);
+    else this.view.setFloat64(at, value);
+  }
+
+  text(text: string): void {
+    const bytes = utf8(text);
+    // UTF-8 would replace it, so that different keys became equal.
+    if (bytes && /\p{Surrogate}/u.test(text)) throw new TypeError('a string has a lone surrogate');
+    this.head(TEXT, (bytes ?? text).length);
+    if (bytes) this.append(bytes);
+    else this.ascii(text);
+  }
+
+  byteString(bytes: Uint8Array): void {
+    this.head(BYTES, bytes.length);
+    this.append(bytes);
+  }
+}
+
+/** The writer that is not in use. A getter of a value may encode another value. */
+let spare: Writer | undefined;
+
+export function encodeWith<T>(write: (to: Writer, value: T) => void, value: T): Uint8Array {
+  const writer = spare ?? new Writer();
+  spare = undefined;
+  write(writer, value);
+  const bytes = writer.bytes.slice(0, writer.length);
+  writer.clear();
+  spare = writer;
+  return bytes;
+}
+
+export function decodeWith<T>(read: (from: Reader) => T, bytes: Uint8Array): T {
+  const reader = new Reader(bytes);
+  const value = read(reader);
+  if (reader.at < bytes.length) throw new TypeError('there are bytes after the value');
+  return value;
+}
+
+const KINDS = ['an integer', 'an integer', 'bytes', 'a string', 'an array', 'a map', 'a tag'];
+const scratch = new DataView(new ArrayBuffer(8));
+
+export class Reader {
+  readonly #bytes: Uint8Array;
+  at = 0;
+  #depth = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  peek(): number {
+    const byte = this.#bytes[this.at];
+    if (byte === undefined) throw new TypeError('the value is incomplete');
+    return byte;
+  }
+
+  /** Reads the next byte if it is this one. */
+  takes(byte: number): boolean {
+    return this.peek() === byte && ++this.at > 0;
+  }
+
+  mismatch(expected: string): TypeError {
+    const byte = this.peek();
+    const simple = byte <= TRUE ? 'a boolean' : byte <= UNDEFINED ? 'null' : 'a float';
+    return new TypeError(`expected ${expected}, but found ${KINDS[byte >> 5] ?? simple}`);
+  }
+
+  /** Returns a `bigint` only for what a `number` cannot contain. */
+  head(major: number): number | bigint {
+    if (this.peek() >> 5 !== major) throw this.mismatch(KINDS[major]!);
+    const info = this.#bytes[this.at++]! & 31;
+    if (info < 24) return info;
+    if (info > 27) throw new TypeError('the value is malformed');
+    const view = this.#fixed(1 << (info - 24));
+    if (info < 27) return view.getUint32(0) >>> (32 - (8 << (info - 24)));
+    return narrowed(view.getBigUint64(0));
+  }
+
+  integer(): number | bigint {
+    if (this.peek() >> 5 !== NEGATIVE) return this.head(UNSIGNED);
+    return narrowed(-1n - BigInt(this.head(NEGATIVE)));
+  }
+
+  /** Also accepts an integer, since a value without a declared type may be one. */
+  float(): number {
+    if (this.takes(FLOAT64)) return this.#fixed(8).getFloat64(0);
+    if (this.takes(FLOAT32)) return this.#fixed(4).getFloat32(0);
+    if (this.peek() >> 5 > NEGATIVE) throw this.mismatch('a number');
+    return Number(this.integer());
+  }
+
+  text(): string {
+    const start = this.#skip(Number(this.head(TEXT)));
+    return textOf(this.#bytes, start, this.at);
+  }
+
+  byteString(): Uint8Array {
+    const start = this.#skip(Number(this.head(BYTES)));
+    return new Uint8Array(this.#bytes.subarray(start, this.at));
+  }
+
+  /** Calls `read` for each item of an array, or for each pair of a map. */
+  each(major: number, read: () => void): void {
+    if (++this.#depth > 4 * MAX_DEPTH) throw new TypeError('the value is nested too deeply');
+    if (this.takes((major << 5) | INDEFINITE)) while (!this.takes(BREAK)) read();
+    else for (let left = Number(this.head(major)); left > 0; left--) read();
+    this.#depth--;
+  }
+
+  #fixed(count: number): DataView {
+    const start = this.#skip(count);
+    for (let i = 0; i < count; i++) scratch.setUint8(i, this.#bytes[start + i]!);
+    return scratch;
+  }
+
+  #skip(count: number): number {
+    if (count > this.#bytes.length - this.at) throw new TypeError('the value is incomplete');
+    return (this.at += count) - count;
+  }
+}
+
+function narrowed(value: bigint): number | bigint {
+  return Number.isSafeInteger(Number(value)) ? Number(value) : value;
+}
+
+/** Sets a property, also one with the name `__proto__`. */
+export function define(object: Record<string, unknown>, name: string, value: unknown): void {
+  if (name !== '__proto__') object[name] = value;
+  else {
+    const allowed = { enumerable: true, writable: true, configurable: true };
+    Object.defineProperty(object, name, { value, ...allowed });
+  }
+}

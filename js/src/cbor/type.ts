@@ -1,0 +1,26 @@
+import type { HamokCodec } from '../codec.js';
+import { type Reader, type Writer, decodeWith, encodeWith } from './format.js';
+
+/** A type of Rust, as a codec. Its bytes equal those of the codec `Cbor` for that type. */
+export interface Type<T> extends HamokCodec<T> {
+  /** @internal */
+  write(to: Writer, value: unknown): void;
+  /** @internal */
+  read(from: Reader): T;
+  /** @internal Compares as `Ord` does in Rust. Only types that may be keys of a map have it. */
+  compare?: ((a: never, b: never) => number) | undefined;
+}
+
+export function type<T>(
+  write: (to: Writer, value: unknown) => void,
+  read: (from: Reader) => T,
+  compare?: (a: T, b: T) => number,
+): Type<T> {
+  return {
+    write,
+    read,
+    compare,
+    encode: (value) => encodeWith(write, value),
+    decode: (bytes) => decodeWith(read, bytes),
+  };
+}

@@ -1,0 +1,68 @@
+import { compareBytes, isBytes } from './bytes.js';
+import { any } from './cbor/any.js';
+import { HamokError, messageOf, show } from './error.js';
+
+/**
+ * Converts keys or values to bytes and back. The group compares them by their bytes, so equal values
+ * must have the same encoding on all nodes. The types in {@link cbor} are codecs.
+ */
+export interface HamokCodec<T> {
+  encode(value: T): Uint8Array;
+  decode(bytes: Uint8Array): T;
+}
+
+/** Returns whether two values count as equal. */
+export type Equality<T> = (a: T, b: T) => boolean;
+
+/** A codec of the application, whose errors become {@link HamokError}s. */
+export class Coder<T> {
+  readonly #codec: HamokCodec<T>;
+  readonly #subject: string;
+
+  /** `subject` is for messages: `a key of "scores"`. */
+  constructor(codec: HamokCodec<T> | undefined, subject: string) {
+    this.#codec = codec ?? (any as HamokCodec<T>);
+    this.#subject = subject;
+  }
+
+  readonly encode = (value: T): Uint8Array => {
+    try {
+      const bytes: unknown = this.#codec.encode(value);
+      if (!isBytes(bytes)) throw new TypeError(`the codec has returned ${show(bytes)}`);
+      // A codec of the application may use its buffer again.
+      return this.#codec === any ? bytes : new Uint8Array(bytes);
+    } catch (cause) {
+      const message = `cannot encode ${this.#subject}: ${messageOf(cause)}`;
+      throw new HamokError('Unencodable', message, 'not-executed', { cause });
+    }
+  };
+
+  readonly decode = (bytes: unknown): T => {
+    try {
+      return this.#codec.decode(bytes as Uint8Array);
+    } catch (cause) {
+      const message = `cannot decode ${this.#subject}: ${messageOf(cause)}`;
+      throw new HamokError('Undecodable', message, 'not-executed', { cause, result: bytes });
+    }
+  };
+
+  readonly decodeOptional = (bytes: unknown): T | undefined =>
+    bytes === undefined ? undefined : this.decode(bytes);
+
+  /**
+   * Returns the bytes to compare with. Those are the stored ones if they have this value in another
+   * form, for example from a program with another order of fields.
+   */
+  expected(value: T, stored: unknown): Uint8Array {
+    const bytes = this.encode(value);
+    if (!isBytes(stored) || compareBytes(stored, bytes) === 0) return bytes;
+    try {
+      return compareBytes(this.encode(this.decode(stored)), bytes) === 0 ? stored : bytes;
+    } catch {
+      return bytes;
+    }
+  }
+
+  /** Compares by the encoding. */
+  readonly equals: Equality<T> = (a, b) => compareBytes(this.encode(a), this.encode(b)) === 0;
+}

@@ -1,0 +1,243 @@
+import type { Driver, Receiver } from '../engine/driver.js';
+import { errorOf } from '../engine/instance.js';
+import type { Value } from '../engine/values.js';
+import { HamokError, invalid } from '../error.js';
+import { EventEmitter, type EventMap } from '../events.js';
+import { run } from '../run.js';
+import { Call, Condition } from '../transaction.js';
+
+/** The options of all collections. */
+export interface CollectionConfig {
+  /** The time after which a call fails. By default that of the {@link Hamok}. */
+  requestTimeoutInMs?: number | undefined;
+}
+
+/** The limits of calls with many keys or values. */
+export interface BulkConfig {
+  /**
+   * The most keys in one message. A call with more is executed in parts, and is not atomic. The
+   * default, 0, sets no limit.
+   */
+  maxOutboundMessageKeys?: number | undefined;
+  /** The same for values. */
+  maxOutboundMessageValues?: number | undefined;
+}
+
+/** The events of all collections. */
+export interface CollectionEvents {
+  /** This object was closed. */
+  close: [];
+  /** A change could not be decoded, so its event is missing, or a task in the background failed. */
+  error: [error: HamokError];
+}
+
+/** Passes on a result that needs no decoding. */
+export const same = <T>(result: T): T => result;
+export const nothing = (): void => {};
+
+/**
+ * What all collections have in common.
+ *
+ * A collection is identified by its id, and exists in the group from its first change. Methods that
+ * return a promise go through the group. All others read the state of this node, which may lag behind.
+ */
+export abstract class Collection<Events extends EventMap<Events>> extends EventEmitter<
+  Events & CollectionEvents
+> {
+  /** The name of the collection in the group. */
+  readonly id: string;
+  /** @internal */
+  protected readonly driver: Driver;
+  readonly #kind: string;
+  readonly #timeout: number | undefined;
+  #isClosed = false;
+  #isWatched = false;
+  #ready = Promise.resolve();
+  /** The call that creates the initial contents, until one has succeeded. */
+  #create: Value[] | undefined;
+  #creating: Promise<void> | undefined;
+
+  /** @internal */
+  constructor(driver: Driver, kind: string, id: string, config: CollectionConfig) {
+    super();
+    if (typeof id !== 'string' || new TextEncoder().encode(id).length > 255) {
+      throw invalid(`the id of a ${kind}`, 'a string of at most 255 bytes', id);
+    }
+    if (driver.receivers.has(id)) {
+      const message = `this node already has a collection "${id}"; use that object, or close it`;
+      throw new HamokError('AlreadyExists', message);
+    }
+    this.id = id;
+    this.driver = driver;
+    this.#kind = kind;
+    this.#timeout = driver.timeout(config.requestTimeoutInMs);
+  }
+
+  /** Whether this object is closed. Its methods then fail. */
+  get closed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Resolves once the group has the collection with its initial contents, if it has any. */
+  get ready(): Promise<void> {
+    return this.#ready;
+  }
+
+  /** Emits `close` and removes all listeners. The group keeps the contents, and calls continue. */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.driver.receivers.delete(this.id);
+    this.report('close');
+    this.removeAllListeners();
+  }
+
+  /** Removes the collection and its contents from the group. Returns whether it existed. */
+  drop(): Promise<boolean> {
+    return this.run(() => this.call('drop', [...this.modifiers()], same<boolean>));
+  }
+
+  /** @internal Ends a constructor, once nothing can fail. */
+  protected register(initial?: Value[], remote?: Receiver['remote']): void {
+    const event = (name: string, args: Value[]) => this.#receive(name, args);
+    this.driver.receivers.set(this.id, {
+      event,
+      close: () => this.close(),
+      ...(remote && { remote }),
+    });
+    if (!initial) return;
+    this.#create = [this.#kind, this.id, 'create', ...initial];
+    this.#ready = this.#initialize(undefined, true);
+    this.#ready.catch((error: HamokError) => {
+      if (error.code !== 'Closed') this.report('error', error);
+    });
+  }
+
+  /** @internal Returns the arguments for the listeners of an event. */
+  protected abstract decodeEvent(name: string, args: Value[]): unknown[];
+
+  /** @internal The first arguments of each call. */
+  protected modifiers(): Value[] {
+    return [];
+  }
+
+  /** @internal */
+  protected call<R>(method: string, args: Value[], decode: (result: never) => R): Call<R> {
+    this.requireOpen();
+    return new Call([this.#kind, this.id, method, ...args], decode, this.#prepare);
+  }
+
+  /** @internal */
+  protected condition(method: string, ...args: Value[]): Condition {
+    return new Condition([this.#kind, this.id, method, ...args]);
+  }
+
+  /** @internal */
+  protected run<R>(make: () => Call<R>): Promise<R> {
+    return run(this.driver, this.#timeout, make);
+  }
+
+  /** @internal Executes one call for each `limit` items, and returns their results. */
+  protected async runParts<R>(
+    items: Value[][],
+    limit: number,
+    make: (part: Value[]) => Call<R>,
+  ): Promise<R[]> {
+    const results: R[] = [];
+    for (let done = 0; done === 0 || done < items.length; done += limit) {
+      try {
+        results.push(await this.run(() => make(items.slice(done, done + limit).flat())));
+      } catch (cause) {
+        if (done === 0) throw cause;
+        const message = `executed for the first ${done} items, then: ${(cause as Error).message}`;
+        throw new HamokError('Partial', message, 'unknown', { cause, result: results.flat() });
+      }
+    }
+    return results;
+  }
+
+  /** @internal */
+  protected local<T extends Value>(method: string, ...args: Value[]): T {
+    this.requireOpen();
+    return this.driver.ask('read', this.#kind, this.id, method, ...args) as T;
+  }
+
+  /** @internal */
+  protected requireOpen(): void {
+    if (this.#isClosed) throw new HamokError('Closed', `the collection "${this.id}" is closed`);
+  }
+
+  /** @internal */
+  protected report(name: string, ...args: unknown[]): void {
+    this.emit(name as never, ...(args as never));
+  }
+
+  /** @internal */
+  protected override listenersChanged(hasAny: boolean): void {
+    // Another object may have the id by now.
+    if (hasAny === this.#isWatched || (hasAny && this.#isClosed)) return;
+    this.#isWatched = hasAny;
+    if (hasAny || !this.#isClosed || !this.driver.receivers.has(this.id)) {
+      this.driver.command([hasAny ? 'watch' : 'unwatch', this.id]);
+    }
+  }
+
+  /** @internal */
+  protected wants(name: string): boolean {
+    return this.listenerCount(name as never) > 0;
+  }
+
+  #receive(name: string, args: Value[]): void {
+    if (name === 'error') return this.report(name, errorOf(args[0]));
+    if (!this.wants(name)) return;
+    try {
+      this.report(name, ...this.decodeEvent(name, args));
+    } catch (error) {
+      this.report('error', error);
+    }
+  }
+
+  // An earlier write would create the collection without the initial contents. So each call waits for
+  // them, with its own timeout.
+  readonly #prepare = (): Promise<void> | undefined => {
+    if (this.#creating || !this.#create) return this.#creating;
+    return (this.#creating = this.#initialize(this.#timeout, false).then(
+      () => void (this.#creating = undefined),
+      ({ code, message }: HamokError) => {
+        this.#creating = undefined;
+        throw new HamokError(code, `not executed, since the initial contents failed: ${message}`);
+      },
+    ));
+  };
+
+  async #initialize(timeout: number | undefined, outlastsStop: boolean): Promise<void> {
+    await this.driver.perform('call', [timeout, this.#create], outlastsStop);
+    this.#create = undefined;
+  }
+}
+
+/** Returns the most keys, and the most entries, in one call. */
+export function limitsOf(config: BulkConfig): { keys: number; values: number } {
+  const limit = (name: keyof BulkConfig) => {
+    const value = config[name] ?? 0;
+    if (value >= 0 && Math.floor(value) === value) return value || Infinity;
+    throw invalid(name, 'a whole number', value);
+  };
+  return { keys: limit('maxOutboundMessageKeys'), values: limit('maxOutboundMessageValues') };
+}
+
+/**
+ * Changes a value if `equals` accepts the current one. The group only compares bytes, so this reads
+ * them first, and starts again if they change in between.
+ */
+export async function changeIf(
+  read: () => Promise<Uint8Array | undefined>,
+  equals: (stored: Uint8Array) => boolean,
+  change: (stored: Uint8Array) => Promise<boolean>,
+): Promise<boolean> {
+  for (;;) {
+    const stored = await read();
+    if (stored === undefined || !equals(stored)) return false;
+    if (await change(stored)) return true;
+  }
+}

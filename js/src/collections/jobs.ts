@@ -1,0 +1,211 @@
+import { Coder, type HamokCodec } from '../codec.js';
+import type { Driver } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { HamokError, messageOf, requireInteger } from '../error.js';
+import { type Fence, fenceOf } from '../fence.js';
+import { Call, type Condition } from '../transaction.js';
+import { Collection, type CollectionConfig, same } from './collection.js';
+
+/** The options of {@link Hamok.createJobs}. */
+export interface HamokJobsConfig<T> extends CollectionConfig {
+  /** The name of the job queue in the group. */
+  jobsId: string;
+  /** By default {@link cbor.any}. */
+  codec?: HamokCodec<T> | undefined;
+}
+
+/** The options of one job. */
+export interface JobOptions {
+  /** No worker gets it before this time. */
+  delayInMs?: number | undefined;
+  /** From 0, the default, to 255. Higher ones come first. */
+  priority?: number | undefined;
+  /** After this number of failed attempts, the job remains as `failed`. Default 5. */
+  maxAttempts?: number | undefined;
+  /** Jobs with the same key run one after the other. */
+  orderingKey?: string | undefined;
+}
+
+/** The options of {@link HamokJobs.work}. */
+export interface WorkOptions {
+  /** How many jobs run at a time. Default 1. */
+  concurrency?: number | undefined;
+  /** Lets the workers finish their jobs and end. */
+  signal?: AbortSignal | undefined;
+}
+
+/** One attempt at a job. */
+export interface Job<T> {
+  id: string;
+  value: T;
+  /** 1 is the first one. */
+  attempt: number;
+  /** Protects a resource from earlier attempts that still run. */
+  fence: Fence;
+  /** Is aborted if another worker may have the job. The result of this attempt is then ignored. */
+  signal: AbortSignal;
+  /** Lets a [transaction]{@link Hamok.transaction} run only while this attempt has the job. */
+  condition: Condition;
+  /** Completes the job within a transaction. With `condition`, its changes take effect once. */
+  completion: Call<boolean>;
+}
+
+/** A job that is not completed. */
+export interface JobStatus<T> {
+  id: string;
+  value: T;
+  /** A `blocked` job waits for an earlier one with its `orderingKey`. */
+  state: 'ready' | 'delayed' | 'blocked' | 'running' | 'failed';
+  attempts: number;
+  /** Why the last attempt of a `failed` job has failed. */
+  failure: string | undefined;
+}
+
+/** The events of {@link HamokJobs}. All nodes emit them in the same order. */
+export interface HamokJobsEvents<T> {
+  pushed: [id: string, value: T];
+  completed: [id: string];
+  /** An attempt has failed, and there will be another one. */
+  returned: [id: string, failure: string];
+  /** The last attempt has failed. */
+  failed: [id: string, value: T, failure: string];
+}
+
+type Status = [string, Uint8Array, JobStatus<0>['state'], number, string | undefined];
+
+/** A queue whose jobs return if their worker fails. */
+export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
+  /** Changes for a [transaction]{@link Hamok.transaction}. */
+  readonly calls = {
+    push: (value: T, options: JobOptions = {}): Call<string> => {
+      const { delayInMs, priority = 0, maxAttempts, orderingKey } = options;
+      const args = [
+        this.#value.encode(value),
+        delayInMs && this.driver.ticks('delayInMs', delayInMs),
+        requireInteger('priority', priority, 0, 255),
+        maxAttempts === undefined
+          ? undefined
+          : requireInteger('maxAttempts', maxAttempts, 1, 2 ** 32 - 1),
+        orderingKey,
+      ];
+      return this.call('push', args, same<string>);
+    },
+  };
+  readonly #value: Coder<T>;
+  readonly #workers = new Set<number>();
+
+  /** @internal */
+  constructor(driver: Driver, config: HamokJobsConfig<T>) {
+    super(driver, 'jobs', config.jobsId, config);
+    this.#value = new Coder(config.codec, `a job of "${this.id}"`);
+    this.register();
+  }
+
+  /** Adds a job, and returns its id. */
+  push(value: T, options?: JobOptions): Promise<string> {
+    return this.run(() => this.calls.push(value, options));
+  }
+
+  /**
+   * Executes jobs until the signal is aborted, this object is closed or the node stops.
+   *
+   * A job is completed when `execute` returns. If that throws, the job is tried again, at first after
+   * a second and later less often. If the process ends, another worker gets the job. That also happens
+   * if `execute` blocks the thread for half of `lockTimeoutInMs`.
+   */
+  async work(execute: (job: Job<T>) => unknown, options: WorkOptions = {}): Promise<void> {
+    this.requireOpen();
+    const { concurrency = 1, signal } = options;
+    if (signal?.aborted) return;
+    const ids: number[] = [];
+    const length = requireInteger('concurrency', concurrency, 1, 1024);
+    const workers = Array.from({ length }, () => this.#work(execute, ids));
+    const stop = () => ids.forEach((id) => this.driver.command(['end', id]));
+    signal?.addEventListener('abort', stop);
+    try {
+      await Promise.all(workers);
+    } finally {
+      signal?.removeEventListener('abort', stop);
+      stop();
+    }
+  }
+
+  /** Returns a job, as this node knows it. */
+  get(id: string): JobStatus<T> | undefined {
+    const status = this.local<Status | undefined>('get', id);
+    return status && this.#status(status);
+  }
+
+  /** Returns the jobs that this node knows now. O(n). */
+  [Symbol.iterator](): IterableIterator<JobStatus<T>> {
+    return this.local<Status[]>('all').map(this.#status).values();
+  }
+
+  /** Removes a job that no worker has. Returns whether it did. */
+  remove(id: string): Promise<boolean> {
+    return this.run(() => this.call('remove', [id], same<boolean>));
+  }
+
+  /** Gives a `failed` job all of its attempts again. Returns whether it did. */
+  retryFailed(id: string): Promise<boolean> {
+    return this.run(() => this.call('retryFailed', [id], same<boolean>));
+  }
+
+  /** Also ends the workers, after their current jobs. */
+  override close(): void {
+    for (const id of this.#workers) this.driver.command(['end', id]);
+    super.close();
+  }
+
+  /** @internal */
+  protected decodeEvent(name: string, [id, ...rest]: Value[]): unknown[] {
+    const hasValue = name === 'pushed' || name === 'failed';
+    return hasValue ? [id, this.#value.decode(rest[0]), ...rest.slice(1)] : [id, ...rest];
+  }
+
+  readonly #status = ([id, value, state, attempts, failure]: Status): JobStatus<T> => {
+    return { id, value: this.#value.decode(value), state, attempts, failure };
+  };
+
+  #work(execute: (job: Job<T>) => unknown, ids: number[]): Promise<void> {
+    let running: AbortController | undefined;
+    const interrupt = () => {
+      running?.abort(new HamokError('JobLost', 'another worker may have the job'));
+      running = undefined;
+    };
+    const attempt = async (report: Value[]) => {
+      const own = (running = new AbortController());
+      let failure;
+      try {
+        await execute(this.#job(report, own.signal));
+      } catch (error) {
+        failure = messageOf(error);
+      }
+      if (running !== own) return;
+      running = undefined;
+      this.driver.command(['jobEnded', worker, failure]);
+    };
+    let worker = 0;
+    return new Promise<void>((resolve, reject) => {
+      worker = this.driver.begin('work', [this.id], {
+        progress: ([kind, ...report]) => void (kind === 'job' ? attempt(report) : interrupt()),
+        done: () => resolve(),
+        failed: (error) => (['Stopped', 'Closed'].includes(error.code) ? resolve() : reject(error)),
+      });
+      ids.push(worker);
+      this.#workers.add(worker);
+    }).finally(() => (interrupt(), this.#workers.delete(worker)));
+  }
+
+  #job([id, value, attempt, fence, receipt]: Value[], signal: AbortSignal): Job<T> {
+    return {
+      id: id as string,
+      value: this.#value.decode(value),
+      attempt: attempt as number,
+      fence: fenceOf(fence),
+      signal,
+      condition: this.condition('valid', receipt),
+      completion: new Call(['jobs', this.id, 'complete', receipt], same<boolean>),
+    };
+  }
+}

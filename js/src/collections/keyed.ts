@@ -1,0 +1,191 @@
+import { Coder, type Equality, type HamokCodec } from '../codec.js';
+import type { Driver } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import type { EventMap } from '../events.js';
+import type { Call } from '../transaction.js';
+import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
+import { changeIf, limitsOf, nothing, same } from './collection.js';
+
+/** The options of maps and remote maps. */
+export interface KeyedConfig<K, V> extends CollectionConfig, BulkConfig {
+  /** The name of the map in the group. */
+  mapId: string;
+  /** By default {@link cbor.any}. */
+  keyCodec?: HamokCodec<K> | undefined;
+  /** By default {@link cbor.any}. */
+  valueCodec?: HamokCodec<V> | undefined;
+  /**
+   * Compares the values in `updateIf` and `removeIf`, on the node that makes the call. It costs one
+   * more round trip than the default, which compares their encodings.
+   */
+  equalValues?: Equality<V> | undefined;
+}
+
+/** The events of maps and remote maps. All nodes emit them in the same order. */
+export interface KeyedEvents<K, V> {
+  insert: [key: K, value: V];
+  update: [key: K, oldValue: V, newValue: V];
+  remove: [key: K, value: V];
+  clear: [];
+}
+
+type Pair = [key: Uint8Array, value: Uint8Array];
+
+/** The changes that maps and remote maps have in common. `Options` are those of a write. */
+export abstract class Keyed<
+  K,
+  V,
+  Events extends EventMap<Events>,
+  Options,
+> extends Collection<Events> {
+  /** Compares two values as `updateIf` does. */
+  readonly equalValues: Equality<V>;
+  /** @internal */
+  protected readonly key: Coder<K>;
+  /** @internal */
+  protected readonly value: Coder<V>;
+  readonly #limits: { keys: number; values: number };
+
+  /** @internal */
+  constructor(driver: Driver, kind: string, config: KeyedConfig<K, V>) {
+    super(driver, kind, config.mapId, config);
+    this.key = new Coder(config.keyCodec, `a key of "${this.id}"`);
+    this.value = new Coder(config.valueCodec, `a value of "${this.id}"`);
+    this.equalValues = config.equalValues ?? this.value.equals;
+    this.#limits = limitsOf(config);
+  }
+
+  /** Sets the value of a key. Returns the previous one. */
+  set(key: K, value: V, options?: Options): Promise<V | undefined> {
+    return this.run(() => this.write('set', key, value, options));
+  }
+
+  /** Sets the values of several keys. Returns the previous entries. */
+  setAll(entries: Iterable<readonly [K, V]>, options?: Options): Promise<ReadonlyMap<K, V>> {
+    return this.#writeAll('setAll', entries, options);
+  }
+
+  /** Sets the value of a key that has none. Returns the existing value otherwise. */
+  insert(key: K, value: V, options?: Options): Promise<V | undefined> {
+    return this.run(() => this.write('insert', key, value, options));
+  }
+
+  /** Sets the values of the keys that have none. Returns the existing entries of the others. */
+  insertAll(entries: Iterable<readonly [K, V]>, options?: Options): Promise<ReadonlyMap<K, V>> {
+    return this.#writeAll('insertAll', entries, options);
+  }
+
+  /** Sets the value of a key if it equals `oldValue`. Returns whether it did. */
+  updateIf(key: K, value: V, oldValue: V, options?: Options): Promise<boolean> {
+    return this.#changeIf('updateIf', key, oldValue, () => [this.value.encode(value)], options);
+  }
+
+  /** Removes a key if its value equals `oldValue`. Returns whether it did. */
+  removeIf(key: K, oldValue: V): Promise<boolean> {
+    return this.#changeIf('removeIf', key, oldValue, () => []);
+  }
+
+  /** Removes a key. Returns whether it had a value. */
+  delete(key: K): Promise<boolean> {
+    return this.run(() => this.onKey('delete', key, same<boolean>));
+  }
+
+  /** The same as {@link delete}. {@link removeAll} returns the values. */
+  remove(key: K): Promise<boolean> {
+    return this.delete(key);
+  }
+
+  /** Removes keys. Returns those that had a value. */
+  async deleteAll(keys: Iterable<K>): Promise<ReadonlySet<K>> {
+    return new Set(await this.onKeys('deleteAll', keys, this.key.decode));
+  }
+
+  /** Removes keys. Returns their entries. */
+  async removeAll(keys: Iterable<K>): Promise<ReadonlyMap<K, V>> {
+    return new Map(await this.onKeys('removeAll', keys, this.entry));
+  }
+
+  /** Removes all entries. */
+  clear(): Promise<void> {
+    return this.run(() => this.call('clear', this.modifiers(), nothing));
+  }
+
+  /** @internal */
+  protected abstract override modifiers(options?: Options): Value[];
+
+  /** @internal Returns the value on this node, if that is known. */
+  protected abstract stored(key: Uint8Array): Value;
+
+  /** @internal */
+  protected readonly entry = ([key, value]: Pair): [K, V] => [
+    this.key.decode(key),
+    this.value.decode(value),
+  ];
+
+  /** @internal */
+  protected write(method: string, key: K, value: V, options?: Options): Call<V | undefined> {
+    const args = this.modifiers(options);
+    args.push(this.key.encode(key), this.value.encode(value));
+    return this.call(method, args, this.value.decodeOptional);
+  }
+
+  /** @internal */
+  protected onKey<R>(method: string, key: K, decode: (result: never) => R): Call<R> {
+    return this.call(method, [...this.modifiers(), this.key.encode(key)], decode);
+  }
+
+  /** @internal */
+  protected async onKeys<R>(
+    method: string,
+    keys: Iterable<K>,
+    decode: (item: never) => R,
+  ): Promise<R[]> {
+    const items = Array.from(keys, (key) => [this.key.encode(key)]);
+    return this.#onParts(method, items, this.#limits.keys, decode);
+  }
+
+  /** @internal */
+  protected encodeEntries(entries: Iterable<readonly [K, V]>): Pair[] {
+    return Array.from(entries, ([key, value]) => [this.key.encode(key), this.value.encode(value)]);
+  }
+
+  /** @internal */
+  protected decodeEvent(name: string, [key, ...values]: Value[]): unknown[] {
+    return name === 'clear' ? [] : [this.key.decode(key), ...values.map(this.value.decode)];
+  }
+
+  async #writeAll(method: string, entries: Iterable<readonly [K, V]>, options?: Options) {
+    const limit = Math.min(this.#limits.keys, this.#limits.values);
+    const items = this.encodeEntries(entries);
+    return new Map(await this.#onParts(method, items, limit, this.entry, options));
+  }
+
+  async #onParts<R>(
+    method: string,
+    items: Value[][],
+    limit: number,
+    decode: (item: never) => R,
+    options?: Options,
+  ): Promise<R[]> {
+    const decodeAll = (results: never[]) => results.map(decode);
+    const make = (part: Value[]) =>
+      this.call(method, [...this.modifiers(options), part], decodeAll);
+    return (await this.runParts(items, limit, make)).flat(1) as R[];
+  }
+
+  async #changeIf(method: string, key: K, old: V, value: () => Value[], options?: Options) {
+    const encoded = this.key.encode(key);
+    const args = [...this.modifiers(options), encoded, ...value()];
+    const change = (expected: Uint8Array) =>
+      this.run(() => this.call(method, [...args, expected], same<boolean>));
+    if (this.equalValues === this.value.equals) {
+      return change(this.value.expected(old, this.stored(encoded)));
+    }
+    const first = (found: Pair[]) => found[0]?.[1];
+    return changeIf(
+      () => this.run(() => this.call('readAll', [...this.modifiers(), [encoded]], first)),
+      (stored) => this.equalValues(this.value.decode(stored), old),
+      change,
+    );
+  }
+}

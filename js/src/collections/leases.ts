@@ -1,0 +1,71 @@
+import { Coder, type HamokCodec } from '../codec.js';
+import type { Driver } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { Collection, type CollectionConfig, same } from './collection.js';
+
+/** The options of {@link Hamok.createLeases}. */
+export interface HamokLeasesConfig<T> extends CollectionConfig {
+  /** The name of the collection in the group. */
+  leasesId: string;
+  /** By default {@link cbor.any}. */
+  codec?: HamokCodec<T> | undefined;
+}
+
+/** The events of {@link HamokLeases}. All nodes emit them in the same order. */
+export interface HamokLeasesEvents<T> {
+  opened: [lease: string, value: T];
+  ended: [lease: string, value: T];
+}
+
+/**
+ * Represents clients that are no members, such as players. A lease ends unless it is renewed, and the
+ * map entries that were written with it end, too.
+ */
+export class HamokLeases<T> extends Collection<HamokLeasesEvents<T>> {
+  readonly #value: Coder<T>;
+
+  /** @internal */
+  constructor(driver: Driver, config: HamokLeasesConfig<T>) {
+    super(driver, 'leases', config.leasesId, config);
+    this.#value = new Coder(config.codec, `a value of "${this.id}"`);
+    this.register();
+  }
+
+  /**
+   * Opens a lease and returns its id. It ends when it was not renewed for this time, and at least for
+   * two election timeouts. Renew it at least three times in that time.
+   */
+  open(value: T, timeInMs: number): Promise<string> {
+    const args = () => [this.#value.encode(value), this.driver.ticks('timeInMs', timeInMs)];
+    return this.run(() => this.call('open', args(), same<string>));
+  }
+
+  /** Renews a lease through any node, without a write. Returns whether it is open. */
+  renew(lease: string): Promise<boolean> {
+    return this.run(() => this.call('renew', [lease], same<boolean>));
+  }
+
+  /** Ends a lease. Returns whether it was open. */
+  end(lease: string): Promise<boolean> {
+    return this.run(() => this.call('end', [lease], same<boolean>));
+  }
+
+  /** Returns the value of a lease that is open on this node. */
+  get(lease: string): T | undefined {
+    return this.#value.decodeOptional(this.local('get', lease));
+  }
+
+  /** Returns the ids and values of the leases that are open on this node. O(n). */
+  [Symbol.iterator](): IterableIterator<[string, T]> {
+    const decode = ([lease, value]: [string, Value]): [string, T] => [
+      lease,
+      this.#value.decode(value),
+    ];
+    return this.local<[string, Value][]>('entries').map(decode).values();
+  }
+
+  /** @internal */
+  protected decodeEvent(_: string, [lease, value]: Value[]): unknown[] {
+    return [lease, this.#value.decode(value)];
+  }
+}

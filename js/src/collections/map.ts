@@ -1,0 +1,189 @@
+import type { Driver } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { HamokError, requireText } from '../error.js';
+import type { Call, Condition } from '../transaction.js';
+import { nothing, same } from './collection.js';
+import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
+
+/** The options of {@link Hamok.createMap}. */
+export interface HamokMapConfig<K, V> extends KeyedConfig<K, V> {
+  /**
+   * The initial entries, which apply only if the group does not have the map yet. They are copied, so
+   * later changes of either map do not reach the other. `ready` resolves once they can be read.
+   */
+  baseMap?: Iterable<readonly [K, V]> | undefined;
+}
+
+/** When a written entry ends. Use one of these. Without any, it lasts until it is removed. */
+export interface WriteOptions {
+  /** After this time, unless it is written or renewed again. */
+  expiresInMs?: number | undefined;
+  /** When this node closes, or has been silent for `lockTimeoutInMs`. */
+  owned?: boolean | undefined;
+  /** When this [lease]{@link HamokLeases} ends. */
+  lease?: string | undefined;
+  /** When the existing entry would have ended. */
+  keepExpiry?: boolean | undefined;
+}
+
+/** The events of a {@link HamokMap}. */
+export interface HamokMapEvents<K, V> extends KeyedEvents<K, V> {
+  /** An entry has ended by its {@link WriteOptions}. There is no `remove` for it. */
+  expire: [key: K, value: V];
+}
+
+/** The changes of a map for [transactions]{@link Hamok.transaction}. */
+export interface MapCalls<K, V> {
+  set(key: K, value: V, options?: WriteOptions): Call<V | undefined>;
+  insert(key: K, value: V, options?: WriteOptions): Call<V | undefined>;
+  delete(key: K): Call<boolean>;
+  clear(): Call<void>;
+}
+
+/** The conditions on a map or a record for [transactions]{@link Hamok.transaction}. */
+export interface MapConditions<K, V> {
+  /** The key has a value with this encoding. `equalValues` does not apply. */
+  equals(key: K, value: V): Condition;
+  /** The key has a value. Needs format version 3. */
+  has(key: K): Condition;
+  /** The key has no value. */
+  lacks(key: K): Condition;
+}
+
+/** A map of which every node has a copy. It iterates in the order of insertion. */
+export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptions> {
+  /** Changes for a [transaction]{@link Hamok.transaction}. */
+  readonly calls: MapCalls<K, V> = {
+    set: (key, value, options) => this.write('set', key, value, options),
+    insert: (key, value, options) => this.write('insert', key, value, options),
+    delete: (key) => this.onKey('delete', key, same<boolean>),
+    clear: () => this.call('clear', this.modifiers(), nothing),
+  };
+
+  /** Conditions for a [transaction]{@link Hamok.transaction}. */
+  readonly conditions: MapConditions<K, V> = {
+    equals: (key, value) => {
+      const encoded = this.key.encode(key);
+      return this.condition('equals', encoded, this.value.expected(value, this.stored(encoded)));
+    },
+    has: (key) => this.condition('has', this.key.encode(key)),
+    lacks: (key) => this.condition('lacks', this.key.encode(key)),
+  };
+
+  /** @internal */
+  constructor(driver: Driver, config: HamokMapConfig<K, V>) {
+    super(driver, 'map', config);
+    const initial = this.encodeEntries(config.baseMap ?? []).flat();
+    this.register(initial.length > 0 ? [undefined, initial] : undefined);
+  }
+
+  /** The number of entries on this node. */
+  get size(): number {
+    return this.local('size');
+  }
+
+  /** Whether this node has no entries. */
+  get isEmpty(): boolean {
+    return this.size === 0;
+  }
+
+  /** Returns a copy of the value on this node. {@link read} asks the group. */
+  get(key: K): V | undefined {
+    return this.value.decodeOptional(this.stored(this.key.encode(key)));
+  }
+
+  /** Returns the entries of these keys on this node. */
+  getAll(keys: Iterable<K>): ReadonlyMap<K, V> {
+    const found = new Map<K, V>();
+    for (const key of keys) {
+      const stored = this.stored(this.key.encode(key));
+      if (stored !== undefined) found.set(key, this.value.decode(stored));
+    }
+    return found;
+  }
+
+  /** Returns whether the key has a value on this node. */
+  has(key: K): boolean {
+    return this.local('has', this.key.encode(key));
+  }
+
+  /** Returns the keys that this node has now. O(n). */
+  keys(): IterableIterator<K> {
+    return this.local<Value[]>('keys').map(this.key.decode).values();
+  }
+
+  /** Returns the values that this node has now. O(n). */
+  values(): IterableIterator<V> {
+    return Array.from(this.entries(), (entry) => entry[1]).values();
+  }
+
+  /** Returns the entries that this node has now. O(n). */
+  entries(): IterableIterator<[K, V]> {
+    return this.local<[Uint8Array, Uint8Array][]>('entries').map(this.entry).values();
+  }
+
+  [Symbol.iterator](): IterableIterator<[K, V]> {
+    return this.entries();
+  }
+
+  /** Reads linearizably: it sees every change that has completed before, on any node. */
+  read(key: K): Promise<V | undefined> {
+    return this.run(() => this.onKey('read', key, this.value.decodeOptional));
+  }
+
+  /** Reads several keys linearizably. */
+  async readAll(keys: Iterable<K>): Promise<ReadonlyMap<K, V>> {
+    return new Map(await this.onKeys('readAll', keys, this.entry));
+  }
+
+  /** Reads the number of entries linearizably. */
+  readSize(): Promise<number> {
+    return this.run(() => this.call('readSize', this.modifiers(), same<number>));
+  }
+
+  /** Changes when an entry ends, and keeps its value. Returns whether it exists. */
+  renew(key: K, options: WriteOptions): Promise<boolean> {
+    const args = () => [...this.modifiers(options), this.key.encode(key)];
+    return this.run(() => this.call('renew', args(), same<boolean>));
+  }
+
+  /** Returns about how long an entry that expires still lasts. */
+  timeLeftInMs(key: K): number | undefined {
+    const ticks = this.local<number | undefined>('timeLeft', this.key.encode(key));
+    return ticks === undefined ? undefined : ticks * this.driver.tickInMs;
+  }
+
+  /** Returns the entries on this node, in the format of `Export` in Rust. Owned ones are left out. */
+  export(): Uint8Array {
+    return this.local('export');
+  }
+
+  /** Replaces the entries on all nodes. With `eventing`, they emit an event for each. */
+  import(data: Uint8Array, eventing = false): Promise<void> {
+    return this.run(() => this.call('import', [undefined, data, eventing], nothing));
+  }
+
+  /** @internal */
+  protected stored(key: Uint8Array): Value {
+    return this.local('get', key);
+  }
+
+  /** @internal */
+  protected modifiers(options?: WriteOptions): Value[] {
+    if (!options) return [undefined];
+    const { expiresInMs, owned, lease, keepExpiry } = options;
+    const chosen: Value[][] = [];
+    if (expiresInMs !== undefined)
+      chosen.push(['after', this.driver.ticks('expiresInMs', expiresInMs)]);
+    if (lease !== undefined) chosen.push(['lease', requireText('lease', lease)]);
+    if (owned) chosen.push(['owned']);
+    if (keepExpiry) chosen.push(['unchanged']);
+    if (chosen.length > 1) {
+      throw new HamokError(
+        'InvalidArgument',
+        'use one of expiresInMs, owned, lease and keepExpiry',
+      );
+    }
+    return chosen[0] ?? [undefined];
+  }
+}

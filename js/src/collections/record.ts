@@ -1,0 +1,187 @@
+import { Coder, type HamokCodec } from '../codec.js';
+import { define } from '../cbor/format.js';
+import type { Driver } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { requireText } from '../error.js';
+import type { Call, Condition } from '../transaction.js';
+import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
+import { changeIf, nothing, same } from './collection.js';
+
+/** What the type of a record must be. */
+export type HamokRecordObject = object;
+
+/** What `export` returns: the format of `Export` in Rust. */
+export type HamokRecordSnapshot = Uint8Array;
+
+type Key<T> = keyof T & string;
+
+/** The options of {@link Hamok.createRecord}. Its calls have one key, so no limit splits them. */
+export interface HamokRecordConfig<T> extends CollectionConfig, BulkConfig {
+  /** The name of the record in the group. */
+  recordId: string;
+  /** The codecs of fields. Other fields have {@link cbor.any}. */
+  payloadsCodec?:
+    ReadonlyMap<Key<T>, HamokCodec<unknown>> | { [K in Key<T>]?: HamokCodec<T[K]> } | undefined;
+  /**
+   * The initial fields, which apply only if the group does not have the record yet. `ready` resolves
+   * once they can be read.
+   */
+  initialObject?: Partial<T> | undefined;
+  /** Further initial fields, as a map. They are copied. */
+  baseMap?: Iterable<readonly [Key<T>, T[Key<T>]]> | undefined;
+  /**
+   * Compares the values in `updateIf`, on the node that makes the call. It costs one more round trip
+   * than the default, which compares their encodings.
+   */
+  equalValues?: ((a: T[Key<T>], b: T[Key<T>]) => boolean) | undefined;
+}
+
+/** A field and its value. A check of `key` narrows the type of `value`. */
+export type RecordField<T> = { [K in Key<T>]: { key: K; value: T[K] } }[Key<T>];
+
+/** The events of a {@link HamokRecord}. All nodes emit them in the same order. */
+export interface HamokRecordEvents<T> {
+  insert: [payload: RecordField<T>];
+  update: [payload: { [K in Key<T>]: { key: K; oldValue: T[K]; newValue: T[K] } }[Key<T>]];
+  remove: [payload: RecordField<T>];
+  clear: [];
+}
+
+/** The changes of a record for [transactions]{@link Hamok.transaction}. */
+export interface RecordCalls<T> {
+  set<K extends Key<T>>(key: K, value: T[K]): Call<T[K] | undefined>;
+  insert<K extends Key<T>>(key: K, value: T[K]): Call<T[K] | undefined>;
+  delete(key: Key<T>): Call<boolean>;
+  clear(): Call<void>;
+}
+
+/** The conditions on a record for [transactions]{@link Hamok.transaction}. */
+export interface RecordConditions<T> {
+  /** The field has a value with this encoding. `equalValues` does not apply. */
+  equals<K extends Key<T>>(key: K, value: T[K]): Condition;
+  /** The field has a value. Needs format version 3. */
+  has(key: Key<T>): Condition;
+  /** The field has no value. */
+  lacks(key: Key<T>): Condition;
+}
+
+/** One object, whose fields are changed separately. */
+export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRecordEvents<T>> {
+  /** Compares two values. Unless it was given as an option, it compares as {@link cbor.any} encodes. */
+  readonly equalValues: <K extends Key<T>>(a: T[K], b: T[K]) => boolean;
+
+  /** Changes for a [transaction]{@link Hamok.transaction}. */
+  readonly calls: RecordCalls<T> = {
+    set: (key, value) => this.#write('set', key, value),
+    insert: (key, value) => this.#write('insert', key, value),
+    delete: (key) => this.call('delete', [key], same<boolean>),
+    clear: () => this.call('clear', [], nothing),
+  };
+
+  /** Conditions for a [transaction]{@link Hamok.transaction}. */
+  readonly conditions: RecordConditions<T> = {
+    equals: (key, value) => this.condition('equals', key, this.#expected(key, value)),
+    has: (key) => this.condition('has', key),
+    lacks: (key) => this.condition('lacks', key),
+  };
+
+  readonly #codecs: ReadonlyMap<string, HamokCodec<unknown>>;
+  readonly #comparesBytes: boolean;
+
+  /** @internal */
+  constructor(driver: Driver, config: HamokRecordConfig<T>) {
+    super(driver, 'record', config.recordId, config);
+    const { payloadsCodec: codecs = {}, initialObject = {}, baseMap = [], equalValues } = config;
+    this.#codecs = new Map(Symbol.iterator in codecs ? (codecs as []) : Object.entries(codecs));
+    this.#comparesBytes = !equalValues;
+    this.equalValues = equalValues ?? new Coder(undefined, `a value of "${this.id}"`).equals;
+    const initial = [...new Map<string, unknown>([...baseMap, ...Object.entries(initialObject)])]
+      .filter(([, value]) => value !== undefined)
+      .flatMap(([key, value]) => [key, this.#coder(key as Key<T>).encode(value as never)]);
+    this.register(initial.length > 0 ? [initial] : undefined);
+  }
+
+  /** A copy of the fields that have a value on this node. */
+  get instance(): Partial<T> {
+    const instance = {};
+    for (const [key, value] of this.local<[Key<T>, Uint8Array][]>('entries')) {
+      define(instance, key, this.#coder(key).decode(value));
+    }
+    return instance;
+  }
+
+  /** Returns a copy of the value on this node. {@link read} asks the group. */
+  get<K extends Key<T>>(key: K): T[K] | undefined {
+    return this.#coder(key).decodeOptional(this.local('get', key));
+  }
+
+  /** Reads linearizably: it sees every change that has completed before, on any node. */
+  read<K extends Key<T>>(key: K): Promise<T[K] | undefined> {
+    return this.run(() => this.call('read', [key], this.#coder(key).decodeOptional));
+  }
+
+  /** Sets the value of a field. Returns the previous one. */
+  set<K extends Key<T>>(key: K, value: T[K]): Promise<T[K] | undefined> {
+    return this.run(() => this.calls.set(key, value));
+  }
+
+  /** Sets the value of a field that has none. Returns the existing value otherwise. */
+  insert<K extends Key<T>>(key: K, value: T[K]): Promise<T[K] | undefined> {
+    return this.run(() => this.calls.insert(key, value));
+  }
+
+  /** Sets the value of a field if it equals `oldValue`. Returns whether it did. */
+  async updateIf<K extends Key<T>>(key: K, value: T[K], oldValue: T[K]): Promise<boolean> {
+    const coder = this.#coder(key);
+    const args = [key, coder.encode(value)];
+    const change = (expected: Uint8Array) =>
+      this.run(() => this.call('updateIf', [...args, expected], same<boolean>));
+    if (this.#comparesBytes) return change(this.#expected(key, oldValue));
+    return changeIf(
+      () => this.run(() => this.call('read', [key], same<Uint8Array | undefined>)),
+      (stored) => this.equalValues(coder.decode(stored), oldValue),
+      change,
+    );
+  }
+
+  /** Removes the value of a field. Returns whether it had one. */
+  delete(key: Key<T>): Promise<boolean> {
+    return this.run(() => this.calls.delete(key));
+  }
+
+  /** Removes the values of all fields. */
+  clear(): Promise<void> {
+    return this.run(this.calls.clear);
+  }
+
+  /** Returns the fields on this node. */
+  export(): HamokRecordSnapshot {
+    return this.local('export');
+  }
+
+  /** Replaces the fields on all nodes. With `eventing`, they emit an event for each. */
+  import(data: HamokRecordSnapshot, eventing = false): Promise<void> {
+    return this.run(() => this.call('import', [data, eventing], nothing));
+  }
+
+  /** @internal */
+  protected decodeEvent(name: string, [key, ...values]: Value[]): unknown[] {
+    if (name === 'clear') return [];
+    const [value, newValue] = values.map(this.#coder(key as Key<T>).decode);
+    return [name === 'update' ? { key, oldValue: value, newValue } : { key, value }];
+  }
+
+  #coder<K extends Key<T>>(key: K): Coder<T[K]> {
+    const codec = this.#codecs.get(requireText('a key', key)) as HamokCodec<T[K]> | undefined;
+    return new Coder(codec, `the field "${key}" of "${this.id}"`);
+  }
+
+  #write<K extends Key<T>>(method: string, key: K, value: T[K]): Call<T[K] | undefined> {
+    const coder = this.#coder(key);
+    return this.call(method, [key, coder.encode(value)], coder.decodeOptional);
+  }
+
+  #expected<K extends Key<T>>(key: K, value: T[K]): Uint8Array {
+    return this.#coder(key).expected(value, this.local('get', key));
+  }
+}

@@ -1,0 +1,104 @@
+import type { Driver } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { HamokError, messageOf } from '../error.js';
+import { nothing, same } from './collection.js';
+import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
+import { type RemoteMap, RemoteStore } from './remote-store.js';
+
+/** The options of {@link Hamok.createRemoteMap}. */
+export interface HamokRemoteMapBuilderConfig<K, V> extends KeyedConfig<K, V> {
+  /** The store that has the entries. */
+  remoteMap: RemoteMap<K, V>;
+  /** Changes that this object makes cause no events, so their previous values stay out of the log. */
+  noEvents?: boolean | undefined;
+}
+
+/**
+ * A map whose entries are in an external store. The group orders the changes, and the leader executes
+ * each once. So every node that may lead must create this map. All reads are linearizable.
+ *
+ * While the store fails, the map emits `error`, and its calls wait.
+ */
+export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> {
+  readonly #store: RemoteMap<K, V>;
+  readonly #noEvents: boolean;
+
+  /** @internal */
+  constructor(driver: Driver, config: HamokRemoteMapBuilderConfig<K, V>) {
+    super(driver, 'remoteMap', config);
+    const methods = ['getAll', 'size', 'iterator', 'token', 'commit'] as const;
+    const missing = methods.filter((name) => typeof config.remoteMap?.[name] !== 'function');
+    if (missing.length > 0) {
+      const message = `remoteMap lacks ${missing.join(', ')}; see the interface RemoteMap`;
+      throw new HamokError('InvalidArgument', message);
+    }
+    this.#store = config.remoteMap;
+    this.#noEvents = !!config.noEvents;
+    const store = new RemoteStore(driver, config.remoteMap, this.key, this.value);
+    this.register(undefined, (id, action) => {
+      store.perform(id, action).catch((cause) => {
+        const message = `the store of "${this.id}" has failed: ${messageOf(cause)}`;
+        if (!this.closed)
+          this.report('error', new HamokError('StoreFailed', message, 'unknown', { cause }));
+      });
+    });
+  }
+
+  /** Returns the number of entries. */
+  size(): Promise<number> {
+    return this.run(() => this.call('readSize', this.modifiers(), same<number>));
+  }
+
+  /** Returns whether there are no entries. */
+  async isEmpty(): Promise<boolean> {
+    return (await this.size()) === 0;
+  }
+
+  /** Returns the value of a key. */
+  async get(key: K): Promise<V | undefined> {
+    return (await this.onKeys('readAll', [key], this.entry))[0]?.[1];
+  }
+
+  /** Returns the entries of these keys. */
+  async getAll(keys: Iterable<K>): Promise<ReadonlyMap<K, V>> {
+    return new Map(await this.onKeys('readAll', keys, this.entry));
+  }
+
+  /** Iterates over the keys. See {@link iterator}. */
+  async *keys(): AsyncIterableIterator<K> {
+    for await (const [key] of this.iterator()) yield key;
+  }
+
+  /** Waits for all earlier changes, and iterates over the store. It may see later ones, too. */
+  async *iterator(): AsyncIterableIterator<[K, V]> {
+    await this.sync();
+    yield* this.#store.iterator();
+  }
+
+  [Symbol.asyncIterator](): AsyncIterableIterator<[K, V]> {
+    return this.iterator();
+  }
+
+  /** Waits until the store has executed all changes that were committed before this call. */
+  sync(): Promise<void> {
+    return this.run(() => this.call('sync', this.modifiers(), nothing));
+  }
+
+  /**
+   * Takes over a store whose token is from another group, or from a backup. Until then, the map emits
+   * the error `StoreRefused`. Do not call it at every start: it also hides a loss of data.
+   */
+  adopt(): Promise<void> {
+    return this.run(() => this.call('adopt', this.modifiers(), nothing));
+  }
+
+  /** @internal */
+  protected modifiers(): Value[] {
+    return [this.#noEvents];
+  }
+
+  /** @internal */
+  protected stored(): Value {
+    return undefined;
+  }
+}

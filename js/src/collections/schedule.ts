@@ -1,0 +1,86 @@
+import { Coder, type HamokCodec } from '../codec.js';
+import type { Driver } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { type Transaction, partsOf } from '../transaction.js';
+import { Collection, type CollectionConfig, same } from './collection.js';
+
+/** The options of {@link Hamok.createSchedule}. */
+export interface HamokScheduleConfig<K> extends CollectionConfig {
+  /** The name of the schedule in the group. */
+  scheduleId: string;
+  /** By default {@link cbor.any}. */
+  keyCodec?: HamokCodec<K> | undefined;
+}
+
+/** The events of a {@link HamokSchedule}. All nodes emit them in the same order. */
+export interface HamokScheduleEvents<K> {
+  executed: [key: K];
+  /** A condition did not hold, or a call was refused. */
+  failed: [key: K, failure: string];
+}
+
+/**
+ * Transactions that the group executes later, even if the node that added them has ended.
+ *
+ * Each has a key. The methods replace the transaction of that key, and return whether there was one.
+ */
+export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>> {
+  readonly #key: Coder<K>;
+
+  /** @internal */
+  constructor(driver: Driver, config: HamokScheduleConfig<K>) {
+    super(driver, 'schedule', config.scheduleId, config);
+    this.#key = new Coder(config.keyCodec, `a key of "${this.id}"`);
+    this.register();
+  }
+
+  /** Executes the transaction once, after this time. */
+  after(key: K, timeInMs: number, transaction: Transaction): Promise<boolean> {
+    return this.#change('after', key, () => [
+      this.driver.ticks('timeInMs', timeInMs),
+      ...partsOf(transaction),
+    ]);
+  }
+
+  /** Executes the transaction regularly. */
+  every(key: K, periodInMs: number, transaction: Transaction): Promise<boolean> {
+    return this.#change('every', key, () => [
+      this.driver.ticks('periodInMs', periodInMs),
+      ...partsOf(transaction),
+    ]);
+  }
+
+  /** Executes the transaction when this node closes, or has been silent for `lockTimeoutInMs`. */
+  whenProcessEnds(key: K, transaction: Transaction): Promise<boolean> {
+    return this.#change('whenProcessEnds', key, () => partsOf(transaction));
+  }
+
+  /** Executes the transaction when a [lease]{@link HamokLeases} ends. */
+  whenLeaseEnds(key: K, lease: string, transaction: Transaction): Promise<boolean> {
+    return this.#change('whenLeaseEnds', key, () => [lease, ...partsOf(transaction)]);
+  }
+
+  /** Removes the transaction of a key. */
+  cancel(key: K): Promise<boolean> {
+    return this.#change('cancel', key, () => []);
+  }
+
+  /** Returns whether the key has a transaction on this node. */
+  has(key: K): boolean {
+    return this.local('has', this.#key.encode(key));
+  }
+
+  /** Returns the keys that this node has now. O(n). */
+  keys(): IterableIterator<K> {
+    return this.local<Value[]>('keys').map(this.#key.decode).values();
+  }
+
+  /** @internal */
+  protected decodeEvent(_: string, [key, ...rest]: Value[]): unknown[] {
+    return [this.#key.decode(key), ...rest];
+  }
+
+  #change(method: string, key: K, args: () => Value[]): Promise<boolean> {
+    return this.run(() => this.call(method, [this.#key.encode(key), ...args()], same<boolean>));
+  }
+}

@@ -1,0 +1,222 @@
+// Runs an engine: queues its commands, keeps its time, and carries out its outputs.
+//
+// Code of the application only runs after the engine has returned, so it may make any call.
+
+import { ByteWriter } from '../bytes.js';
+import type { HamokStorage } from '../config.js';
+import { HamokError, invalid, messageOf } from '../error.js';
+import { Instance, errorOf } from './instance.js';
+import { engineModule } from './module.js';
+import { Clock, Scheduler } from './time.js';
+import { type Value, writeValue } from './values.js';
+import { Writes } from './writes.js';
+
+/** Something that the engine does for a while, such as a call. */
+export interface Task {
+  done(result: Value): void;
+  failed(error: HamokError): void;
+  progress?(report: Value[]): void;
+  /** Whether it may wait for `start`, instead of failing while the node is stopped. */
+  outlastsStop?: boolean;
+}
+
+/** What a collection receives. */
+export interface Receiver {
+  event(name: string, args: Value[]): void;
+  remote?(id: number, action: Value[]): void;
+  close(): void;
+}
+
+/** What the node receives. */
+export interface Owner {
+  send(message: Uint8Array, to: string): void;
+  event(name: string, argument: Value): void;
+  /** The node cannot continue. */
+  failed(error: HamokError): void;
+}
+
+export interface DriverSettings {
+  /** The arguments of `Engine::new`. */
+  engine: Value;
+  storage: HamokStorage | undefined;
+  tickInMs: number;
+  requestTimeoutInMs: number;
+}
+
+export class Driver {
+  readonly tickInMs: number;
+  readonly requestTimeoutInMs: number;
+  /** By the name of the collection. */
+  readonly receivers = new Map<string, Receiver>();
+  readonly #owner: Owner;
+  readonly #instance = new Instance(engineModule());
+  readonly #commands = new ByteWriter();
+  readonly #clock = new Clock((now) => this.#instance.ask(now, ['slept']));
+  readonly #scheduler = new Scheduler(() => this.#run());
+  readonly #tasks = new Map<number, Task>();
+  readonly #writes: Writes | undefined;
+  #lastTask = 0;
+  #end: HamokError | undefined;
+
+  constructor(settings: DriverSettings, owner: Owner) {
+    this.tickInMs = settings.tickInMs;
+    this.requestTimeoutInMs = settings.requestTimeoutInMs;
+    this.#owner = owner;
+    this.#instance.create(settings.engine);
+    const onFailure = (cause: unknown) => {
+      const message = `the storage has failed: ${messageOf(cause)}`;
+      this.#fail(new HamokError('StorageFailed', message, 'unknown', { cause }));
+    };
+    this.#writes =
+      settings.storage &&
+      new Writes(settings.storage, (number) => this.command(['persisted', number]), onFailure);
+  }
+
+  get isRunning(): boolean {
+    return this.#scheduler.isActive;
+  }
+
+  /** Throws once the node has closed or failed. */
+  requireOpen(): void {
+    if (this.#end) throw new HamokError(this.#end.code, this.#end.message);
+  }
+
+  start(): void {
+    this.requireOpen();
+    this.#scheduler.start();
+  }
+
+  /** Ends all timers and tasks. */
+  stop(): void {
+    this.#scheduler.stop();
+    const error = this.#end ?? new HamokError('Stopped', 'the node has stopped', 'unknown');
+    for (const [id, task] of [...this.#tasks]) {
+      if (this.#end || !task.outlastsStop) this.cancel(id, error);
+    }
+  }
+
+  /** Stops for good, and closes the storage. */
+  async close(): Promise<void> {
+    this.#end ??= new HamokError('Closed', 'the node is closed', 'unknown');
+    this.stop();
+    await this.#writes?.close();
+  }
+
+  command(command: Value): void {
+    if (this.#end) return;
+    const before = this.#commands.length;
+    try {
+      writeValue(this.#commands, command);
+    } catch (error) {
+      this.#commands.length = before;
+      throw error;
+    }
+    this.#scheduler.soon();
+  }
+
+  ask(...question: Value[]): Value {
+    return this.#instance.ask(this.#clock.now(), question);
+  }
+
+  /** Like `ask`, for a question that changes when the node has work. */
+  tell(...question: Value[]): void {
+    this.ask(...question);
+    this.#scheduler.soon();
+  }
+
+  /** Returns the id of the task. */
+  begin(kind: string, args: Value[], task: Task): number {
+    this.requireOpen();
+    if (!this.isRunning && !task.outlastsStop) {
+      throw new HamokError('Stopped', 'the node is not running; call start() first');
+    }
+    const id = ++this.#lastTask;
+    this.command([kind, id, ...args]);
+    this.#tasks.set(id, task);
+    return id;
+  }
+
+  cancel(id: number, error: HamokError): void {
+    const task = this.#take(id);
+    if (!task) return;
+    this.command(['cancel', id]);
+    task.failed(error);
+  }
+
+  perform(kind: string, args: Value[], outlastsStop = false): Promise<Value> {
+    return new Promise(
+      (done, failed) => void this.begin(kind, args, { done, failed, outlastsStop }),
+    );
+  }
+
+  /** Converts a duration of the application. It is rounded up. */
+  ticks(name: string, milliseconds: unknown): number {
+    if (typeof milliseconds !== 'number' || !(milliseconds >= 0)) {
+      throw invalid(name, 'a number of milliseconds', milliseconds);
+    }
+    return Math.ceil(milliseconds / this.tickInMs);
+  }
+
+  /** Converts the timeout of a call. A call without one is repeated until its outcome is known. */
+  timeout(milliseconds = this.requestTimeoutInMs): number | undefined {
+    const ticks = this.ticks('requestTimeoutInMs', milliseconds);
+    return ticks === Infinity || ticks === 0 ? undefined : ticks;
+  }
+
+  #run(): void {
+    const now = this.#clock.now();
+    let result;
+    try {
+      result = this.#instance.run(now, this.#commands);
+    } catch (error) {
+      return this.#fail(error as HamokError);
+    }
+    this.#scheduler.after(now, result.wait);
+    for (const output of result.outputs) if (!this.#end) this.#carryOut(output as Value[]);
+  }
+
+  #carryOut([kind, first, second, third]: Value[]): void {
+    switch (kind) {
+      case 'done':
+        return this.#take(first as number)?.done(second);
+      case 'send':
+        return this.#owner.send(first as Uint8Array, second as string);
+      case 'event': {
+        const [name, ...args] = second as [string, ...Value[]];
+        return this.receivers.get(first as string)?.event(name, args);
+      }
+      case 'write': {
+        const [number, bytes] = [first as number, second as Uint8Array];
+        return this.#writes?.add({ number, bytes, replaces: third as boolean });
+      }
+      case 'failed':
+        return this.#take(first as number)?.failed(errorOf(second));
+      case 'progress':
+        return this.#tasks.get(first as number)?.progress?.(second as Value[]);
+      case 'remote': {
+        const receiver = this.receivers.get(second as string);
+        if (receiver?.remote) return receiver.remote(first as number, third as Value[]);
+        this.command(['remote', first, false]);
+        const message = `this node leads, and needs the store of "${second}"; call createRemoteMap`;
+        return this.#owner.event('error', ['NoStore', message, 'unknown']);
+      }
+      case 'group':
+        return this.#owner.event(...(first as [string, Value]));
+      case 'fatal':
+        return this.#fail(errorOf(first));
+    }
+  }
+
+  #take(id: number): Task | undefined {
+    const task = this.#tasks.get(id);
+    this.#tasks.delete(id);
+    return task;
+  }
+
+  #fail(error: HamokError): void {
+    if (this.#end) return;
+    this.#end = error;
+    this.stop();
+    this.#owner.failed(error);
+  }
+}

@@ -1,0 +1,112 @@
+// The clock and the timer of a node.
+
+/** If the wall clock gains more than this on the monotonic one, the machine may have slept. */
+const MAX_DRIFT = 250;
+
+export class Clock {
+  readonly #onSleep: (now: number) => void;
+  #offset = Date.now() - performance.now();
+
+  constructor(onSleep: (now: number) => void) {
+    this.#onSleep = onSleep;
+  }
+
+  /** Returns the monotonic time, which stands still on some systems while the machine sleeps. */
+  now(): number {
+    // In this order, a delay between the two readings does not look like sleep.
+    const wall = Date.now();
+    const now = performance.now();
+    const drift = wall - now - this.#offset;
+    if (drift > MAX_DRIFT) {
+      this.#offset += drift;
+      this.#onSleep(now);
+    } else if (drift < 0) {
+      this.#offset = Date.now() - now;
+    }
+    return now;
+  }
+}
+
+/** A longer series of microtasks lets other code run. */
+const MAX_BUSY = 20;
+const MAX_WAIT = 60_000;
+
+/** Calls a function soon or at a time, but never synchronously. */
+export class Scheduler {
+  readonly #run: () => void;
+  #isActive = false;
+  #isQueued = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #due = Infinity;
+
+  constructor(run: () => void) {
+    this.#run = run;
+  }
+
+  get isActive(): boolean {
+    return this.#isActive;
+  }
+
+  start(): void {
+    this.#isActive = true;
+    this.soon();
+  }
+
+  stop(): void {
+    this.#isActive = false;
+    this.#clearTimer();
+  }
+
+  soon(): void {
+    if (this.#isQueued || !this.#isActive) return;
+    this.#isQueued = true;
+    // Nodes in one process could otherwise exchange messages forever, without a turn of the event loop.
+    if (performance.now() > this.#due + MAX_BUSY) nextTurn(this.#onTurn);
+    else void Promise.resolve().then(this.#onMicrotask);
+  }
+
+  /** Runs at the latest after this time. */
+  after(now: number, wait: number): void {
+    if (!this.#isActive) return;
+    if (wait === 0 && !this.#isQueued) {
+      this.#isQueued = true;
+      return nextTurn(this.#onTurn);
+    }
+    const delay = Math.min(Math.ceil(wait), MAX_WAIT);
+    if (now + delay >= this.#due - 1) return;
+    this.#clearTimer();
+    this.#due = now + delay;
+    this.#timer = setTimeout(this.#onTimer, delay);
+  }
+
+  readonly #onMicrotask = (): void => {
+    this.#isQueued = false;
+    if (this.#isActive) this.#run();
+  };
+
+  readonly #onTurn = (): void => {
+    this.#clearTimer();
+    this.#onMicrotask();
+  };
+
+  readonly #onTimer = (): void => {
+    this.#clearTimer();
+    this.#run();
+  };
+
+  #clearTimer(): void {
+    clearTimeout(this.#timer);
+    this.#due = Infinity;
+  }
+}
+
+/** Unlike a timer, this is not delayed in a hidden tab. */
+export function nextTurn(callback: () => void): void {
+  if (typeof setImmediate === 'function') return void setImmediate(callback);
+  const { port1, port2 } = new MessageChannel();
+  port1.onmessage = () => {
+    port1.close();
+    callback();
+  };
+  port2.postMessage(undefined);
+}

@@ -1,0 +1,105 @@
+type Listener = (...args: never[]) => unknown;
+
+/** The arguments of each event, by its name. */
+export type EventMap<Events> = { [Name in keyof Events]: unknown[] };
+
+interface Entry {
+  listener: Listener;
+  once: boolean;
+}
+
+/**
+ * The methods of the `EventEmitter` of Node.js, with types and for browsers, too.
+ *
+ * If a listener throws, the other listeners still run, and the error becomes an uncaught exception.
+ * An `error` without a listener is written to the console.
+ */
+export class EventEmitter<Events extends EventMap<Events>> {
+  // The arrays are replaced and never changed, so listeners may add and remove listeners.
+  readonly #entries = new Map<keyof Events, Entry[]>();
+
+  /** Calls the listener at each such event. */
+  on<Name extends keyof Events>(event: Name, listener: (...args: Events[Name]) => unknown): this {
+    return this.#add(event, listener as unknown as Listener, false);
+  }
+
+  /** Calls the listener at the next such event. */
+  once<Name extends keyof Events>(event: Name, listener: (...args: Events[Name]) => unknown): this {
+    return this.#add(event, listener as unknown as Listener, true);
+  }
+
+  /** Removes a listener. */
+  off<Name extends keyof Events>(event: Name, listener: (...args: Events[Name]) => unknown): this {
+    const entries = [...(this.#entries.get(event) ?? [])].reverse();
+    const found = entries.find((entry) => entry.listener === (listener as unknown));
+    return this.#remove(event, found);
+  }
+
+  /** The same as {@link on}. */
+  addListener<Name extends keyof Events>(
+    event: Name,
+    listener: (...args: Events[Name]) => unknown,
+  ): this {
+    return this.on(event, listener);
+  }
+
+  /** The same as {@link off}. */
+  removeListener<Name extends keyof Events>(
+    event: Name,
+    listener: (...args: Events[Name]) => unknown,
+  ): this {
+    return this.off(event, listener);
+  }
+
+  /** Removes the listeners of one event, or of all. */
+  removeAllListeners(event?: keyof Events): this {
+    if (event === undefined) this.#entries.clear();
+    else this.#entries.delete(event);
+    this.listenersChanged(this.#entries.size > 0);
+    return this;
+  }
+
+  /** Returns the number of listeners of an event. */
+  listenerCount(event: keyof Events): number {
+    return this.#entries.get(event)?.length ?? 0;
+  }
+
+  /** Calls the listeners of this object. It sends nothing to other nodes. */
+  emit<Name extends keyof Events>(event: Name, ...args: Events[Name]): boolean {
+    const entries = this.#entries.get(event);
+    if (!entries && event === 'error') console.error(...args);
+    for (const entry of entries ?? []) {
+      if (entry.once) this.#remove(event, entry);
+      callListener(entry.listener, this, args);
+    }
+    return entries !== undefined;
+  }
+
+  /** @internal */
+  protected listenersChanged(_hasAny: boolean): void {}
+
+  #add(event: keyof Events, listener: Listener, once: boolean): this {
+    if (typeof listener !== 'function') throw new TypeError('the listener must be a function');
+    this.#entries.set(event, [...(this.#entries.get(event) ?? []), { listener, once }]);
+    this.listenersChanged(true);
+    return this;
+  }
+
+  #remove(event: keyof Events, entry: Entry | undefined): this {
+    const rest = this.#entries.get(event)?.filter((other) => other !== entry) ?? [];
+    if (rest.length === 0) return this.removeAllListeners(event);
+    this.#entries.set(event, rest);
+    return this;
+  }
+}
+
+/** Calls code of the application, whose exception must not interrupt the node. */
+export function callListener(listener: Listener, receiver: unknown, args: unknown[]): void {
+  try {
+    Reflect.apply(listener, receiver, args);
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+}

@@ -1,0 +1,55 @@
+import type { Value } from './engine/values.js';
+
+/** The role of a node in Raft. */
+export type HamokState = 'follower' | 'candidate' | 'leader';
+
+/** A member of the group. */
+export interface HamokMember {
+  peerId: string;
+  /** A random number that changes when the node loses its data. */
+  incarnation: string;
+  /** Otherwise it is a learner. */
+  voter: boolean;
+  metadata: Uint8Array;
+}
+
+/** The state of a node at one moment. Ids are numbers of 64 bits, in decimal. */
+export interface HamokStatus {
+  peerId: string;
+  /** A random number that changes when the node loses its data. */
+  incarnation: string;
+  /** Increases each time that the node is restored from its storage. */
+  starts: number;
+  groupId: string | undefined;
+  role: HamokState;
+  term: number;
+  leaderId: string | undefined;
+  membership: 'none' | 'joining' | 'voter' | 'learner' | 'removed' | 'out-of-service';
+  members: HamokMember[];
+  /** The position of the last entry in the log of this node. */
+  lastIndex: number;
+  /** The term of that entry. */
+  lastTerm: number;
+  /** The last entry that is in the storage. */
+  durableIndex: number;
+  /** The last entry that this node knows to be committed. */
+  commitIndex: number;
+  /** The last entry that local reads see. */
+  appliedIndex: number;
+  /** Whether the node has caught up with its group since it was created. */
+  ready: boolean;
+  /** Whether the node applies nothing, because the group has a later version. */
+  halted: boolean;
+  formatVersion: number;
+  schemaVersion: number;
+  /** A hash of all collections. It is equal on nodes with the same `appliedIndex`. */
+  digest: string;
+}
+
+export function statusOf(fields: Value): HamokStatus {
+  const status = Object.fromEntries(fields as [string, unknown][]);
+  const members = (status['members'] as [string, string, boolean, Uint8Array][]).map(
+    ([peerId, incarnation, voter, metadata]) => ({ peerId, incarnation, voter, metadata }),
+  );
+  return { ...status, members } as HamokStatus;
+}

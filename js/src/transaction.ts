@@ -1,0 +1,94 @@
+import type { Value } from './engine/values.js';
+import { HamokError, invalid } from './error.js';
+
+/** A change that is not made yet, with a result of type `R`. The `calls` of collections return it. */
+export class Call<R> {
+  /** @internal */
+  readonly request: Value[];
+  /** @internal Resolves once the collection has its initial contents. */
+  readonly prepare: (() => Promise<void> | undefined) | undefined;
+  readonly #decode: (result: Value) => R;
+  /** Only a type, which distinguishes calls with different results. */
+  declare protected readonly result: R;
+
+  /** @internal */
+  constructor(
+    request: Value[],
+    decode: (result: never) => R,
+    prepare?: () => Promise<void> | undefined,
+  ) {
+    this.request = request;
+    this.#decode = decode as (result: Value) => R;
+    this.prepare = prepare;
+  }
+
+  /** @internal The error keeps the whole result, since it may be the last copy of a value. */
+  decode(result: Value): R {
+    try {
+      return this.#decode(result);
+    } catch (error) {
+      throw executed(error as HamokError, result);
+    }
+  }
+}
+
+function executed({ code, message, cause }: HamokError, result: Value): HamokError {
+  return new HamokError(code, `executed, but ${message}`, 'executed', { cause, result });
+}
+
+/** What a transaction requires. The `conditions` of collections return it. */
+export class Condition {
+  readonly #request: Value[];
+
+  /** @internal */
+  constructor(request: Value[]) {
+    this.#request = request;
+  }
+
+  /** @internal */
+  get request(): Value[] {
+    return this.#request;
+  }
+}
+
+/** Calls that the group executes together, and only if all conditions hold. */
+export interface Transaction<Calls extends readonly Call<unknown>[] = readonly Call<unknown>[]> {
+  conditions?: readonly Condition[] | undefined;
+  calls: Calls;
+}
+
+/** The result of each call, or the position of the first condition that did not hold. */
+export type TransactionResult<Calls extends readonly Call<unknown>[]> =
+  | {
+      committed: true;
+      results: { -readonly [I in keyof Calls]: Calls[I] extends Call<infer R> ? R : never };
+    }
+  | { committed: false; failedCondition: number };
+
+/** Returns the arguments for the engine. */
+export function partsOf({ conditions = [], calls }: Transaction): Value[] {
+  const requests = (name: string, parts: readonly unknown[], kind: Function): Value[] => {
+    if (!Array.isArray(parts)) throw invalid(name, 'an array', parts);
+    return parts.map((part) => {
+      if (part instanceof kind) return (part as Condition).request;
+      throw invalid(`each of the ${name}`, `from the \`${name}\` of a collection`, part);
+    });
+  };
+  return [requests('conditions', conditions, Condition), requests('calls', calls, Call)];
+}
+
+export function callOf<Calls extends readonly Call<unknown>[]>(
+  transaction: Transaction<Calls>,
+): Call<TransactionResult<Calls>> {
+  const request = ['group', '', 'transaction', ...partsOf(transaction)];
+  const calls = [...transaction.calls];
+  const decode = (results: number | Value[]) =>
+    typeof results === 'number'
+      ? { committed: false, failedCondition: results }
+      : { committed: true, results: calls.map((call, i) => call.decode(results[i])) };
+  const prepare = () => {
+    const waits = calls.flatMap((call) => call.prepare?.() ?? []);
+    return waits.length > 0 ? Promise.all(waits).then(() => {}) : undefined;
+  };
+  return new Call(request, decode as () => TransactionResult<Calls>, prepare);
+}

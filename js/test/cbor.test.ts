@@ -1,0 +1,144 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { cbor } from 'hamok';
+import { nativeProgram } from './support/native.js';
+
+const State = cbor.variants({
+  Idle: null,
+  Waiting: cbor.u16,
+  Moving: cbor.tuple(cbor.i8, cbor.i8),
+  Playing: cbor.struct({ room: cbor.u64 }),
+});
+const Player = cbor.struct({
+  name: cbor.string,
+  level: cbor.u32,
+  score: cbor.f64,
+  speed: cbor.f32,
+  team: cbor.option(cbor.string),
+  avatar: cbor.bytes,
+  tags: cbor.byteArray,
+  state: State,
+});
+type Tree = { children: Tree[] };
+const Tree: cbor.Type<Tree> = cbor.struct({ children: cbor.array(cbor.lazy(() => Tree)) });
+
+const player: cbor.Infer<typeof Player> = {
+  state: { Playing: { room: 2 ** 40 } },
+  tags: Uint8Array.of(1, 200),
+  avatar: Uint8Array.of(1, 200),
+  speed: 1.5,
+  score: 2,
+  level: 7,
+  name: 'ada',
+};
+
+const example = <T>(type: cbor.Type<T>, value: NoInfer<T>) => ({
+  type: type as cbor.Type<unknown>,
+  value,
+});
+const { array, tuple, option, bool, unit, string, u8 } = cbor;
+/** The values of `engine/examples/native/cbor.rs`. */
+// prettier-ignore
+const EXAMPLES = {
+  'unsigned': example(array(cbor.u64), [0, 23, 24, 255, 256, 65_535, 65_536, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1]),
+  'signed': example(array(cbor.i64), [-1, -24, -25, -256, -257, -65_537, -(2 ** 32) - 1, 1 - 2 ** 53]),
+  'large': example(tuple(cbor.bigU64, cbor.bigI64, cbor.bigU64), [2n ** 64n - 1n, -(2n ** 63n), 7n]),
+  'floats': example(array(cbor.f64), [0, -0, 1, 0.1, Infinity, NaN]),
+  'short floats': example(array(cbor.f32), [1, Math.fround(0.1), NaN]),
+  'strings': example(array(string), ['', 'ada', '\ufeffgröße 🦀', 'x'.repeat(300)]),
+  'simple': example(tuple(bool, bool, unit, option(u8), option(u8), string), [true, false, null, undefined, 1, 'é']),
+  'states': example(array(State), ['Idle', { Waiting: 300 }, { Moving: [-1, 1] }]),
+  'text keys': example(cbor.map(string, u8), new Map(['🦀', '\uff5e', 'b', 'aa'].map((key) => [key, 1]))),
+  'tuple keys': example(cbor.map(tuple(cbor.i32, bool), unit), new Map<[number, boolean], null>([[[10, true], null], [[-3, true], null], [[10, false], null]])),
+  'tree': example(Tree, { children: [{ children: [] }] }),
+  'player': example(Player, player),
+};
+
+test('the bytes of each type equal those of Rust', () => {
+  const lines = execFileSync(nativeProgram(), ['cbor'], { encoding: 'utf8' }).trim().split('\n');
+  const encodings = new Map(lines.map((line) => line.split('=') as [string, string]));
+  assert.deepEqual([...encodings.keys()], Object.keys(EXAMPLES));
+  for (const [name, { type, value }] of Object.entries(EXAMPLES)) {
+    assert.equal(Buffer.from(type.encode(value)).toString('hex'), encodings.get(name), name);
+    assert.deepEqual(type.decode(Buffer.from(encodings.get(name)!, 'hex')), value, name);
+  }
+});
+
+test('a wrong value is refused with its place', () => {
+  const refuses = (change: object, message: RegExp) =>
+    assert.throws(() => Player.encode({ ...player, ...change }), message);
+  refuses({ level: 1.5 }, /level: expected an integer from 0 to 4294967295, but found 1.5/);
+  refuses({ name: undefined }, /name: expected a string/);
+  refuses({ name: 'half \ud83e' }, /lone surrogate/);
+  refuses({ state: { Moving: [1, 128] } }, /state: Moving: 1: expected an integer/);
+  refuses({ state: 'Waiting' }, /state: expected one of the variants/);
+  assert.throws(() => cbor.u64.decode(cbor.bigU64.encode(2n ** 53n)), /expected an integer/);
+});
+
+test('a struct reads older and newer forms', () => {
+  const Old = cbor.struct({ name: string });
+  const New = cbor.struct({ team: option(string), name: string });
+  assert.deepEqual(Old.decode(Player.encode(player)), { name: 'ada' });
+  assert.deepEqual(New.decode(Old.encode({ name: 'ada' })), { name: 'ada' });
+  assert.throws(() => Player.decode(Old.encode({ name: 'ada' })), /level is missing/);
+  // serde writes a flattened struct without its length.
+  assert.deepEqual(Old.decode(Buffer.from('bf646e616d656161ff', 'hex')), { name: 'a' });
+});
+
+test('the default codec returns what it was given, or refuses it', () => {
+  const { encode, decode } = cbor.any;
+  const values = [
+    [
+      null,
+      undefined,
+      true,
+      false,
+      -1,
+      0.5,
+      NaN,
+      2 ** 53,
+      2n ** 60n,
+      -(2n ** 64n),
+      'ä',
+      Uint8Array.of(1),
+    ],
+    { date: new Date(0), map: new Map([['a', new Set([1, 2])]]), empty: {} },
+    JSON.parse('{"__proto__": {"polluted": true}}'),
+  ];
+  for (const value of values) assert.deepEqual(decode(encode(value)), value);
+  assert.deepEqual(
+    encode({ a: 1, b: new Set([1, 2]) }),
+    encode({ b: new Set([2, 1]), a: 1, c: undefined }),
+  );
+  const circle: unknown[] = [];
+  circle.push(circle);
+  for (const value of [
+    circle,
+    () => {},
+    Symbol(),
+    2n ** 64n,
+    /a/,
+    new Error(),
+    new Float32Array(1),
+    new Date(NaN),
+  ]) {
+    assert.throws(() => encode(value));
+  }
+});
+
+test('damaged bytes cause an error, and neither a hang nor a crash', () => {
+  const bytes = Player.encode(player);
+  for (let at = 0; at < bytes.length; at++) {
+    assert.throws(() => Player.decode(bytes.subarray(0, at)), TypeError);
+    for (let byte = 0; byte < 256; byte++) {
+      try {
+        cbor.any.decode(bytes.map((old, i) => (i === at ? byte : old)));
+      } catch (error) {
+        assert(error instanceof TypeError, `${error}`);
+      }
+    }
+  }
+  assert.throws(() => cbor.any.decode(new Uint8Array(100_000).fill(0x81)), /nested too deeply/);
+  assert.throws(() => u8.decode(Uint8Array.of(1, 2)), /bytes after/);
+});

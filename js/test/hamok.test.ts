@@ -1,0 +1,225 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Hamok, inspectLog } from 'hamok';
+import { Group, MemoryStorage, record } from './support/group.js';
+
+test('ids are random numbers of 64 bits, as strings', () => {
+  const ids = Array.from({ length: 40 }, () => new Hamok().localPeerId);
+  assert.equal(new Set(ids).size, 40);
+  assert(ids.every((id) => /^\d+$/.test(id)) && ids.some((id) => BigInt(id) >= 2n ** 63n));
+  assert.equal(new Hamok({ peerId: '18446744073709551615' }).localPeerId, '18446744073709551615');
+});
+
+test('invalid options are named', () => {
+  const code = 'InvalidArgument';
+  assert.throws(() => new Hamok({ peerId: 'server-1' }), { code, message: /peerId/ });
+  assert.throws(() => new Hamok({ peerId: '18446744073709551616' }), { code });
+  assert.throws(() => new Hamok({ heartbeatInMs: NaN }), { code, message: /heartbeatInMs/ });
+  assert.throws(() => new Hamok({ requestTimeoutInMs: -1 }), { code, message: /requestTimeout/ });
+  assert.throws(() => new Hamok({ heartbeatInMs: 600 }), { code: 'InvalidConfig' });
+  assert.throws(() => new Hamok().accept('text' as never), { code });
+});
+
+test('start and accept emit nothing synchronously', async (t) => {
+  const group = new Group(t);
+  const [a, b] = [new Hamok(), new Hamok()];
+  group.nodes.push(a, b);
+  a.addRemotePeerId(b.localPeerId);
+  b.addRemotePeerId(a.localPeerId);
+  const [fromA, fromB] = [record(a, 'message'), record(b, 'message')];
+  a.start();
+  b.start();
+  assert.deepEqual([fromA, fromB], [[], []]);
+  await group.until(() => fromA.length > 0);
+  fromB.length = 0;
+  b.accept(fromA[0]![1] as Uint8Array);
+  assert.deepEqual(fromB, []);
+  await group.pass(0);
+  assert.equal(fromB[0]![2], a.localPeerId);
+});
+
+test('a node without peers waits for them, and only founds alone if asked to', async (t) => {
+  const group = new Group(t);
+  const waiting = group.add();
+  waiting.start();
+  await group.pass(60_000);
+  assert.equal(waiting.status.groupId, undefined);
+  const write = waiting.createMap({ mapId: 'm' }).set(1, 1);
+  await assert.rejects(group.run(write), { code: 'NoGroup', outcome: 'not-executed' });
+  group.add().start();
+  await group.run(waiting.waitUntilReady());
+  assert.equal(waiting.remotePeerIds.size, 1);
+
+  const alone = new Hamok({ found: true });
+  group.nodes.push(alone);
+  alone.start();
+  await group.until(() => alone.leader);
+});
+
+test('stop ends all timers and calls, and start continues', async (t) => {
+  const group = await Group.of(t, 3);
+  const [, map] = group.each((node) => node.createMap<string, number>({ mapId: 'm' }));
+  await group.run(map.set('a', 1));
+  const pending = map.set('b', 2);
+  for (const node of group.nodes) node.stop();
+  await assert.rejects(pending, { code: 'Stopped', outcome: 'unknown' });
+  await assert.rejects(map.set('c', 3), { code: 'Stopped', outcome: 'not-executed' });
+  await group.pass(0);
+  assert.equal(group.timers.size, 0);
+  assert.equal(map.get('a'), 1);
+  await group.pass(60_000);
+  for (const node of group.nodes) node.start();
+  await group.run(map.set('d', 4));
+});
+
+test('messages for others, damaged ones and repeated ones do no harm', async (t) => {
+  const group = await Group.of(t, 3);
+  const errors = group.nodes.map((node) => record(node, 'error'));
+  for (const node of group.nodes) {
+    node.on('message', (message) => {
+      const damaged = message.map((byte, i) => (i === message.length >> 1 ? ~byte : byte));
+      const all = [message, damaged, message.subarray(0, 3), new Uint8Array()];
+      for (const other of group.nodes) all.forEach((bytes) => other.accept(bytes));
+    });
+  }
+  const [, queue] = group.each((node) => node.createQueue<number>({ queueId: 'q' }));
+  await group.run(Promise.all([queue.push(1), queue.push(2)]));
+  assert.deepEqual([...queue], [1, 2]);
+  assert.deepEqual(errors.flat(), []);
+});
+
+test('members join, vote or only follow, lead and leave', async (t) => {
+  const group = await Group.of(t, 3);
+  const { leader } = group;
+  const events = record(leader, 'remote-peer-joined', 'remote-peer-left', 'leader-changed');
+  const [voter, learner] = [group.add(), group.add({ onlyFollower: true })];
+  for (const node of [voter, learner]) {
+    node.start();
+    await group.run(node.waitUntilReady());
+  }
+  assert.deepEqual([voter.status.membership, learner.status.membership], ['voter', 'learner']);
+  await group.pass(500);
+  await group.run(leader.transferLeadership(voter.localPeerId));
+  const left = record(learner, 'left');
+  await group.run(leader.removeRemotePeerId(learner.localPeerId));
+  await group.until(() => left.length > 0);
+  assert.deepEqual(
+    events.filter(([, id]) => id),
+    [
+      ['remote-peer-joined', voter.localPeerId],
+      ['remote-peer-joined', learner.localPeerId],
+      ['leader-changed', voter.localPeerId],
+      ['remote-peer-left', learner.localPeerId],
+    ],
+  );
+  await group.run(learner.join());
+  assert.equal(learner.status.membership, 'learner');
+  await group.run(leader.leave());
+  await group.until(() => !voter.remotePeerIds.has(leader.localPeerId));
+});
+
+test('a call without a majority fails in time, and one without a timeout runs once', async (t) => {
+  const group = await Group.of(t, 3);
+  const [node] = group.followers;
+  const hasty = node.createQueue({ queueId: 'hasty', requestTimeoutInMs: 2000 });
+  const patient = node.createQueue({ queueId: 'patient', requestTimeoutInMs: Infinity });
+  await group.run(Promise.all([hasty.push(0), patient.push(0)]));
+  // Its calls arrive, but it gets no replies.
+  group.loses = (_, to) => to === node;
+  const [begun, pushed] = [group.now, patient.push(1)];
+  await assert.rejects(group.run(hasty.push(1)), { code: 'TimedOut', outcome: 'unknown' });
+  assert(Math.abs(group.now - begun - 2000) <= 100, `${group.now - begun}`);
+  await group.pass(20_000);
+  group.loses = () => false;
+  await group.run(pushed);
+  assert.deepEqual([...patient], [0, 1]);
+});
+
+test('many calls at once wait for their turn, and keep their order', async (t) => {
+  const group = await Group.of(t, 3);
+  const [, queue] = group.each((node) => node.createQueue<number>({ queueId: 'q' }));
+  const values = Array.from({ length: 5000 }, (_, i) => i);
+  await group.run(Promise.all(values.map((value) => queue.push(value))));
+  assert.deepEqual([...queue], values);
+});
+
+test('all nodes continue from their storage, also from a snapshot', async (t) => {
+  const storages: MemoryStorage[] = [];
+  const config = () => ({
+    storage: storages[storages.push(new MemoryStorage()) - 1],
+    maxLogBytes: 2000,
+  });
+  const group = await Group.of(t, 3, config);
+  const map = group.leader.createMap<number, string>({ mapId: 'm' });
+  for (let i = 0; i < 100; i++) await group.run(map.set(i % 10, `value ${i}`));
+  const log = inspectLog(storages[0]!.content!);
+  assert(log.length < 100 && log.every(({ kind, term }) => kind === 'call' && term > 0));
+  const before = group.nodes.splice(0);
+  before.forEach((node) => node.stop());
+  const after = storages.map((storage) => group.add({ storage }));
+  assert.deepEqual(...([before, after].map((all) => all.map((it) => it.localPeerId)) as [[], []]));
+  after.forEach((node) => node.start());
+  await group.run(after[1]!.waitUntilReady());
+  assert.deepEqual([...after[1]!.createMap({ mapId: 'm' })], [...map]);
+
+  const [storage] = storages;
+  assert.throws(() => new Hamok({ storage, peerId: '7' }), { code: 'WrongNode' });
+  storage!.content = storage!.content!.map((byte, i) => (i === 40 ? ~byte : byte));
+  assert.throws(() => new Hamok({ storage }), { code: 'Damaged' });
+});
+
+test('a call is only confirmed after its write, and a failed write closes the node', async (t) => {
+  const storage = new MemoryStorage();
+  const group = await Group.of(t, 1, () => ({ storage }));
+  const [node] = group.nodes as [Hamok];
+  const [map, events] = [node.createMap({ mapId: 'm' }), record(node, 'error', 'close')];
+  await group.run(map.set(0, 0));
+  let fail!: (error: Error) => void;
+  storage.write = () => new Promise((_, reject) => (fail = reject));
+  const write = map.set(1, 1);
+  await group.pass(1000);
+  assert.equal(map.has(1), false);
+  fail(new Error('disk full'));
+  await assert.rejects(write, { code: 'StorageFailed', outcome: 'unknown', message: /disk full/ });
+  await group.until(() => events.length === 2);
+  assert(storage.isClosed && map.closed && node.closed && !node.run);
+});
+
+test('close ends owned entries and collections, and is final', async (t) => {
+  const group = await Group.of(t, 3);
+  const [node] = group.followers;
+  const [other, own] = group.each((node) => node.createMap({ mapId: 'online' }));
+  const events = record(own, 'close');
+  await group.run(own.set('me', 1, { owned: true }));
+  const begun = group.now;
+  await group.run(node.close());
+  assert(group.now - begun < 500 && !other.has('me'));
+  assert.deepEqual(events, [['close']]);
+  assert.throws(() => node.start(), { code: 'Closed' });
+  assert.throws(() => node.createMap({ mapId: 'x' }), { code: 'Closed' });
+});
+
+test('a listener may make calls, and its exception does not harm the node', async (t) => {
+  const group = await Group.of(t, 1);
+  const map = group.leader.createMap<number, number>({ mapId: 'm' });
+  const uncaught: (() => void)[] = [];
+  t.mock.method(globalThis, 'queueMicrotask', (task: () => void) => uncaught.push(task));
+  map.once('insert', () => assert.fail('thrown by a listener'));
+  map.on('insert', (key) => key < 3 && map.get(key) === 0 && map.set(key + 1, 0));
+  await group.run(map.set(0, 0));
+  await group.until(() => map.size === 4);
+  assert.equal(uncaught.length, 1);
+  assert.throws(uncaught[0]!, /thrown by a listener/);
+});
+
+test('calls without a pause let timers run', async () => {
+  const node = new Hamok({ found: true });
+  node.start();
+  const map = node.createMap({ mapId: 'm', requestTimeoutInMs: Infinity });
+  await map.set(0, 0);
+  let hasFired = false;
+  setTimeout(() => (hasFired = true), 1);
+  for (let i = 0; !hasFired && i < 200_000; i++) await map.set(0, i);
+  node.stop();
+  assert(hasFired);
+});

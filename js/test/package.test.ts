@@ -1,0 +1,112 @@
+// Installs the packed file in an empty project, as a user would.
+
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { launch, serve } from './support/chromium.js';
+import { needs } from './support/needs.js';
+
+const root = fileURLToPath(new URL('..', import.meta.url));
+const project = fs.mkdtempSync(join(tmpdir(), 'hamok-'));
+const write = (name: string, text: string) => fs.writeFileSync(join(project, name), text);
+const run = async (program: string, ...args: string[]) =>
+  (await promisify(execFile)(program, args, { cwd: project, timeout: 180_000 })).stdout.trim();
+
+const QUICK_START = [
+  'Setting value in storage on server_1 for key-1 to 1',
+  'Setting value in storage on server_2 for key-2 to 2',
+  'value for key-2 by server_1: 2',
+  'value for key-1 by server_2: 1',
+];
+
+/** Each marked line must be an error for the compiler. */
+const TYPES = `
+  import { Hamok, cbor } from 'hamok';
+  import { startServer } from 'hamok/node';
+  export async function check(hamok: Hamok) {
+    const Player = cbor.struct({ name: cbor.string, team: cbor.option(cbor.u8) });
+    const players = hamok.createMap({ mapId: 'players', keyCodec: cbor.string, valueCodec: Player });
+    const previous: { name: string; team?: number } | undefined = await players.set('a', { name: '' });
+    // @ts-expect-error
+    await players.set('a', { team: 1 });
+    // @ts-expect-error
+    players.on('update', (key: number) => key);
+    // @ts-expect-error
+    await hamok.createRecord<{ level: number }>({ recordId: 'r' }).set('level', 'high');
+    // @ts-expect-error
+    await hamok.createEmitter<{ said: [string] }>({ emitterId: 'e' }).publish('said', 1);
+    const result = await hamok.transaction({ calls: [players.calls.delete('a')] });
+    // @ts-expect-error
+    const wrong: string = result.committed ? result.results[0] : '';
+    const server: Hamok = await startServer({ address: '', inMemory: true });
+  }`;
+
+let packed: { filename: string; size: number };
+
+before(async () => {
+  [packed] = JSON.parse(await run('npm', 'pack', '--json', root));
+  write('package.json', '{ "private": true }');
+  await run('npm', 'install', '--offline', '--no-audit', '--no-fund', `./${packed.filename}`);
+  const quickStart = fs.readFileSync(join(root, 'examples/quick-start.ts'), 'utf8');
+  const sources = ['mts', 'cts'].flatMap((extension) => {
+    write(`quick-start.${extension}`, quickStart);
+    write(`types.${extension}`, TYPES);
+    return [`quick-start.${extension}`, `types.${extension}`];
+  });
+  const options = '--strict --module node16 --target es2022'.split(' ');
+  await run(
+    process.execPath,
+    join(root, 'node_modules/typescript/bin/tsc'),
+    ...options,
+    ...sources,
+  ).catch((error) => assert.fail(error.stdout));
+});
+after(() => fs.rmSync(project, { recursive: true }));
+
+test('the package is small, and has no dependencies', (t) => {
+  t.diagnostic(`${packed.size} bytes`);
+  assert(packed.size <= 450_000, `${packed.size} bytes`);
+  const installed = fs.readdirSync(join(project, 'node_modules'));
+  assert.deepEqual(
+    installed.filter((name) => !name.startsWith('.')),
+    ['hamok'],
+  );
+});
+
+test('the quick start runs and exits, as a module and as CommonJS', async () => {
+  for (const file of ['quick-start.mjs', 'quick-start.cjs']) {
+    assert.equal(await run(process.execPath, file), QUICK_START.join('\n'));
+  }
+});
+
+test('all entries have the same classes, and the asynchronous one does not block', async () => {
+  const program = `
+    import { createRequire } from 'node:module';
+    import { HamokError } from 'hamok';
+    import { startServer } from 'hamok/node';
+    WebAssembly.Module = undefined;
+    const { Hamok } = await import('hamok/async');
+    console.log(new Hamok() instanceof createRequire(import.meta.url)('hamok').Hamok);
+    console.log(await startServer({}).catch((error) => error instanceof HamokError));`;
+  write('entries.mjs', program);
+  assert.equal(await run(process.execPath, 'entries.mjs'), 'true\ntrue');
+});
+
+test('the quick start runs in Chromium, without a bundler', needs('chromium'), async (t) => {
+  const imports = { hamok: './node_modules/hamok/dist/hamok.mjs' };
+  const script = '<script type="module" src="quick-start.mjs"></script>';
+  write('index.html', `<script type="importmap">${JSON.stringify({ imports })}</script>${script}`);
+  const [{ browser, close }, site] = await Promise.all([launch(), serve(project)]);
+  t.after(() => (site.close(), close()));
+  const [page, lines] = [await browser.newPage(), [] as string[]];
+  await new Promise((resolve, reject) => {
+    page.on('console', (message) => lines.push(message.text()) === 4 && resolve(undefined));
+    page.on('pageerror', reject).goto(site.url, { timeout: 120_000 }).catch(reject);
+  });
+  assert.deepEqual(lines, QUICK_START);
+});

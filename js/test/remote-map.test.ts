@@ -1,0 +1,167 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { type RemoteChange, type RemoteMap, cbor } from 'hamok';
+import { Group, record } from './support/group.js';
+
+class Store implements RemoteMap<string, number> {
+  entries = new Map<string, number>();
+  stored: string | undefined;
+  /** The commits that have changed entries. */
+  changes = 0;
+
+  getAll = async (keys: string[]) => keys.map((key) => this.entries.get(key));
+  size = async () => this.entries.size;
+  iterator = () => this.entries;
+  token = async () => this.stored;
+  commit = async ({ expectedToken, token, clear, set, remove }: RemoteChange<string, number>) => {
+    if (expectedToken !== this.stored) return false;
+    this.stored = token;
+    this.changes += Number(clear || set.length + remove.length > 0);
+    if (clear) this.entries.clear();
+    for (const [key, value] of set) this.entries.set(key, value);
+    for (const key of remove) this.entries.delete(key);
+    return true;
+  };
+}
+
+async function setUp(t: TestContext, store = new Store(), noEvents = false) {
+  const group = await Group.of(t, 3);
+  const config = { mapId: 'm', remoteMap: store, noEvents, requestTimeoutInMs: 60_000 };
+  const maps = group.each((node) => node.createRemoteMap(config));
+  return { group, store, maps, errors: maps.map((map) => record(map, 'error')) };
+}
+
+test('a remote map changes its store, and emits events on all nodes', async (t) => {
+  const { group, store, maps } = await setUp(t);
+  const [, b, c] = maps;
+  const events = record(c, 'insert', 'update', 'remove', 'clear');
+  const calls = async () => {
+    assert.deepEqual(
+      [await b.set('x', 1), await c.set('x', 2), await b.insert('x', 3)],
+      [undefined, 1, 2],
+    );
+    assert.deepEqual(
+      await b.insertAll([
+        ['y', 4],
+        ['y', 5],
+      ]),
+      new Map([['y', 4]]),
+    );
+    assert.deepEqual(
+      await b.setAll(
+        new Map([
+          ['y', 6],
+          ['z', 7],
+        ]),
+      ),
+      new Map([['y', 4]]),
+    );
+    assert.deepEqual([await b.updateIf('x', 8, 1), await b.updateIf('x', 8, 2)], [false, true]);
+    assert.deepEqual(
+      store.entries,
+      new Map([
+        ['x', 8],
+        ['y', 6],
+        ['z', 7],
+      ]),
+    );
+    assert.deepEqual(
+      [await c.get('x'), await c.get('w'), await c.size(), await c.isEmpty()],
+      [8, undefined, 3, false],
+    );
+    assert.deepEqual(await c.getAll(store.entries.keys()), store.entries);
+    const keys = [];
+    for await (const key of c.keys()) keys.push(key);
+    assert.deepEqual(keys, ['x', 'y', 'z']);
+    assert.deepEqual(
+      [await b.removeIf('x', 1), await b.remove('x'), await b.delete('x')],
+      [false, true, false],
+    );
+    assert.deepEqual(await b.removeAll(['x', 'y']), new Map([['y', 6]]));
+    assert.deepEqual(await b.deleteAll(['z', 'y']), new Set(['z']));
+    await b.set('w', 0);
+    await c.clear();
+  };
+  await group.run(calls());
+  assert.equal(store.entries.size, 0);
+  assert.deepEqual(events.map((event) => event.join(' ')), [
+    'insert x 1', 'update x 1 2', 'insert y 4', 'update y 4 6', 'insert z 7', 'update x 2 8',
+    'remove x 8', 'remove y 6', 'remove z 7', 'insert w 0', 'clear',
+  ]); // prettier-ignore
+});
+
+test('noEvents emits none', async (t) => {
+  const { group, maps } = await setUp(t, new Store(), true);
+  const events = record(maps[0], 'insert', 'update');
+  assert.equal(await group.run(maps[0].set('x', 1).then(() => maps[0].set('x', 2))), 1);
+  assert.deepEqual(events, []);
+});
+
+test('a change takes effect once if the response of the store is lost or late', async (t) => {
+  const { group, store, maps, errors } = await setUp(t);
+  const { commit } = store;
+  const faults = [
+    () => Promise.reject(new Error('connection reset')),
+    () => new Promise<never>(() => {}),
+  ];
+  for (const [i, fault] of faults.entries()) {
+    store.commit = (change) => ((store.commit = commit), commit(change).then(fault));
+    assert.equal(await group.run(maps[1].insert(`key ${i}`, 1)), undefined);
+  }
+  assert.equal(store.changes, 2);
+  assert.match(`${errors[0]}`, /connection reset/);
+});
+
+test('a former leader cannot overwrite the changes of its successor', async (t) => {
+  const { group, store, maps } = await setUp(t);
+  const { commit } = store;
+  let late: RemoteChange<string, number> | undefined;
+  store.commit = (change) => ((store.commit = commit), (late = change), new Promise(() => {}));
+  const first = maps[1].set('x', 1);
+  await group.until(() => late);
+  group.isolated.add(group.leader);
+  await group.run(first.then(() => maps[1].set('x', 2)));
+  assert.equal(await commit(late!), false);
+  assert.deepEqual([store.entries.get('x'), store.changes], [2, 2]);
+});
+
+test('a store of another group is refused until it is adopted', async (t) => {
+  const store = new Store();
+  await t.test('the first group', async (t) => {
+    const { group, maps } = await setUp(t, store);
+    await group.run(maps[0].set('x', 1));
+  });
+  const { group, maps, errors } = await setUp(t, store);
+  const write = maps[0].set('x', 2);
+  await group.until(() => errors[0]!.length > 0);
+  assert.deepEqual(
+    [(errors[0]![0]![1] as { code: string }).code, store.changes],
+    ['StoreRefused', 1],
+  );
+  await group.run(maps[0].adopt());
+  assert.equal(await group.run(write), 1);
+});
+
+test('a leader without the store reports that, and the change waits for it', async (t) => {
+  const group = await Group.of(t, 3);
+  const [config, errors] = [{ mapId: 'm', remoteMap: new Store() }, record(group.leader, 'error')];
+  const write = group.followers[0].createRemoteMap(config).set('x', 1);
+  await group.until(() => /needs the store of "m"/.test(`${errors}`));
+  group.leader.createRemoteMap(config);
+  await group.run(write);
+});
+
+test('a value that the leader cannot decode fails, and blocks no later change', async (t) => {
+  const group = await Group.of(t, 3);
+  const config = { mapId: 'm', remoteMap: new Store() };
+  group.leader.createRemoteMap({ ...config, valueCodec: cbor.u8 });
+  const map = group.followers[0].createRemoteMap(config);
+  await assert.rejects(group.run(map.set('x', 300)), {
+    code: 'StoreFailed',
+    outcome: 'not-executed',
+  });
+  assert.equal(await group.run(map.set('x', 3)), undefined);
+  const { getAll, size, iterator } = config.remoteMap;
+  const withoutToken = { mapId: 'other', remoteMap: { getAll, size, iterator } as never };
+  assert.throws(() => group.leader.createRemoteMap(withoutToken), /lacks token, commit/);
+});

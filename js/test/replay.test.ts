@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import type { Readable } from 'node:stream';
+import { test } from 'node:test';
+import { Instance } from '../src/engine/instance.js';
+import { Lzma } from '../src/engine/lzma.js';
+import { type Value, readValues } from '../src/engine/values.js';
+import { nativeProgram } from './support/native.js';
+
+const RUNS = Number(process.env['HAMOK_REPLAYS'] ?? 100);
+
+/** Returns the module that the package contains. */
+function shippedModule(): WebAssembly.Module {
+  const core = readFileSync(new URL('../dist/core.js', import.meta.url), 'utf8');
+  const lzma = new Lzma(Buffer.from(/atob\("(.*?)"\)/.exec(core)![1]!, 'base64'));
+  lzma.decode(Infinity);
+  assert(readFileSync(new URL('../build/engine.wasm', import.meta.url)).equals(lzma.output));
+  return new WebAssembly.Module(lzma.output);
+}
+
+/** `engine/examples/native/record.rs` has the format. */
+async function* runs(stream: Readable): AsyncGenerator<Value[]> {
+  let [chunks, length, needed] = [[] as Buffer[], 0, 4];
+  for await (const chunk of stream as AsyncIterable<Buffer>) {
+    chunks.push(chunk);
+    length += chunk.length;
+    while (length >= needed) {
+      const bytes = new Uint8Array(Buffer.concat(chunks));
+      const view = new DataView(bytes.buffer);
+      needed = 4 + view.getUint32(0, true);
+      if (length < needed) break;
+      yield readValues(bytes, view, 4, needed);
+      [chunks, length, needed] = [[Buffer.from(bytes.subarray(needed))], length - needed, 4];
+    }
+  }
+}
+
+/** Much faster than the comparison of `assert`. */
+function isEqual(a: Value, b: Value): boolean {
+  if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;
+  if (!Array.isArray(a) || !Array.isArray(b)) return a === b;
+  return a.length === b.length && a.every((item, i) => isEqual(item, b[i]));
+}
+
+test(`${RUNS} simulated runs have the same outputs as in the native library`, async (t) => {
+  const [module, nodes] = [shippedModule(), new Map<string, Instance>()];
+  const recorder = spawn(nativeProgram(), ['record', `${RUNS}`], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  const ended = once(recorder, 'close');
+  t.after(() => recorder.kill());
+  const count = { runs: 0, starts: 0, restarts: 0, steps: 0, outputs: 0 };
+  for await (const run of runs(recorder.stdout)) {
+    for (const record of run as [string, Value[], Value[]?][]) {
+      const [id, question, expected] = record;
+      const node = nodes.get(id) ?? nodes.set(id, new Instance(module)).get(id)!;
+      if (record.length === 2) {
+        node.create(question);
+        count[question[3] ? 'restarts' : 'starts']++;
+        continue;
+      }
+      const outputs = node.ask(0, question);
+      if (!isEqual(outputs, expected)) assert.deepEqual(outputs, expected, `seed ${count.runs}`);
+      count.steps++;
+      count.outputs += expected?.length ?? 0;
+    }
+    count.runs++;
+  }
+  assert.deepEqual(await ended, [0, null]);
+  t.diagnostic(JSON.stringify(count));
+  assert(count.runs === RUNS && count.restarts > RUNS && count.outputs > 1000 * RUNS);
+});
