@@ -20,7 +20,7 @@ function createRemoteMap(redis: Redis, mapId: string): RemoteMap<number, CachedI
   return {
     async getAll(keys) {
       const values = await redis.hmget(entries, ...keys.map(String));
-      return values.map((value) => (value === null ? undefined : JSON.parse(value)));
+      return keys.flatMap((key, i) => (values[i] ? [[key, JSON.parse(values[i])] as const] : []));
     },
     size: () => redis.hlen(entries),
     async *iterator() {

@@ -1,3 +1,5 @@
+import { invalid } from './error.js';
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -50,9 +52,12 @@ export class ByteWriter {
 
 /** Encodes a string. Returns `undefined` for a short one that consists of ASCII. */
 export function utf8(text: string): Uint8Array | undefined {
-  if (text.length > 4 * SHORT) return encoder.encode(text);
-  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 127) return encoder.encode(text);
-  return undefined;
+  let isPlain = text.length <= 4 * SHORT;
+  for (let i = 0; isPlain && i < text.length; i++) isPlain = text.charCodeAt(i) < 128;
+  if (isPlain) return undefined;
+  // UTF-8 would replace it, so that different keys became equal.
+  if (/\p{Surrogate}/u.test(text)) throw invalid('a string', 'without a lone surrogate', text);
+  return encoder.encode(text);
 }
 
 export function textOf(bytes: Uint8Array, start: number, end: number): string {

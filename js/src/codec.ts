@@ -7,8 +7,14 @@ import { HamokError, messageOf, show } from './error.js';
  * must have the same encoding on all nodes. The types in {@link cbor} are codecs.
  */
 export interface HamokCodec<T> {
-  encode(value: T): Uint8Array;
-  decode(bytes: Uint8Array): T;
+  encode: (value: T) => Uint8Array;
+  decode: (bytes: Uint8Array) => T;
+}
+
+/** A codec of any type. The compiler cannot check that it fits. */
+export interface SomeCodec {
+  encode: (value: never) => Uint8Array;
+  decode: (bytes: Uint8Array) => unknown;
 }
 
 /** Returns whether two values count as equal. */

@@ -1,7 +1,6 @@
 import { isBytes } from './bytes.js';
-import type { DriverSettings } from './engine/driver.js';
 import type { Value } from './engine/values.js';
-import { invalid, requireInteger } from './error.js';
+import { HamokError, invalid, requireInteger } from './error.js';
 
 /** The options of a {@link Hamok}. All nodes of a group should have the same times. */
 export interface HamokConfig {
@@ -63,6 +62,16 @@ export interface HamokStorage {
   close?(): Promise<void> | void;
 }
 
+/** @internal */
+export interface DriverSettings {
+  /** The arguments of `Engine::new`. */
+  engine: Value;
+  storage: HamokStorage | undefined;
+  tickInMs: number;
+  requestTimeoutInMs: number;
+  maxEntryBytes: number;
+}
+
 /** The field of `hamok::Config` for each option, and its default. */
 const TIMES = {
   electionTimeoutInMs: ['election_timeout', 500],
@@ -81,6 +90,7 @@ const NUMBERS = {
   schemaVersion: ['schema_version', 2 ** 32 - 1],
 } as const;
 
+/** @internal */
 export function settingsOf(config: HamokConfig): DriverSettings {
   const { peerId, metadata = new Uint8Array(), storage, requestTimeoutInMs = 5000 } = config;
   const tickInMs = requireInteger('tickInMs', config.tickInMs ?? 50, 1, 60_000);
@@ -106,9 +116,24 @@ export function settingsOf(config: HamokConfig): DriverSettings {
     if (number !== undefined) fields.push(field, requireInteger(option, number, 0, max));
   }
   const engine = [fields, tickInMs * 1000, !!storage, storage?.load(), peerId !== undefined];
-  return { engine, storage, tickInMs, requestTimeoutInMs };
+  const { maxEntryBytes = 1 << 20 } = config;
+  return { engine, storage, tickInMs, requestTimeoutInMs, maxEntryBytes };
 }
 
+/** @internal Puts the names of the options into an error of the engine. */
+export function explained(error: HamokError, { tickInMs }: DriverSettings): HamokError {
+  if (error.code !== 'InvalidConfig') return error;
+  let message = error.message.replace(
+    /(timeout|interval|after) \((\d+)\)/g,
+    (_, name, ticks) => `${name} (${ticks * tickInMs})`,
+  );
+  for (const [option, [field]] of Object.entries({ ...TIMES, ...NUMBERS })) {
+    message = message.replaceAll(field, option);
+  }
+  return new HamokError(error.code, message);
+}
+
+/** @internal */
 export function requireId(name: string, id: unknown): string {
   if (typeof id === 'string' && /^(0|[1-9]\d{0,19})$/.test(id) && BigInt(id) < 2n ** 64n) return id;
   throw invalid(name, 'a string with a decimal number of 64 bits, such as a localPeerId', id);

@@ -54,8 +54,14 @@ export class HamokError extends Error {
   }
 }
 
+/** Returns a well-formed text for anything that was thrown. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  try {
+    const text = String(error instanceof Error ? (error.message ?? error.name) : error);
+    return text.replace(/\p{Surrogate}/gu, '\ufffd');
+  } catch {
+    return 'an error without a message';
+  }
 }
 
 export function invalid(name: string, expected: string, found: unknown): HamokError {

@@ -51,6 +51,47 @@ export class EventEmitter<Events extends EventMap<Events>> {
     return this.off(event, listener);
   }
 
+  /** Like {@link on}, but before the other listeners. */
+  prependListener<Name extends keyof Events>(
+    event: Name,
+    listener: (...args: Events[Name]) => unknown,
+  ): this {
+    return this.#add(event, listener as unknown as Listener, false, true);
+  }
+
+  /** Like {@link once}, but before the other listeners. */
+  prependOnceListener<Name extends keyof Events>(
+    event: Name,
+    listener: (...args: Events[Name]) => unknown,
+  ): this {
+    return this.#add(event, listener as unknown as Listener, true, true);
+  }
+
+  /** Returns the listeners of an event. */
+  listeners(event: keyof Events): Function[] {
+    return this.#entries.get(event)?.map((entry) => entry.listener) ?? [];
+  }
+
+  /** The same as {@link listeners}. */
+  rawListeners(event: keyof Events): Function[] {
+    return this.listeners(event);
+  }
+
+  /** Returns the events that have listeners. */
+  eventNames(): (keyof Events)[] {
+    return [...this.#entries.keys()];
+  }
+
+  /** Returns `Infinity`: no number of listeners causes a warning. */
+  getMaxListeners(): number {
+    return Infinity;
+  }
+
+  /** Has no effect; see {@link getMaxListeners}. */
+  setMaxListeners(_count: number): this {
+    return this;
+  }
+
   /** Removes the listeners of one event, or of all. */
   removeAllListeners(event?: keyof Events): this {
     if (event === undefined) this.#entries.clear();
@@ -78,9 +119,10 @@ export class EventEmitter<Events extends EventMap<Events>> {
   /** @internal */
   protected listenersChanged(_hasAny: boolean): void {}
 
-  #add(event: keyof Events, listener: Listener, once: boolean): this {
+  #add(event: keyof Events, listener: Listener, once: boolean, isFirst = false): this {
     if (typeof listener !== 'function') throw new TypeError('the listener must be a function');
-    this.#entries.set(event, [...(this.#entries.get(event) ?? []), { listener, once }]);
+    const [others, entry] = [this.#entries.get(event) ?? [], { listener, once }];
+    this.#entries.set(event, isFirst ? [entry, ...others] : [...others, entry]);
     this.listenersChanged(true);
     return this;
   }

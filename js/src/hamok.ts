@@ -71,6 +71,8 @@ export class Hamok extends EventEmitter<HamokEvents> {
   readonly #isLearner: boolean;
   readonly #foundsAlone: boolean;
   #contacts = new Set<string>();
+  /** Once a transport has decided this, added peers do not change it. */
+  #mayFound: boolean | undefined;
   #members: ReadonlySet<string>;
   #closing: Promise<void> | undefined;
 
@@ -143,7 +145,8 @@ export class Hamok extends EventEmitter<HamokEvents> {
   }
 
   /**
-   * Stops for good, and closes all collections and the storage. The node remains a member; call
+   * Stops for good, and closes all collections and the storage. The node remains a member, with its
+   * subscriptions; call
    * {@link leave} first unless it will return with its storage.
    *
    * It first aborts the signals of guards, waits up to five seconds for running jobs and `withLock`,
@@ -268,7 +271,8 @@ export class Hamok extends EventEmitter<HamokEvents> {
    */
   setContacts(peerIds: Iterable<string>, mayFound: boolean): void {
     this.#contacts = new Set(Array.from(peerIds, (id) => requireId('a peer id', id)));
-    this.#driver.tell('contacts', [...this.#contacts], mayFound && !this.#isLearner);
+    this.#mayFound = mayFound;
+    this.#useContacts();
   }
 
   /**
@@ -289,8 +293,8 @@ export class Hamok extends EventEmitter<HamokEvents> {
   }
 
   #useContacts(): void {
-    const mayFound = !this.#isLearner && (this.#foundsAlone || this.#contacts.size > 0);
-    this.#driver.tell('contacts', [...this.#contacts], mayFound);
+    const mayFound = this.#mayFound ?? (this.#foundsAlone || this.#contacts.size > 0);
+    this.#driver.tell('contacts', [...this.#contacts], mayFound && !this.#isLearner);
   }
 
   #open(): Driver {

@@ -1,6 +1,6 @@
 export * from './browser/index.js';
 export * as cbor from './cbor/types.js';
-export type { Equality, HamokCodec } from './codec.js';
+export type { Equality, HamokCodec, SomeCodec } from './codec.js';
 export type { BulkConfig, CollectionConfig, CollectionEvents } from './collections/collection.js';
 export * from './collections/emitter.js';
 export * from './collections/jobs.js';

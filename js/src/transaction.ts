@@ -1,22 +1,21 @@
 import type { Value } from './engine/values.js';
 import { HamokError, invalid } from './error.js';
 
+/** @internal Returns a promise while a collection still lacks its initial contents. */
+export type Prepare = () => Promise<void> | undefined;
+
 /** A change that is not made yet, with a result of type `R`. The `calls` of collections return it. */
 export class Call<R> {
   /** @internal */
   readonly request: Value[];
-  /** @internal Resolves once the collection has its initial contents. */
-  readonly prepare: (() => Promise<void> | undefined) | undefined;
+  /** @internal */
+  readonly prepare: Prepare | undefined;
   readonly #decode: (result: Value) => R;
   /** Only a type, which distinguishes calls with different results. */
   declare protected readonly result: R;
 
   /** @internal */
-  constructor(
-    request: Value[],
-    decode: (result: never) => R,
-    prepare?: () => Promise<void> | undefined,
-  ) {
+  constructor(request: Value[], decode: (result: never) => R, prepare?: Prepare) {
     this.request = request;
     this.#decode = decode as (result: Value) => R;
     this.prepare = prepare;
@@ -38,16 +37,17 @@ function executed({ code, message, cause }: HamokError, result: Value): HamokErr
 
 /** What a transaction requires. The `conditions` of collections return it. */
 export class Condition {
-  readonly #request: Value[];
+  /** @internal */
+  readonly request: Value[];
+  /** @internal */
+  readonly prepare: Prepare;
+  /** Only a type, which distinguishes conditions from other objects. */
+  declare protected readonly isCondition: true;
 
   /** @internal */
-  constructor(request: Value[]) {
-    this.#request = request;
-  }
-
-  /** @internal */
-  get request(): Value[] {
-    return this.#request;
+  constructor(request: Value[], prepare: Prepare) {
+    this.request = request;
+    this.prepare = prepare;
   }
 }
 
@@ -65,7 +65,7 @@ export type TransactionResult<Calls extends readonly Call<unknown>[]> =
     }
   | { committed: false; failedCondition: number };
 
-/** Returns the arguments for the engine. */
+/** @internal Returns the arguments for the engine. */
 export function partsOf({ conditions = [], calls }: Transaction): Value[] {
   const requests = (name: string, parts: readonly unknown[], kind: Function): Value[] => {
     if (!Array.isArray(parts)) throw invalid(name, 'an array', parts);
@@ -77,6 +77,18 @@ export function partsOf({ conditions = [], calls }: Transaction): Value[] {
   return [requests('conditions', conditions, Condition), requests('calls', calls, Call)];
 }
 
+/** @internal */
+export function prepareOf(
+  ...parts: (readonly { prepare: Prepare | undefined }[] | undefined)[]
+): Prepare {
+  const all = parts.flatMap((part) => part ?? []);
+  return () => {
+    const waits = all.flatMap((part) => part.prepare?.() ?? []);
+    return waits.length > 0 ? Promise.all(waits).then(() => {}) : undefined;
+  };
+}
+
+/** @internal */
 export function callOf<Calls extends readonly Call<unknown>[]>(
   transaction: Transaction<Calls>,
 ): Call<TransactionResult<Calls>> {
@@ -86,9 +98,6 @@ export function callOf<Calls extends readonly Call<unknown>[]>(
     typeof results === 'number'
       ? { committed: false, failedCondition: results }
       : { committed: true, results: calls.map((call, i) => call.decode(results[i])) };
-  const prepare = () => {
-    const waits = calls.flatMap((call) => call.prepare?.() ?? []);
-    return waits.length > 0 ? Promise.all(waits).then(() => {}) : undefined;
-  };
+  const prepare = prepareOf(transaction.conditions, calls);
   return new Call(request, decode as () => TransactionResult<Calls>, prepare);
 }

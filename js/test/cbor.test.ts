@@ -73,6 +73,9 @@ test('a wrong value is refused with its place', () => {
   refuses({ name: 'half \ud83e' }, /lone surrogate/);
   refuses({ state: { Moving: [1, 128] } }, /state: Moving: 1: expected an integer/);
   refuses({ state: 'Waiting' }, /state: expected one of the variants/);
+  const tree: Tree = { children: [] };
+  tree.children.push(tree);
+  assert.throws(() => Tree.encode(tree), /too deep/);
   assert.throws(() => cbor.u64.decode(cbor.bigU64.encode(2n ** 53n)), /expected an integer/);
 });
 
@@ -120,6 +123,7 @@ test('the default codec returns what it was given, or refuses it', () => {
     2n ** 64n,
     /a/,
     new Error(),
+    new (class Id {})(),
     new Float32Array(1),
     new Date(NaN),
   ]) {

@@ -336,3 +336,30 @@ test('an emitter delivers to the subscribers', async (t) => {
     ['unsubscribed', 'typing', ids[2], 'desk'],
   ]);
 });
+
+test('a listener that stops the node does not lose a popped value', async (t) => {
+  const group = await Group.of(t, 1);
+  const queue = group.leader.createQueue({ queueId: 'q' });
+  await group.run(queue.push('value'));
+  queue.on('remove', () => group.nodes[0]!.stop());
+  assert.equal(await group.run(queue.pop()), 'value');
+});
+
+test('a split call with an undecodable result does not claim to be executed', async (t) => {
+  const group = await Group.of(t, 3);
+  await group.run(group.leader.createMap({ mapId: 'm' }).set(1, 'text'));
+  const map = group.followers[0].createMap({
+    mapId: 'm',
+    valueCodec: cbor.u8,
+    maxOutboundMessageKeys: 1,
+  });
+  await assert.rejects(
+    group.run(
+      map.setAll([
+        [1, 1],
+        [2, 2],
+      ]),
+    ),
+    { code: 'Partial', outcome: 'unknown' },
+  );
+});

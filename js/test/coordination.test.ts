@@ -229,3 +229,70 @@ test('a schedule executes transactions later, regularly, and after a node', asyn
   await group.pass(10_000);
   assert.deepEqual([...seen], ['tick', 'once', 'tick', 'end']);
 });
+
+test('whatever a job throws is a failure', async (t) => {
+  const group = await Group.of(t, 1);
+  const jobs = jobsOn(group.leader);
+  const thrown = [
+    Object.assign(new Error(), { message: [] }),
+    Object.create(null),
+    undefined,
+    '\ud83e',
+  ];
+  await assert.rejects(jobs.work(undefined as never), { code: 'InvalidArgument' });
+  for (const i of thrown.keys()) await group.run(jobs.push(`${i}`, { maxAttempts: 1 }));
+  void jobs.work((job) => Promise.reject(thrown[Number(job.value)]));
+  await group.pass(1000);
+  assert.deepEqual(
+    [...jobs].map(({ state }) => state),
+    thrown.map(() => 'failed'),
+  );
+});
+
+test('a job that always blocks the thread uses up its attempts', async (t) => {
+  const group = await Group.of(t, 3);
+  const [, jobs] = group.each(jobsOn);
+  const [attempts, failed] = [[] as number[], record(jobs, 'failed')];
+  await group.run(jobs.push('heavy', { maxAttempts: 2 }));
+  void jobs.work(({ attempt }) => ((group.now += 2700), attempts.push(attempt)));
+  await group.until(() => failed.length > 0);
+  assert.deepEqual(attempts, [1, 2]);
+});
+
+test('a worker takes its next job only when the former one has returned', async (t) => {
+  const group = await Group.of(t, 1);
+  const [jobs, order] = [jobsOn(group.leader), [] as string[]];
+  await group.run(Promise.all([jobs.push('a'), jobs.push('b')]));
+  void jobs.work(async ({ value, completion }) => {
+    order.push(value);
+    await group.nodes[0]!.transaction({ calls: [completion] });
+    await sleep(1000);
+    order.push(value);
+  });
+  await group.pass(5000);
+  assert.deepEqual(order, ['a', 'a', 'b', 'b']);
+});
+
+test('tryAcquire fails in time, and leaves no request behind', async (t) => {
+  const group = await Group.of(t, 3);
+  const [a, b] = group.each(lockOn);
+  await group.run(b.withLock(() => {}, { value: '' }));
+  group.loses = (_, to) => to === group.followers[0];
+  await assert.rejects(group.run(b.tryAcquire('b')), { code: 'TimedOut' });
+  group.loses = () => false;
+  await group.pass(3000);
+  assert.deepEqual(a.holders, []);
+});
+
+test('a condition sees the initial contents', async (t) => {
+  const group = await Group.of(t, 3);
+  const [node] = group.followers;
+  const seats = node.createMap({ mapId: 'seats', baseMap: [['4a', 'bob']] });
+  const transaction = {
+    conditions: [seats.conditions.lacks('4a')],
+    calls: [jobsOn(node).calls.push('')],
+  };
+  assert.equal((await group.run(node.transaction(transaction))).committed, false);
+  const baseMap = [['large', 'x'.repeat(1 << 20)]] as const;
+  assert.throws(() => node.createMap({ mapId: 'large', baseMap }), { code: 'TooLarge' });
+});

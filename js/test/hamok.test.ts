@@ -16,7 +16,9 @@ test('invalid options are named', () => {
   assert.throws(() => new Hamok({ peerId: '18446744073709551616' }), { code });
   assert.throws(() => new Hamok({ heartbeatInMs: NaN }), { code, message: /heartbeatInMs/ });
   assert.throws(() => new Hamok({ requestTimeoutInMs: -1 }), { code, message: /requestTimeout/ });
-  assert.throws(() => new Hamok({ heartbeatInMs: 600 }), { code: 'InvalidConfig' });
+  const message = /lockTimeoutInMs \(5000\) .* electionTimeoutInMs \(3000\)/;
+  assert.throws(() => new Hamok({ electionTimeoutInMs: 3000 }), { code: 'InvalidConfig', message });
+  assert.throws(() => new Hamok().createRecord({ recordId: 'r' }).get('\ud83e' as never), { code });
   assert.throws(() => new Hamok().accept('text' as never), { code });
 });
 

@@ -26,7 +26,7 @@ const QUICK_START = [
 
 /** Each marked line must be an error for the compiler. */
 const TYPES = `
-  import { Hamok, cbor } from 'hamok';
+  import { Hamok, type SomeCodec, cbor } from 'hamok';
   import { startServer } from 'hamok/node';
   export async function check(hamok: Hamok) {
     const Player = cbor.struct({ name: cbor.string, team: cbor.option(cbor.u8) });
@@ -40,6 +40,12 @@ const TYPES = `
     await hamok.createRecord<{ level: number }>({ recordId: 'r' }).set('level', 'high');
     // @ts-expect-error
     await hamok.createEmitter<{ said: [string] }>({ emitterId: 'e' }).publish('said', 1);
+    // @ts-expect-error
+    hamok.createMap<string, number | string>({ mapId: 'm', valueCodec: cbor.u32 });
+    hamok.createRecord<{ a: string; b: number }>({
+      recordId: 'r',
+      payloadsCodec: new Map<'a' | 'b', SomeCodec>([['a', cbor.string], ['b', cbor.u8]]),
+    });
     const result = await hamok.transaction({ calls: [players.calls.delete('a')] });
     // @ts-expect-error
     const wrong: string = result.committed ? result.results[0] : '';

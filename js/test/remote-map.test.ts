@@ -9,7 +9,7 @@ class Store implements RemoteMap<string, number> {
   /** The commits that have changed entries. */
   changes = 0;
 
-  getAll = async (keys: string[]) => keys.map((key) => this.entries.get(key));
+  getAll = async (keys: string[]) => [...this.entries].filter(([key]) => keys.includes(key));
   size = async () => this.entries.size;
   iterator = () => this.entries;
   token = async () => this.stored;
@@ -164,4 +164,19 @@ test('a value that the leader cannot decode fails, and blocks no later change', 
   const { getAll, size, iterator } = config.remoteMap;
   const withoutToken = { mapId: 'other', remoteMap: { getAll, size, iterator } as never };
   assert.throws(() => group.leader.createRemoteMap(withoutToken), /lacks token, commit/);
+});
+
+test('a stored value that the codec rejects blocks nothing, and can be deleted', async (t) => {
+  const group = await Group.of(t, 1);
+  const remoteMap = new Store();
+  remoteMap.entries.set('old', 300);
+  const map = group.leader.createRemoteMap({
+    mapId: 'm',
+    remoteMap,
+    valueCodec: cbor.u8,
+    noEvents: true,
+  });
+  await assert.rejects(group.run(map.set('old', 1)), { code: 'StoreFailed' });
+  await assert.rejects(group.run(map.get('old')), { code: 'StoreFailed' });
+  assert(await group.run(map.delete('old')));
 });

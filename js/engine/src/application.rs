@@ -7,7 +7,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use futures_util::future::{Either, select};
-use hamok::Fence;
+use hamok::{Failure, Fence, NotExecuted};
 use hamok_app::{AppNode, Job, LockGuard};
 
 use crate::calls::{Running, call_of};
@@ -51,7 +51,9 @@ impl Application {
             }
             "lock" => {
                 let lock = Lock::named(from.text()?)?.with_permits(from.small()?);
-                Box::pin(self.clone().hold(id, lock, from.data()?, from.flag()))
+                let (value, waits) = (from.data()?, from.flag());
+                let limit = from.optional(Arguments::number)?.map(Duration::from_millis);
+                Box::pin(self.clone().hold(id, lock, value, waits, limit))
             }
             "work" => self.work(id, Jobs::named(from.text()?)?),
             _ => return Err(Error::unknown(kind)),
@@ -63,12 +65,22 @@ impl Application {
         self.guards.borrow().get(&id)?.upgrade()?.fence()
     }
 
-    /// Takes a lock, reports that and its loss, and releases it at the signal.
-    async fn hold(self, id: u64, lock: Lock, value: Data, waits: bool) -> Result<Value, Error> {
-        let guard = if waits {
-            Some(self.node.lock(&lock, value).await?)
-        } else {
-            self.node.try_lock(&lock, value).await?
+    /// Takes a lock, reports that and its loss, and releases it at the signal. `limit` applies if it does
+    /// not wait for other holders.
+    async fn hold(
+        self,
+        id: u64,
+        lock: Lock,
+        value: Data,
+        waits: bool,
+        limit: Option<Duration>,
+    ) -> Result<Value, Error> {
+        let guard = match limit {
+            _ if waits => Some(self.node.lock(&lock, value).await?),
+            None => self.node.try_lock(&lock, value).await?,
+            // A request that arrives later is released.
+            Some(limit) => (self.node.timeout(limit, self.node.try_lock(&lock, value)).await)
+                .unwrap_or(Err(Failure::NotExecuted(NotExecuted::TimedOut)))?,
         };
         let Some(guard) = guard.map(Rc::new) else { return Ok(Value::Nothing) };
         self.guards.borrow_mut().retain(|_, guard| guard.strong_count() > 0);
@@ -85,18 +97,27 @@ impl Application {
         Ok(Value::Nothing)
     }
 
-    /// Passes jobs to TypeScript, one at a time, until the signal.
+    /// Passes the next job to TypeScript, unless the signal comes first. Returns when the group has the
+    /// result of the attempt.
     fn work(&self, id: u64, jobs: Jobs) -> Running {
         let (Self { node, mail, .. }, stop) = (self.clone(), self.mail.expect(id, Signal::End));
         let execute = move |job: Job<Data>| {
+            mail.signal(id, Signal::End, Value::Nothing);
             let ended = mail.expect(id, Signal::JobEnded);
             let Job { receipt, value, attempt, fence, .. } = job;
             let job = list!["job", receipt.job(), value, attempt, fence, token(&receipt)];
             mail.send(&list!["progress", id, job]);
-            let attempt = Attempt { id, mail: mail.clone() };
+            let attempt = Attempt { id, mail: mail.clone(), is_lost: true };
             async move {
-                let _attempt = attempt;
-                if let Ok(Value::Text(reason)) = ended.await { Err(reason) } else { Ok(()) }
+                let mut attempt = attempt;
+                let result = ended.await;
+                attempt.is_lost = false;
+                drop(attempt);
+                match result {
+                    Ok(Value::Flag(true)) => Ok(()),
+                    Ok(Value::Text(reason)) => Err(reason),
+                    _ => Err("the worker has ended".to_owned()),
+                }
             }
         };
         Box::pin(async move { Ok(node.work_until(&jobs, stop, execute).await?.into()) })
@@ -107,10 +128,11 @@ impl Application {
 struct Attempt {
     id: u64,
     mail: Mail,
+    is_lost: bool,
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        self.mail.send(&list!["progress", self.id, list!["over"]]);
+        self.mail.send(&list!["progress", self.id, list!["over", self.is_lost]]);
     }
 }

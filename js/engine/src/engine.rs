@@ -108,7 +108,8 @@ impl Engine {
                 self.inputs.extend(envelopes.filter(|it| it.to() == self.id).map(Input::Receive));
             }
             "persisted" => {
-                let id = self.confirm(from.number()?)?;
+                let id = self.write_id(from.number()?)?;
+                self.writes.get_or_insert_default().retain(|later| later.number() > id.number());
                 self.inputs.push(Input::Persisted(id));
             }
             "peerEnded" => self.inputs.push(Input::PeerEnded(from.node()?)),
@@ -129,13 +130,9 @@ impl Engine {
         Ok(())
     }
 
-    /// Forgets the writes up to the one with this number, and returns its id.
-    pub(crate) fn confirm(&mut self, number: u64) -> Result<WriteId, Error> {
-        let writes = self.writes.get_or_insert_default();
-        while writes.front().is_some_and(|id| id.number() < number) {
-            writes.pop_front();
-        }
-        let id = writes.front().filter(|id| id.number() == number);
+    /// Returns the id of the write with this number.
+    pub(crate) fn write_id(&self, number: u64) -> Result<WriteId, Error> {
+        let id = self.writes.iter().flatten().find(|id| id.number() == number);
         id.copied().ok_or_else(|| Error::expected("the number of a write"))
     }
 

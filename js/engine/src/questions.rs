@@ -1,6 +1,9 @@
 //! What the engine answers at once.
 
-use hamok::{Envelope, Incarnation, Input, Output, Peer, RequestId, Ticks};
+use hamok::{
+    Bootstrap, Config, Envelope, Incarnation, Input, Node, NodeId, Output, Peer, RequestId, Ticks,
+    WriteId,
+};
 
 use crate::calls::request_of;
 use crate::engine::Engine;
@@ -45,8 +48,8 @@ impl Engine {
                 "receive" => Input::Receive(
                     Envelope::decode(&from.bytes()?).map_err(|error| Error::invalid(&error))?,
                 ),
-                "persisted" => Input::Persisted(self.confirm(from.number()?)?),
-                "persistFailed" => Input::PersistFailed(self.confirm(from.number()?)?),
+                "persisted" => Input::Persisted(self.any_write_id(&mut from)?),
+                "persistFailed" => Input::PersistFailed(self.any_write_id(&mut from)?),
                 "request" => {
                     Input::Request(RequestId::new(from.number()?), request_of(from.value())?)
                 }
@@ -60,6 +63,18 @@ impl Engine {
             }
         }
         Ok(describe_outputs(&outputs))
+    }
+
+    /// Takes the number of a write, or nothing for a write of another process.
+    fn any_write_id(&self, from: &mut Arguments) -> Result<WriteId, Error> {
+        if let Some(number) = from.optional(Arguments::number)? {
+            return self.write_id(number);
+        }
+        let config = Config::new(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
+        match Node::new(config)?.step(Input::Tick(Ticks::ZERO)).first() {
+            Some(Output::Persist(write)) => Ok(write.id()),
+            _ => unreachable!("the first step of a node returns a write"),
+        }
     }
 }
 

@@ -38,7 +38,7 @@ struct Mailbox {
 pub(crate) enum Signal {
     /// Release the lock, or take no further job.
     End,
-    /// The job has ended, with `undefined` or the text of an error.
+    /// The job has ended, with `true` or the text of an error.
     JobEnded,
 }
 

@@ -59,13 +59,23 @@ function writeObject(to: Writer, value: object, depth: number): void {
   } else if ('toJSON' in value && typeof value.toJSON === 'function') {
     write(to, value.toJSON(), depth);
   } else if (kind === 'Object') {
-    const fields = Object.entries(value).filter((field) => field[1] !== undefined);
+    const all = Object.entries(value);
+    // All instances of a class with only private fields would be equal.
+    if (all.length === 0 && !isPlain(value)) {
+      throw new TypeError(`${show(value)} has no public fields; give it a toJSON`);
+    }
+    const fields = all.filter((field) => field[1] !== undefined);
     to.head(MAP, fields.length);
     for (const [name, field] of fields.sort((a, b) => (a[0] < b[0] ? -1 : 1))) {
       to.text(name);
       write(to, field, depth);
     }
   } else throw new TypeError(`${show(value)} is not supported`);
+}
+
+function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 function read(from: Reader): unknown {

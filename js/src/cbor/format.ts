@@ -55,8 +55,6 @@ export class Writer extends ByteWriter {
 
   text(text: string): void {
     const bytes = utf8(text);
-    // UTF-8 would replace it, so that different keys became equal.
-    if (bytes && /\p{Surrogate}/u.test(text)) throw new TypeError('a string has a lone surrogate');
     this.head(TEXT, (bytes ?? text).length);
     if (bytes) this.append(bytes);
     else this.ascii(text);

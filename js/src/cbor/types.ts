@@ -1,6 +1,7 @@
 // The types of Rust. `index.ts` exports them as `cbor`.
 
 import { compareBytes, isBytes } from '../bytes.js';
+import type { SomeCodec } from '../codec.js';
 import { messageOf, show } from '../error.js';
 import { any } from './any.js';
 import * as format from './format.js';
@@ -13,16 +14,26 @@ export type { Type };
 /** The type in TypeScript: `type Player = cbor.Infer<typeof Player>`. */
 export type Infer<T> = T extends Type<infer Value> ? Value : never;
 
+/** Every type is one. */
+type SomeType = Omit<Type<unknown>, 'encode'> & SomeCodec;
+
 function expect(holds: boolean, expected: string, found: unknown): asserts holds {
   if (!holds) throw new TypeError(`expected ${expected}, but found ${show(found)}`);
 }
 
-/** Adds the name of a field to the message of an error. */
+/** Rust reads no deeper values. */
+const MAX_NESTING = 250;
+let nesting = 0;
+
+/** Enters a field or an item, and adds its name to the message of an error. */
 function within<T>(name: string | number, action: () => T): T {
   try {
+    if (++nesting > MAX_NESTING) throw new TypeError('the value contains itself, or is too deep');
     return action();
   } catch (error) {
-    throw new TypeError(`${name}: ${messageOf(error)}`);
+    throw nesting > 10 ? error : new TypeError(`${name}: ${messageOf(error)}`);
+  } finally {
+    nesting--;
   }
 }
 
@@ -114,7 +125,7 @@ export const bytes: Type<Uint8Array> = type(
 );
 
 /** `Vec<u8>` or `[u8; N]`, which serde writes as an array of numbers. */
-export const byteArray: Type<Uint8Array> = type(
+export const byteArray = type<Uint8Array>(
   (to, value) => {
     expect(isBytes(value), 'a Uint8Array', value);
     to.head(ARRAY, value.length);
@@ -159,7 +170,7 @@ export function array<T>(item: Type<T>): Type<T[]> {
 }
 
 /** A tuple, or a struct with several unnamed fields. One with a single field is just its content. */
-export function tuple<Items extends Type<unknown>[]>(
+export function tuple<Items extends SomeType[]>(
   ...items: Items
 ): Type<{ [I in keyof Items]: Infer<Items[I]> }> {
   const expected = `an array of ${items.length} items`;
@@ -203,7 +214,7 @@ export function map<K, V>(key: Type<K>, value: Type<V>): Type<Map<K, V>> {
   );
 }
 
-type Fields = Record<string, Type<unknown>>;
+type Fields = Record<string, SomeType>;
 type Optional<F extends Fields> = {
   [N in keyof F]: undefined extends Infer<F[N]> ? N : never;
 }[keyof F];
@@ -249,7 +260,7 @@ export function struct<F extends Fields>(fields: F): Type<Struct<F>> {
   );
 }
 
-function acceptsNothing(field: Type<unknown>): boolean {
+function acceptsNothing(field: SomeType): boolean {
   try {
     return field.decode(Uint8Array.of(format.UNDEFINED)) === undefined;
   } catch {
@@ -257,7 +268,7 @@ function acceptsNothing(field: Type<unknown>): boolean {
   }
 }
 
-type Variants = Record<string, Type<unknown> | null>;
+type Variants = Record<string, SomeType | null>;
 
 /** A value of the enum that {@link variants} describes. */
 export type Variant<V extends Variants> = {
@@ -275,7 +286,7 @@ export type Variant<V extends Variants> = {
 export function variants<V extends Variants>(variants: V): Type<Variant<V>> {
   const types = new Map(Object.entries(variants));
   const expected = `one of the variants ${[...types.keys()].join(', ')}`;
-  const content = (name: string | undefined): Type<unknown> => {
+  const content = (name: string | undefined): SomeType => {
     const found = types.get(name!);
     expect(!!found, expected, name);
     return found;

@@ -49,7 +49,8 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   /** @internal */
   protected readonly driver: Driver;
   readonly #kind: string;
-  readonly #timeout: number | undefined;
+  /** @internal In ticks. */
+  protected readonly timeout: number | undefined;
   #isClosed = false;
   #isWatched = false;
   #ready = Promise.resolve();
@@ -70,7 +71,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     this.id = id;
     this.driver = driver;
     this.#kind = kind;
-    this.#timeout = driver.timeout(config.requestTimeoutInMs);
+    this.timeout = driver.timeout(config.requestTimeoutInMs);
   }
 
   /** Whether this object is closed. Its methods then fail. */
@@ -97,8 +98,15 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     return this.run(() => this.call('drop', [...this.modifiers()], same<boolean>));
   }
 
-  /** @internal Ends a constructor, once nothing can fail. */
+  /** @internal Ends a constructor. */
   protected register(initial?: Value[], remote?: Receiver['remote']): void {
+    const sizes = ((initial?.at(-1) ?? []) as (string | Uint8Array)[]).map(
+      (part) => part.length + 1,
+    );
+    if (sizes.reduce((sum, size) => sum + size, 0) > this.driver.maxEntryBytes) {
+      const message = `the initial contents of "${this.id}" exceed maxEntryBytes; write them in parts`;
+      throw new HamokError('TooLarge', message);
+    }
     const event = (name: string, args: Value[]) => this.#receive(name, args);
     this.driver.receivers.set(this.id, {
       event,
@@ -129,12 +137,12 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
 
   /** @internal */
   protected condition(method: string, ...args: Value[]): Condition {
-    return new Condition([this.#kind, this.id, method, ...args]);
+    return new Condition([this.#kind, this.id, method, ...args], this.#prepare);
   }
 
   /** @internal */
   protected run<R>(make: () => Call<R>): Promise<R> {
-    return run(this.driver, this.#timeout, make);
+    return run(this.driver, this.timeout, make);
   }
 
   /** @internal Executes one call for each `limit` items, and returns their results. */
@@ -148,8 +156,9 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
       try {
         results.push(await this.run(() => make(items.slice(done, done + limit).flat())));
       } catch (cause) {
-        if (done === 0) throw cause;
-        const message = `executed for the first ${done} items, then: ${(cause as Error).message}`;
+        const { outcome, message: reason } = cause as HamokError;
+        if (done === 0 && (outcome !== 'executed' || items.length <= limit)) throw cause;
+        const message = `executed for the first ${done} items, and no further than the next part: ${reason}`;
         throw new HamokError('Partial', message, 'unknown', { cause, result: results.flat() });
       }
     }
@@ -201,7 +210,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   // them, with its own timeout.
   readonly #prepare = (): Promise<void> | undefined => {
     if (this.#creating || !this.#create) return this.#creating;
-    return (this.#creating = this.#initialize(this.#timeout, false).then(
+    return (this.#creating = this.#initialize(this.timeout, false).then(
       () => void (this.#creating = undefined),
       ({ code, message }: HamokError) => {
         this.#creating = undefined;

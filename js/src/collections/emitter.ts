@@ -1,4 +1,4 @@
-import { Coder, type HamokCodec } from '../codec.js';
+import { Coder, type HamokCodec, type SomeCodec } from '../codec.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { type HamokError, invalid, requireText } from '../error.js';
@@ -18,7 +18,7 @@ export interface HamokEmitterConfig<T, M> extends CollectionConfig {
    * have {@link cbor.any}.
    */
   payloadsCodec?:
-    ReadonlyMap<Name<T>, HamokCodec<unknown>> | { [E in Name<T>]?: HamokCodec<T[E]> } | undefined;
+    ReadonlyMap<Name<T>, SomeCodec> | { [E in Name<T>]?: HamokCodec<T[E]> } | undefined;
   /** By default {@link cbor.any}. */
   metadataCodec?: HamokCodec<M> | undefined;
 }
@@ -75,7 +75,7 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
   async subscribe<E extends Name<T>>(
     event: E,
     listener: (...args: T[E]) => unknown,
-    metadata?: M,
+    ...[metadata]: undefined extends M ? [metadata?: M] : [metadata: M]
   ): Promise<void> {
     if (typeof listener !== 'function') throw invalid('the listener', 'a function', listener);
     const call = this.call('subscribe', [event, this.#metadata.encode(metadata as M)], nothing);
@@ -111,7 +111,10 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
     return this.run(() => this.call('hasSubscribers', [event], same<boolean>));
   }
 
-  /** Sends an event to all subscribers, also to this node, and waits for those that respond. */
+  /**
+   * Sends an event to all subscribers, also to this node, and waits for those that respond. Without a
+   * timeout, it may be delivered more than once.
+   */
   publish<E extends Name<T>>(event: E, ...args: T[E]): Promise<Delivered> {
     const decode = ([received, unanswered]: [string[], string[]]) => ({ received, unanswered });
     return this.run(() => this.#send('publish', event, args, decode));

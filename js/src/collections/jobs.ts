@@ -1,10 +1,11 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { HamokError, messageOf, requireInteger } from '../error.js';
+import { invalid, requireInteger } from '../error.js';
 import { type Fence, fenceOf } from '../fence.js';
 import { Call, type Condition } from '../transaction.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
+import { Worker } from './worker.js';
 
 /** The options of {@link Hamok.createJobs}. */
 export interface HamokJobsConfig<T> extends CollectionConfig {
@@ -42,7 +43,7 @@ export interface Job<T> {
   attempt: number;
   /** Protects a resource from earlier attempts that still run. */
   fence: Fence;
-  /** Is aborted if another worker may have the job. The result of this attempt is then ignored. */
+  /** Is aborted once another worker may have the job, or after `completion`. The result is then ignored. */
   signal: AbortSignal;
   /** Lets a [transaction]{@link Hamok.transaction} run only while this attempt has the job. */
   condition: Condition;
@@ -92,7 +93,8 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
     },
   };
   readonly #value: Coder<T>;
-  readonly #workers = new Set<number>();
+  readonly #stops = new Set<() => void>();
+  readonly #lost = new Set<string>();
 
   /** @internal */
   constructor(driver: Driver, config: HamokJobsConfig<T>) {
@@ -111,21 +113,26 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
    *
    * A job is completed when `execute` returns. If that throws, the job is tried again, at first after
    * a second and later less often. If the process ends, another worker gets the job. That also happens
-   * if `execute` blocks the thread for half of `lockTimeoutInMs`.
+   * if `execute` blocks the thread for half of `lockTimeoutInMs`. Both count as failed attempts.
+   *
+   * It fails if the node is removed from the group.
    */
   async work(execute: (job: Job<T>) => unknown, options: WorkOptions = {}): Promise<void> {
     this.requireOpen();
     const { concurrency = 1, signal } = options;
-    if (signal?.aborted) return;
-    const ids: number[] = [];
+    if (typeof execute !== 'function') throw invalid('execute', 'a function', execute);
     const length = requireInteger('concurrency', concurrency, 1, 1024);
-    const workers = Array.from({ length }, () => this.#work(execute, ids));
-    const stop = () => ids.forEach((id) => this.driver.command(['end', id]));
+    const workers = Array.from({ length }, () => new Worker(this.driver, this.id, this.#lost));
+    const stop = () => workers.forEach((worker) => worker.stop());
+    if (signal?.aborted) return;
     signal?.addEventListener('abort', stop);
+    this.#stops.add(stop);
     try {
-      await Promise.all(workers);
+      const attempt = (report: Value[], lost: AbortSignal) => execute(this.#job(report, lost));
+      await Promise.all(workers.map((worker) => worker.run(attempt)));
     } finally {
       signal?.removeEventListener('abort', stop);
+      this.#stops.delete(stop);
       stop();
     }
   }
@@ -153,7 +160,7 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
 
   /** Also ends the workers, after their current jobs. */
   override close(): void {
-    for (const id of this.#workers) this.driver.command(['end', id]);
+    for (const stop of this.#stops) stop();
     super.close();
   }
 
@@ -166,36 +173,6 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
   readonly #status = ([id, value, state, attempts, failure]: Status): JobStatus<T> => {
     return { id, value: this.#value.decode(value), state, attempts, failure };
   };
-
-  #work(execute: (job: Job<T>) => unknown, ids: number[]): Promise<void> {
-    let running: AbortController | undefined;
-    const interrupt = () => {
-      running?.abort(new HamokError('JobLost', 'another worker may have the job'));
-      running = undefined;
-    };
-    const attempt = async (report: Value[]) => {
-      const own = (running = new AbortController());
-      let failure;
-      try {
-        await execute(this.#job(report, own.signal));
-      } catch (error) {
-        failure = messageOf(error);
-      }
-      if (running !== own) return;
-      running = undefined;
-      this.driver.command(['jobEnded', worker, failure]);
-    };
-    let worker = 0;
-    return new Promise<void>((resolve, reject) => {
-      worker = this.driver.begin('work', [this.id], {
-        progress: ([kind, ...report]) => void (kind === 'job' ? attempt(report) : interrupt()),
-        done: () => resolve(),
-        failed: (error) => (['Stopped', 'Closed'].includes(error.code) ? resolve() : reject(error)),
-      });
-      ids.push(worker);
-      this.#workers.add(worker);
-    }).finally(() => (interrupt(), this.#workers.delete(worker)));
-  }
 
   #job([id, value, attempt, fence, receipt]: Value[], signal: AbortSignal): Job<T> {
     return {

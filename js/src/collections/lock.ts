@@ -74,7 +74,7 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
     return releasing((await this.#request(value, true, options))!);
   }
 
-  /** Takes the lock if it is free. It waits for the group, but not for another holder. */
+  /** Takes the lock if it is free. It waits `requestTimeoutInMs` for the group, but not for a holder. */
   async tryAcquire(value: T, options: AcquireOptions = {}): Promise<LockGuard | undefined> {
     const guard = await this.#request(value, false, options);
     return guard && releasing(guard);
@@ -83,9 +83,11 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
   /** Waits for the lock, calls `action`, and releases the lock when that has ended. */
   async withLock<R>(
     action: (guard: LockGuard) => R | Promise<R>,
-    options: AcquireOptions & { value?: T } = {},
+    ...[options]: undefined extends T
+      ? [options?: AcquireOptions & { value?: T }]
+      : [options: AcquireOptions & { value: T }]
   ): Promise<R> {
-    const guard = (await this.#request(options.value as T, true, options))!;
+    const guard = (await this.#request(options?.value as T, true, options ?? {}))!;
     try {
       return await action(guard);
     } finally {
@@ -131,7 +133,9 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
           ),
         };
       };
-      const id = driver.begin('lock', [this.id, this.#permits, this.#value.encode(value), waits], {
+      const limit = this.timeout && this.timeout * driver.tickInMs;
+      const args = [this.id, this.#permits, this.#value.encode(value), waits, limit];
+      const id = driver.begin('lock', args, {
         progress: ([report, request]) => {
           signal?.removeEventListener('abort', onAbort);
           if (report === 'held') resolve(guard(request));

@@ -1,4 +1,4 @@
-import { Coder, type HamokCodec } from '../codec.js';
+import { Coder, type HamokCodec, type SomeCodec } from '../codec.js';
 import { define } from '../cbor/format.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
@@ -19,9 +19,8 @@ type Key<T> = keyof T & string;
 export interface HamokRecordConfig<T> extends CollectionConfig, BulkConfig {
   /** The name of the record in the group. */
   recordId: string;
-  /** The codecs of fields. Other fields have {@link cbor.any}. */
-  payloadsCodec?:
-    ReadonlyMap<Key<T>, HamokCodec<unknown>> | { [K in Key<T>]?: HamokCodec<T[K]> } | undefined;
+  /** The codecs of fields. Other fields have {@link cbor.any}. The compiler only checks an object. */
+  payloadsCodec?: ReadonlyMap<Key<T>, SomeCodec> | { [K in Key<T>]?: HamokCodec<T[K]> } | undefined;
   /**
    * The initial fields, which apply only if the group does not have the record yet. `ready` resolves
    * once they can be read.

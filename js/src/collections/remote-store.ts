@@ -13,8 +13,8 @@ import { messageOf } from '../error.js';
  * or if it is new. The token names the last change, so that none takes effect twice.
  */
 export interface RemoteMap<K, V> {
-  /** Returns the value of each key, in their order. */
-  getAll(keys: K[]): Promise<(V | undefined)[]>;
+  /** Returns the entries of those keys that have a value. */
+  getAll(keys: K[]): Promise<Iterable<readonly [K, V]>>;
   /** Returns the number of entries. */
   size(): Promise<number>;
   /** Iterates over all entries. */
@@ -96,20 +96,25 @@ export class RemoteStore<K, V> {
       decoded = keys.map(this.#key.decode);
       values.forEach(this.#value.decode);
     } catch (error) {
-      // A repetition would fail again, and all later changes would wait for it.
-      return [['failed', messageOf(error)], changes];
+      return [failure(error), changes];
     }
-    const found = await this.#store.getAll(decoded);
-    if (!Array.isArray(found) || found.length !== keys.length) {
-      throw new TypeError('getAll must return an array with one item for each key');
+    const entries = [...(await this.#store.getAll(decoded))];
+    const found = new Map<string, Stored>();
+    try {
+      for (const [key, value] of entries) {
+        // So a value that the codec rejects can still be deleted.
+        const encoded = kind === 'delete' ? new Uint8Array() : this.#value.encode(value);
+        found.set(this.#key.encode(key).join(), encoded);
+      }
+    } catch (error) {
+      return [failure(error), changes];
     }
     const written = new Map<string, [K, Uint8Array | undefined]>();
-    const answers = keys.map((key, i) => {
-      const [name, stored] = [key.join(), found[i]];
-      const before = stored === undefined ? undefined : this.#value.encode(stored);
-      const current = written.has(name) ? written.get(name)![1] : before;
+    const answers = decoded.map((key, i) => {
+      const name = this.#key.encode(key).join();
+      const current = written.has(name) ? written.get(name)![1] : found.get(name);
       const [answer, next] = apply(kind, current, values[i], values.at(-1));
-      if (next !== current) written.set(name, [decoded[i]!, next]);
+      if (next !== current) written.set(name, [key, next]);
       return answer;
     });
     for (const [key, value] of written.values()) {
@@ -119,6 +124,9 @@ export class RemoteStore<K, V> {
     return [[FLAGS.includes(kind) ? 'flags' : 'values', answers], changes];
   }
 }
+
+/** The answer to a call that would fail each time. All later changes would wait for its repetitions. */
+const failure = (error: unknown): Value => ['failed', messageOf(error)];
 
 const FLAGS = ['updateIf', 'removeIf', 'delete'];
 

@@ -1,7 +1,7 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { type Transaction, partsOf } from '../transaction.js';
+import { Call, type Transaction, partsOf, prepareOf } from '../transaction.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
 
 /** The options of {@link Hamok.createSchedule}. */
@@ -35,34 +35,28 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   }
 
   /** Executes the transaction once, after this time. */
-  after(key: K, timeInMs: number, transaction: Transaction): Promise<boolean> {
-    return this.#change('after', key, () => [
-      this.driver.ticks('timeInMs', timeInMs),
-      ...partsOf(transaction),
-    ]);
+  async after(key: K, timeInMs: number, transaction: Transaction): Promise<boolean> {
+    return this.#set('after', key, [this.driver.ticks('timeInMs', timeInMs)], transaction);
   }
 
   /** Executes the transaction regularly. */
-  every(key: K, periodInMs: number, transaction: Transaction): Promise<boolean> {
-    return this.#change('every', key, () => [
-      this.driver.ticks('periodInMs', periodInMs),
-      ...partsOf(transaction),
-    ]);
+  async every(key: K, periodInMs: number, transaction: Transaction): Promise<boolean> {
+    return this.#set('every', key, [this.driver.ticks('periodInMs', periodInMs)], transaction);
   }
 
   /** Executes the transaction when this node closes, or has been silent for `lockTimeoutInMs`. */
   whenProcessEnds(key: K, transaction: Transaction): Promise<boolean> {
-    return this.#change('whenProcessEnds', key, () => partsOf(transaction));
+    return this.#set('whenProcessEnds', key, [], transaction);
   }
 
   /** Executes the transaction when a [lease]{@link HamokLeases} ends. */
   whenLeaseEnds(key: K, lease: string, transaction: Transaction): Promise<boolean> {
-    return this.#change('whenLeaseEnds', key, () => [lease, ...partsOf(transaction)]);
+    return this.#set('whenLeaseEnds', key, [lease], transaction);
   }
 
   /** Removes the transaction of a key. */
   cancel(key: K): Promise<boolean> {
-    return this.#change('cancel', key, () => []);
+    return this.run(() => this.call('cancel', [this.#key.encode(key)], same<boolean>));
   }
 
   /** Returns whether the key has a transaction on this node. */
@@ -80,7 +74,11 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
     return [this.#key.decode(key), ...rest];
   }
 
-  #change(method: string, key: K, args: () => Value[]): Promise<boolean> {
-    return this.run(() => this.call(method, [this.#key.encode(key), ...args()], same<boolean>));
+  #set(method: string, key: K, when: Value[], transaction: Transaction): Promise<boolean> {
+    return this.run(() => {
+      const args = [this.#key.encode(key), ...when, ...partsOf(transaction)];
+      const { request } = this.call(method, args, same);
+      return new Call(request, same<boolean>, prepareOf(transaction.conditions, transaction.calls));
+    });
   }
 }

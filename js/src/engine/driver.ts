@@ -3,7 +3,7 @@
 // Code of the application only runs after the engine has returned, so it may make any call.
 
 import { ByteWriter } from '../bytes.js';
-import type { HamokStorage } from '../config.js';
+import { type DriverSettings, explained } from '../config.js';
 import { HamokError, invalid, messageOf } from '../error.js';
 import { Instance, errorOf } from './instance.js';
 import { engineModule } from './module.js';
@@ -35,17 +35,10 @@ export interface Owner {
   failed(error: HamokError): void;
 }
 
-export interface DriverSettings {
-  /** The arguments of `Engine::new`. */
-  engine: Value;
-  storage: HamokStorage | undefined;
-  tickInMs: number;
-  requestTimeoutInMs: number;
-}
-
 export class Driver {
   readonly tickInMs: number;
   readonly requestTimeoutInMs: number;
+  readonly maxEntryBytes: number;
   /** By the name of the collection. */
   readonly receivers = new Map<string, Receiver>();
   readonly #owner: Owner;
@@ -61,8 +54,13 @@ export class Driver {
   constructor(settings: DriverSettings, owner: Owner) {
     this.tickInMs = settings.tickInMs;
     this.requestTimeoutInMs = settings.requestTimeoutInMs;
+    this.maxEntryBytes = settings.maxEntryBytes;
     this.#owner = owner;
-    this.#instance.create(settings.engine);
+    try {
+      this.#instance.create(settings.engine);
+    } catch (error) {
+      throw explained(error as HamokError, settings);
+    }
     const onFailure = (cause: unknown) => {
       const message = `the storage has failed: ${messageOf(cause)}`;
       this.#fail(new HamokError('StorageFailed', message, 'unknown', { cause }));
@@ -172,7 +170,15 @@ export class Driver {
       return this.#fail(error as HamokError);
     }
     this.#scheduler.after(now, result.wait);
-    for (const output of result.outputs) if (!this.#end) this.#carryOut(output as Value[]);
+    // A listener may stop the node, which must not lose a result. Promises still continue after it.
+    const outputs = (result.outputs as Value[][]).filter((output) => !this.#settlesCall(output));
+    for (const output of outputs) if (!this.#end) this.#carryOut(output);
+  }
+
+  #settlesCall([kind, id, result]: Value[]): boolean {
+    if (kind !== 'done' || this.#tasks.get(id as number)?.progress) return false;
+    this.#take(id as number)?.done(result);
+    return true;
   }
 
   #carryOut([kind, first, second, third]: Value[]): void {

@@ -46,7 +46,8 @@ export class Group {
     };
     t.after(() => this.nodes.forEach((node) => node.stop()));
     let drawn = 0;
-    const next = () => createHash('sha256').update(`${SEED} ${drawn++}`).digest().readBigUInt64LE();
+    const next = () =>
+      createHash('sha256').update(`${SEED} ${t.name} ${drawn++}`).digest().readBigUInt64LE();
     replace(crypto, 'getRandomValues', (numbers: BigUint64Array) => numbers.map(next));
     replace(performance, 'now', () => this.now);
     replace(Date, 'now', () => this.now + this.slept);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::rc::Rc;
 
-use hamok::{Input, NodeId, Output, Role, Stored, Write};
+use hamok::{Input, Life, NodeId, Output, Role, Stored, Write, WriteId};
 use hamok_js::{Value, describe_config, describe_outputs, list};
 use hamok_sim::{
     Checker, Cluster, Invariant, Profile, Settings, SimTime, Simulation, Step, Violation,
@@ -72,14 +72,16 @@ impl Recorder {
         panic!("no writes of {node} lead to its disk");
     }
 
-    fn describe(&self, input: &Input) -> Value {
+    fn describe(&self, input: &Input, life: Life) -> Value {
+        // A disk may confirm a write after its node has restarted.
+        let own = |id: &WriteId| (id.life() == life).then(|| id.number());
         match input {
             Input::Tick(ticks) => list!["tick", Value::id(ticks.get())],
             Input::Resumed => list!["resumed"],
             Input::PeerEnded(id) => list!["peerEnded", *id],
             Input::Receive(envelope) => list!["receive", Value::Bytes(envelope.encode())],
-            Input::Persisted(id) => list!["persisted", id.number()],
-            Input::PersistFailed(id) => list!["persistFailed", id.number()],
+            Input::Persisted(id) => list!["persisted", own(id)],
+            Input::PersistFailed(id) => list!["persistFailed", own(id)],
             Input::Request(id, request) => {
                 list!["request", Value::id(id.get()), self.calls.describe(request)]
             }
@@ -119,7 +121,7 @@ impl Checker for Recorder {
         if idle > 0 {
             self.record(&list![step.node, list!["step", list!["tick", idle]], list![]]);
         }
-        let inputs = step.inputs.iter().map(|input| self.describe(input));
+        let inputs = step.inputs.iter().map(|input| self.describe(input, step.life));
         let question = Value::list([Value::from("step")].into_iter().chain(inputs));
         self.record(&list![step.node, question, describe_outputs(step.outputs)]);
         for output in step.outputs {
