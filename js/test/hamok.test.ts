@@ -214,14 +214,11 @@ test('a listener may make calls, and its exception does not harm the node', asyn
   assert.throws(uncaught[0]!, /thrown by a listener/);
 });
 
-test('calls without a pause let timers run', async () => {
-  const node = new Hamok({ found: true });
-  node.start();
-  const map = node.createMap({ mapId: 'm', requestTimeoutInMs: Infinity });
-  await map.set(0, 0);
-  let hasFired = false;
-  setTimeout(() => (hasFired = true), 1);
-  for (let i = 0; !hasFired && i < 200_000; i++) await map.set(0, i);
-  node.stop();
-  assert(hasFired);
+test('calls without a pause let other code run', async (t) => {
+  const group = await Group.of(t, 1);
+  const map = group.leader.createMap({ mapId: 'm' });
+  let hasRun = false;
+  setImmediate(() => (hasRun = true));
+  for (let i = 0; i < 100; i++, group.now += 10) await map.set(0, i);
+  assert(hasRun);
 });

@@ -80,6 +80,14 @@ pub mod simulator {}
 pub mod coming_from_other_systems {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("typescript.md")]
+pub mod typescript {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("typescript_servers.md")]
+pub mod typescript_servers {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("coming_from_typescript.md")]
 pub mod coming_from_typescript {}
 
