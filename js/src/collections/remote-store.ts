@@ -41,6 +41,7 @@ export interface RemoteChange<K, V> {
 type Action = [kind: string, keys?: Uint8Array[], values?: Uint8Array[]];
 type Changes<K, V> = Pick<RemoteChange<K, V>, 'clear' | 'set' | 'remove'>;
 
+/** @internal */
 export class RemoteStore<K, V> {
   readonly #driver: Driver;
   readonly #store: RemoteMap<K, V>;
