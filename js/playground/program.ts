@@ -61,7 +61,7 @@ export class Server {
   }
 }
 
-/** Hamok has no network of its own. This one delays messages, and drops them on cut links. */
+/** Hamok has no network. This one delays messages, and drops them on cut links. */
 export class Network {
   readonly servers = IDS.map((id) => new Server(id, this));
   readonly cutLinks = new Set<string>();
