@@ -33,6 +33,7 @@ use super::repeated_parts::RepeatedParts;
 use super::resource_limits::ResourceLimits;
 use super::silent_members::SilentMembers;
 use super::snapshot_correctness::SnapshotCorrectness;
+use super::stale_acknowledgements::StaleAcknowledgements;
 use super::state_machine_safety::StateMachineSafety;
 use super::term_monotonicity::TermMonotonicity;
 use super::unexpected_errors::UnexpectedErrors;
@@ -84,6 +85,7 @@ pub fn all() -> Vec<Box<dyn Checker>> {
         Box::new(ElectionTiming::default()),
         Box::new(GroupTime::default()),
         Box::new(SilentMembers::default()),
+        Box::new(StaleAcknowledgements),
     ];
     checkers.extend(collection_rules::checkers());
     checkers

@@ -46,6 +46,7 @@ mod reported_changes;
 mod resource_limits;
 mod silent_members;
 mod snapshot_correctness;
+mod stale_acknowledgements;
 mod state_machine_safety;
 mod steps;
 mod term_monotonicity;

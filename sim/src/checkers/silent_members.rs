@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{AdminRequest, Config, EntryContent, Event, Identity, NodeId, Peer};
+use hamok::{AdminRequest, Config, Counters, EntryContent, Event, Identity, NodeId, Peer};
 
 use super::contacts::{Contacts, Leader};
 use super::steps::{appended, earliest_tick, events, requests};
@@ -54,6 +54,7 @@ impl Checker for SilentMembers {
         let mut mistake = None;
         if after.changes_started == before.changes_started + 1 {
             mistake = decision.early_removal().or_else(|| decision.early_upgrade(&self.versions));
+            mistake = mistake.or_else(|| decision.change_without_majority());
         } else if after.transfers_started > before.transfers_started {
             mistake = decision.silent_successor(&self.named);
         } else if step.received().next().is_none() {
@@ -99,6 +100,24 @@ impl Decision<'_> {
         }
         let is_needed = old.is_voter(peer) && old.voters().count() as u64 <= self.config.min_voters;
         is_needed.then(|| format!("{new} has fewer than {} voters", self.config.min_voters))
+    }
+
+    /// A requested change that only takes votes away could neither complete nor be reverted, if most
+    /// of the remaining voters are silent.
+    fn change_without_majority(&self) -> Option<String> {
+        let Step { before, after, .. } = self.step;
+        let (new, me) = (&after.configuration, after.identity.peer);
+        let others = |it: &Counters| it.admissions + it.demotions + it.silent_removals;
+        let is_requested = others(&before.counters) == others(&after.counters)
+            && new.is_joint()
+            && new.voters().eq(new.old_voters());
+        // The request may precede the first tick of the step.
+        let silence = |peer| self.leader.shortest_silence(peer, self.earliest.saturating_sub(1));
+        let is_silent =
+            |peer: &Peer| *peer != me && silence(*peer) >= self.config.election_timeout.get();
+        let silent = new.new_voters().filter(is_silent).count();
+        (is_requested && 2 * silent >= new.new_voters().count())
+            .then(|| format!("it has begun {new}, although {silent} of the new voters are silent"))
     }
 
     /// A leader with nothing else to do acts in the step that sends its regular heartbeats.
@@ -161,3 +180,24 @@ impl Decision<'_> {
 
 const INVARIANT: Invariant =
     Invariant::new("SI", "a leader treats a member as silent neither too early nor too late");
+
+#[cfg(test)]
+mod tests {
+    use hamok::MemberChange;
+
+    use super::*;
+    use crate::checkers::testing::{Recording, assert_reports};
+
+    #[test]
+    fn a_removal_that_leaves_a_silent_majority_is_reported() {
+        let follower = |leader: NodeId| NodeId::new(leader.get() % 3 + 1);
+        let recording = Recording::of_change(3, |it| vec![MemberChange::Remove(follower(it))]);
+        assert_eq!(recording.replay(&mut SilentMembers::default()), Ok(()));
+        let recording = recording.with_change(|step| {
+            let found = step.after.configuration.is_joint();
+            step.node_state().ticks += if found { 100 } else { 0 };
+            found
+        });
+        assert_reports(SilentMembers::default(), &recording, "1 of the new voters are silent");
+    }
+}
