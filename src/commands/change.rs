@@ -56,7 +56,18 @@ pub(crate) enum ChangeKind {
     Dropped(CollectionKind),
 }
 
+impl ChangeKind {
+    pub(crate) fn drops(&self, kind: CollectionKind) -> bool {
+        matches!(self, Self::Dropped(dropped) if *dropped == kind)
+    }
+}
+
 impl Change {
+    /// Returns what has changed, if that was in the collection with this name.
+    pub(crate) fn kind_in(&self, name: &str) -> Option<&ChangeKind> {
+        (self.collection() == name).then_some(&self.kind)
+    }
+
     /// Returns the index of the log entry that caused the change. For a remote map, this is the
     /// entry that contains the outcome of the operation.
     #[must_use]
@@ -74,20 +85,12 @@ impl Change {
     /// `None` for other kinds, and if the map was dropped.
     #[must_use]
     pub fn operation(&self) -> Option<Index> {
-        match &self.kind {
-            ChangeKind::RemoteMap { operation, .. }
-            | ChangeKind::RemoteFailed { operation, .. } => Some(*operation),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Queue(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::Lock(_)
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
-        }
+        let (ChangeKind::RemoteMap { operation, .. } | ChangeKind::RemoteFailed { operation, .. }) =
+            self.kind
+        else {
+            return None;
+        };
+        Some(operation)
     }
 
     /// Returns the index of the [request](crate::LockRequest::index) that has got a lock, or of the

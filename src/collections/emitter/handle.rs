@@ -222,24 +222,11 @@ impl<E, M, C: Codec<M>> Emitter<E, M, C> {
     /// # Errors
     /// If the metadata cannot be decoded, or the event name is not UTF-8.
     pub fn event(&self, change: &Change) -> Option<Result<EmitterEvent<M>, ValueError>> {
-        if change.collection() != self.name() {
-            return None;
+        let kind = change.kind_in(self.name())?;
+        if let ChangeKind::Emitter(change) = kind {
+            return Some(event::<M, C>(change));
         }
-        match &change.kind {
-            ChangeKind::Emitter(change) => Some(event::<M, C>(change)),
-            ChangeKind::Dropped(CollectionKind::Emitter) => Some(Ok(EmitterEvent::Dropped)),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Queue(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::RemoteMap { .. }
-            | ChangeKind::RemoteFailed { .. }
-            | ChangeKind::Lock(_)
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
-        }
+        kind.drops(CollectionKind::Emitter).then_some(Ok(EmitterEvent::Dropped))
     }
 }
 

@@ -254,25 +254,12 @@ impl<T, C: Codec<T>> Jobs<T, C> {
     /// # Errors
     /// If the value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<JobsEvent<T>, ValueError>> {
-        if change.collection() != self.name() {
-            return None;
+        let kind = change.kind_in(self.name())?;
+        if let ChangeKind::Jobs(what) = kind {
+            let checked = check_types(change.shape.as_ref(), types_of_queue::<T, C>());
+            return Some(checked.and_then(|()| event::<T, C>(what)));
         }
-        let checked = || check_types(change.shape.as_ref(), types_of_queue::<T, C>());
-        match &change.kind {
-            ChangeKind::Jobs(change) => Some(checked().and_then(|()| event::<T, C>(change))),
-            ChangeKind::Dropped(CollectionKind::Jobs) => Some(Ok(JobsEvent::Dropped)),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Queue(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::RemoteMap { .. }
-            | ChangeKind::RemoteFailed { .. }
-            | ChangeKind::Lock(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
-        }
+        kind.drops(CollectionKind::Jobs).then_some(Ok(JobsEvent::Dropped))
     }
 }
 

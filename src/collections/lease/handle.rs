@@ -123,30 +123,17 @@ impl<T, C: Codec<T>> Leases<T, C> {
     /// # Errors
     /// If the value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<LeaseEvent<T>, ValueError>> {
-        if change.collection() != self.name() {
-            return None;
+        let kind = change.kind_in(self.name())?;
+        if let ChangeKind::Lease(change) = kind {
+            return Some(match *change {
+                LeaseChange::Opened { lease, ref value } => {
+                    C::decode(value).map(|value| LeaseEvent::Opened { lease, value })
+                }
+                LeaseChange::Ended { lease, ref value } => {
+                    C::decode(value).map(|value| LeaseEvent::Ended { lease, value })
+                }
+            });
         }
-        match &change.kind {
-            ChangeKind::Lease(LeaseChange::Opened { lease, value }) => {
-                let lease = *lease;
-                Some(C::decode(value).map(|value| LeaseEvent::Opened { lease, value }))
-            }
-            ChangeKind::Lease(LeaseChange::Ended { lease, value }) => {
-                let lease = *lease;
-                Some(C::decode(value).map(|value| LeaseEvent::Ended { lease, value }))
-            }
-            ChangeKind::Dropped(CollectionKind::Leases) => Some(Ok(LeaseEvent::Dropped)),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Queue(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::RemoteMap { .. }
-            | ChangeKind::RemoteFailed { .. }
-            | ChangeKind::Lock(_)
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Dropped(_) => None,
-        }
+        kind.drops(CollectionKind::Leases).then_some(Ok(LeaseEvent::Dropped))
     }
 }

@@ -183,23 +183,8 @@ impl<T, C: Codec<T>> Lock<T, C> {
     /// # Errors
     /// If the value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<LockEvent<T>, ValueError>> {
-        if change.collection() != self.name() {
-            return None;
-        }
-        match &change.kind {
-            ChangeKind::Lock(change) => Some(event::<T, C>(change)),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Queue(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::RemoteMap { .. }
-            | ChangeKind::RemoteFailed { .. }
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
-        }
+        let ChangeKind::Lock(change) = change.kind_in(self.name())? else { return None };
+        Some(event::<T, C>(change))
     }
 }
 

@@ -325,28 +325,15 @@ impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
     /// # Errors
     /// If the key or a value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<MapEvent<K, V>, ValueError>> {
-        if change.collection() != self.name() {
-            return None;
-        }
+        let kind = change.kind_in(self.name())?;
         let checked = || check_types(change.shape.as_ref(), types_of_map::<K, V, C>());
-        match &change.kind {
-            ChangeKind::Map(change) => Some(checked().and_then(|()| event::<K, V, C>(change))),
-            ChangeKind::Expired(entry) => Some(
-                checked()
-                    .and_then(|()| decode_entry::<K, V, C>(entry))
-                    .map(|(key, value)| MapEvent::Expired { key, value }),
-            ),
-            ChangeKind::Dropped(CollectionKind::Map) => Some(Ok(MapEvent::Dropped)),
-            ChangeKind::Queue(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::RemoteMap { .. }
-            | ChangeKind::RemoteFailed { .. }
-            | ChangeKind::Lock(_)
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
+        if let ChangeKind::Map(change) = kind {
+            Some(checked().and_then(|()| event::<K, V, C>(change)))
+        } else if let ChangeKind::Expired(entry) = kind {
+            let entry = checked().and_then(|()| decode_entry::<K, V, C>(entry));
+            Some(entry.map(|(key, value)| MapEvent::Expired { key, value }))
+        } else {
+            kind.drops(CollectionKind::Map).then_some(Ok(MapEvent::Dropped))
         }
     }
 

@@ -179,25 +179,12 @@ impl<T, C: Codec<T>> Queue<T, C> {
     /// # Errors
     /// If the value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<QueueEvent<T>, ValueError>> {
-        if change.collection() != self.name() {
-            return None;
+        let kind = change.kind_in(self.name())?;
+        if let ChangeKind::Queue(what) = kind {
+            let checked = check_types(change.shape.as_ref(), types_of_queue::<T, C>());
+            return Some(checked.and_then(|()| event::<T, C>(what)));
         }
-        let checked = || check_types(change.shape.as_ref(), types_of_queue::<T, C>());
-        match &change.kind {
-            ChangeKind::Queue(change) => Some(checked().and_then(|()| event::<T, C>(change))),
-            ChangeKind::Dropped(CollectionKind::Queue) => Some(Ok(QueueEvent::Dropped)),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::RemoteMap { .. }
-            | ChangeKind::RemoteFailed { .. }
-            | ChangeKind::Lock(_)
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
-        }
+        kind.drops(CollectionKind::Queue).then_some(Ok(QueueEvent::Dropped))
     }
 
     fn command<R>(&self, command: Result<QueueCommand, EncodeError>, decode: Decode<R>) -> Call<R> {

@@ -162,24 +162,11 @@ impl<T> Record<T> {
     /// Converts a change. Returns `None` if it belongs to another collection.
     #[must_use]
     pub fn event(&self, change: &Change) -> Option<RecordEvent> {
-        if change.collection() != self.name() {
-            return None;
+        let kind = change.kind_in(self.name())?;
+        if let ChangeKind::Record(change) = kind {
+            return Some(event(change));
         }
-        match &change.kind {
-            ChangeKind::Record(change) => Some(event(change)),
-            ChangeKind::Dropped(CollectionKind::Record) => Some(RecordEvent::Dropped),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Queue(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::RemoteMap { .. }
-            | ChangeKind::RemoteFailed { .. }
-            | ChangeKind::Lock(_)
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
-        }
+        kind.drops(CollectionKind::Record).then_some(RecordEvent::Dropped)
     }
 
     fn command<R>(

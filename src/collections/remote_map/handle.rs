@@ -336,26 +336,13 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     /// # Errors
     /// If the key or a value cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<RemoteMapEvent<K, V>, ValueError>> {
-        if change.collection() != self.name() {
-            return None;
-        }
-        match &change.kind {
-            ChangeKind::RemoteMap { change, .. } => Some(event::<K, V, C>(change)),
-            ChangeKind::RemoteFailed { operation, error } => {
-                let (index, error) = (*operation, error.clone());
-                Some(Ok(RemoteMapEvent::ApplyFailed { index, error }))
-            }
-            ChangeKind::Dropped(CollectionKind::RemoteMap) => Some(Ok(RemoteMapEvent::Dropped)),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Queue(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::Lock(_)
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Schedule(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
+        let kind = change.kind_in(self.name())?;
+        if let ChangeKind::RemoteMap { change, .. } = kind {
+            Some(event::<K, V, C>(change))
+        } else if let ChangeKind::RemoteFailed { operation, error } = kind {
+            Some(Ok(RemoteMapEvent::ApplyFailed { index: *operation, error: error.clone() }))
+        } else {
+            kind.drops(CollectionKind::RemoteMap).then_some(Ok(RemoteMapEvent::Dropped))
         }
     }
 

@@ -160,30 +160,18 @@ impl<K, C: Codec<K>> Schedule<K, C> {
     /// # Errors
     /// If the key cannot be decoded.
     pub fn event(&self, change: &Change) -> Option<Result<ScheduleEvent<K>, ValueError>> {
-        if change.collection() != self.name() {
-            return None;
+        let kind = change.kind_in(self.name())?;
+        if let ChangeKind::Schedule(change) = kind {
+            return Some(match *change {
+                ScheduleChange::Executed { ref key } => {
+                    C::decode(key).map(|key| ScheduleEvent::Executed { key })
+                }
+                ScheduleChange::Failed { ref key, failure } => {
+                    C::decode(key).map(|key| ScheduleEvent::Failed { key, failure })
+                }
+            });
         }
-        match &change.kind {
-            ChangeKind::Schedule(ScheduleChange::Executed { key }) => {
-                Some(C::decode(key).map(|key| ScheduleEvent::Executed { key }))
-            }
-            ChangeKind::Schedule(ScheduleChange::Failed { key, failure }) => {
-                let failure = *failure;
-                Some(C::decode(key).map(|key| ScheduleEvent::Failed { key, failure }))
-            }
-            ChangeKind::Dropped(CollectionKind::Schedule) => Some(Ok(ScheduleEvent::Dropped)),
-            ChangeKind::Map(_)
-            | ChangeKind::Expired(_)
-            | ChangeKind::Queue(_)
-            | ChangeKind::Record(_)
-            | ChangeKind::Emitter(_)
-            | ChangeKind::RemoteMap { .. }
-            | ChangeKind::RemoteFailed { .. }
-            | ChangeKind::Lock(_)
-            | ChangeKind::Jobs(_)
-            | ChangeKind::Lease(_)
-            | ChangeKind::Dropped(_) => None,
-        }
+        kind.drops(CollectionKind::Schedule).then_some(Ok(ScheduleEvent::Dropped))
     }
 
     fn set(
