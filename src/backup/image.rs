@@ -103,7 +103,7 @@ impl Image {
             digest: self.state.digest,
         };
         let hard = HardState { group: Some(group), life, term: last.term, ..HardState::default() };
-        [Record::Identity(peer), Record::HardState(hard), Record::Snapshot(Box::new(head))]
+        [Record::Identity(peer), Record::HardState(hard.into()), Record::Snapshot(Box::new(head))]
             .into_iter()
             .chain(self.state.chunks().map(Record::SnapshotChunk))
             .map(|record| frame(&record, Vec::new()))

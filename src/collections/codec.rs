@@ -281,6 +281,7 @@ fn needs_check<T>(purpose: Purpose) -> bool {
         "alloc::string::String"
             | "alloc::vec::Vec<u8>"
             | "bytes::bytes::Bytes"
+            | "hamok::types::bytes::Bytes"
             | "i32"
             | "i64"
             | "u32"

@@ -30,7 +30,7 @@ pub(super) fn session(answer: Answer) -> Result<SessionId, Failure> {
 
 pub(super) fn entries(answer: Answer) -> Result<Vec<KeyValue>, Failure> {
     if let AnswerData::Entries(entries) = answer.0 {
-        Ok(entries.into())
+        Ok(entries.into_vec())
     } else {
         Err(Failure::WrongReply)
     }
@@ -38,7 +38,7 @@ pub(super) fn entries(answer: Answer) -> Result<Vec<KeyValue>, Failure> {
 
 pub(super) fn values(answer: Answer) -> Result<Vec<Bytes>, Failure> {
     if let AnswerData::Values(values) = answer.0 {
-        Ok(values.into())
+        Ok(values.into_vec())
     } else {
         Err(Failure::WrongReply)
     }

@@ -47,7 +47,9 @@ impl Answer {
             | AnswerData::Session(_)
             | AnswerData::Index(_)
             | AnswerData::ConditionFailed(_) => 0,
-            AnswerData::Entries(List::One(entry)) => return entry.len_u64() + 2 * OVERHEAD,
+            AnswerData::Entries(entries) if entries.len() == 1 => {
+                return entries[0].len_u64() + 2 * OVERHEAD;
+            }
             AnswerData::Entries(entries) => size_of_entries(entries),
             AnswerData::Keys(values) | AnswerData::Values(values) | AnswerData::Results(values) => {
                 size_of_values(values)

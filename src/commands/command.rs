@@ -13,8 +13,8 @@ use super::queue::QueueCommand;
 use super::remote_operation::RemoteOutcome;
 use super::transaction::TransactionCommand;
 use crate::types::{
-    Bytes, Identity, Index, List, Malformed, Name, OLDEST_VERSION, Owner, Reader, Sequence,
-    SessionId, Shape, Writer,
+    Bytes, Identity, Index, Malformed, Name, OLDEST_VERSION, Owner, Reader, Sequence, SessionId,
+    Shape, Writer,
 };
 
 /// The command of a log entry.
@@ -164,7 +164,8 @@ impl Operation {
             && reader.skip(COLLECTION)
         {
             reader.name(name)?;
-            if let CollectionCommand::Map(MapCommand::Set(List::One(entry))) = command
+            if let CollectionCommand::Map(MapCommand::Set(entries)) = command
+                && let [entry] = &mut entries[..]
                 && reader.skip_all(SET_ONE)
             {
                 *entry = reader.entry()?;

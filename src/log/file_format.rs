@@ -45,7 +45,8 @@ use crate::types::{Bytes, EntryId, FILE_VERSION, GroupId, Index, Peer, Term, che
 pub(crate) enum Record {
     /// The first record of every file.
     Identity(Peer),
-    HardState(HardState),
+    /// It is rare, and would make every write larger.
+    HardState(Box<HardState>),
     /// Removes the entries after this index.
     Truncate(Index),
     Append(LogSlice),
@@ -90,16 +91,17 @@ impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Identity(peer) => write!(f, "identity {peer}"),
-            Self::HardState(HardState {
-                group,
-                life,
-                term,
-                vote,
-                lost,
-                removed,
-                join_requested,
-                automatic_return,
-            }) => {
+            Self::HardState(hard) => {
+                let HardState {
+                    group,
+                    life,
+                    term,
+                    vote,
+                    lost,
+                    removed,
+                    join_requested,
+                    automatic_return,
+                } = &**hard;
                 write!(f, "life {life} {term}")?;
                 match vote {
                     Some(candidate) => write!(f, " vote {}", candidate.id)?,

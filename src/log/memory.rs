@@ -163,13 +163,8 @@ impl Log {
             }
             (count, size) = (count + 1, size + entry.size());
         }
-        let mut rest = self.after(previous);
-        let mut next = move |_| rest.next().expect("they were counted").clone();
-        let entries = if count == 1 {
-            List::One(next(0))
-        } else {
-            List::Several((0..count).map(next).collect())
-        };
+        let mut entries = List::with_capacity(count);
+        self.after(previous).take(count).for_each(|entry| entries.push(entry.clone()));
         LogSlice::with_size(EntryId::new(previous, term), entries, size)
     }
 

@@ -246,7 +246,7 @@ impl Stored {
         }
         match record {
             Record::Identity(peer) if self.peer.is_none() => self.peer = Some(*peer),
-            Record::HardState(hard) if self.peer.is_some() => self.hard = *hard,
+            Record::HardState(hard) if self.peer.is_some() => self.hard = **hard,
             Record::Truncate(kept) if (self.start().index..=self.last().index).contains(kept) => {
                 let length = kept.since(self.start().index);
                 self.entries.truncate(usize::try_from(length).map_err(|_| OutOfOrder)?);
@@ -319,6 +319,7 @@ mod tests {
     }
 
     fn write(number: u64, starts_file: bool, records: Vec<Record>) -> Write {
+        let records = records.into();
         Write { id: WriteId { life: Life::FIRST, number }, starts_file, records, appended: None }
     }
 
@@ -348,13 +349,17 @@ mod tests {
         let mut bytes = write(
             1,
             true,
-            vec![Record::Identity(peer()), Record::HardState(hard(1)), Record::Append(first)],
+            vec![
+                Record::Identity(peer()),
+                Record::HardState(hard(1).into()),
+                Record::Append(first),
+            ],
         )
         .encode();
         let second = bytes.len();
-        bytes.extend(write(2, false, vec![Record::HardState(hard(2))]).encode());
+        write(2, false, vec![Record::HardState(hard(2).into())]).encode_to(&mut bytes);
         let third = bytes.len();
-        bytes.extend(write(3, false, vec![command(1, &[0xee; 2000])]).encode());
+        write(3, false, vec![command(1, &[0xee; 2000])]).encode_to(&mut bytes);
         (bytes, second, third)
     }
 
@@ -375,7 +380,7 @@ mod tests {
         for (record, header, body) in [
             (Record::Identity(peer()), "0104000000f694b324efb2447b", "0001bc15"),
             (
-                Record::HardState(hard(7)),
+                Record::HardState(hard(7).into()),
                 "01150000005785d1018d28401f",
                 "010188ef99abc5e88c911101070101bc1500000000",
             ),
@@ -410,7 +415,7 @@ mod tests {
         let tail = LogSlice::new(at(9, 2), [(Term::new(2), Payload::Noop)]).unwrap();
         vec![
             Record::Identity(peer()),
-            Record::HardState(hard(2)),
+            Record::HardState(hard(2).into()),
             Record::Snapshot(Box::new(head)),
             Record::SnapshotChunk(chunks[0].clone()),
             Record::SnapshotChunk(chunks[1].clone()),
@@ -473,7 +478,7 @@ mod tests {
     fn a_term_or_vote_without_a_group_is_rejected() {
         for (term, vote) in [(11, None), (0, Some(peer()))] {
             let hard = HardState { group: None, vote, ..hard(term) };
-            let records = vec![Record::Identity(peer()), Record::HardState(hard)];
+            let records = vec![Record::Identity(peer()), Record::HardState(hard.into())];
             let stored = Stored::decode(&write(1, true, records).encode()).unwrap();
             let refused = RestoreError::Inconsistent { last: EntryId::ZERO, term: hard.term };
             assert_eq!(stored.validate(), Err(refused));
@@ -583,7 +588,7 @@ mod tests {
         let (mut bytes, _, third) = file();
         let end = bytes.len();
         bytes[2048..].fill(0);
-        bytes.extend(write(4, false, vec![Record::HardState(hard(3))]).encode());
+        bytes.extend(write(4, false, vec![Record::HardState(hard(3).into())]).encode());
         assert!(third < 2048 && 2048 < end);
         assert_eq!(Stored::decode(&bytes), Err(RestoreError::Damaged { offset: third as u64 }));
     }
@@ -612,12 +617,12 @@ mod tests {
     #[test]
     fn records_out_of_order_are_rejected() {
         let mut stored = Stored::new();
-        let orphan = write(1, false, vec![Record::HardState(hard(1))]);
+        let orphan = write(1, false, vec![Record::HardState(hard(1).into())]);
         assert_eq!(stored.apply(&orphan), Err(RestoreError::OutOfOrder { record: 0 }));
         stored.apply(&write(1, true, vec![Record::Identity(peer())])).unwrap();
         let twice = write(2, false, vec![Record::Identity(peer())]);
         assert_eq!(stored.apply(&twice), Err(RestoreError::OutOfOrder { record: 0 }));
-        let gap = write(3, false, vec![Record::HardState(hard(1)), command(1, b"x")]);
+        let gap = write(3, false, vec![Record::HardState(hard(1).into()), command(1, b"x")]);
         assert_eq!(stored.apply(&gap), Err(RestoreError::OutOfOrder { record: 1 }));
         let beyond = write(4, false, vec![Record::Truncate(Index::new(1))]);
         assert_eq!(stored.apply(&beyond), Err(RestoreError::OutOfOrder { record: 0 }));
@@ -639,9 +644,9 @@ mod tests {
             let first = LogSlice::new(EntryId::ZERO, [(Term::new(1), founding())]).unwrap();
             let records = [
                 Record::Identity(peer()),
-                Record::HardState(hard(1)),
+                Record::HardState(hard(1).into()),
                 Record::Append(first),
-                Record::HardState(hard(2)),
+                Record::HardState(hard(2).into()),
                 command(1, b"xy"),
                 Record::Truncate(Index::new(1)),
             ];

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use super::file_format::{Record, frame};
-use crate::types::WriteId;
+use crate::types::{List, WriteId};
 
 /// A write to the file of a node.
 ///
@@ -22,7 +22,7 @@ use crate::types::WriteId;
 pub struct Write {
     pub(crate) id: WriteId,
     pub(crate) starts_file: bool,
-    pub(crate) records: Vec<Record>,
+    pub(crate) records: List<Record>,
     /// The new records of an image that otherwise only makes the file smaller.
     pub(crate) appended: Option<Vec<Record>>,
 }
@@ -49,7 +49,7 @@ impl Write {
     /// If this is never completed, the file only remains longer.
     #[must_use]
     pub fn to_append(&self) -> Option<Self> {
-        let records = self.appended.clone()?;
+        let records = self.appended.clone()?.into();
         Some(Self { id: self.id, starts_file: false, records, appended: None })
     }
 
@@ -62,7 +62,7 @@ impl Write {
         (1..count).map(|kept| Self {
             id: self.id,
             starts_file: false,
-            records: self.records[..kept].to_vec(),
+            records: self.records[..kept].into(),
             appended: None,
         })
     }
@@ -70,7 +70,15 @@ impl Write {
     /// Encodes the write.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        self.records.iter().fold(Vec::with_capacity(256), |bytes, record| frame(record, bytes))
+        let mut bytes = Vec::with_capacity(256);
+        self.encode_to(&mut bytes);
+        bytes
+    }
+
+    /// Adds the encoding of the write to the end of `buffer`, so that several writes can share one.
+    pub fn encode_to(&self, buffer: &mut Vec<u8>) {
+        let bytes = core::mem::take(buffer);
+        *buffer = self.records.iter().fold(bytes, |bytes, record| frame(record, bytes));
     }
 
     /// Encodes the write in several buffers, to be written one after the other.

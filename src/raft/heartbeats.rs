@@ -62,7 +62,7 @@ impl Leader {
         if commit >= self.first_index {
             self.reads.on_round_started(round, commit);
         }
-        for progress in self.progress.values_mut() {
+        for (_, progress) in &mut self.progress {
             progress.on_heartbeat_sent(round);
         }
         if core.config.verbose {
@@ -128,7 +128,7 @@ impl Leader {
         let silent: Vec<Peer> = self
             .progress
             .iter_mut()
-            .filter_map(|(peer, progress)| progress.check_activity().then_some(peer))
+            .filter_map(|(peer, progress)| progress.check_activity().then_some(*peer))
             .collect();
         self.next_quorum_check = core.clock.now.saturating_add(core.config.election_timeout.get());
         silent.into_iter().for_each(|peer| core.emit(Event::PeerUnresponsive { peer }));

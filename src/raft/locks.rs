@@ -84,7 +84,7 @@ impl Leader {
         if self.owners.pending.is_some() || core.commit_index < self.first_index {
             return;
         }
-        let replies = self.progress.iter().map(|(peer, progress)| (peer, progress.acked_round));
+        let replies = self.progress.iter().map(|(peer, progress)| (*peer, progress.acked_round));
         self.owners.pending = Some(PendingRound {
             round: self.round,
             started: core.clock.now,

@@ -18,10 +18,9 @@
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
-use alloc::vec::Vec;
 
 use crate::log::{HardState, Log, Record, Snapshot, Write};
-use crate::types::{Identity, Index, Life, Peer, WriteId};
+use crate::types::{Identity, Index, Life, List, Peer, WriteId};
 
 #[derive(Debug)]
 pub(super) struct Outbox {
@@ -176,8 +175,8 @@ impl Outbox {
         // The snapshot may cover entries that no earlier write contains.
         let holds_new_entries =
             draft.written.is_none_or(|written| written >= state.log.start().index);
-        let appended =
-            (draft.compacts && !draft.image && holds_new_entries).then(|| draft.records(state));
+        let appended = (draft.compacts && !draft.image && holds_new_entries)
+            .then(|| draft.records(state).into_vec());
         let records = if starts_file { state.records() } else { draft.records(state) };
         self.issued += 1;
         let id = WriteId { life: self.life, number: self.issued };
@@ -254,10 +253,15 @@ impl Outbox {
 
 impl Draft {
     /// The order keeps the file valid after each record.
-    fn records(self, state: &PersistentState<'_>) -> Vec<Record> {
-        let mut records = Vec::with_capacity(1);
-        records.extend(self.hard_state.then_some(Record::HardState(state.hard)));
-        records.extend(self.kept.map(Record::Truncate));
+    #[inline]
+    fn records(self, state: &PersistentState<'_>) -> List<Record> {
+        let mut records = List::new();
+        if self.hard_state {
+            records.push(Record::HardState(state.hard.into()));
+        }
+        if let Some(kept) = self.kept {
+            records.push(Record::Truncate(kept));
+        }
         if let Some(written) = self.written {
             append_records(state.log, written, &mut records);
         }
@@ -267,8 +271,9 @@ impl Draft {
 
 impl PersistentState<'_> {
     /// Returns the records of an image.
-    fn records(&self) -> Vec<Record> {
-        let mut records = Vec::from([Record::Identity(self.peer), Record::HardState(self.hard)]);
+    fn records(&self) -> List<Record> {
+        let mut records =
+            List::from_iter([Record::Identity(self.peer), Record::HardState(self.hard.into())]);
         let mut start = Index::ZERO;
         if let Some(Snapshot { head, chunks }) = self.snapshot {
             records.push(Record::Snapshot(Box::new(head.clone())));
@@ -282,7 +287,7 @@ impl PersistentState<'_> {
 
 /// Adds the entries after `previous`, in records of at most [`MAX_RECORD_BYTES`] or of one larger
 /// entry.
-fn append_records(log: &Log, mut previous: Index, records: &mut Vec<Record>) {
+fn append_records(log: &Log, mut previous: Index, records: &mut List<Record>) {
     while previous < log.last().index {
         let entries = log.slice_after(previous, MAX_RECORD_BYTES);
         previous = entries.last().index;

@@ -3,7 +3,9 @@
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::types::{Identity, Index, Lease, Owner, Peer, SmallMap, Term};
+use litemap::LiteMap;
+
+use crate::types::{Identity, Index, Lease, Owner, Peer, Term};
 
 /// What a leader knows about the processes that own something.
 #[derive(Debug, Default)]
@@ -11,7 +13,7 @@ pub(super) struct Owners {
     /// The round that a quorum has to answer before the replies that came earlier are confirmed.
     pub(super) pending: Option<PendingRound>,
     /// The last confirmed reply of each member, as the round that it answered.
-    pub(super) confirmed: SmallMap<Peer, u64>,
+    pub(super) confirmed: LiteMap<Peer, u64>,
     /// The log entries that end an owner, until they are applied.
     pub(super) removals: BTreeMap<Owner, Index>,
     /// When this leader noticed that an owner is not a member.
@@ -37,7 +39,7 @@ pub(super) struct PendingRound {
     pub(super) started: u64,
     pub(super) commit: Index,
     /// The last reply of each member before the round began.
-    pub(super) replies: SmallMap<Peer, u64>,
+    pub(super) replies: LiteMap<Peer, u64>,
 }
 
 /// What a leader knows about the open leases.

@@ -1,13 +1,15 @@
 //! The latest known life of each other node.
 
-use crate::types::{Configuration, Identity, Life, NodeId, Peer, SmallMap};
+use litemap::LiteMap;
+
+use crate::types::{Configuration, Identity, Life, NodeId, Peer};
 
 /// The latest known life of each member and of each absent one, and when each node was last sent a
 /// `Hello`. Bounded by the number of members.
 #[derive(Debug, Default)]
 pub(super) struct Peers {
-    lives: SmallMap<Peer, Life>,
-    hello_sent_at: SmallMap<NodeId, u64>,
+    lives: LiteMap<Peer, Life>,
+    hello_sent_at: LiteMap<NodeId, u64>,
 }
 
 impl Peers {
@@ -40,10 +42,10 @@ impl Peers {
 
     /// Forgets all nodes that are neither members nor expected to return.
     pub(super) fn retain_members(&mut self, configuration: &Configuration) {
-        self.lives.retain(|peer, _| {
+        self.lives.retain(|&peer, _| {
             configuration.contains(peer) || configuration.absent_peer(peer).is_some()
         });
-        self.hello_sent_at.retain(|id, _| {
+        self.hello_sent_at.retain(|&id, _| {
             configuration.incarnations(id).next().is_some()
                 || configuration.absent().any(|peer| peer.id == id)
         });

@@ -4,10 +4,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
+use litemap::LiteMap;
+
 use super::ownership::{Leases, Owners};
 use super::progress::Progress;
 use super::read_queue::ReadQueue;
-use crate::types::{Bytes, Identity, Index, Life, NodeId, Peer, SmallMap, Ticks};
+use crate::types::{Bytes, Identity, Index, Life, NodeId, Peer, Ticks};
 use crate::wire::{Capabilities, JoinRole};
 
 #[derive(Debug)]
@@ -40,7 +42,7 @@ pub(super) struct Candidate {
 
 #[derive(Debug)]
 pub(super) struct Leader {
-    pub(super) progress: SmallMap<Peer, Progress>,
+    pub(super) progress: LiteMap<Peer, Progress>,
     /// The proposals received from each incarnation of a node. An entry outlives the membership of
     /// its node: the node may rejoin, and late copies of its commands may arrive again.
     pub(super) seen_proposals: BTreeMap<Peer, DuplicateFilter>,

@@ -215,12 +215,19 @@ impl RemoteExecutor {
         self.term.is_some()
             && state.queued_operations() > 0
             && state.next_queued(self.scanned).is_some()
-            || self.next_to_propose(now).is_some()
-            || self.next_to_call(now).is_some()
+            || self.has_alarms() && self.next_to_propose(now).or(self.next_to_call(now)).is_some()
+    }
+
+    #[inline]
+    fn has_alarms(&self) -> bool {
+        !self.to_call.is_empty() || !self.to_propose.is_empty()
     }
 
     #[inline]
     pub(crate) fn next_alarm(&self) -> u64 {
+        if !self.has_alarms() {
+            return u64::MAX;
+        }
         let call = self.to_call.first().filter(|_| self.has_free_call());
         let alarms = call.into_iter().chain(self.to_propose.first());
         alarms.map(|(at, _)| *at).min().unwrap_or(u64::MAX)

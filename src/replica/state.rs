@@ -270,6 +270,7 @@ impl ReplicatedState {
 
     /// Frees about `elements` elements of cleared, closed or discarded data. Returns whether any
     /// are left.
+    #[inline]
     pub(crate) fn free_discarded(&mut self, mut elements: u64) -> bool {
         let budget = &mut elements;
         let sessions = self.sessions.free_closed(budget);

@@ -243,7 +243,7 @@ impl Requests {
         let id = (command.session, command.sequence);
         match self.by_command.get_mut(&id) {
             Some(keys) => keys.push(key),
-            None => self.by_command.insert(id, List::One(key)),
+            None => self.by_command.insert(id, List::from([key])),
         }
     }
 

@@ -17,9 +17,11 @@ impl Deadlines {
     /// Returns the earliest deadline, and the collection with that entry.
     #[inline]
     pub(crate) fn first(&self) -> Option<&(u64, Name)> {
-        let other = self.others.first();
-        let Some(lease) = self.leases.first() else { return other };
-        Some(other.map_or(lease, |other| other.min(lease)))
+        // Every step asks, and mostly there are none.
+        if self.leases.is_empty() && self.others.is_empty() {
+            return None;
+        }
+        self.others.first().into_iter().chain(self.leases.first()).min()
     }
 
     pub(crate) fn first_except_leases(&self) -> Option<&(u64, Name)> {

@@ -52,7 +52,7 @@ impl CollectionMut<'_> {
     #[inline]
     pub(crate) fn set_entries(&mut self, entries: &[KeyValue], expiry: Expiry) -> List<KeyValue> {
         if let [entry] = entries {
-            return self.set_entry(entry, expiry).map_or_else(List::new, List::One);
+            return self.set_entry(entry, expiry).map_or_else(List::new, |old| List::from([old]));
         }
         entries.iter().filter_map(|entry| self.set_entry(entry, expiry)).collect()
     }

@@ -7,8 +7,7 @@
 use alloc::boxed::Box;
 use core::ops::Bound;
 
-use xxhash_rust::xxh3::xxh3_64_with_seed;
-
+use super::hash_index::HashIndex;
 use super::lifetimes::Lifetimes;
 use super::paged_map::PagedMap;
 use super::pages::{Pages, Place};
@@ -40,28 +39,14 @@ pub(super) struct KeyedSlot {
     /// The slots before and after this one, in the order of insertion.
     previous: Place,
     pub(super) next: Place,
-    /// The next slot in the same bucket of the index.
-    next_in_bucket: Place,
-    /// The hash of the key. It makes most accesses to the keys of other slots unnecessary, whose
-    /// memory is rarely in a cache. 0 in ordered indexes.
-    hash: u32,
 }
 
 /// Finds slots by key.
 #[derive(Clone, Debug)]
 enum KeyIndex {
-    Hashed(Buckets),
+    Hashed(HashIndex),
     /// Also finds the slots whose keys have a common prefix.
     Ordered(PagedMap<Bytes, Place>),
-}
-
-/// A hash table that grows by one bucket at a time (linear hashing), so that no insertion is slow.
-#[derive(Clone, Debug)]
-struct Buckets {
-    /// The first slot of each bucket.
-    first: Pages<Place>,
-    /// Keys are hashed with it, so that nobody can choose keys that share a bucket.
-    seed: u64,
 }
 
 /// Where a removed slot was, and which slots moved.
@@ -78,7 +63,7 @@ impl KeyedSlots {
         let index = if is_ordered {
             KeyIndex::Ordered(PagedMap::default())
         } else {
-            KeyIndex::Hashed(Buckets { first: Pages::new(), seed })
+            KeyIndex::Hashed(HashIndex::new(seed))
         };
         let lifetimes = Lifetimes::default();
         Self { slots: Pages::new(), index, first: NONE, last: NONE, lifetimes, prefixes: None }
@@ -139,22 +124,10 @@ impl KeyedSlots {
 
     #[inline(always)]
     pub(super) fn find(&self, key: &[u8]) -> Option<Place> {
-        let buckets = match &self.index {
-            KeyIndex::Hashed(buckets) => buckets,
-            KeyIndex::Ordered(places) => return places.get(key).copied(),
-        };
-        if self.slots.len() == 0 {
-            return None;
+        match &self.index {
+            KeyIndex::Hashed(index) => index.find(key, |it| self.slots[at(it)].entry.key() == key),
+            KeyIndex::Ordered(places) => places.get(key).copied(),
         }
-        let hash = buckets.hash(key);
-        let mut place = buckets.first[buckets.of(hash)];
-        while let Some(slot) = self.get(place) {
-            if slot.hash == hash && slot.entry.key() == key {
-                return Some(place);
-            }
-            place = slot.next_in_bucket;
-        }
-        None
     }
 
     /// Returns the slots whose keys begin with `prefix`, ordered by key. Only for ordered indexes.
@@ -247,36 +220,17 @@ impl KeyedSlots {
         let SnapshotSlot { position, entry, version, lifetime } = added;
         let place =
             Place::try_from(self.slots.len()).expect("a collection has fewer than 2^32 keys");
-        let (hash, next_in_bucket) = match &mut self.index {
-            KeyIndex::Ordered(places) => {
-                places.insert(entry.to_bytes().0, place);
-                (0, NONE)
-            }
-            KeyIndex::Hashed(buckets) => {
-                if buckets.first.len() == at(place) {
-                    buckets.split(&mut self.slots);
-                }
-                let hash = buckets.hash(entry.key());
-                let bucket = buckets.of(hash);
-                (hash, core::mem::replace(&mut buckets.first[bucket], place))
-            }
-        };
+        match &mut self.index {
+            KeyIndex::Ordered(places) => places.insert(entry.to_bytes().0, place),
+            KeyIndex::Hashed(index) => index.insert(entry.key(), place),
+        }
         self.lifetimes.set(position, place, lifetime);
         if let Some(prefixes) = &mut self.prefixes {
             prefixes.on_pushed(entry.key(), position, place);
         }
         let previous = core::mem::replace(&mut self.last, place);
         *self.next_of(previous) = place;
-        self.slots.push(KeyedSlot {
-            entry,
-            version,
-            position,
-            digest,
-            previous,
-            next: NONE,
-            next_in_bucket,
-            hash,
-        });
+        self.slots.push(KeyedSlot { entry, version, position, digest, previous, next: NONE });
     }
 
     /// Removes a slot. The last one of the list takes its place.
@@ -299,11 +253,6 @@ impl KeyedSlots {
         if let Some(prefixes) = &mut self.prefixes {
             prefixes.on_removed(slot.entry.key(), place, previous, moved_from);
         }
-        if let KeyIndex::Hashed(buckets) = &mut self.index
-            && buckets.first.len() > 2 * self.slots.len()
-        {
-            buckets.merge(&mut self.slots);
-        }
         Removed { slot, lifetime, moved_from }
     }
 
@@ -318,22 +267,18 @@ impl KeyedSlots {
     }
 
     fn remove_from_index(&mut self, place: Place) {
-        let next = self.slots[at(place)].next_in_bucket;
+        let key = self.slots[at(place)].entry.key();
         match &mut self.index {
-            KeyIndex::Ordered(places) => {
-                places.remove(self.slots[at(place)].entry.key());
-            }
-            KeyIndex::Hashed(buckets) => buckets.replace(&mut self.slots, place, next),
+            KeyIndex::Ordered(places) => drop(places.remove(key)),
+            KeyIndex::Hashed(index) => index.remove(key, place),
         }
     }
 
     fn move_in_index(&mut self, from: Place, to: Place) {
+        let key = self.slots[at(from)].entry.key();
         match &mut self.index {
-            KeyIndex::Ordered(places) => {
-                let listed = places.get_mut(self.slots[at(from)].entry.key());
-                *listed.expect("every slot is in the index") = to;
-            }
-            KeyIndex::Hashed(buckets) => buckets.replace(&mut self.slots, from, to),
+            KeyIndex::Ordered(places) => *places.get_mut(key).expect("every slot is listed") = to,
+            KeyIndex::Hashed(index) => index.on_moved(key, from, to),
         }
     }
 
@@ -342,10 +287,11 @@ impl KeyedSlots {
         if let Some(freed) = self.prefixes.as_mut().and_then(|it| it.free_some()) {
             return Some(freed);
         }
-        if let KeyIndex::Ordered(places) = &mut self.index
-            && let Some(freed) = places.free_page()
-        {
-            return Some(freed);
+        match &mut self.index {
+            KeyIndex::Ordered(places) if !places.is_empty() => return places.free_page(),
+            KeyIndex::Ordered(_) => {}
+            // It has no more tables than the slots have pages.
+            KeyIndex::Hashed(index) => index.free_table(),
         }
         self.lifetimes.free_some().or_else(|| Some(self.slots.pop_page()?.len() as u64))
     }
@@ -356,61 +302,6 @@ impl KeyedSlot {
     pub(super) fn to_snapshot(&self, lifetime: Lifetime) -> SnapshotSlot {
         let (position, entry, version) = (self.position, self.entry.clone(), self.version);
         SnapshotSlot { position, entry, version, lifetime }
-    }
-}
-
-impl Buckets {
-    #[inline(always)]
-    fn hash(&self, key: &[u8]) -> u32 {
-        let [a, b, c, d, ..] = xxh3_64_with_seed(key, self.seed).to_le_bytes();
-        u32::from_le_bytes([a, b, c, d])
-    }
-
-    /// Returns the bucket of the keys with a hash. There must be buckets.
-    #[inline]
-    fn of(&self, hash: u32) -> usize {
-        bucket(hash, self.first.len())
-    }
-
-    /// Adds a bucket, and moves to it the keys that belong there. They are all in one other bucket.
-    fn split(&mut self, slots: &mut Pages<KeyedSlot>) {
-        let added = self.first.len();
-        self.first.push(NONE);
-        if added == 0 {
-            return;
-        }
-        let mut place = core::mem::replace(&mut self.first[partner(added)], NONE);
-        while place != NONE {
-            let bucket = self.of(slots[at(place)].hash);
-            let next = core::mem::replace(&mut self.first[bucket], place);
-            place = core::mem::replace(&mut slots[at(place)].next_in_bucket, next);
-        }
-    }
-
-    /// Undoes [`split`](Self::split).
-    fn merge(&mut self, slots: &mut Pages<KeyedSlot>) {
-        let last = self.first.len() - 1;
-        let mut place = self.first.swap_remove(last);
-        while place != NONE {
-            let first = &mut self.first[partner(last)];
-            let next = core::mem::replace(first, place);
-            place = core::mem::replace(&mut slots[at(place)].next_in_bucket, next);
-        }
-    }
-
-    /// Replaces a slot in the list of its bucket. `to` may be the next one in that list.
-    fn replace(&mut self, slots: &mut Pages<KeyedSlot>, from: Place, to: Place) {
-        let bucket = self.of(slots[at(from)].hash);
-        let first = &mut self.first[bucket];
-        if *first == from {
-            *first = to;
-            return;
-        }
-        let mut place = *first;
-        while slots[at(place)].next_in_bucket != from {
-            place = slots[at(place)].next_in_bucket;
-        }
-        slots[at(place)].next_in_bucket = to;
     }
 }
 
@@ -447,17 +338,6 @@ impl DoubleEndedIterator for Iter<'_> {
     }
 }
 
-/// Returns the bucket of a hash among `count` buckets.
-fn bucket(hash: u32, count: usize) -> usize {
-    let bucket = hash as usize & (count.next_power_of_two() - 1);
-    if bucket < count { bucket } else { partner(bucket) }
-}
-
-/// Returns the bucket that contains the keys of `bucket` while that does not exist.
-fn partner(bucket: usize) -> usize {
-    bucket & !(1 << (usize::BITS - 1 - bucket.leading_zeros()))
-}
-
 fn at(place: Place) -> usize {
     place as usize
 }
@@ -481,9 +361,8 @@ impl KeyedSlots {
         }
         assert_eq!((self.last, count), (previous, self.slots.len()));
         self.lifetimes.check(|place| self.get(place).map(|slot| slot.position));
-        match &self.index {
-            KeyIndex::Ordered(places) => assert_eq!(places.iter().count(), count),
-            KeyIndex::Hashed(buckets) => assert!(buckets.first.len() >= count),
+        if let KeyIndex::Ordered(places) = &self.index {
+            assert_eq!(places.iter().count(), count);
         }
     }
 }

@@ -15,6 +15,7 @@ mod deadlines;
 mod directory;
 mod discarded;
 mod frozen;
+mod hash_index;
 mod keyed_entries;
 mod keyed_slots;
 mod lifetimes;

@@ -8,8 +8,9 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use serde::Serialize;
+use litemap::LiteMap;
 use serde::de::{Deserialize, Deserializer, Error as _};
+use serde::{Serialize, Serializer};
 
 use super::absent::{AbsentPeer, AbsentPeers};
 use super::bytes::Bytes;
@@ -18,7 +19,6 @@ use super::limits::{MAX_MEMBERS, MAX_METADATA_BYTES, OLDEST_VERSION};
 use super::member::{Member, MemberRole, NextRole};
 use super::member_change::{ChangeRefusal, MEMBER_BYTES, MemberChange};
 use super::quorum::reached_by_majority;
-use super::small_map::SmallMap;
 use super::versions::Versions;
 
 /// The members of a group and their roles.
@@ -28,7 +28,8 @@ use super::versions::Versions;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Hash)]
 pub struct Configuration {
     versions: Versions,
-    members: SmallMap<Peer, Member>,
+    #[serde(serialize_with = "as_list")]
+    members: LiteMap<Peer, Member>,
     absent: AbsentPeers,
 }
 
@@ -44,12 +45,12 @@ impl Configuration {
 
     /// Returns the members, ordered by id.
     pub fn members(&self) -> impl Iterator<Item = (Peer, &Member)> + '_ {
-        self.members.iter()
+        self.members.iter().map(|(peer, member)| (*peer, member))
     }
 
     /// Returns the ids and incarnations of all members, ordered by id.
     pub fn peers(&self) -> impl Iterator<Item = Peer> + '_ {
-        self.members.keys()
+        self.members.keys().copied()
     }
 
     /// Returns all voters, ordered by id. In a joint configuration these are the old and the new
@@ -215,7 +216,7 @@ impl Configuration {
     /// Returns the configuration that follows a joint one (Raft §6: C_new after C_old,new).
     pub(crate) fn leave_joint(&self) -> Self {
         let mut absent = self.absent.clone();
-        let members = self.members.iter().filter_map(|(peer, member)| {
+        let members = self.members().filter_map(|(peer, member)| {
             let role = match member.role {
                 MemberRole::Voter | MemberRole::Incoming => MemberRole::Voter,
                 MemberRole::Outgoing { next: NextRole::Removed } => return None,
@@ -302,7 +303,7 @@ impl Configuration {
     }
 
     fn with_role(&self, is: impl Fn(MemberRole) -> bool) -> impl Iterator<Item = Peer> {
-        self.members.iter().filter(move |(_, member)| is(member.role)).map(|(peer, _)| peer)
+        self.members().filter(move |(_, member)| is(member.role)).map(|(peer, _)| peer)
     }
 
     fn change(&mut self, change: &MemberChange) -> Result<(), ChangeRefusal> {
@@ -382,25 +383,20 @@ impl Configuration {
     /// Gives the selected members the role `next`. Voters get it after the change, others
     /// immediately.
     fn reassign(&mut self, selects: impl Fn(Peer) -> bool, next: NextRole) {
-        self.members.retain(|peer, member| {
-            if !selects(peer) {
-                return true;
-            }
-            match &mut member.role {
-                role @ (MemberRole::Voter | MemberRole::Outgoing { .. }) => {
+        for peer in self.peers().filter(|peer| selects(*peer)).collect::<Vec<_>>() {
+            match (&mut self.members[&peer].role, next) {
+                (role @ (MemberRole::Voter | MemberRole::Outgoing { .. }), _) => {
                     *role = MemberRole::Outgoing { next };
-                    true
                 }
-                MemberRole::Incoming => false,
-                MemberRole::Learner { promote, .. } => match next {
-                    NextRole::Removed | NextRole::Absent => false,
-                    NextRole::Learner { promote: again } => {
-                        *promote = again;
-                        true
-                    }
-                },
+                (MemberRole::Learner { promote, .. }, NextRole::Learner { promote: again }) => {
+                    *promote = again;
+                }
+                (MemberRole::Incoming, _)
+                | (MemberRole::Learner { .. }, NextRole::Removed | NextRole::Absent) => {
+                    self.members.remove(&peer);
+                }
             }
-        });
+        }
     }
 
     fn validate(&self) -> Result<(), ChangeRefusal> {
@@ -419,6 +415,10 @@ impl Default for Configuration {
     fn default() -> Self {
         Self::from_voters([])
     }
+}
+
+fn as_list<S: Serializer>(members: &LiteMap<Peer, Member>, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_seq(members.as_slice())
 }
 
 // The encoding is an ordered list. The checks reject duplicate members and groups without voters.

@@ -13,7 +13,6 @@ mod ids;
 mod key_value;
 mod lifetime;
 mod limits;
-mod list;
 mod member;
 mod member_change;
 mod name;
@@ -21,7 +20,6 @@ pub(crate) mod quorum;
 mod reader;
 mod recent_map;
 mod shape;
-mod small_map;
 mod varint;
 mod versions;
 mod writer;
@@ -34,12 +32,10 @@ pub(crate) use self::lifetime::{Lifetime, Owner};
 pub(crate) use self::limits::{
     FILE_VERSION, MAX_ENTRY_BYTES, MAX_MEMBERS, MAX_METADATA_BYTES, OLDEST_VERSION,
 };
-pub(crate) use self::list::List;
 pub(crate) use self::name::Name;
 pub(crate) use self::reader::{Malformed, Reader};
 pub(crate) use self::recent_map::{RecentMap, Sequential};
 pub(crate) use self::shape::HandleTypes;
-pub(crate) use self::small_map::SmallMap;
 pub(crate) use self::versions::Versions;
 pub(crate) use self::writer::Writer;
 
@@ -55,3 +51,6 @@ pub use self::member_change::{ChangeRefusal, MemberChange};
 pub use self::name::NameTooLong;
 pub use self::shape::Shape;
 pub use self::versions::GroupVersion;
+
+/// A list that needs no allocation for a single element.
+pub(crate) type List<T> = smallvec::SmallVec<[T; 1]>;

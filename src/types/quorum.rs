@@ -3,6 +3,7 @@
 use super::limits::MAX_MEMBERS;
 
 /// Returns the largest value that a majority has reached, or 0 without voters.
+#[inline]
 pub(super) fn reached_by_majority(mut voters: impl Iterator<Item = u64>) -> u64 {
     // Most groups are small.
     let mut few = [0; 7];

@@ -29,10 +29,16 @@ impl Bundle {
     /// Creates a bundle of one envelope, which is encoded like that envelope.
     #[must_use]
     pub fn new(first: &Envelope) -> Self {
+        Self::with_buffer(first, Vec::new())
+    }
+
+    /// Like [`new`](Self::new), but reuses the memory of `buffer`, whose contents it discards.
+    #[must_use]
+    pub fn with_buffer(first: &Envelope, buffer: Vec<u8>) -> Self {
         Self {
             header: first.header,
             may_overtake: first.may_overtake(),
-            bytes: first.encode_without_checksum(),
+            bytes: first.encode_without_checksum(buffer),
         }
     }
 
@@ -113,7 +119,7 @@ mod tests {
         let mut bundles: Vec<Bundle> = Vec::new();
         for envelope in envelopes {
             if !bundles.last_mut().is_some_and(|last| last.add(envelope)) {
-                bundles.push(Bundle::new(envelope));
+                bundles.push(Bundle::with_buffer(envelope, alloc::vec![7; 9]));
             }
         }
         bundles.into_iter().map(Bundle::into_bytes).collect()

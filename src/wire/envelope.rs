@@ -236,13 +236,15 @@ impl Envelope {
     /// Encodes the envelope in at most [`MAX_ENVELOPE_BYTES`].
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = self.encode_without_checksum();
+        let mut bytes = self.encode_without_checksum(Vec::new());
         Self::update_checksum(&mut bytes);
         bytes
     }
 
-    pub(super) fn encode_without_checksum(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(128 + self.message.content_bytes());
+    /// Replaces the contents of `bytes`.
+    pub(super) fn encode_without_checksum(&self, mut bytes: Vec<u8>) -> Vec<u8> {
+        bytes.clear();
+        bytes.reserve(128 + self.message.content_bytes());
         bytes.extend([VERSION, 0, 0, 0, 0]);
         self.header.write(&mut bytes);
         self.message.write(&mut Writer(&mut bytes));

@@ -228,7 +228,7 @@ mod tests {
         let mut maps = Collections::new(0);
         assert_eq!(query(maps.get("m"), &MapQuery::Len).to_string(), "0");
         run(&mut maps, 1, MapCommand::Set(pairs(&[("a", "1"), ("b", ""), ("", "0")])));
-        let get = MapQuery::Get(keys(&["", "z", "b", "b"]).into());
+        let get = MapQuery::Get(keys(&["", "z", "b", "b"]).into_vec());
         let answer = query(maps.get("m"), &get);
         assert_eq!(answer.to_string(), r#"{"" = "0", "b" = "", "b" = ""}"#);
         assert_eq!(query(maps.get("m"), &MapQuery::Len).to_string(), "3");

@@ -112,7 +112,7 @@ impl Leader {
     fn update_followers(&mut self, core: &Core) {
         let (last, now) = (core.log.last().index, core.clock.elapsed);
         let others = core.configurations.others();
-        self.progress.retain(|peer, _| others.contains(&peer));
+        self.progress.retain(|peer, _| others.contains(peer));
         for &peer in others.iter() {
             if !self.progress.contains_key(&peer) {
                 self.progress.insert(peer, Progress::new(last, now));
