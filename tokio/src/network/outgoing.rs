@@ -46,7 +46,7 @@ impl Peer {
     pub(super) fn send(&mut self, envelope: &Envelope) {
         if !self.bundle.as_mut().is_some_and(|bundle| bundle.add(envelope)) {
             self.flush();
-            self.bundle = Some(Bundle::new(envelope));
+            self.bundle = Some(Bundle::with_buffer(envelope, self.inlet.spare_buffer()));
         }
     }
 

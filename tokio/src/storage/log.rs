@@ -20,6 +20,8 @@ pub(super) struct Log {
     /// `None` until the first image. The first write of a node always is one.
     file: Option<File>,
     bytes: u64,
+    /// Memory for the frames that are appended.
+    buffer: Vec<u8>,
     replacement: Option<Replacement>,
     /// Returns whether the node has stopped, so that waiting is useless.
     has_stopped: Box<dyn Fn() -> bool + Send>,
@@ -39,6 +41,8 @@ struct Replacement {
 
 /// The size of the parts in which a file is replaced. Each delays the writes after it.
 const PART_BYTES: u64 = 1 << 20;
+/// The most memory that is kept for the next writes.
+const KEPT_BYTES: usize = 1 << 20;
 /// The time between two attempts to open a file while too many are open.
 const OPEN_RETRY: Duration = Duration::from_millis(20);
 
@@ -47,7 +51,15 @@ impl Log {
 
     pub(super) fn new(folder: &Path, has_stopped: impl Fn() -> bool + Send + 'static) -> Self {
         let (path, has_stopped) = (folder.join(Self::NAME), Box::new(has_stopped));
-        Self { folder: None, path, file: None, bytes: 0, replacement: None, has_stopped }
+        Self {
+            folder: None,
+            path,
+            file: None,
+            bytes: 0,
+            buffer: Vec::new(),
+            replacement: None,
+            has_stopped,
+        }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -60,13 +72,16 @@ impl Log {
     }
 
     /// Performs writes and makes them durable. Returns the id of the last one.
-    pub(super) fn write(&mut self, writes: Vec<Write>) -> io::Result<Option<WriteId>> {
-        let Some(last) = writes.last().map(Write::id) else { return Ok(None) };
-        let begun = Instant::now();
-        let mut appended = Vec::new();
+    pub(super) fn write(
+        &mut self,
+        writes: impl IntoIterator<Item = Write>,
+    ) -> io::Result<Option<WriteId>> {
+        let (begun, mut last) = (Instant::now(), None);
+        let mut appended = mem::take(&mut self.buffer);
         for write in writes {
+            last = Some(write.id());
             if let Some(new) = write.to_append() {
-                appended.extend(new.encode());
+                new.encode_to(&mut appended);
                 if self.replacement.is_none() {
                     let end = self.bytes + appended.len() as u64;
                     match self.begin_replacement(write, end) {
@@ -80,10 +95,8 @@ impl Log {
                 // It contains everything that was written before it.
                 appended.clear();
                 self.replace(write)?;
-            } else if appended.is_empty() {
-                appended = write.encode();
             } else {
-                appended.extend(write.encode());
+                write.encode_to(&mut appended);
             }
         }
         if !appended.is_empty() {
@@ -92,8 +105,10 @@ impl Log {
                 replacement.appended += appended.len() as u64;
             }
         }
-        measure::write(begun.elapsed(), self.bytes);
-        Ok(Some(last))
+        appended.clear();
+        appended.shrink_to(KEPT_BYTES);
+        self.buffer = appended;
+        Ok(last.inspect(|_| measure::write(begun.elapsed(), self.bytes)))
     }
 
     /// Adds frames to the end of the file, and makes them durable. If the disk is full, this removes an

@@ -160,15 +160,15 @@ fn write_all(
     mut queue: mpsc::UnboundedReceiver<Queued>,
     driver: &mpsc::Sender<Message>,
 ) -> io::Result<()> {
+    let mut batch = Vec::new();
     while !(queue.is_closed() && queue.is_empty()) {
-        let mut batch = Vec::new();
         if log.is_being_replaced() {
             batch.extend(iter::from_fn(|| queue.try_recv().ok()).take(MAX_BATCH));
         } else {
             queue.blocking_recv_many(&mut batch, MAX_BATCH);
         }
-        let (batch, _done): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
-        if let Some(last) = log.write(batch)? {
+        let _done: Vec<_> = batch.iter_mut().filter_map(|(_, done)| done.take()).collect();
+        if let Some(last) = log.write(batch.drain(..).map(|(write, _)| write))? {
             // If the driver has ended, the remaining writes still become durable.
             let _ = driver.blocking_send(Message::Persisted(last));
         }

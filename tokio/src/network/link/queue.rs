@@ -18,6 +18,7 @@ pub(crate) struct Inlet {
     messages: mpsc::UnboundedSender<Queued>,
     /// The free bytes for messages in order, and for those that may overtake.
     room: [Arc<Semaphore>; 2],
+    spare: SpareBuffers,
     backlogs: Arc<Backlogs>,
 }
 
@@ -29,8 +30,12 @@ pub(crate) struct Queue {
     oldest: Instant,
     /// Whether the peer decodes only single envelopes.
     pub(crate) splits_bundles: bool,
+    spare: SpareBuffers,
     backlogs: Arc<Backlogs>,
 }
+
+/// The buffers of sent messages, for later ones.
+type SpareBuffers = Arc<Mutex<Vec<Vec<u8>>>>;
 
 /// An encoded envelope or bundle.
 #[derive(Debug)]
@@ -60,10 +65,18 @@ const MAX_BYTES: u32 = 16 << 20;
 const MAX_OVERTAKING_BYTES: u32 = 2 << 20;
 /// The most messages that are written together.
 const MAX_BATCH: usize = 64;
+/// The most spare buffers for a peer, and the size of the largest.
+const MAX_SPARE: usize = 16;
+const MAX_SPARE_BYTES: usize = 64 << 10;
 
 impl Inlet {
     pub(crate) fn is_open(&self) -> bool {
         !self.messages.is_closed()
+    }
+
+    /// Returns the memory of a sent message, or a new buffer.
+    pub(crate) fn spare_buffer(&self) -> Vec<u8> {
+        self.spare.lock().unwrap_or_else(PoisonError::into_inner).pop().unwrap_or_default()
     }
 
     /// Queues a message, or drops it if the queue is full.
@@ -87,8 +100,18 @@ impl Queue {
         let (sender, messages) = mpsc::unbounded_channel();
         let room =
             [MAX_BYTES, MAX_OVERTAKING_BYTES].map(|it| Arc::new(Semaphore::new(it as usize)));
-        let inlet = Inlet { messages: sender, room, backlogs: Arc::clone(&backlogs) };
-        (inlet, Self { to, messages, oldest: Instant::now(), splits_bundles: false, backlogs })
+        let (spare, oldest) = (SpareBuffers::default(), Instant::now());
+        let inlet =
+            Inlet { messages: sender, room, spare: spare.clone(), backlogs: backlogs.clone() };
+        (inlet, Self { to, messages, oldest, splits_bundles: false, spare, backlogs })
+    }
+
+    /// Keeps the memory of a message that was written.
+    pub(super) fn recycle(&self, message: Queued) {
+        let mut spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner);
+        if spare.len() < MAX_SPARE && message.bytes.capacity() <= MAX_SPARE_BYTES {
+            spare.push(message.bytes);
+        }
     }
 
     /// Waits for messages and moves them to `batch`. Returns `false` if the node has ended.

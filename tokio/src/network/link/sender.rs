@@ -182,6 +182,7 @@ impl<'a> Sender<'a> {
         for message in messages {
             if message.may_overtake && message.bytes.len() <= MAX_CONTENT {
                 Kind::Whole.write(&message.bytes, &mut self.unacknowledged);
+                self.queue.recycle(message);
             } else {
                 self.backlog.push_back(message);
                 self.write_pieces(window);
@@ -205,7 +206,7 @@ impl<'a> Sender<'a> {
                 let kind = if self.written == 0 { Kind::Whole } else { Kind::LastPiece };
                 kind.write(rest, &mut self.unacknowledged);
                 self.written = 0;
-                self.backlog.pop_front();
+                self.queue.recycle(self.backlog.pop_front().expect("it was just written"));
             }
         }
     }

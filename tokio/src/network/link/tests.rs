@@ -55,6 +55,18 @@ async fn a_link_that_is_so_slow_that_it_seems_silent_delivers() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_few_small_buffers_are_reused() {
+    let (inlet, mut arrived) =
+        link(Wire { bytes_per_ms: 1_000, latency: MS, lost_after: usize::MAX });
+    for length in [100_000].into_iter().chain([5_000, 10].repeat(20)) {
+        inlet.send(vec![1; length], length == 10);
+        assert_eq!(arrived.recv().await.map(|bytes| bytes.len()), Some(length));
+    }
+    let spare = std::iter::repeat_with(|| inlet.spare_buffer().capacity());
+    assert!(spare.take_while(|capacity| *capacity > 0).eq([10, 5_000].repeat(8)));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_peer_without_bundles_gets_single_envelopes() {
     let single = Envelope::decode(&envelope()).expect("it is valid");
     let mut bundle = Bundle::new(&single);
