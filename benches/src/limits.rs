@@ -11,16 +11,16 @@ use crate::writes::Workload;
 ///
 /// Each is about 5 % above the measured value, since compilers differ. Lower them after an improvement.
 const LIMITS: [(Transport, u64, u64); 5] = [
-    (Transport::Structs, 1, 27_200),
-    (Transport::Structs, 16, 13_400),
-    (Transport::Structs, 256, 13_000),
-    (Transport::Wire, 1, 36_200),
-    (Transport::Wire, 256, 14_900),
+    (Transport::Structs, 1, 26_100),
+    (Transport::Structs, 16, 13_200),
+    (Transport::Structs, 256, 12_800),
+    (Transport::Wire, 1, 35_600),
+    (Transport::Wire, 256, 14_600),
 ];
 
 /// The same for a single call on other kinds of collections.
 const OF_KINDS: [(Kind, u64); 4] =
-    [(Kind::Queue, 28_100), (Kind::Record, 33_600), (Kind::Jobs, 70_000), (Kind::Lock, 50_400)];
+    [(Kind::Queue, 27_000), (Kind::Record, 32_600), (Kind::Jobs, 68_900), (Kind::Lock, 50_000)];
 
 /// Measures hamok, and returns an error if it exceeds a limit.
 pub(crate) fn check() -> Result<(), Box<dyn Error>> {
