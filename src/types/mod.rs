@@ -13,6 +13,7 @@ mod ids;
 mod key_value;
 mod lifetime;
 mod limits;
+mod list;
 mod member;
 mod member_change;
 mod name;
@@ -32,6 +33,7 @@ pub(crate) use self::lifetime::{Lifetime, Owner};
 pub(crate) use self::limits::{
     FILE_VERSION, MAX_ENTRY_BYTES, MAX_MEMBERS, MAX_METADATA_BYTES, OLDEST_VERSION,
 };
+pub(crate) use self::list::List;
 pub(crate) use self::name::Name;
 pub(crate) use self::reader::{Malformed, Reader};
 pub(crate) use self::recent_map::{RecentMap, Sequential};
@@ -51,6 +53,3 @@ pub use self::member_change::{ChangeRefusal, MemberChange};
 pub use self::name::NameTooLong;
 pub use self::shape::Shape;
 pub use self::versions::GroupVersion;
-
-/// A list that needs no allocation for a single element.
-pub(crate) type List<T> = smallvec::SmallVec<[T; 1]>;

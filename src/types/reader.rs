@@ -7,10 +7,10 @@ use postcard::ser_flavors::Size;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::List;
 use super::bytes::Bytes;
 use super::ids::{EntryId, Index, Sequence, Term};
 use super::key_value::KeyValue;
+use super::list::List;
 use super::name::Name;
 use super::varint;
 

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 
-use super::List;
 use super::ids::EntryId;
+use super::list::List;
 use super::varint;
 
 /// Adds encoded data to the end of a buffer. The encoding is that of postcard.
