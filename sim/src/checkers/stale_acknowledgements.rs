@@ -37,7 +37,7 @@ impl Checker for StaleAcknowledgements {
 }
 
 const INVARIANT: Invariant =
-    Invariant::new("CT", "a leader counts only the acknowledgements of its own term");
+    Invariant::new("CT", "a leader rejects acknowledgements from an earlier term");
 
 #[cfg(test)]
 mod tests {
