@@ -83,7 +83,7 @@ pub struct Config {
     pub max_pending_reads: u64,
     /// The approximate amount of work per step: bytes of log entries to apply, plus 32 per
     /// resulting change; bytes of a snapshot to take or load; and bytes of operations to send to
-    /// external stores. Default 64 KiB, which takes up to about a millisecond.
+    /// external stores. Default 128 KiB.
     ///
     /// The remaining work continues with the next input. Only the removal of all subscriptions of a
     /// node is not divided.
@@ -273,7 +273,7 @@ impl Config {
             max_pending_events: 4096,
             max_pending_event_bytes: 8 << 20,
             max_pending_reads: 4096,
-            step_budget_bytes: 64 << 10,
+            step_budget_bytes: 128 << 10,
             max_log_bytes: 8 << 20,
             max_log_entries: 1 << 16,
             trailing_log_bytes: 1 << 20,

@@ -404,9 +404,9 @@ fn the_number_of_changes_per_step_is_bounded() {
         single.request(number, JOBS.pop_many(1_024));
     }
     let steps = single.confirm();
-    assert_eq!(steps.iter().filter(|changes| **changes > 0).count(), 10, "{steps:?}");
-    // A step has a budget of 64 KiB, at 32 bytes per change, and completes the command that
+    assert_eq!(steps.iter().filter(|changes| **changes > 0).count(), 5, "{steps:?}");
+    // A step has a budget of 128 KiB, at 32 bytes per change, and completes the command that
     // exceeds it. The last pop also reports that the queue is empty.
-    assert!(steps.iter().all(|changes| *changes <= 2 * 1_024 + 1), "{steps:?}");
+    assert!(steps.iter().all(|changes| *changes <= 4 * 1_024 + 1), "{steps:?}");
     assert_eq!(steps.iter().sum::<usize>(), 20 * 1_024 + 1);
 }
