@@ -11,6 +11,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { compress } from 'lzma1';
+import { notices } from './notices.mjs';
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const wasm = fs.readFileSync(process.env.HAMOK_WASM ?? compileEngine());
@@ -55,6 +56,7 @@ run(process.execPath, ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.
 removeUnusedTypes();
 for (const license of ['LICENSE-APACHE', 'LICENSE-MIT'])
   fs.copyFileSync(`../${license}`, `dist/${license}`);
+write('NOTICES', notices());
 
 await import('./playground.mjs');
 

@@ -84,6 +84,13 @@ test('the package is small, and has no dependencies', (t) => {
   );
 });
 
+test('the package has the licences of the crates in its engine', () => {
+  const notices = fs.readFileSync(join(project, 'node_modules/hamok/dist/NOTICES'), 'utf8');
+  assert.match(notices, /^## litemap\n\nUNICODE LICENSE/m);
+  assert.match(notices, /^## .*\bserde\b/m);
+  assert.doesNotMatch(notices, /^## .*\btokio\b/m);
+});
+
 test('the quick start runs and exits, as a module and as CommonJS', async () => {
   for (const file of ['quick-start.mjs', 'quick-start.cjs']) {
     assert.equal(await run(process.execPath, file), QUICK_START.join('\n'));
