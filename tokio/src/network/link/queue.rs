@@ -80,9 +80,13 @@ impl Inlet {
     }
 
     /// Queues a message, or drops it if the queue is full.
-    pub(crate) fn send(&self, bytes: Vec<u8>, may_overtake: bool) {
+    pub(crate) fn send(&self, mut bytes: Vec<u8>, may_overtake: bool) {
         let size = u32::try_from(bytes.len()).unwrap_or(u32::MAX).min(MAX_BYTES);
         let room = Arc::clone(&self.room[usize::from(may_overtake)]);
+        // Each waiting message has a reference. Its unused bytes take no room, so only a few may keep them.
+        if Arc::strong_count(&room) > MAX_SPARE {
+            bytes.shrink_to_fit();
+        }
         let Ok(room) = room.try_acquire_many_owned(size) else {
             return measure::dropped_message();
         };

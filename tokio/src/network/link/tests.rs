@@ -66,6 +66,20 @@ async fn a_few_small_buffers_are_reused() {
     assert!(spare.take_while(|capacity| *capacity > 0).eq([10, 5_000].repeat(8)));
 }
 
+#[tokio::test]
+async fn small_messages_that_wait_do_not_keep_large_buffers() {
+    let ((inlet, mut queue), mut batch) = (Queue::new(NodeId::new(2), Arc::default()), Vec::new());
+    for _ in 0..1_000 {
+        let mut bytes = Vec::with_capacity(60_000);
+        bytes.push(1);
+        inlet.send(bytes, false);
+    }
+    while batch.len() < 1_000 {
+        assert!(queue.receive(&mut batch).await);
+    }
+    assert!(batch.iter().map(|message| message.bytes.capacity()).sum::<usize>() < 1 << 20);
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_peer_without_bundles_gets_single_envelopes() {
     let single = Envelope::decode(&envelope()).expect("it is valid");
