@@ -6,6 +6,7 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::fmt;
 
 use hashbrown::HashTable;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -13,7 +14,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::pages::{Place, make_mut};
 
 /// Clones share their tables. A write copies only the table that it changes.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct HashIndex {
     tables: Vec<Arc<Table>>,
     len: usize,
@@ -49,8 +50,12 @@ impl HashIndex {
     /// Removes a key, which must be at this place.
     pub(super) fn remove(&mut self, key: &[u8], place: Place) {
         let hash = self.hash(key);
-        let found = self.table_mut(hash).find_entry(spread(hash), |(_, other)| *other == place);
+        let table = self.table_mut(hash);
+        let found = table.find_entry(spread(hash), |(_, other)| *other == place);
         found.expect("every slot is in the index").remove();
+        if table.num_buckets() > MOST_BUCKETS_PER_KEY * (table.len() + 4) {
+            table.shrink_to(2 * table.len(), |(hash, _)| spread(*hash));
+        }
         self.len -= 1;
         if self.len < (self.tables.len() - 1) * KEYS_PER_TABLE / 2 {
             let last = self.tables.pop().expect("there are several tables");
@@ -109,6 +114,12 @@ impl HashIndex {
     }
 }
 
+impl fmt::Debug for HashIndex {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("HashIndex").field("len", &self.len).finish_non_exhaustive()
+    }
+}
+
 /// Returns the table that contains the keys of `table` while that does not exist.
 fn partner(table: usize) -> usize {
     table ^ (1 << table.ilog2())
@@ -124,12 +135,25 @@ fn spread(hash: u32) -> u64 {
 
 /// The most keys in a table, on average. A table that is not split yet has up to twice as many.
 const KEYS_PER_TABLE: usize = if cfg!(test) { 4 } else { 2048 };
+/// A table shrinks when it has more. Its smallest sizes stay, so that single keys allocate nothing.
+const MOST_BUCKETS_PER_KEY: usize = 16;
 
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_table_that_loses_its_keys_releases_their_memory() {
+        let mut index = HashIndex::new(0);
+        index.tables.push(Arc::new(Table::with_capacity(2048)));
+        index.insert(b"stays", 0);
+        index.insert(b"leaves", 1);
+        index.remove(b"leaves", 1);
+        assert!(index.tables[0].allocation_size() < 100);
+        assert_eq!(index.find(b"stays", |_| true), Some(0));
+    }
 
     proptest! {
         #[test]

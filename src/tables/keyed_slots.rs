@@ -290,7 +290,7 @@ impl KeyedSlots {
         match &mut self.index {
             KeyIndex::Ordered(places) if !places.is_empty() => return places.free_page(),
             KeyIndex::Ordered(_) => {}
-            // It has no more tables than the slots have pages.
+            // It has at most one table more than the slots have pages.
             KeyIndex::Hashed(index) => index.free_table(),
         }
         self.lifetimes.free_some().or_else(|| Some(self.slots.pop_page()?.len() as u64))

@@ -25,7 +25,7 @@ use super::versions::Versions;
 ///
 /// While the voters change, the configuration is *joint*: elections and commits need a majority of
 /// the old voters and a majority of the new voters (Raft §6).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Hash)]
+#[derive(Clone, PartialEq, Eq, Serialize, Hash)]
 pub struct Configuration {
     versions: Versions,
     #[serde(serialize_with = "as_list")]
@@ -441,6 +441,16 @@ impl<'de> Deserialize<'de> for Configuration {
             && configuration.absent().all(|peer| !configuration.contains(peer));
         let is_valid = short_metadata && is_valid && versions.format >= OLDEST_VERSION;
         if is_valid { Ok(configuration) } else { Err(invalid()) }
+    }
+}
+
+impl fmt::Debug for Configuration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Configuration")
+            .field("versions", &self.versions)
+            .field("members", &self.members.as_slice())
+            .field("absent", &self.absent)
+            .finish()
     }
 }
 
