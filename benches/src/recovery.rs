@@ -20,7 +20,7 @@ pub(crate) fn run(entries: u64) {
 }
 
 /// Founds a group of one node, whose map has so many entries.
-pub(crate) fn filled(entries: u64, max_log_bytes: u64) -> Nodes {
+fn filled(entries: u64, max_log_bytes: u64) -> Nodes {
     let configure = |config: &mut hamok::Config| {
         config.max_log_bytes = max_log_bytes;
         config.max_log_entries = u64::MAX;
@@ -37,13 +37,19 @@ pub(crate) fn filled(entries: u64, max_log_bytes: u64) -> Nodes {
 }
 
 /// Lets a node join, and waits until it has the same state. Returns the processor time.
-pub(crate) fn join(group: &mut Nodes) -> Duration {
+fn join(group: &mut Nodes) -> Duration {
     let start = processor_time();
+    add_second(group);
+    group.tick_until(has_caught_up);
+    processor_time() - start
+}
+
+pub(crate) fn add_second(group: &mut Nodes) {
     let contacts = vec![NodeId::new(1)];
     group.add(config(NodeId::new(2), Bootstrap::Join { contacts, voter: true }), Disk::Ignored);
-    group.tick_until(|group| {
-        let [first, second] = &group.nodes[..] else { return false };
-        second.idle_ticks() > Ticks::ZERO && first.status().digest == second.status().digest
-    });
-    processor_time() - start
+}
+
+pub(crate) fn has_caught_up(group: &Nodes) -> bool {
+    let [first, second] = &group.nodes[..] else { return false };
+    second.idle_ticks() > Ticks::ZERO && first.status().digest == second.status().digest
 }

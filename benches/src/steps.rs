@@ -9,7 +9,7 @@ use std::time::Duration;
 use hamok::{Config, Map, Ticks};
 
 use crate::nodes::{Disk, Nodes};
-use crate::recovery::join;
+use crate::recovery::{add_second, has_caught_up};
 use crate::systems::Transport;
 
 type Value = [[u8; 32]; 2];
@@ -53,9 +53,12 @@ fn measure(entries: u64) -> Vec<(String, Vec<Duration>)> {
     let taken = group.nodes[0].status().counters.snapshots_taken - before;
     report(&mut group, &format!("single sets, {taken} snapshots written"), 0);
 
-    join(&mut group);
+    add_second(&mut group);
+    group.tick_until(|group| !group.nodes[1].map(&MORE).is_empty());
     report(&mut group, "sending a snapshot", 0);
     report(&mut group, "installing a snapshot", 1);
+    group.tick_until(has_caught_up);
+    report(&mut group, "applying the log after it", 1);
     drop(group);
 
     let mut group = filled(entries, 8 << 20, [VALUES, MORE]);
