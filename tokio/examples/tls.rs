@@ -43,10 +43,11 @@ impl Authority {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let authority = Authority::new()?;
+    // Three different free ports. Servers use fixed ones.
+    let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0"));
     let mut seeds = Vec::new();
-    for _ in 0..3 {
-        // A free port. Servers use a fixed one.
-        seeds.push(TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string());
+    for listener in listeners {
+        seeds.push(listener?.local_addr()?.to_string());
     }
     let mut nodes = Vec::new();
     for address in &seeds {

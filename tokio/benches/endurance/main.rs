@@ -25,6 +25,8 @@ mod history;
 mod monitor;
 #[path = "../../tests/processes/node.rs"]
 mod node;
+#[path = "../../tests/support/ports.rs"]
+mod ports;
 #[path = "../../tests/processes/processes.rs"]
 #[expect(dead_code, reason = "the tests use more of it")]
 mod processes;

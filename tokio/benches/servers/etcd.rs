@@ -8,14 +8,15 @@ use h2::client::SendRequest;
 use http::Request;
 use tokio::net::TcpStream;
 
-use super::{Client, Result, Servers, free_addresses};
+use super::ports::reserve_address;
+use super::{Client, Result, Servers};
 
 /// Starts three servers with their default settings. Returns `None` if etcd is not installed.
 pub(super) fn start(folder: &Path) -> Result<Option<Servers>> {
     if Command::new("etcd").arg("--version").stdout(Stdio::null()).status().is_err() {
         return Ok(None);
     }
-    let addresses = free_addresses(6)?;
+    let addresses = [(); 6].map(|()| reserve_address());
     let (peers, clients) = addresses.split_at(3);
     let members: Vec<String> = peers.iter().map(|peer| format!("{peer}=http://{peer}")).collect();
     let mut servers = Servers { processes: Vec::new(), addresses: clients.to_vec() };

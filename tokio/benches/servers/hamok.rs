@@ -7,7 +7,8 @@ use hamok_tokio::{Map, Node};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::{Client, Result, Servers, VALUE, free_addresses};
+use super::ports::reserve_address;
+use super::{Client, Result, Servers, VALUE};
 
 const ENTRIES: Map<u64, Vec<u8>> = Map::new("entries");
 /// Contains the arguments of a server.
@@ -15,7 +16,7 @@ pub(super) const ARGUMENTS: &str = "HAMOK_BENCH_SERVER";
 
 /// Starts three processes of this program.
 pub(super) fn start(folder: &Path) -> Result<Servers> {
-    let addresses = free_addresses(6)?;
+    let addresses = [(); 6].map(|()| reserve_address());
     let (peers, clients) = addresses.split_at(3);
     let mut servers = Servers { processes: Vec::new(), addresses: clients.to_vec() };
     for (peer, client) in peers.iter().zip(clients) {

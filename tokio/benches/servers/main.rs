@@ -11,10 +11,11 @@
 
 mod etcd;
 mod hamok;
+#[path = "../../tests/support/ports.rs"]
+mod ports;
 mod usage;
 
 use std::error::Error;
-use std::net::TcpListener;
 use std::process::Child;
 use std::time::{Duration, Instant};
 
@@ -136,12 +137,4 @@ impl Drop for Servers {
             let _ = process.wait();
         }
     }
-}
-
-/// Returns local addresses that were free when this function returned.
-fn free_addresses(count: usize) -> Result<Vec<String>> {
-    let bind = |_| TcpListener::bind("127.0.0.1:0");
-    let listeners: Vec<TcpListener> = (0..count).map(bind).collect::<std::io::Result<_>>()?;
-    let address = |listener: &TcpListener| Ok(listener.local_addr()?.to_string());
-    listeners.iter().map(address).collect()
 }

@@ -4,15 +4,14 @@ mod auto_traits;
 mod folders;
 mod futures;
 mod manual;
-
-use std::net::TcpListener;
+#[path = "../support/ports.rs"]
+mod ports;
 
 use hamok_tokio::{Builder, Node};
 
 /// Returns the configuration of a group of one node.
 fn alone() -> Builder {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    Node::builder(listener.local_addr().expect("it is bound").to_string())
+    Node::builder(ports::reserve_address())
 }
 
 async fn start_in_a_task() -> Node {

@@ -7,6 +7,8 @@ mod jobs;
 mod links;
 mod locks;
 mod paused_time;
+#[path = "../support/ports.rs"]
+mod ports;
 mod shutdown;
 mod storage;
 mod strangers;

@@ -1,12 +1,13 @@
 //! Clusters of nodes in one process.
 
-use std::net::TcpListener;
 use std::time::Duration;
 
 use hamok_tokio::hamok::Role;
 use hamok_tokio::{Builder, Node};
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
+
+use crate::ports::reserve_address;
 
 /// Addresses and data folders for nodes.
 pub(crate) struct Places {
@@ -15,14 +16,9 @@ pub(crate) struct Places {
 }
 
 impl Places {
-    /// Returns local addresses that were free when this function returned.
     pub(crate) fn new(count: usize) -> Self {
-        let bind = |_| TcpListener::bind("127.0.0.1:0").expect("a port is free");
-        let listeners: Vec<TcpListener> = (0..count).map(bind).collect();
-        let address =
-            |listener: &TcpListener| listener.local_addr().expect("it is bound").to_string();
         let folder = TempDir::new().expect("a temporary folder can be created");
-        Self { addresses: listeners.iter().map(address).collect(), folder }
+        Self { addresses: (0..count).map(|_| reserve_address()).collect(), folder }
     }
 
     /// Returns the configuration of a node that stores its data. The first three are the seeds.

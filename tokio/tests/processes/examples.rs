@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use crate::processes::{free_addresses, wait_until};
+use crate::ports::reserve_address;
+use crate::processes::wait_until;
 use crate::stores::Server;
 
 /// The program in the README is the example `scores`. It has fixed addresses, so it is not started
@@ -140,7 +141,7 @@ fn postgres() {
 
 fn keeps_a_user(example: &str, mut server: Server) {
     server.start();
-    let output = output(example, &[server.url(), addresses(1).remove(0)]);
+    let output = output(example, &[server.url(), reserve_address()]);
     assert_eq!(output, "user 17 was None\nuser 17 is Some(\"Ada\")\n");
 }
 
@@ -244,5 +245,5 @@ fn try_to_ask(address: &str, line: &str) -> Option<String> {
 }
 
 fn addresses(count: usize) -> Vec<String> {
-    free_addresses(count).iter().map(ToString::to_string).collect()
+    (0..count).map(|_| reserve_address()).collect()
 }

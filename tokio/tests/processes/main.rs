@@ -8,6 +8,8 @@
 mod examples;
 mod faults;
 mod node;
+#[path = "../support/ports.rs"]
+mod ports;
 mod processes;
 mod stores;
 

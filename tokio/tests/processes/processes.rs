@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::sync::Mutex;
@@ -13,6 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::node;
+use crate::ports::reserve_address;
 
 /// The longest wait for a condition, with a margin for a busy machine.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -36,7 +37,7 @@ pub(crate) struct Processes {
 impl Processes {
     /// Starts the processes. Each has the URL of an external store, or an empty text.
     pub(crate) fn start(stores: [String; 3]) -> Self {
-        let addresses = free_addresses(6);
+        let addresses = reserve_addresses(6);
         let processes = Self {
             stores,
             folder: TempDir::new().expect("a temporary folder can be created"),
@@ -195,9 +196,6 @@ fn append_to(path: &Path) -> Stdio {
     File::options().create(true).append(true).open(path).expect("the file can be opened").into()
 }
 
-/// Local addresses that were free when this function returned.
-pub(crate) fn free_addresses(count: usize) -> Vec<SocketAddr> {
-    let listeners: Vec<TcpListener> =
-        (0..count).map(|_| TcpListener::bind("127.0.0.1:0").expect("a port is free")).collect();
-    listeners.iter().map(|listener| listener.local_addr().expect("it is bound")).collect()
+pub(crate) fn reserve_addresses(count: usize) -> Vec<SocketAddr> {
+    (0..count).map(|_| reserve_address().parse().expect("it is an address")).collect()
 }

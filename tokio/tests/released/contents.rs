@@ -122,10 +122,3 @@ pub(crate) async fn execute(node: &Node, order: &str) -> Result<String> {
     }
     Ok(node.retry(all.queue.read_len()).await?.to_string())
 }
-
-/// Returns local addresses that were free when this function returned.
-pub(crate) fn free_addresses() -> [String; 3] {
-    let listeners =
-        [(); 3].map(|()| std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free"));
-    listeners.each_ref().map(|listener| listener.local_addr().expect("it is bound").to_string())
-}

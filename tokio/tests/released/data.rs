@@ -7,7 +7,8 @@ use hamok::{Cluster, Config, Export, JobFailure, JobState, Sequence, Stored};
 use hamok_tokio::Node;
 use tempfile::TempDir;
 
-use crate::contents::{Collections, LONG, PLACES, Result, free_addresses, player};
+use crate::contents::{Collections, LONG, PLACES, Result, player};
+use crate::ports::reserve_address;
 use crate::{in_time, pause};
 
 fn recorded(version: u8) -> PathBuf {
@@ -23,7 +24,7 @@ async fn data_folders_open_whole() -> Result {
 }
 
 async fn open(version: u8) -> Result {
-    let (addresses, copies) = (free_addresses(), TempDir::new()?);
+    let (addresses, copies) = ([(); 3].map(|()| reserve_address()), TempDir::new()?);
     let start = async |number: usize| -> Result<Node> {
         let name = format!("server-{number}");
         let (from, to) = (recorded(version).join(&name), copies.path().join(name));

@@ -3,6 +3,8 @@
 mod contents;
 mod data;
 mod mixed_group;
+#[path = "../support/ports.rs"]
+mod ports;
 
 use std::time::Duration;
 

@@ -8,11 +8,15 @@ use std::sync::Once;
 use hamok::{Config, Map};
 use hamok_tokio::Node;
 use tempfile::TempDir;
-use tokio::sync::mpsc;
+use tokio::sync::{Mutex, mpsc};
 
 use self::Version::{Current, Released};
-use crate::contents::{LONG, Result, execute, free_addresses, start};
+use crate::contents::{LONG, Result, execute, start};
+use crate::ports::reserve_address;
 use crate::{in_time, pause};
+
+/// A process that is being started shares the locks and sockets of all nodes in this one.
+static STARTING: Mutex<()> = Mutex::const_new(());
 
 #[tokio::test]
 async fn a_group_is_upgraded_one_server_at_a_time() -> Result {
@@ -46,12 +50,15 @@ async fn upgrade(
     restarts: &[(usize, Version)],
 ) -> Result {
     let Some(program) = released_server() else { return Ok(()) };
-    let seeds = free_addresses();
-    let run = async |at: usize, version| match version {
-        Current => Ok(Server::Current(start(&seeds[at], &folders[at], &seeds).await?)),
-        Released => Server::spawn(
-            Command::new(&program).args(["serve", &seeds[at], &folders[at]]).args(&seeds),
-        ),
+    let seeds = [(); 3].map(|()| reserve_address());
+    let run = async |at: usize, version| {
+        let _turn = STARTING.lock().await;
+        match version {
+            Current => Ok(Server::Current(start(&seeds[at], &folders[at], &seeds).await?)),
+            Released => Server::spawn(
+                Command::new(&program).args(["serve", &seeds[at], &folders[at]]).args(&seeds),
+            ),
+        }
     };
     let mut servers = Vec::new();
     for (at, version) in first.into_iter().enumerate() {

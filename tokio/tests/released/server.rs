@@ -1,6 +1,7 @@
 //! A program that `tests/released/run` builds with the library of a release.
 //!
-//! - `record FOLDER` writes the data folders of three servers, and exports.
+//! - `record FOLDER` writes the data folders of three servers, and exports. It uses the ports
+//!   7401 to 7403.
 //! - `serve ADDRESS FOLDER SEED…` runs a server, and executes one order per line of its input.
 
 mod contents;
@@ -12,7 +13,7 @@ use std::{env, fs, io};
 use hamok::{Collection, Map, MemberChange, Sequence, Ticks, change_members, open_session};
 use hamok_tokio::Node;
 
-use self::contents::{Collections, LONG, PLACES, Result, execute, free_addresses, player, start};
+use self::contents::{Collections, LONG, PLACES, Result, execute, player, start};
 
 #[tokio::main]
 async fn main() -> Result {
@@ -30,7 +31,8 @@ async fn main() -> Result {
 }
 
 async fn record(folder: &Path) -> Result {
-    let (addresses, mut nodes) = (free_addresses(), Vec::new());
+    let (addresses, mut nodes) =
+        ([7401, 7402, 7403].map(|port| format!("127.0.0.1:{port}")), Vec::new());
     for (number, address) in (1..).zip(&addresses) {
         let builder = Node::builder(address).seeds(&addresses).configure(|config| {
             (config.max_log_entries, config.trailing_log_bytes) = (150, 0);

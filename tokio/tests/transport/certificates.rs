@@ -4,7 +4,8 @@ use hamok_tokio::{Node, Tls};
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, date_time_ymd};
 
-use crate::support::{Server, free_addresses};
+use crate::ports::reserve_address;
+use crate::support::Server;
 
 type Authority = CertifiedIssuer<'static, KeyPair>;
 type Change = fn(&mut CertificateParams);
@@ -22,10 +23,10 @@ fn the_certificate_of_the_node_that_connects() {
         (&other, |_| {}, "trusted authority"),
     ];
     // One node refuses all of them, and they are on one host.
-    let [seed] = free_addresses();
+    let seed = reserve_address();
     let good = start(&seed, &seed, tls(&ours, &ours, |_| {}));
     for (issuer, change, reason) in cases {
-        let [address] = free_addresses();
+        let address = reserve_address();
         assert_both_log(&good, &start(&address, &seed, tls(&ours, issuer, change)), reason);
     }
 }
@@ -40,7 +41,7 @@ fn the_certificate_of_the_node_that_accepts() {
         (&other, |_| {}, "trusted authority"),
     ];
     for (issuer, change, reason) in cases {
-        let [seed, address] = free_addresses();
+        let (seed, address) = (reserve_address(), reserve_address());
         let bad = start(&seed, &seed, tls(&ours, issuer, change));
         assert_both_log(&start(&address, &seed, tls(&ours, &ours, |_| {})), &bad, reason);
     }

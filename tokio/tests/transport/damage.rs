@@ -10,13 +10,14 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 
-use crate::support::{Server, free_addresses};
+use crate::ports::reserve_address;
+use crate::support::Server;
 
 #[test]
 fn a_link_is_back_within_seconds_after_a_flipped_bit_in_a_length() {
     let runtime = Runtime::new().expect("a runtime");
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port is free");
-    let [first, behind] = free_addresses();
+    let (first, behind) = (reserve_address(), reserve_address());
     let seeds = [first, listener.local_addr().expect("it is bound").to_string()];
     let damage = Arc::new(AtomicU32::new(0));
     runtime.spawn(proxy(listener, behind.clone(), Arc::clone(&damage)));

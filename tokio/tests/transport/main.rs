@@ -17,4 +17,20 @@ mod names;
 mod namespaces;
 #[cfg(target_os = "linux")]
 mod packets;
+#[path = "../support/ports.rs"]
+mod ports;
 mod support;
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_reserved_address_is_kept_before_and_after_a_node_uses_it() {
+    let address = ports::reserve_address();
+    let assert_kept = || {
+        let other = tokio::net::TcpSocket::new_v4().expect("a socket can be created");
+        other.bind(address.parse().expect("it is an address")).expect_err("it is reserved");
+    };
+    assert_kept();
+    let server = support::Server::start(hamok_tokio::Node::builder(&address));
+    server.within("it has ended", server.node.shutdown()).expect("it has not failed");
+    assert_kept();
+}

@@ -1,6 +1,5 @@
 //! Nodes that each have a thread, and their logs.
 
-use std::net::TcpListener;
 use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -66,10 +65,4 @@ pub(crate) async fn write(node: &Node, bytes: usize) {
     while node.call(VALUES.set(1, "x".repeat(bytes))).await.is_err() {
         sleep(Duration::from_millis(10)).await;
     }
-}
-
-/// Returns local addresses that were free a moment ago.
-pub(crate) fn free_addresses<const N: usize>() -> [String; N] {
-    let listeners = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port is free"));
-    listeners.map(|listener| listener.local_addr().expect("it is bound").to_string())
 }

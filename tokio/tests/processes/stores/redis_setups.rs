@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use super::group::Group;
 use super::servers::{Server, blocking};
 use crate::examples;
-use crate::processes::{Processes, free_addresses, wait_until};
+use crate::processes::{Processes, reserve_addresses, wait_until};
 
 #[test]
 fn maps_are_found_in_a_redis_cluster_also_after_a_failover() {
@@ -46,7 +46,7 @@ fn redis_is_reached_with_tls() {
     fs::write(&certificate, own.cert.pem()).expect("the folder exists");
     fs::write(server.folder().join("key"), own.signing_key.serialize_pem()).expect("it exists");
     server.start();
-    let addresses = free_addresses(2);
+    let addresses = reserve_addresses(2);
     for setting in ["cert-file certificate", "key-file key", "auth-clients no"] {
         server.ask::<()>(&format!("CONFIG SET tls-{setting}"));
     }
@@ -84,7 +84,7 @@ fn start_cluster() -> Option<[Server; 3]> {
     let mut servers = [Server::redis()?, Server::redis()?, Server::redis()?];
     let mut greetings: Vec<String> = Vec::new();
     for (number, server) in servers.iter_mut().enumerate() {
-        let bus = free_addresses(1)[0].port();
+        let bus = reserve_addresses(1)[0].port();
         server.start_with(&format!(
             "--cluster-enabled yes --cluster-port {bus} --repl-diskless-sync-delay 0"
         ));

@@ -11,7 +11,7 @@ use hamok_tokio::{PostgresStore, RedisStore, RemoteStore};
 use tempfile::TempDir;
 
 use super::programs::{find, unprivileged};
-use crate::processes::free_addresses;
+use crate::processes::reserve_addresses;
 
 /// The longest time until a server answers, with a margin for a busy machine.
 const MAX_START_TIME: Duration = Duration::from_secs(30);
@@ -55,7 +55,7 @@ impl Server {
 
     fn new(kind: Kind, program: PathBuf) -> Self {
         let folder = TempDir::new().expect("a temporary folder can be created");
-        Self { kind, program, folder, port: free_addresses(1)[0].port(), process: None }
+        Self { kind, program, folder, port: reserve_addresses(1)[0].port(), process: None }
     }
 
     /// Starts the server and waits until it answers.
