@@ -16,6 +16,7 @@ const parts = {
   style: `<style>${read('style.css')}</style>`,
   program: highlighted(read('program.ts')),
   script: `<script type="module">${outputFiles[0].text}</script>`,
+  notices: `<!--\n${fs.readFileSync('dist/NOTICES', 'utf8')}\n-->`,
 };
 const page = read('index.html').replace(/<!-- (\w+) -->/g, (_, name) => parts[name]);
 fs.mkdirSync('playground/dist', { recursive: true });

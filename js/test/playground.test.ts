@@ -1,11 +1,14 @@
 // With HAMOK_SCREENSHOTS, this also saves pictures in that folder.
 
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { launch } from './support/chromium.js';
 import { needs } from './support/needs.js';
+
+const PAGE = new URL('../playground/dist/index.html', import.meta.url);
 
 async function open(t: TestContext, options: BrowserContextOptions) {
   const { browser, close } = await launch();
@@ -14,7 +17,7 @@ async function open(t: TestContext, options: BrowserContextOptions) {
   page.setDefaultTimeout(120_000);
   page.on('pageerror', (error) => errors.push(error));
   page.on('console', (message) => errors.push(message.text()));
-  await page.goto(new URL('../playground/dist/index.html', import.meta.url).href);
+  await page.goto(PAGE.href);
   await nodesWith(page, 'hello: world', 5);
   return { page, errors };
 }
@@ -102,4 +105,10 @@ test('the playground works on a phone', needs('chromium'), async (t) => {
   await screenshot(page, 'phone', 1500);
   assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 360);
   assert.deepEqual(errors, []);
+});
+
+test('the page has the licences of its engine in one comment', () => {
+  const notices = fs.readFileSync(new URL('../dist/NOTICES', import.meta.url), 'utf8');
+  assert.doesNotMatch(notices, /--!?>/);
+  assert.ok(fs.readFileSync(PAGE, 'utf8').includes(`<!--\n${notices}\n-->`));
 });
