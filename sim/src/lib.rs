@@ -108,5 +108,5 @@ pub use world::Counts;
 
 /// The examples of the manual's chapter on this crate.
 #[cfg(doctest)]
-#[doc = include_str!("../../src/manual/simulator.md")]
+#[doc = include_str!("../../docs/simulator.md")]
 mod manual {}

@@ -1,5 +1,5 @@
 #![doc = include_str!("rustdoc_links.md")]
-#![doc = include_str!("introduction.md")]
+#![doc = include_str!("../../docs/introduction.md")]
 
 // Each chapter is a Markdown file for rustdoc and for the repository. It ends with the targets of
 // its links, as relative paths. `rustdoc_links.md` defines the same labels for rustdoc. It comes
@@ -7,88 +7,88 @@
 // of `rustdoc_links.md`; the name of the module shows the chapter.
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("maps.md")]
+#[doc = include_str!("../../docs/maps.md")]
 pub mod maps {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("queues.md")]
+#[doc = include_str!("../../docs/queues.md")]
 pub mod queues {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("jobs.md")]
+#[doc = include_str!("../../docs/jobs.md")]
 pub mod jobs {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("records.md")]
+#[doc = include_str!("../../docs/records.md")]
 pub mod records {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("emitters.md")]
+#[doc = include_str!("../../docs/emitters.md")]
 pub mod emitters {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("remote_maps.md")]
+#[doc = include_str!("../../docs/remote_maps.md")]
 pub mod remote_maps {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("locks.md")]
+#[doc = include_str!("../../docs/locks.md")]
 pub mod locks {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("leases.md")]
+#[doc = include_str!("../../docs/leases.md")]
 pub mod leases {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("transactions.md")]
+#[doc = include_str!("../../docs/transactions.md")]
 pub mod transactions {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("collections.md")]
+#[doc = include_str!("../../docs/collections.md")]
 pub mod collections {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("changing_types.md")]
+#[doc = include_str!("../../docs/changing_types.md")]
 pub mod changing_types {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("failures.md")]
+#[doc = include_str!("../../docs/failures.md")]
 pub mod failures {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("group.md")]
+#[doc = include_str!("../../docs/group.md")]
 pub mod group {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("operation.md")]
+#[doc = include_str!("../../docs/operation.md")]
 pub mod operation {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("embedding.md")]
+#[doc = include_str!("../../docs/embedding.md")]
 pub mod embedding {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("guarantees.md")]
+#[doc = include_str!("../../docs/guarantees.md")]
 pub mod guarantees {}
 
 #[doc = include_str!("rustdoc_links.md")]
 // Its example uses the simulator, which depends on this crate.
-#[cfg_attr(not(doctest), doc = include_str!("simulator.md"))]
+#[cfg_attr(not(doctest), doc = include_str!("../../docs/simulator.md"))]
 pub mod simulator {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("coming_from_other_systems.md")]
+#[doc = include_str!("../../docs/coming_from_other_systems.md")]
 pub mod coming_from_other_systems {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("typescript.md")]
+#[doc = include_str!("../../docs/typescript.md")]
 pub mod typescript {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("typescript_servers.md")]
+#[doc = include_str!("../../docs/typescript_servers.md")]
 pub mod typescript_servers {}
 
 #[doc = include_str!("rustdoc_links.md")]
-#[doc = include_str!("coming_from_typescript.md")]
+#[doc = include_str!("../../docs/coming_from_typescript.md")]
 pub mod coming_from_typescript {}
 
 #[cfg(test)]
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn chapters_define_the_targets_of_their_links() {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/manual");
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
         let files = fs::read_dir(&folder).expect("the folder can be read");
         let paths = files.map(|file| file.expect("the folder can be read").path());
         for path in paths.filter(|path| path.extension().is_some_and(|extension| extension == "md"))

@@ -20,7 +20,7 @@ pub(crate) type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Erro
 
 pub(crate) const SCORES: Map<String, u64> = Map::new("scores");
 pub(crate) const HAMOK: &str = env!("CARGO_BIN_EXE_hamok");
-pub(crate) const CHAPTER: &str = include_str!("../../../src/manual/operation.md");
+pub(crate) const CHAPTER: &str = include_str!("../../../docs/operation.md");
 
 /// A process that is being started shares the locks and sockets of all servers in this one.
 static STARTING: Mutex<()> = Mutex::new(());

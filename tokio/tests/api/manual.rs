@@ -13,7 +13,7 @@ type Result = std::result::Result<(), Box<dyn std::error::Error>>;
 fn the_manual_shows_these_programs() -> Result {
     let tested = include_str!("manual.rs").replace("\n    ", "\n");
     for chapter in ["introduction", "failures", "maps", "jobs", "emitters", "locks"] {
-        let path = format!("{}/../src/manual/{chapter}.md", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("{}/../docs/{chapter}.md", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path)?;
         let program = text.split("```").find_map(|block| block.strip_prefix("rust,ignore"));
         assert!(tested.contains(program.ok_or(chapter)?), "the program in {chapter}.md differs");

@@ -69,7 +69,7 @@ fn pgbouncer_needs_no_settings() {
 fn the_tables_and_rights_of_the_manual_suffice() {
     let Some(mut server) = Server::postgres() else { return };
     server.start();
-    let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../src/manual/remote_maps.md");
+    let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/remote_maps.md");
     let manual = std::fs::read_to_string(manual).expect("it exists");
     let tables = manual.split("```").find_map(|block| block.strip_prefix("sql"));
     server.sql("CREATE ROLE game LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC");
