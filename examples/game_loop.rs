@@ -62,8 +62,7 @@ impl Game {
         let peers = (1..=PLAYERS.len() as u64).map(NodeId::new).collect();
         // Nothing is stored on disk, so every start needs a new incarnation.
         let incarnation = Incarnation::new(getrandom::u64()?);
-        let mut config = Config::new(id, incarnation, Bootstrap::Discover { peers });
-        config.newest_version = Config::LATEST_VERSION;
+        let config = Config::latest(id, incarnation, Bootstrap::Discover { peers });
         let node = Node::new(config)?;
         Ok(Self { id, player, node, asked: BTreeMap::new(), won: 0 })
     }

@@ -344,8 +344,7 @@ impl Cluster {
         mut configure: impl FnMut(&mut Config),
     ) -> Result<NodeId, ConfigError> {
         let id = NodeId::new(self.last_node + 1);
-        let mut config = Config::new(id, Incarnation::new(id.get()), bootstrap);
-        config.newest_version = Config::LATEST_VERSION;
+        let mut config = Config::latest(id, Incarnation::new(id.get()), bootstrap);
         configure(&mut config);
         config.id = id;
         let node = Some(Node::new(config.clone())?);

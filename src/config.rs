@@ -138,10 +138,10 @@ pub struct Config {
     /// The latest format version that this node accepts. The group switches to a version once all
     /// members accept it, and never switches back.
     ///
-    /// [`Config::new`] sets 1, so that the outputs of an embedded node stay the same. Set it to
-    /// [`Config::LATEST_VERSION`], as `hamok-tokio` and [`Cluster`](crate::Cluster) do.
+    /// [`Config::latest`] sets [`Config::LATEST_VERSION`], as `hamok-tokio` and
+    /// [`Cluster`](crate::Cluster) do. [`Config::new`] sets 1.
     ///
-    /// Numbers above that one are only for tests of rolling upgrades. Do not keep their data: a later
+    /// Numbers above the latest are only for tests of rolling upgrades. Do not keep their data: a later
     /// release gives them another meaning.
     pub newest_version: u8,
     /// The version of the types that your program stores in collections. Default 0.
@@ -252,7 +252,22 @@ impl Config {
     /// | 3 | [`end_process`](crate::end_process), prefixes, conditions on existence and `drop_if_empty`; ended owners do not delay deadlines |
     pub const LATEST_VERSION: u8 = 3;
 
-    /// Creates a configuration with default values.
+    /// Creates a configuration with default values and the latest format version.
+    ///
+    /// ```
+    /// use hamok::{Bootstrap, Config, Incarnation, NodeId};
+    ///
+    /// let config = Config::latest(NodeId::new(1), Incarnation::new(7), Bootstrap::Found);
+    /// assert_eq!(config.newest_version, Config::LATEST_VERSION);
+    /// ```
+    #[must_use]
+    pub fn latest(id: NodeId, incarnation: Incarnation, bootstrap: Bootstrap) -> Self {
+        Self { newest_version: Self::LATEST_VERSION, ..Self::new(id, incarnation, bootstrap) }
+    }
+
+    /// Creates a configuration with default values and format version 1.
+    ///
+    /// New programs use [`Config::latest`], since some calls need a later format version.
     #[must_use]
     pub fn new(id: NodeId, incarnation: Incarnation, bootstrap: Bootstrap) -> Self {
         Self {

@@ -115,8 +115,8 @@ fn replay(stored: Stored) -> Result<(Image, ReplicatedState), ImageError> {
     let last = stored.last();
     let owner = stored.peer().zip(stored.group()).filter(|_| last != EntryId::ZERO);
     let (peer, group) = owner.ok_or(ImageError::Stored(RestoreError::Empty))?;
-    let mut config = Config::new(peer.id, peer.incarnation, Bootstrap::Found);
-    (config.newest_version, config.schema_version) = (Config::LATEST_VERSION, u32::MAX);
+    let mut config = Config::latest(peer.id, peer.incarnation, Bootstrap::Found);
+    config.schema_version = u32::MAX;
     (config.max_log_bytes, config.max_log_entries) = (u64::MAX, u64::MAX);
     let mut machine = StateMachine::new(&config);
     if let Some(snapshot) = stored.snapshot {

@@ -168,8 +168,7 @@ impl Builder {
         let contacts = vec![NodeId::new(getrandom::u64()?)];
         let bootstrap =
             if is_alone { Bootstrap::Found } else { Bootstrap::Join { contacts, voter: true } };
-        let mut config = Config::new(id, incarnation, bootstrap.clone());
-        config.newest_version = Config::LATEST_VERSION;
+        let mut config = Config::latest(id, incarnation, bootstrap.clone());
         if let Some(configure) = self.configure.take() {
             configure(&mut config);
         }

@@ -16,8 +16,7 @@ macro_rules! fields {
     ($($field:ident $(.$inner:ident)?)*) => {
         /// Returns a configuration with the listed fields. The others have their defaults.
         pub(crate) fn config_of(mut fields: Arguments) -> Result<Config, Error> {
-            let mut config = Config::new(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
-            config.newest_version = Config::LATEST_VERSION;
+            let mut config = Config::latest(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
             while !fields.is_empty() {
                 match fields.text()?.as_str() {
                     $(concat!(stringify!($field) $(, ".", stringify!($inner))?) => {

@@ -24,8 +24,7 @@ pub(crate) fn per_second(count: u64, window: u64) -> f64 {
     let ids = [1, 2, 3].map(NodeId::new);
     let node = |id: NodeId| {
         let bootstrap = Bootstrap::Discover { peers: ids.into() };
-        let mut config = Config::new(id, Incarnation::new(id.get()), bootstrap);
-        config.newest_version = Config::LATEST_VERSION;
+        let config = Config::latest(id, Incarnation::new(id.get()), bootstrap);
         (Node::new(config).expect("the defaults are valid"), Vec::new())
     };
     let mut group =
