@@ -1,7 +1,7 @@
 //! Nodes that run in memory.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -11,7 +11,7 @@ use crate::config::{Bootstrap, Config, ConfigError};
 use crate::interface::{Event, Input, Membership, Output, Reply, Request, Status};
 use crate::log::{RestoreError, Stored};
 use crate::node::Node;
-use crate::types::{Incarnation, MAX_MEMBERS, NodeId, RequestId, Ticks};
+use crate::types::{Incarnation, MAX_MEMBERS, NodeId, RequestId, SortedMap, Ticks};
 
 /// One or more nodes in this process, with a network and disks in memory.
 ///
@@ -44,7 +44,7 @@ use crate::types::{Incarnation, MAX_MEMBERS, NodeId, RequestId, Ticks};
 /// A method that waits until nodes are ready or have caught up gives up after 20 election timeouts.
 /// A method with the id of a node panics if the cluster has no such node.
 pub struct Cluster {
-    members: BTreeMap<NodeId, Member>,
+    members: SortedMap<NodeId, Member>,
     /// Inputs that the nodes have not handled yet, in order.
     inputs: VecDeque<(NodeId, Input)>,
     reply: Option<Reply>,
@@ -97,7 +97,7 @@ impl Cluster {
         mut configure: impl FnMut(&mut Config),
     ) -> Result<Self, ConfigError> {
         let mut cluster = Self {
-            members: BTreeMap::new(),
+            members: SortedMap::new(),
             inputs: VecDeque::new(),
             reply: None,
             last_node: 0,

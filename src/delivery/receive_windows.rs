@@ -1,19 +1,18 @@
 //! The subscriber's side: a sliding window for each publisher, which puts its events in order.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::event::{PublishedEvent, WindowSize};
 use crate::config::Config;
 use crate::interface::Emission;
-use crate::types::{Configuration, Identity, Index, Life, Peer, Sequence};
+use crate::types::{Configuration, Identity, Index, Life, Peer, Sequence, SortedMap, SortedSet};
 use crate::wire::EventMessage;
 
 /// The state of this node as a receiver of events.
 #[derive(Debug)]
 pub(crate) struct ReceiveWindows {
     size: WindowSize,
-    windows: BTreeMap<Peer, ReceiveWindow>,
+    windows: SortedMap<Peer, ReceiveWindow>,
     /// Above the highest `as_of` of all removed windows.
     min_as_of: Index,
     delivered: u64,
@@ -34,9 +33,9 @@ struct ReceiveWindow {
     /// The number to deliver next.
     next: Sequence,
     /// The acknowledged numbers that were not delivered, as this node had not subscribed.
-    undelivered: BTreeSet<Sequence>,
+    undelivered: SortedSet<Sequence>,
     /// Events that arrived out of order.
-    buffered: BTreeMap<Sequence, PublishedEvent>,
+    buffered: SortedMap<Sequence, PublishedEvent>,
     buffered_bytes: u64,
     next_notification: Sequence,
 }
@@ -65,7 +64,7 @@ impl ReceiveWindows {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
             size: WindowSize::new(config),
-            windows: BTreeMap::new(),
+            windows: SortedMap::new(),
             min_as_of: Index::ZERO,
             delivered: 0,
         }
@@ -198,7 +197,7 @@ impl ReceiveWindows {
         }
         let min_as_of = self.min_as_of;
         let window =
-            self.windows.entry(peer).or_insert_with(|| ReceiveWindow::new(life, min_as_of, first));
+            self.windows.get_or_insert_with(peer, || ReceiveWindow::new(life, min_as_of, first));
         if life > window.life {
             // The maximum is kept: after a restart, the publisher may have applied less than
             // before.
@@ -234,8 +233,8 @@ impl ReceiveWindow {
             max_as_of: Index::ZERO,
             lowest: first,
             next: first,
-            undelivered: BTreeSet::new(),
-            buffered: BTreeMap::new(),
+            undelivered: SortedSet::new(),
+            buffered: SortedMap::new(),
             buffered_bytes: 0,
             next_notification: Sequence::new(0),
         }
@@ -248,10 +247,13 @@ impl ReceiveWindow {
         }
         self.lowest = lowest;
         self.next = self.next.max(lowest);
-        self.undelivered = self.undelivered.split_off(&lowest);
-        let kept = self.buffered.split_off(&lowest);
-        let skipped = core::mem::replace(&mut self.buffered, kept);
-        self.buffered_bytes -= skipped.values().map(PublishedEvent::size).sum::<u64>();
+        while self.undelivered.first().is_some_and(|first| *first < lowest) {
+            self.undelivered.pop_first();
+        }
+        while let Some((_, skipped)) = self.buffered.first().filter(|(first, _)| *first < lowest) {
+            self.buffered_bytes -= skipped.size();
+            self.buffered.pop_first();
+        }
     }
 
     /// Stores an event until it can be delivered in order. Drops it if the window is full; the

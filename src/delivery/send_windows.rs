@@ -1,11 +1,10 @@
 //! The publisher's side: a sliding window of unacknowledged events for each subscriber.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::event::{PublishedEvent, WindowSize};
 use crate::config::Config;
-use crate::types::{Peer, Sequence};
+use crate::types::{Peer, Sequence, SortedMap, SortedSet};
 use crate::wire::EventMessage;
 
 /// The events that this node has published and whose acknowledgement is outstanding.
@@ -24,21 +23,21 @@ pub(crate) struct SendWindows<R> {
     /// the same time.
     silence: u64,
     /// The subscribers with unacknowledged events.
-    windows: BTreeMap<Peer, SendWindow<R>>,
+    windows: SortedMap<Peer, SendWindow<R>>,
     /// Subscribers to which there may be something to send.
-    due: BTreeSet<Peer>,
+    due: SortedSet<Peer>,
     /// Above every number of a removed window, since receivers may remember those numbers.
     unused: Sequence,
     next_notification: Sequence,
     /// Notifications for members that have sent no message yet, with the time of publication.
-    held: BTreeMap<Peer, Vec<(u64, EventMessage)>>,
+    held: SortedMap<Peer, Vec<(u64, EventMessage)>>,
 }
 
 /// The unacknowledged events for one subscriber.
 #[derive(Debug)]
 struct SendWindow<R> {
     next: Sequence,
-    unacknowledged: BTreeMap<Sequence, (R, PublishedEvent)>,
+    unacknowledged: SortedMap<Sequence, (R, PublishedEvent)>,
     /// All lower numbers were sent at least once.
     sent_below: Sequence,
     /// Whether to send the lowest number again.
@@ -70,11 +69,11 @@ impl<R: Copy> SendWindows<R> {
             size: WindowSize::new(config),
             retry: config.heartbeat_interval.get(),
             silence: config.election_timeout.get(),
-            windows: BTreeMap::new(),
-            due: BTreeSet::new(),
+            windows: SortedMap::new(),
+            due: SortedSet::new(),
             unused: Sequence::new(0),
             next_notification: Sequence::new(0),
-            held: BTreeMap::new(),
+            held: SortedMap::new(),
         }
     }
 
@@ -88,7 +87,7 @@ impl<R: Copy> SendWindows<R> {
     ) -> Sequence {
         let (first, retry_at) = (self.unused, now.saturating_add(self.retry));
         let new = || SendWindow::new(first, now, retry_at);
-        let window = self.windows.entry(to).or_insert_with(new);
+        let window = self.windows.get_or_insert_with(to, new);
         let sequence = window.next;
         window.next = sequence.next();
         window.unacknowledged.insert(sequence, (request, event));
@@ -99,7 +98,7 @@ impl<R: Copy> SendWindows<R> {
     /// Postpones the expired timers of subscribers whose lowest event waits for a slow link.
     /// `is_delayed` returns that for a subscriber and the time at which an event was sent.
     pub(crate) fn postpone(&mut self, now: u64, is_delayed: impl Fn(Peer, u64) -> bool) {
-        for (&peer, window) in &mut self.windows {
+        for (&peer, window) in self.windows.iter_mut() {
             let is_due = window.retry_at.min(window.silent_at(self.silence)) <= now;
             if is_due && is_delayed(peer, window.sent_at) {
                 window.waiting_since = now;
@@ -114,7 +113,7 @@ impl<R: Copy> SendWindows<R> {
     /// become silent.
     pub(crate) fn on_tick(&mut self, now: u64) -> Vec<R> {
         let mut affected = Vec::new();
-        for (&peer, window) in &mut self.windows {
+        for (&peer, window) in self.windows.iter_mut() {
             if window.retry_at <= now {
                 window.retry_at = now.saturating_add(self.retry);
                 window.repeat_lowest = true;
@@ -176,7 +175,7 @@ impl<R: Copy> SendWindows<R> {
     /// Holds a notification until its receiver sends a message. Drops it if the window is full.
     pub(crate) fn hold(&mut self, to: Peer, notification: EventMessage, now: u64) {
         self.drop_expired(now);
-        let held = self.held.entry(to).or_default();
+        let held = self.held.get_or_insert_with(to, Vec::new);
         let bytes: u64 = held.iter().map(|(_, message)| message.size()).sum();
         if (held.len() as u64) < self.size.events && bytes < self.size.bytes {
             held.push((now, notification));
@@ -262,7 +261,7 @@ impl<R> SendWindow<R> {
     fn new(first: Sequence, now: u64, retry_at: u64) -> Self {
         Self {
             next: first,
-            unacknowledged: BTreeMap::new(),
+            unacknowledged: SortedMap::new(),
             sent_below: first,
             repeat_lowest: false,
             waiting_since: now,
@@ -297,7 +296,7 @@ impl<R> SendWindow<R> {
 
     /// The lowest unacknowledged number.
     fn lowest(&self) -> Sequence {
-        self.unacknowledged.first_key_value().map_or(self.next, |(sequence, _)| *sequence)
+        self.unacknowledged.first().map_or(self.next, |(sequence, _)| *sequence)
     }
 
     /// Returns the messages within the window that are new or must be sent again. The first event

@@ -2,12 +2,11 @@
 //!
 //! Chunk 0 is the encoded [`SnapshotHead`]. Chunks `1..=head.chunks` contain the state.
 
-use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::snapshot::{ChunkSum, Snapshot, SnapshotHead, SnapshotId};
-use crate::types::{Bytes, EntryId};
+use crate::types::{Bytes, EntryId, SortedMap};
 
 /// A snapshot that a leader sends.
 #[derive(Clone, Debug)]
@@ -26,7 +25,7 @@ pub(crate) struct IncomingSnapshot {
     chunks: Vec<Bytes>,
     sum: ChunkSum,
     /// Chunks received out of order, by number.
-    ahead: BTreeMap<u64, Bytes>,
+    ahead: SortedMap<u64, Bytes>,
     ahead_bytes: u64,
 }
 
@@ -82,7 +81,7 @@ impl IncomingSnapshot {
             head,
             chunks: Vec::new(),
             sum: ChunkSum::default(),
-            ahead: BTreeMap::new(),
+            ahead: SortedMap::new(),
             ahead_bytes: 0,
         })
     }

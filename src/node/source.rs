@@ -1,7 +1,6 @@
 //! Where local reads get their data: from a node that runs, or from its state at one moment.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
 use super::engine::Engine;
@@ -9,7 +8,7 @@ use crate::collections::{LocalProcess, emitter, jobs};
 use crate::commands::CollectionKind;
 use crate::interface::{CollectionStatus, Status};
 use crate::tables::Directory;
-use crate::types::{Configuration, Name, Ticks};
+use crate::types::{Configuration, Name, SortedSet, Ticks};
 
 #[derive(Debug)]
 pub(super) enum Source {
@@ -23,7 +22,7 @@ pub(super) struct Captured {
     /// As of the last applied entry.
     members: Arc<Configuration>,
     /// `None` if all collections are closed.
-    closed: Option<Arc<BTreeSet<Name>>>,
+    closed: Option<Arc<SortedSet<Name>>>,
     status: Status,
     uptime: Ticks,
     locks_confirmed_for: Ticks,
@@ -131,7 +130,7 @@ impl Source {
         }
     }
 
-    pub(super) fn closed(&self) -> Option<&Arc<BTreeSet<Name>>> {
+    pub(super) fn closed(&self) -> Option<&Arc<SortedSet<Name>>> {
         match self {
             Self::Engine(engine) => engine.requests.closed(),
             Self::Captured(captured) => captured.closed.as_ref(),

@@ -6,8 +6,9 @@
 //! the group. `terms.rs` contains the transitions between terms and roles.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+
+use litemap::LiteMap;
 
 use super::ownership::{Leases, Owners};
 use super::progress::Progress;
@@ -16,7 +17,7 @@ use super::roles::{Candidate, Follower, Leader, PreCandidate};
 use super::state::{Core, Raft, Role};
 use crate::interface::{Event, VoteRefusal};
 use crate::log::{Entry, Payload};
-use crate::types::{EntryId, GroupId, Identity, Index, Peer, Term};
+use crate::types::{EntryId, GroupId, Identity, Index, Peer, SortedSet, Term};
 use crate::wire::Message;
 
 /// A request for a vote or a pre-vote.
@@ -33,7 +34,7 @@ struct VoteRequest {
 impl Raft {
     pub(super) fn become_pre_candidate(&mut self) {
         let deadline = self.core.draw_election_deadline();
-        let granted = BTreeSet::from([self.core.me.peer]);
+        let granted = SortedSet::from_iter([self.core.me.peer]);
         self.change_role(Role::PreCandidate(PreCandidate { granted, deadline }));
         for peer in self.core.other_voters() {
             self.core.send_pre_vote(peer);
@@ -91,7 +92,7 @@ impl Raft {
         let deadline = self.core.draw_election_deadline();
         self.core.begin_term(self.core.hard.term.next(), Some(self.core.me.peer));
         self.change_role(Role::Candidate(Candidate {
-            granted: BTreeSet::new(),
+            granted: SortedSet::new(),
             own_vote_durable: false,
             transfer,
             deadline,
@@ -227,7 +228,7 @@ impl Leader {
             others.iter().map(|&peer| (peer, Progress::new(last, core.clock.elapsed))).collect();
         Self {
             progress,
-            seen_proposals: BTreeMap::new(),
+            seen_proposals: LiteMap::new(),
             round: 0,
             round_commit: Index::ZERO,
             next_heartbeat: core.clock.now,
@@ -240,10 +241,10 @@ impl Leader {
             last_time_entry: last.next(),
             has_appended_time: false,
             uncommitted_bytes,
-            admin_requests: BTreeMap::new(),
+            admin_requests: LiteMap::new(),
             change_requester: None,
             removed_members: Vec::new(),
-            applicants: BTreeMap::new(),
+            applicants: LiteMap::new(),
             last_hello: 0,
             transfer: None,
             next_automatic_transfer: core.clock.now,

@@ -73,7 +73,7 @@ impl Leader {
                 listed.remove(&lease);
                 continue;
             }
-            let end = listed[&lease].end();
+            let end = listed.get(&lease).expect("leases with an end are listed").end();
             if end < core.clock.now && !self.owners.removals.contains_key(&Owner::Lease(lease)) {
                 silent.push(lease);
             }

@@ -73,7 +73,9 @@ impl Raft {
                 .is_ok()
         {
             let last = self.core.log.last().index;
-            leader.owners.removals.extend(owners.into_iter().map(|owner| (owner, last)));
+            for owner in owners {
+                leader.owners.removals.insert(owner, last);
+            }
         }
     }
 }

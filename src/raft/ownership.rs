@@ -1,11 +1,11 @@
 //! What nodes know about processes and leases that own something. `locks.rs` and `leases.rs` contain the
 //! rules.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 
 use litemap::LiteMap;
 
-use crate::types::{Identity, Index, Lease, Owner, Peer, Term};
+use crate::types::{Identity, Index, Lease, Owner, Peer, SortedMap, SortedSet, Term};
 
 /// What a leader knows about the processes that own something.
 #[derive(Debug, Default)]
@@ -15,9 +15,9 @@ pub(super) struct Owners {
     /// The last confirmed reply of each member, as the round that it answered.
     pub(super) confirmed: LiteMap<Peer, u64>,
     /// The log entries that end an owner, until they are applied.
-    pub(super) removals: BTreeMap<Owner, Index>,
+    pub(super) removals: SortedMap<Owner, Index>,
     /// When this leader noticed that an owner is not a member.
-    pub(super) departed: BTreeMap<Identity, u64>,
+    pub(super) departed: LiteMap<Identity, u64>,
     /// Whether to look for owners that have ended.
     pub(super) check_is_due: bool,
     pub(super) postponed: Option<PostponedEnd>,
@@ -47,9 +47,9 @@ pub(super) struct PendingRound {
 pub(super) struct Leases {
     /// The last lease that it has listed. Later ones have greater ids.
     pub(super) latest: Option<Lease>,
-    pub(super) listed: BTreeMap<Lease, Renewal>,
+    pub(super) listed: SortedMap<Lease, Renewal>,
     /// When to check each of them: at its end, unless it is renewed until then, or earlier.
-    pub(super) ends: BTreeSet<(u64, Lease)>,
+    pub(super) ends: SortedSet<(u64, Lease)>,
     /// Whether to look for leases that have ended.
     pub(super) check_is_due: bool,
 }

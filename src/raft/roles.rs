@@ -1,6 +1,5 @@
 //! The state of each role: follower, pre-candidate, candidate and leader.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
@@ -9,7 +8,7 @@ use litemap::LiteMap;
 use super::ownership::{Leases, Owners};
 use super::progress::Progress;
 use super::read_queue::ReadQueue;
-use crate::types::{Bytes, Identity, Index, Life, NodeId, Peer, Ticks};
+use crate::types::{Bytes, Identity, Index, Life, NodeId, Peer, SortedSet, Ticks};
 use crate::wire::{Capabilities, JoinRole};
 
 #[derive(Debug)]
@@ -25,13 +24,13 @@ pub(super) struct Follower {
 /// Asks the voters whether it could win an election, without starting a new term.
 #[derive(Debug)]
 pub(super) struct PreCandidate {
-    pub(super) granted: BTreeSet<Peer>,
+    pub(super) granted: SortedSet<Peer>,
     pub(super) deadline: u64,
 }
 
 #[derive(Debug)]
 pub(super) struct Candidate {
-    pub(super) granted: BTreeSet<Peer>,
+    pub(super) granted: SortedSet<Peer>,
     /// Whether its own vote is durable. Before that the vote does not count and no other is
     /// requested.
     pub(super) own_vote_durable: bool,
@@ -45,7 +44,7 @@ pub(super) struct Leader {
     pub(super) progress: LiteMap<Peer, Progress>,
     /// The proposals received from each incarnation of a node. An entry outlives the membership of
     /// its node: the node may rejoin, and late copies of its commands may arrive again.
-    pub(super) seen_proposals: BTreeMap<Peer, DuplicateFilter>,
+    pub(super) seen_proposals: LiteMap<Peer, DuplicateFilter>,
     /// The number of the last round of heartbeats. Unique within a term.
     pub(super) round: u64,
     /// The commit index at the start of that round. A member that has matched it has caught up.
@@ -66,13 +65,13 @@ pub(super) struct Leader {
     pub(super) has_appended_time: bool,
     pub(super) uncommitted_bytes: u64,
     /// The latest admin request of each incarnation of a node, as its life and number.
-    pub(super) admin_requests: BTreeMap<Peer, (Life, u64)>,
+    pub(super) admin_requests: LiteMap<Peer, (Life, u64)>,
     /// Gets the reply when the membership change in progress is complete.
     pub(super) change_requester: Option<AdminRequester>,
     /// Removed members, to be notified once their removal is committed.
     pub(super) removed_members: Vec<Identity>,
     /// Nodes that asked to join and have not yet answered the leader's `Hello`.
-    pub(super) applicants: BTreeMap<NodeId, Applicant>,
+    pub(super) applicants: LiteMap<NodeId, Applicant>,
     /// The number of the last `Hello` that was sent to an applicant.
     pub(super) last_hello: u64,
     pub(super) transfer: Option<Transfer>,

@@ -17,7 +17,6 @@
 //! operations belong to the group.
 
 use alloc::borrow::ToOwned;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::commands::{
@@ -28,7 +27,7 @@ use crate::interface::{Event, Output, move_outputs};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
-use crate::types::{Bytes, Index, Name, RemoteCallId, Term};
+use crate::types::{Bytes, Index, Name, RemoteCallId, SortedMap, SortedSet, Term};
 use crate::wire::Proposal;
 
 /// The operations of remote maps that this node executes as leader.
@@ -40,12 +39,12 @@ pub(crate) struct RemoteExecutor {
     /// Queued operations up to this index were scanned in this term.
     scanned: Index,
     /// The first operation of each queue, by index.
-    active: BTreeMap<Index, ActiveOperation>,
+    active: SortedMap<Index, ActiveOperation>,
     /// Active operations to call, and completed ones to propose, by due time.
-    to_call: BTreeSet<(u64, Index)>,
-    to_propose: BTreeSet<(u64, Index)>,
+    to_call: SortedSet<(u64, Index)>,
+    to_propose: SortedSet<(u64, Index)>,
     /// Calls of any term without a result, and the active operations that wait for them.
-    in_flight: BTreeMap<RemoteCallId, Option<Index>>,
+    in_flight: SortedMap<RemoteCallId, Option<Index>>,
     outputs: Vec<Output>,
     repeated: u64,
     refused: u64,
@@ -99,10 +98,10 @@ impl RemoteExecutor {
             },
             term: None,
             scanned: Index::ZERO,
-            active: BTreeMap::new(),
-            to_call: BTreeSet::new(),
-            to_propose: BTreeSet::new(),
-            in_flight: BTreeMap::new(),
+            active: SortedMap::new(),
+            to_call: SortedSet::new(),
+            to_propose: SortedSet::new(),
+            in_flight: SortedMap::new(),
             outputs: Vec::new(),
             repeated: 0,
             refused: 0,
@@ -259,7 +258,7 @@ impl RemoteExecutor {
         self.active.clear();
         self.to_call.clear();
         self.to_propose.clear();
-        self.in_flight.values_mut().for_each(|operation| *operation = None);
+        self.in_flight.iter_mut().for_each(|(_, operation)| *operation = None);
     }
 
     /// Activates the newly queued operations that are first in their queues.
@@ -279,7 +278,7 @@ impl RemoteExecutor {
     /// Activates the first operation of a map, unless it is active.
     fn activate(&mut self, operation: Index, map: Name, now: u64) {
         let retry_delay = self.limits.retry_delay;
-        self.active.entry(operation).or_insert_with(|| {
+        self.active.get_or_insert_with(operation, || {
             self.to_call.insert((now, operation));
             ActiveOperation { map, stage: Stage::ToCall { at: now, is_retry: false }, retry_delay }
         });

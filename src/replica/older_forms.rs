@@ -4,20 +4,18 @@
 //! it with the type of the request. If it then equals the expected value, the command gets the stored bytes.
 //! An outdated state on that node can make a comparison fail, but never makes different values equal.
 
-use alloc::collections::BTreeMap;
-
 use super::state::ReplicatedState;
 use crate::commands::{
     CollectionCommand, ConditionKind, MapCommand, NamedCondition, Operation, RecordCommand,
     ScheduleCommand, TransactionCommand,
 };
 use crate::interface::{ComparedValue, UsedTypes};
-use crate::types::{HandleTypes, KeyValue, Name};
+use crate::types::{HandleTypes, KeyValue, Name, SortedMap};
 
 /// The expected entries of a request that are stored in another form.
 struct OlderForms<'a> {
     /// By collection and encoding of the expected entry.
-    stored: BTreeMap<(&'a Name, &'a [u8]), &'a KeyValue>,
+    stored: SortedMap<(&'a Name, &'a [u8]), &'a KeyValue>,
     /// The format version of the group.
     version: u8,
 }

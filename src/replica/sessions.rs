@@ -4,15 +4,15 @@
 //! command is sent again. Three limits bound the memory: the window of sequence numbers, the bytes
 //! of stored replies, and the number of log entries after which an unused session expires.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::ops::Bound;
 
 use super::session::{Session, StoredReply, StoredResult};
 use crate::commands::Answer;
 use crate::config::SessionLimits;
 use crate::interface::CommandId;
 use crate::tables::Discarded;
-use crate::types::{Identity, Index, NodeId, Sequence, SessionId, SetDigest};
+use crate::types::{Identity, Index, NodeId, Sequence, SessionId, SetDigest, SortedMap, SortedSet};
 
 /// All open sessions.
 #[derive(Debug)]
@@ -20,15 +20,15 @@ pub(super) struct Sessions {
     pub(super) limits: SessionLimits,
     /// The number of log entries with time. They do not bring the end of a session nearer.
     time_entries: u64,
-    open: BTreeMap<SessionId, Session>,
+    open: SortedMap<SessionId, Session>,
     frozen: Option<Frozen>,
     /// Closed sessions, whose replies are freed in later steps.
     closed: Vec<Session>,
     /// All open sessions, by a time when each was used. Updated only when a session seems to be
     /// the one that is unused for longest.
-    by_last_use: BTreeSet<(Index, SessionId)>,
+    by_last_use: SortedSet<(Index, SessionId)>,
     /// The session that each node has opened for itself, with the life of the node that opened it.
-    by_node: BTreeMap<NodeId, (Identity, SessionId)>,
+    by_node: SortedMap<NodeId, (Identity, SessionId)>,
 }
 
 /// The frozen sessions that were not returned yet.
@@ -39,7 +39,7 @@ struct Frozen {
     /// Sessions from this id on were opened later.
     end: SessionId,
     /// The sessions that have changed since, as they were.
-    changed: BTreeMap<SessionId, Session>,
+    changed: SortedMap<SessionId, Session>,
 }
 
 /// The result of opening a session for a process run of a node.
@@ -55,11 +55,11 @@ impl Sessions {
         Self {
             limits,
             time_entries: 0,
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
             frozen: None,
             closed: Vec::new(),
-            by_last_use: BTreeSet::new(),
-            by_node: BTreeMap::new(),
+            by_last_use: SortedSet::new(),
+            by_node: SortedMap::new(),
         }
     }
 
@@ -245,7 +245,7 @@ impl Sessions {
                 core::iter::from_fn(move || session.free_last()).chain([1])
             }),
         );
-        discarded.add(self.by_last_use);
+        discarded.add(self.by_last_use.into_keys());
         discarded.add(self.by_node);
     }
 
@@ -255,19 +255,20 @@ impl Sessions {
     /// If the sessions are frozen.
     pub(super) fn freeze(&mut self) {
         assert!(self.frozen.is_none(), "the sessions are already frozen");
-        let last = self.open.last_key_value().map(|(id, _)| id.opened_at());
+        let last = self.open.last().map(|(id, _)| id.opened_at());
         self.frozen = Some(Frozen {
             next: SessionId::new(Index::ZERO),
             end: SessionId::new(last.unwrap_or_default().next()),
-            changed: BTreeMap::new(),
+            changed: SortedMap::new(),
         });
     }
 
     /// Returns the next frozen session, ordered by id.
     pub(super) fn next_frozen(&mut self) -> Option<(SessionId, Session)> {
         let frozen = self.frozen.as_mut()?;
-        let unchanged = self.open.range(frozen.next..frozen.end).next();
-        let changed = frozen.changed.first_key_value().map(|(id, _)| *id);
+        let unchanged = self.open.iter_from(Bound::Included(&frozen.next)).next();
+        let unchanged = unchanged.filter(|(id, _)| **id < frozen.end);
+        let changed = frozen.changed.first().map(|(id, _)| *id);
         let (id, session) = match unchanged {
             Some((id, session)) if changed.is_none_or(|changed| *id < changed) => {
                 (*id, session.clone())
@@ -280,7 +281,7 @@ impl Sessions {
 
     pub(super) fn unfreeze(&mut self) {
         let changed = self.frozen.take().map(|frozen| frozen.changed);
-        self.closed.extend(changed.into_iter().flat_map(BTreeMap::into_values));
+        self.closed.extend(changed.into_iter().flat_map(SortedMap::into_values));
     }
 
     /// Adds a session from a snapshot, which contains them ordered by id. Returns whether it is
@@ -288,7 +289,7 @@ impl Sessions {
     #[must_use]
     pub(super) fn load(&mut self, id: SessionId, session: Session) -> bool {
         let has_room = self.len() < self.limits.max_sessions.max(1);
-        let is_next = self.open.last_key_value().is_none_or(|(last, _)| *last < id);
+        let is_next = self.open.last().is_none_or(|(last, _)| *last < id);
         let is_only_of_node =
             session.owner.is_none_or(|owner| !self.by_node.contains_key(&owner.peer.id));
         let is_used = session.last_used >= self.without_time_entries(id.opened_at());
@@ -304,8 +305,7 @@ impl Sessions {
     #[must_use]
     pub(super) fn load_executed(&mut self, sequence: Sequence, reply: Option<StoredReply>) -> bool {
         let SessionLimits { window, max_reply_bytes, .. } = self.limits;
-        let Some(last) = self.open.last_entry() else { return false };
-        let session = last.into_mut();
+        let Some((_, session)) = self.open.last_mut() else { return false };
         let bytes = reply.as_ref().map_or(0, StoredReply::size);
         let is_valid = sequence >= session.end()
             && sequence.get() - session.answered_below().get() < window

@@ -4,7 +4,6 @@
 //! transaction, which will be compared again when it is executed. If a collection is dropped and created
 //! again with other types, other commands that were proposed before are not compared.
 
-use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -13,7 +12,7 @@ use super::state::ReplicatedState;
 use crate::commands::{Answer, Operation, Query, Refusal};
 use crate::interface::ExpectedTypes;
 use crate::tables::CollectionRef;
-use crate::types::{HandleTypes, Name, Shape};
+use crate::types::{HandleTypes, Name, Shape, SortedMap};
 
 impl ReplicatedState {
     /// Compares the types that an operation expects with those in the collections. Returns the shapes
@@ -82,11 +81,10 @@ impl ReplicatedState {
 impl Executor<'_> {
     /// Returns whether all collections have the shapes that the command states, or none yet.
     pub(super) fn has_stated_shapes(&self) -> bool {
-        let mut shapes = BTreeMap::new();
+        let mut shapes = SortedMap::<_, _>::new();
         self.shapes.iter().all(|(name, stated)| {
             // An earlier part of the command may determine the shape.
-            *shapes.entry(name).or_insert_with(|| self.state.shape(name).unwrap_or(stated))
-                == stated
+            *shapes.get_or_insert_with(name, || self.state.shape(name).unwrap_or(stated)) == stated
         })
     }
 }

@@ -3,7 +3,6 @@
 //! It is a function of the applied entries alone, and does not depend on terms or on the state of
 //! consensus.
 
-use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -18,7 +17,9 @@ use crate::commands::{Answer, CollectionKind, MapQuery, Query, Refusal};
 use crate::config::{DEFAULT_LOCK_TIMEOUT, RemoteQueueLimits, SessionLimits};
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionRef, Collections, Directory, Discarded, Next, Slot};
-use crate::types::{Bytes, Configuration, Digest, Element, Identity, Index, Name, Peer, SessionId};
+use crate::types::{
+    Bytes, Configuration, Digest, Element, Identity, Index, Name, Peer, SessionId, SortedSet,
+};
 
 /// The replicated state.
 #[derive(Debug)]
@@ -31,7 +32,7 @@ pub(crate) struct ReplicatedState {
     /// The committed time in ticks. Deadlines refer to it.
     pub(super) time: u64,
     /// The process runs that have ended and still own entries.
-    pub(super) ended: BTreeSet<Identity>,
+    pub(super) ended: SortedSet<Identity>,
     /// The members of the group, as of the last applied entry. Snapshots contain them in their
     /// head.
     pub(super) members: Arc<Configuration>,
@@ -53,7 +54,7 @@ impl ReplicatedState {
             remote_queue: RemoteQueueLimits::default(),
             lock_timeout: DEFAULT_LOCK_TIMEOUT.get(),
             time: 0,
-            ended: BTreeSet::new(),
+            ended: SortedSet::new(),
             members: Arc::default(),
             queued: QueuedOperations::default(),
             writer: None,

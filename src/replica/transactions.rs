@@ -1,6 +1,5 @@
 //! Executes the commands of a transaction together, at once or when it is due.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::apply::Executor;
@@ -13,7 +12,7 @@ use crate::commands::{
     ScheduledTransaction, TransactionCommand,
 };
 use crate::tables::CollectionRef;
-use crate::types::{Index, KeyValue, List, Name, Owner, Shape};
+use crate::types::{Index, KeyValue, List, Name, Owner, Shape, SortedMap, SortedSet};
 
 impl ReplicatedState {
     /// Executes a transaction that was removed from a schedule because `deadline` has passed, or its
@@ -96,7 +95,7 @@ impl Executor<'_> {
 
     /// Returns the stated shapes that a scheduled transaction needs: all if it schedules others in turn.
     fn shapes_of(&self, transaction: &TransactionCommand) -> Vec<(Name, Shape)> {
-        let used: BTreeSet<&Name> = transaction.collections().map(|(name, _)| name).collect();
+        let used: SortedSet<&Name> = transaction.collections().map(|(name, _)| name).collect();
         let is_needed = |(name, _): &&(Name, Shape)| transaction.schedules() || used.contains(name);
         self.shapes.iter().filter(is_needed).cloned().collect()
     }
@@ -148,12 +147,12 @@ impl Executor<'_> {
 
     /// Returns why any of the commands would be refused.
     fn check_transaction(&self, transaction: &TransactionCommand) -> Result<(), Refusal> {
-        let mut kinds = BTreeMap::new();
+        let mut kinds = SortedMap::<_, _>::new();
         for (name, kind) in transaction.collections() {
             let kind = kind.ok_or(Refusal::NotTransactional)?;
             let found = self.state.collection(name.as_str()).map_or(kind, CollectionRef::kind);
             // An earlier command of the transaction may create it.
-            let actual = *kinds.entry(name).or_insert(found);
+            let actual = *kinds.get_or_insert_with(name, || found);
             if actual != kind {
                 return Err(Refusal::WrongKind { actual });
             }

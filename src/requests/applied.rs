@@ -1,13 +1,12 @@
 //! Completes requests when this node applies an entry or loads a snapshot.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::pending::{PendingCommand, PendingKind, RequestKey};
 use super::table::{OwnSession, Requests};
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::replica::{Effect, ReplicatedState};
-use crate::types::{EntryId, Index, SessionId};
+use crate::types::{EntryId, Index, SessionId, SortedSet};
 
 impl Requests {
     /// Handles an applied entry. `effect` is that of its command, if it has one. If only this node can
@@ -84,7 +83,7 @@ impl Requests {
             .iter()
             .filter_map(|(&key, pending)| Some((key, pending.command_id()?)))
             .collect();
-        let still_queued: BTreeSet<RequestKey> = self
+        let still_queued: SortedSet<RequestKey> = self
             .remote_operations
             .iter()
             .filter(|(operation, _)| state.is_queued(*operation))
@@ -149,9 +148,9 @@ impl Requests {
     }
 
     fn on_remote_operation_completed(&mut self, operation: Index, outcome: &Outcome) {
-        let waiting = (operation, RequestKey::SESSION)..(operation.next(), RequestKey::SESSION);
+        let waiting = self.remote_operations.iter_from(&(operation, RequestKey::SESSION));
         let keys: Vec<RequestKey> =
-            self.remote_operations.range(waiting).map(|(_, key)| *key).collect();
+            waiting.map_while(|(index, key)| (*index == operation).then_some(*key)).collect();
         for key in keys {
             self.finish(key, outcome.clone());
         }

@@ -26,7 +26,7 @@ impl Requests {
 
     fn forward_due(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
         if !self.deferred_publishes.is_empty() && self.can_publish(raft) {
-            self.due.extend(core::mem::take(&mut self.deferred_publishes));
+            self.due.extend(core::mem::take(&mut self.deferred_publishes).into_keys());
         }
         // Forwarding one request may make others due.
         while !self.due.is_empty() {

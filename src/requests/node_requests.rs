@@ -1,7 +1,6 @@
 //! Requests that concern only this node: closing and reopening a collection, and stopping the node.
 
 use alloc::borrow::ToOwned;
-use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -10,7 +9,7 @@ use super::table::Requests;
 use crate::commands::{Answer, AnswerData};
 use crate::interface::{Event, NodeRequest, NotExecuted, Outcome, Output, RequestKind};
 use crate::replica::ReplicatedState;
-use crate::types::{Name, RequestId};
+use crate::types::{Name, RequestId, SortedSet};
 
 impl Requests {
     /// Whether a collection is closed on this node.
@@ -20,7 +19,7 @@ impl Requests {
     }
 
     /// Returns the collections that are closed on this node, or `None` if all are.
-    pub(crate) fn closed(&self) -> Option<&Arc<BTreeSet<Name>>> {
+    pub(crate) fn closed(&self) -> Option<&Arc<SortedSet<Name>>> {
         (!self.is_stopped).then_some(&self.closed)
     }
 

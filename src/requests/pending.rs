@@ -1,7 +1,6 @@
 //! A pending request: what it asks for and its progress.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::bulk::BulkCall;
@@ -12,7 +11,7 @@ use crate::interface::{
 };
 use crate::types::{
     EntryId, HandleTypes, Index, Name, NodeId, Peer, RemoteCallId, RequestId, Sequence, Sequential,
-    Shape,
+    Shape, SortedMap, SortedSet,
 };
 
 /// Identifies a pending request. Keys are assigned in order of arrival.
@@ -137,8 +136,8 @@ pub(super) struct PendingPublish {
     /// Whether the event was sent to its subscribers.
     pub(super) is_sent: bool,
     /// The subscribers to which the event is still sent, with its number.
-    pub(super) unacknowledged: BTreeMap<Peer, Sequence>,
-    pub(super) received: BTreeSet<NodeId>,
+    pub(super) unacknowledged: SortedMap<Peer, Sequence>,
+    pub(super) received: SortedSet<NodeId>,
 }
 
 /// Why requests end before their deadline.
@@ -315,17 +314,23 @@ impl PendingAdmin {
 
 impl PendingPublish {
     pub(super) fn new(publish: Publish) -> Self {
-        Self { publish, is_sent: false, unacknowledged: BTreeMap::new(), received: BTreeSet::new() }
+        Self {
+            publish,
+            is_sent: false,
+            unacknowledged: SortedMap::new(),
+            received: SortedSet::new(),
+        }
     }
 
     /// Returns which subscribers have received the event so far, and which have not replied.
     pub(super) fn outcome(&self, applied: Index) -> Outcome {
         // Two incarnations of one node may be subscribed. One acknowledgement is enough for the
         // node.
-        let unanswered: BTreeSet<NodeId> = self.unacknowledged.keys().map(|peer| peer.id).collect();
+        let unanswered: SortedSet<NodeId> =
+            self.unacknowledged.keys().map(|peer| peer.id).collect();
         let content = AnswerData::Delivered {
             received: self.received.iter().copied().collect(),
-            unanswered: unanswered.difference(&self.received).copied().collect(),
+            unanswered: unanswered.into_keys().filter(|id| !self.received.contains(id)).collect(),
         };
         Outcome::Done { index: applied, answer: Answer(content) }
     }

@@ -6,7 +6,6 @@
 //! not answered this node for an election timeout. The event is still sent to the silent ones until
 //! the deadline. Until then it counts against the limits for events.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::pending::RequestKey;
@@ -17,7 +16,7 @@ use crate::interface::{Emission, Event, NotExecuted, Outcome, Output, Publish};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
-use crate::types::{Peer, Sequence};
+use crate::types::{Peer, Sequence, SortedMap};
 
 impl Requests {
     /// The number of outstanding acknowledgements.
@@ -53,8 +52,8 @@ impl Requests {
         let Some(publish) = self.pending.get(&key).and_then(|pending| pending.publish()) else {
             return;
         };
-        let mut unacknowledged = publish.unacknowledged.keys();
-        if unacknowledged.any(|subscriber| !self.send_windows.is_silent(*subscriber)) {
+        if publish.unacknowledged.keys().any(|subscriber| !self.send_windows.is_silent(*subscriber))
+        {
             return;
         }
         let outcome = publish.outcome(self.applied);
@@ -145,7 +144,7 @@ impl Requests {
             let answer = Answer(AnswerData::Count(subscribers.len() as u64));
             return self.finish(key, Outcome::Done { index: self.applied, answer });
         }
-        let unacknowledged: BTreeMap<Peer, Sequence> = others
+        let unacknowledged: SortedMap<Peer, Sequence> = others
             .map(|peer| (peer, self.send_windows.push(peer, key, event.clone(), now)))
             .collect();
         if let Some(publish) = self.pending.get_mut(&key).and_then(|pending| pending.publish_mut())

@@ -18,7 +18,7 @@ use crate::interface::{Event, Outcome, Output};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
 use crate::tables::CollectionRef;
-use crate::types::{GroupId, Index, RemoteCallId};
+use crate::types::{GroupId, Index, RemoteCallId, SortedSet};
 
 impl Requests {
     /// Handles the result of a call. Returns the result if the call was not made by a read.
@@ -147,7 +147,10 @@ impl Requests {
         {
             remote.stage = RemoteReadStage::Operations(index);
             let map = remote.read.map.clone();
-            self.remote_reads.by_operation.entry(map).or_default().insert((index, key));
+            self.remote_reads
+                .by_operation
+                .get_or_insert_with(map, SortedSet::new)
+                .insert((index, key));
         }
     }
 

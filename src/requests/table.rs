@@ -1,6 +1,5 @@
 //! The table of pending requests, its indexes and its timers.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -12,6 +11,7 @@ use crate::delivery::SendWindows;
 use crate::interface::{AdminRequest, CommandId, Output, OutsideField, WaitsFor, move_outputs};
 use crate::types::{
     Identity, Index, List, Name, RecentMap, RemoteCallId, RequestId, Sequence, SessionId,
+    SortedMap, SortedSet,
 };
 
 /// The requests that this node has received since its start and not completed yet.
@@ -33,23 +33,23 @@ pub(crate) struct Requests {
     /// The reads that wait for that index to be applied.
     pub(super) reads: RecentMap<(Index, RequestKey), ()>,
     /// The commands that wait for the remote operation with that index.
-    pub(super) remote_operations: BTreeSet<(Index, RequestKey)>,
+    pub(super) remote_operations: SortedSet<(Index, RequestKey)>,
     pub(super) remote_reads: RemoteReads,
     /// The events whose acknowledgement is outstanding.
     pub(super) send_windows: SendWindows<RequestKey>,
     /// Runs what calls a codec of the application.
     pub(crate) codec_guard: Option<CodecGuard>,
     /// The collections that are closed on this node.
-    pub(super) closed: Arc<BTreeSet<Name>>,
+    pub(super) closed: Arc<SortedSet<Name>>,
     /// The fields that were reported. Their names are constants of the program, so their number is bounded.
-    pub(super) outside_fields: BTreeSet<OutsideField>,
+    pub(super) outside_fields: SortedSet<OutsideField>,
     pub(super) is_stopped: bool,
     /// The latest request to join or leave the group. It replaces earlier ones.
     pub(super) latest_membership_request: Option<AdminRequest>,
     /// The requests to forward at the end of the step.
     pub(super) due: Vec<RequestKey>,
     /// Events to publish once this node is a member and knows the current subscriptions.
-    pub(super) deferred_publishes: BTreeSet<RequestKey>,
+    pub(super) deferred_publishes: SortedSet<RequestKey>,
     pub(super) applied: Index,
     /// When the leader or the members last changed.
     pub(super) group_changed_at: u64,
@@ -96,11 +96,11 @@ pub(super) enum OwnSession {
 #[derive(Debug, Default)]
 pub(super) struct RemoteReads {
     /// The reads that wait for the operations on a map up to an index.
-    pub(super) by_operation: BTreeMap<Name, BTreeSet<(Index, RequestKey)>>,
+    pub(super) by_operation: SortedMap<Name, SortedSet<(Index, RequestKey)>>,
     /// The reads whose store is called at the end of the step.
-    pub(super) due: BTreeSet<RequestKey>,
+    pub(super) due: SortedSet<RequestKey>,
     /// The calls without a result. The read is `None` if it has ended.
-    pub(super) calls: BTreeMap<RemoteCallId, Option<RequestKey>>,
+    pub(super) calls: SortedMap<RemoteCallId, Option<RequestKey>>,
     pub(super) repeated: u64,
 }
 
@@ -132,16 +132,16 @@ impl Requests {
             by_message: RecentMap::new(),
             appended: RecentMap::new(),
             reads: RecentMap::new(),
-            remote_operations: BTreeSet::new(),
+            remote_operations: SortedSet::new(),
             remote_reads: RemoteReads::default(),
             send_windows: SendWindows::new(config),
             codec_guard: None,
             closed: Arc::default(),
-            outside_fields: BTreeSet::new(),
+            outside_fields: SortedSet::new(),
             is_stopped: false,
             latest_membership_request: None,
             due: Vec::new(),
-            deferred_publishes: BTreeSet::new(),
+            deferred_publishes: SortedSet::new(),
             applied: Index::ZERO,
             group_changed_at: 0,
             next_timer: u64::MAX,

@@ -1,7 +1,6 @@
 //! One collection, and how the kinds of collections read and change it.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::contents::{Contents, Cursor, Slot, digest};
@@ -14,7 +13,7 @@ use super::pages::Place;
 use super::snapshot_slot::SnapshotSlot;
 use crate::commands::{Change, ChangeKind, CollectionKind, Expiry};
 use crate::types::{
-    Bytes, Digest, Identity, Index, KeyValue, Lifetime, Name, Owner, SetDigest, Shape,
+    Bytes, Digest, Identity, Index, KeyValue, Lifetime, Name, Owner, SetDigest, Shape, SortedSet,
 };
 
 /// One collection.
@@ -59,7 +58,7 @@ pub(crate) struct CollectionMut<'a> {
 pub(crate) struct Edit<'a> {
     pub(crate) index: Index,
     pub(crate) time: u64,
-    pub(crate) ended: &'a BTreeSet<Identity>,
+    pub(crate) ended: &'a SortedSet<Identity>,
     pub(crate) changes: &'a mut Vec<Change>,
 }
 

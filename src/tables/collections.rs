@@ -1,7 +1,6 @@
 //! All collections, by name, and the snapshots of them.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
 use core::borrow::Borrow;
 use core::ops::Bound;
 
@@ -14,7 +13,7 @@ use super::metadata::Metadata;
 use super::owners::Owners;
 use super::snapshot_slot::SnapshotSlot;
 use crate::commands::CollectionKind;
-use crate::types::{Index, Lifetime, Name, SetDigest, Shape};
+use crate::types::{Index, Lifetime, Name, SetDigest, Shape, SortedMap};
 
 /// All collections.
 #[derive(Debug)]
@@ -38,7 +37,7 @@ struct Freeze {
     /// The last collection that was returned. Its slots may be left.
     returned: Option<Name>,
     /// The collections that were dropped since.
-    dropped: BTreeMap<Name, Box<Collection>>,
+    dropped: SortedMap<Name, Box<Collection>>,
 }
 
 /// A collection as it was at the freeze, without its slots.
@@ -197,7 +196,7 @@ impl Collections {
         assert!(self.freeze.is_none(), "the collections are already frozen");
         self.freezes += 1;
         let moment = Moment { number: self.freezes, at };
-        self.freeze = Some(Freeze { moment, returned: None, dropped: BTreeMap::new() });
+        self.freeze = Some(Freeze { moment, returned: None, dropped: SortedMap::new() });
     }
 
     /// Returns the next frozen collection, ordered by name. Its slots follow. Skipping a collection
@@ -207,7 +206,8 @@ impl Collections {
         loop {
             let returned = freeze.returned.as_ref();
             let live = self.directory.after(returned).next().map(|(name, _)| name);
-            let dropped = freeze.dropped.range::<Name, _>(after(returned)).next();
+            let dropped =
+                freeze.dropped.iter_from(returned.map_or(Bound::Unbounded, Bound::Excluded)).next();
             let names = live.into_iter().chain(dropped.map(|(name, _)| name));
             let Some(name) = names.min().cloned() else { return Next::End };
             // A live collection of the same name is a later one.
@@ -355,10 +355,6 @@ impl Freeze {
             || collection.frozen.as_ref().is_some_and(|frozen| frozen.moment == self.moment);
         collection.created_after < self.moment.number && (!is_returned || has_slots_left())
     }
-}
-
-fn after(name: Option<&Name>) -> (Bound<&Name>, Bound<&Name>) {
-    (name.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)
 }
 
 #[cfg(test)]

@@ -1,16 +1,14 @@
 //! The collections whose entries expire.
 
-use alloc::collections::BTreeSet;
-
 use crate::commands::CollectionKind;
-use crate::types::Name;
+use crate::types::{Name, SortedSet};
 
 /// The collections whose entries expire, by their earliest deadline.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Deadlines {
     /// They are separate, because an ended lease remains until all of its entries are removed.
-    leases: BTreeSet<(u64, Name)>,
-    others: BTreeSet<(u64, Name)>,
+    leases: SortedSet<(u64, Name)>,
+    others: SortedSet<(u64, Name)>,
 }
 
 impl Deadlines {
@@ -52,6 +50,6 @@ impl Deadlines {
     }
 
     pub(super) fn into_names(self) -> impl Iterator<Item = Name> {
-        self.leases.into_iter().chain(self.others).map(|(_, name)| name)
+        self.leases.into_keys().chain(self.others.into_keys()).map(|(_, name)| name)
     }
 }

@@ -5,9 +5,7 @@ use core::borrow::Borrow;
 use core::ops::Bound;
 
 use super::collection::{Collection, CollectionRef};
-use super::paged_map::PagedMap;
-use super::pages::make_mut;
-use crate::types::Name;
+use crate::types::{Name, PagedMap, make_mut};
 
 /// The collections by name. A clone takes constant time, and later writes do not change it.
 #[derive(Clone, Debug, Default)]

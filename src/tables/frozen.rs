@@ -6,9 +6,8 @@
 use super::contents::{Contents, Cursor};
 use super::discarded::Discarded;
 use super::metadata::Metadata;
-use super::paged_map::PagedMap;
 use super::snapshot_slot::SnapshotSlot;
-use crate::types::{Index, Shape};
+use crate::types::{Index, PagedMap, Shape};
 
 /// The moment of a freeze.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

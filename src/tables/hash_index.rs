@@ -11,7 +11,8 @@ use core::fmt;
 use hashbrown::HashTable;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::pages::{Place, make_mut};
+use super::pages::Place;
+use crate::types::make_mut;
 
 /// Clones share their tables. A write copies only the table that it changes.
 #[derive(Clone)]

@@ -9,11 +9,10 @@ use core::ops::Bound;
 
 use super::hash_index::HashIndex;
 use super::lifetimes::Lifetimes;
-use super::paged_map::PagedMap;
 use super::pages::{Pages, Place};
 use super::prefix_index::PrefixIndex;
 use super::snapshot_slot::SnapshotSlot;
-use crate::types::{Bytes, Digest, Index, KeyValue, Lifetime, Owner};
+use crate::types::{Bytes, Digest, Index, KeyValue, Lifetime, Owner, PagedMap};
 
 /// The slots of a collection with keys.
 #[derive(Clone, Debug)]
@@ -221,7 +220,7 @@ impl KeyedSlots {
         let place =
             Place::try_from(self.slots.len()).expect("a collection has fewer than 2^32 keys");
         match &mut self.index {
-            KeyIndex::Ordered(places) => places.insert(entry.to_bytes().0, place),
+            KeyIndex::Ordered(places) => _ = places.insert(entry.to_bytes().0, place),
             KeyIndex::Hashed(index) => index.insert(entry.key(), place),
         }
         self.lifetimes.set(position, place, lifetime);

@@ -2,9 +2,8 @@
 
 use core::ops::Bound;
 
-use super::paged_map::PagedMap;
 use super::pages::Place;
-use crate::types::{Lifetime, Owner};
+use crate::types::{Lifetime, Owner, PagedMap};
 
 /// The limited lifetimes of the slots of one collection.
 ///

@@ -21,7 +21,6 @@ mod keyed_slots;
 mod lifetimes;
 pub(crate) mod metadata;
 mod owners;
-mod paged_map;
 mod pages;
 mod prefix_index;
 mod saved;

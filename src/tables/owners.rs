@@ -1,16 +1,15 @@
 //! The process runs and leases that own entries, and in which collections.
 
-use alloc::collections::BTreeMap;
 use core::ops::Bound;
 
 use crate::commands::CollectionKind;
-use crate::types::{Identity, Index, Lease, Lifetime, Name, Owner};
+use crate::types::{Identity, Index, Lease, Lifetime, Name, Owner, SortedMap};
 
 /// The owners of entries.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Owners {
     /// The number of entries in each collection, by owner.
-    entries: BTreeMap<Owner, BTreeMap<(CollectionKind, Name), u64>>,
+    entries: SortedMap<Owner, SortedMap<(CollectionKind, Name), u64>>,
 }
 
 impl Owners {
@@ -25,8 +24,8 @@ impl Owners {
     /// Returns the leases after this one that own entries, or all of them.
     pub(crate) fn leases_after(&self, lease: Option<Lease>) -> impl Iterator<Item = Lease> {
         let first = Lease { opened_at: Index::ZERO, mark: 0 };
-        let after = Bound::Excluded(Owner::Lease(lease.unwrap_or(first)));
-        self.entries.range((after, Bound::Unbounded)).filter_map(|(owner, _)| match owner {
+        let after = Owner::Lease(lease.unwrap_or(first));
+        self.entries.iter_from(Bound::Excluded(&after)).filter_map(|(owner, _)| match owner {
             Owner::Process(_) => None,
             Owner::Lease(lease) => Some(*lease),
         })
@@ -39,7 +38,8 @@ impl Owners {
     /// Returns the first collection of a kind that contains entries of this owner. O(log n).
     pub(crate) fn first_collection(&self, owner: Owner, kind: CollectionKind) -> Option<&Name> {
         let first = (kind, Name::new("").expect("it is short"));
-        let ((found, name), _) = self.entries.get(&owner)?.range(first..).next()?;
+        let ((found, name), _) =
+            self.entries.get(&owner)?.iter_from(Bound::Included(&first)).next()?;
         (*found == kind).then_some(name)
     }
 
@@ -55,7 +55,8 @@ impl Owners {
             return;
         }
         if let Some(owner) = after.owner() {
-            *self.entries.entry(owner).or_default().entry((kind, name.clone())).or_default() += 1;
+            let collections = self.entries.get_or_insert_with(owner, SortedMap::new);
+            *collections.get_or_insert_with((kind, name.clone()), || 0) += 1;
         }
         if let Some(owner) = before.owner() {
             let collections = self.entries.get_mut(&owner).expect("owners are listed");
@@ -79,6 +80,6 @@ impl Owners {
     }
 
     pub(super) fn into_names(self) -> impl Iterator<Item = Name> {
-        self.entries.into_values().flat_map(BTreeMap::into_keys).map(|(_, name)| name)
+        self.entries.into_values().flat_map(|counts| counts.into_iter().map(|((_, name), _)| name))
     }
 }

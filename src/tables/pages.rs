@@ -6,6 +6,8 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use crate::types::make_mut;
+
 /// A list whose elements are in pages of equal size.
 #[derive(Clone, Debug)]
 pub(crate) struct Pages<T> {
@@ -134,19 +136,6 @@ impl<T: Clone> PagedQueue<T> {
         self.len -= page.len();
         Some(page)
     }
-}
-
-/// Like [`Arc::make_mut`], but a third of its instructions if the value is not shared.
-#[inline(always)]
-pub(super) fn make_mut<T: Clone>(shared: &mut Arc<T>) -> &mut T {
-    #[cold]
-    fn copy<T: Clone>(shared: &mut Arc<T>) {
-        *shared = Arc::new(T::clone(shared));
-    }
-    if Arc::strong_count(shared) > 1 {
-        copy(shared);
-    }
-    Arc::get_mut(shared).expect("there is no other reference")
 }
 
 /// The number of elements in a page.

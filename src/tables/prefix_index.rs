@@ -6,9 +6,8 @@
 
 use core::ops::Bound;
 
-use super::paged_map::PagedMap;
 use super::pages::Place;
-use crate::types::Bytes;
+use crate::types::{Bytes, PagedMap};
 
 /// The keys of the slots from one position on.
 #[derive(Clone, Debug)]

@@ -1,12 +1,11 @@
 //! Deterministic random numbers and changes of collections for tests.
 
-use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::{CollectionMut, Collections, Edit};
 use crate::commands::CollectionKind;
-use crate::types::{Index, Name};
+use crate::types::{Index, Name, SortedSet};
 
 /// Random numbers that depend only on the seed (SplitMix64).
 pub(crate) struct Draws(u64);
@@ -37,7 +36,7 @@ pub(crate) fn edited<R>(
     let edit = Edit {
         index: Index::new(index),
         time: index,
-        ended: &BTreeSet::new(),
+        ended: &SortedSet::new(),
         changes: &mut changes,
     };
     let name = Name::new(name).expect("short");

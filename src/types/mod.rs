@@ -21,6 +21,8 @@ pub(crate) mod quorum;
 mod reader;
 mod recent_map;
 mod shape;
+mod sorted_map;
+mod sorted_set;
 mod varint;
 mod versions;
 mod writer;
@@ -38,6 +40,8 @@ pub(crate) use self::name::Name;
 pub(crate) use self::reader::{Malformed, Reader};
 pub(crate) use self::recent_map::{RecentMap, Sequential};
 pub(crate) use self::shape::HandleTypes;
+pub(crate) use self::sorted_map::{PagedMap, SortedMap, make_mut};
+pub(crate) use self::sorted_set::SortedSet;
 pub(crate) use self::versions::Versions;
 pub(crate) use self::writer::Writer;
 

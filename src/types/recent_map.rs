@@ -2,8 +2,9 @@
 //!
 //! With a `BTreeMap` in its place, a write takes 18 % more instructions if 16 are pending, and 39 % with 4,096.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+
+use super::sorted_map::SortedMap;
 
 /// A key whose successors are mostly close to it.
 pub(crate) trait Sequential: Ord + Copy {
@@ -21,12 +22,12 @@ pub(crate) struct RecentMap<K, V> {
     first: usize,
     removed: usize,
     /// The entries whose keys are not in that list.
-    others: BTreeMap<K, V>,
+    others: SortedMap<K, V>,
 }
 
 impl<K: Sequential, V> RecentMap<K, V> {
     pub(crate) const fn new() -> Self {
-        Self { ascending: Vec::new(), first: 0, removed: 0, others: BTreeMap::new() }
+        Self { ascending: Vec::new(), first: 0, removed: 0, others: SortedMap::new() }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -101,7 +102,7 @@ impl<K: Sequential, V> RecentMap<K, V> {
     #[inline(always)]
     pub(crate) fn first_key(&self) -> Option<K> {
         let ascending = self.ascending.get(self.first).map(|(key, _)| *key);
-        match self.others.first_key_value() {
+        match self.others.first() {
             Some((other, _)) => Some(ascending.map_or(*other, |first| first.min(*other))),
             None => ascending,
         }
@@ -177,6 +178,8 @@ const MOST_SPARE: usize = 1024;
 
 #[cfg(test)]
 mod tests {
+    use alloc::collections::BTreeMap;
+
     use proptest::prelude::*;
 
     use super::*;

@@ -5,15 +5,13 @@
 //! completes it with its outcome. Only the first operation of the queue can be completed, so a
 //! repeated outcome is recognized by the index of its operation.
 
-use alloc::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use crate::commands::{ChangeKind, Refusal, RemoteCommand, RemoteOperation, RemoteOutcome};
 use crate::config::RemoteQueueLimits;
 use crate::interface::CommandId;
 use crate::tables::{CollectionMut, CollectionRef, Discarded, Slot};
-use crate::types::{Bytes, Index, Name, Sequence, SessionId};
+use crate::types::{Bytes, Index, Name, Sequence, SessionId, SortedMap};
 
 /// An operation in the queue.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -29,7 +27,7 @@ pub(crate) struct QueuedOperation {
 /// The queued operations of all maps, by index. Derived from the queues.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct QueuedOperations {
-    maps: BTreeMap<Index, Name>,
+    maps: SortedMap<Index, Name>,
 }
 
 impl QueuedOperations {
@@ -53,7 +51,7 @@ impl QueuedOperations {
 
     /// Returns the first operation after `after`, and its map.
     pub(crate) fn next(&self, after: Index) -> Option<(Index, &Name)> {
-        let mut later = self.maps.range(after.next()..);
+        let mut later = self.maps.iter_from(core::ops::Bound::Excluded(&after));
         later.next().map(|(operation, map)| (*operation, map))
     }
 

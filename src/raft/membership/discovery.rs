@@ -1,9 +1,8 @@
 //! What a node that searches for peers or for its group has learned from their replies.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use crate::types::{GroupId, Identity, NodeId, Peer};
+use crate::types::{GroupId, Identity, NodeId, Peer, SortedMap};
 use crate::wire::JoinRole;
 
 /// The search for peers to found a group with, or for a group to join. It proceeds in rounds, each
@@ -11,7 +10,7 @@ use crate::wire::JoinRole;
 #[derive(Debug)]
 pub(crate) struct Discovery {
     /// The latest reply of each peer.
-    replies: BTreeMap<NodeId, Option<Reply>>,
+    replies: SortedMap<NodeId, Option<Reply>>,
     /// The number of the last round. 0 before the first.
     round: u64,
     next_round_at: u64,

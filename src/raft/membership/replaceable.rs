@@ -1,13 +1,11 @@
 //! The state for the rules in [`seats`](super::seats).
 
-use alloc::collections::BTreeMap;
-
-use crate::types::{Peer, Ticks};
+use crate::types::{Peer, SortedMap, Ticks};
 
 #[derive(Debug, Default)]
 pub(crate) struct Seats {
     /// The replaceable members, and the silence after which each is removed without a successor.
-    pub(super) replaceable: BTreeMap<Peer, Ticks>,
+    pub(super) replaceable: SortedMap<Peer, Ticks>,
     /// The time of the last change of the members.
     pub(super) changed_at: u64,
 }
