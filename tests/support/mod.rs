@@ -12,7 +12,7 @@ mod report;
 mod request;
 mod script;
 mod settings;
-mod store;
+pub(crate) mod store;
 mod transcript;
 
 pub(crate) use cluster::Cluster;

@@ -1,6 +1,6 @@
 //! Changes to the external store that bypass the group.
 
-use crate::store::Store;
+use crate::support::store::Store;
 
 impl Store {
     /// Inserts an entry directly.

@@ -67,7 +67,10 @@ fn line_of<'a>(message: &'a str, label: &str) -> &'a str {
 fn a_panic_of_a_workload_is_explained() {
     let message = message(|_| panic!("the third reply"));
     assert!(message.starts_with("seed 7 fails"), "{message}");
-    assert!(message.contains("tests/check.rs") && message.contains("the third reply"), "{message}");
+    assert!(
+        message.contains("simulator/check.rs") && message.contains("the third reply"),
+        "{message}"
+    );
     // The name of the test follows, unless it runs on the main thread.
     assert!(message.contains("reproduce   HAMOK_SIM_SEED=7 cargo test"), "{message}");
     let read = |label| std::fs::read_to_string(line_of(&message, label)).expect("it was written");

@@ -58,7 +58,7 @@ fn an_adoption_is_accepted_by_a_full_queue() {
         config.remote_queue.operations = 4;
     });
     group.call(0, set("z", "0")).unwrap();
-    group.store = crate::store::Store::default(); // The store is empty and has no fence row.
+    group.store = crate::support::store::Store::default(); // The store is empty and has no fence row.
     let pending: Vec<_> = (0..4).map(|key| group.request(0, set(&key.to_string(), "1"))).collect();
     group.run(50);
     let refused = group.call(0, set("y", "1"));

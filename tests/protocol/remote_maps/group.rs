@@ -8,7 +8,7 @@ use hamok::{
     Ticks, ValueError,
 };
 
-use crate::store::Store;
+use crate::support::store::Store;
 
 /// Stores keys and values as plain text.
 pub(crate) struct Text;

@@ -5,8 +5,6 @@ mod damage;
 mod group;
 mod many_maps;
 mod schedules;
-#[path = "../support/store.rs"]
-mod store;
 
 use std::collections::BTreeMap;
 

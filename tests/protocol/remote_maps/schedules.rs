@@ -6,8 +6,8 @@ use hamok::{Failure, Index, NotExecuted, RemoteAction, RemoteCall, RemoteResult,
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use crate::group::{Group, Pending};
-use crate::{USERS, fence, set, text};
+use super::group::{Group, Pending};
+use super::{USERS, fence, set, text};
 
 #[derive(Clone, Debug)]
 enum Action {

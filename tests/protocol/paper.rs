@@ -6,12 +6,10 @@
 //! group, `2@2` is the first entry of the leader n1, and `3@2` opens the session of the first node
 //! that sends a command.
 
-mod support;
-
+use crate::support::Cluster;
 use hamok::{
     Bootstrap, Config, ConfigError, EntryId, Incarnation, Index, NodeId, Role, Term, Ticks,
 };
-use support::Cluster;
 
 /// n1 has stepped down and can vote. n2 and n3 are candidates in term 3, each with its own vote.
 const TWO_CANDIDATES: &str = "group 3

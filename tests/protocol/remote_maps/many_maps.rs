@@ -8,9 +8,9 @@ use hamok::{
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use crate::group::{Group, Text};
-use crate::store::Store;
-use crate::text;
+use super::group::{Group, Text};
+use super::text;
+use crate::support::store::Store;
 
 const NAMES: [&str; 6] = ["m0", "m1", "m2", "m3", "m4", "m5"];
 const MAX_CALLS: usize = 2;

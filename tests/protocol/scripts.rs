@@ -1,23 +1,21 @@
-//! Golden scripts: runs each `scripts/*.script` and compares its transcript with the `.snap` beside
+//! Golden scripts: runs each `tests/scripts/*.script` and compares its transcript with the `.snap` beside
 //! it.
 //!
-//! `INSTA_UPDATE=always cargo test --test scripts` updates the transcripts after an intended
+//! `INSTA_UPDATE=always cargo test --test protocol scripts` updates the transcripts after an intended
 //! change. See `README.md` for how to review them.
-
-mod support;
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::path::Path;
 
-use support::Cluster;
+use crate::support::Cluster;
 
 /// The maximum length of a transcript, comments aside.
 const MAX_LINES: usize = 60;
 
 #[test]
 fn scripts_match_their_transcripts() {
-    insta::glob!("scripts/*.script", |path| {
+    insta::glob!("../scripts", "*.script", |path| {
         let script = std::fs::read_to_string(path).expect("the script can be read");
         assert!(script.starts_with("# "), "{} must start with its claim", path.display());
         let mut cluster = Cluster::new();
@@ -30,7 +28,7 @@ fn scripts_match_their_transcripts() {
         settings.remove_snapshot_suffix();
         settings.set_prepend_module_to_snapshot(false);
         settings.set_omit_expression(true);
-        settings.set_snapshot_path("scripts");
+        settings.set_snapshot_path("../scripts");
         let name = path.file_stem().expect("a script has a name").to_string_lossy();
         settings.bind(|| insta::assert_snapshot!(name.into_owned(), cluster.transcript()));
     });
@@ -62,12 +60,13 @@ fn the_readme_lists_the_tests() {
             }
         }
     }
+    let places = [root, tests.join("protocol"), tests];
     let tables = readme.lines().filter(|line| line.starts_with("| "));
     for name in tables.flat_map(|line| line.split('`').skip(1).step_by(2)) {
         let is_path = name.contains('/') || name.ends_with(".rs");
         let is_test = name.contains('_') && !name.contains(' ');
         let exists = if is_path {
-            root.join(name).exists() || tests.join(name).exists() || name == "./run"
+            name == "./run" || places.iter().any(|place| place.join(name).exists())
         } else {
             !is_test || names.contains(name)
         };

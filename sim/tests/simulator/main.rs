@@ -1,0 +1,14 @@
+//! The simulator as its users see it. One program, since each one is linked separately.
+
+mod check;
+#[cfg(feature = "command")]
+mod command;
+mod false_claims;
+mod fixed_seeds;
+mod group_loss;
+mod library;
+mod machine_replacement;
+mod matchmaking;
+mod page;
+mod regressions;
+mod servers;

@@ -1,0 +1,14 @@
+//! The protocol between nodes, on clusters in memory. One program, since each one is linked separately.
+
+mod batches;
+mod events;
+mod leader;
+mod members;
+mod paper;
+mod properties;
+mod remote_maps;
+mod scripts;
+mod silent_members;
+mod slow_links;
+#[path = "../support/mod.rs"]
+mod support;
