@@ -22,12 +22,16 @@ fn all_types_are_send_and_unpin_and_nearly_all_are_sync() {
     is_send_and_unpin::<Builder>();
     is_send_and_unpin::<hamok::Cluster>();
     are_send_sync_and_unpin! {
-        Node, Member, LockGuard, Job<String>, Tls, OnDamage, RedisStore, PostgresStore,
+        Node, Member, LockGuard, Job<String>, Tls, OnDamage,
         Changes<Map<String, u64>>, EmittedEvents<Emitter<String>>, Events,
         Missed, StartError, StopError, TlsError, Failure, ViewError, EncodeError, ValueError,
         Fence, JobClaim, JobReceipt, Lease, LockRequest, MemberChange, NodeId, Status, Ticks, Transaction,
         hamok::Node, hamok::Input, hamok::Output, hamok::Config, hamok::Stored,
     }
+    #[cfg(feature = "redis")]
+    is_send_sync_and_unpin::<RedisStore>();
+    #[cfg(feature = "postgres")]
+    is_send_sync_and_unpin::<PostgresStore>();
     // Handles and calls contain no values, so the types of their contents do not matter.
     type Local = Rc<u8>;
     are_send_sync_and_unpin! {

@@ -13,7 +13,6 @@ use tempfile::TempDir;
 
 use crate::ports::reserve_address;
 use crate::processes::wait_until;
-use crate::stores::Server;
 
 /// The program in the README is the example `scores`. It has fixed addresses, so it is not started
 /// here.
@@ -126,23 +125,14 @@ fn tls() {
 }
 
 #[test]
-fn redis() {
-    if let Some(server) = Server::redis() {
-        keeps_a_user("redis", server);
-    }
-}
-
-#[test]
-fn postgres() {
-    if let Some(server) = Server::postgres() {
-        keeps_a_user("postgres", server);
-    }
-}
-
-fn keeps_a_user(example: &str, mut server: Server) {
-    server.start();
-    let output = output(example, &[server.url(), reserve_address()]);
-    assert_eq!(output, "user 17 was None\nuser 17 is Some(\"Ada\")\n");
+fn failover() {
+    let output = output("failover", &[]);
+    let shown: Vec<&str> =
+        output.lines().filter_map(|line| Some(line.split_once("show      -> ")?.1)).collect();
+    let before = r#"scores [("ada", 7)], orders ["tea", "cake"]"#;
+    let after = r#"scores [("ada", 7), ("bob", 9)], orders ["cake"]"#;
+    assert_eq!(shown, [[before; 3], [after; 3]].concat(), "{output}");
+    assert!(output.contains("pop       -> tea"), "{output}");
 }
 
 /// A process that runs an example, until this value is dropped.
@@ -212,7 +202,7 @@ fn start_three(name: &str) -> Vec<Example> {
 }
 
 /// Runs an example until it ends, and returns what it prints.
-fn output(name: &str, arguments: &[String]) -> String {
+pub(crate) fn output(name: &str, arguments: &[String]) -> String {
     let folder = TempDir::new().expect("a temporary folder can be created");
     let output = command(name).args(arguments).current_dir(folder.path()).output();
     let output = output.expect("`cargo test` without a target builds the examples");

@@ -1,7 +1,7 @@
 //! Groups of processes that are killed, paused and cut off while clients use them.
 //!
-//! The tests on external stores need Redis 7, PostgreSQL and PgBouncer. If one is missing, its tests
-//! are skipped, or fail if `HAMOK_REQUIRE_ALL` is set.
+//! The tests on external stores need `--all-features`, Redis 7, PostgreSQL and PgBouncer. If a
+//! program is missing, its tests are skipped, or fail if `HAMOK_REQUIRE_ALL` is set.
 
 #![cfg(unix)]
 
@@ -11,6 +11,7 @@ mod node;
 #[path = "../support/ports.rs"]
 mod ports;
 mod processes;
+#[cfg(all(feature = "postgres", feature = "redis-tls"))]
 mod stores;
 
 use std::time::Duration;

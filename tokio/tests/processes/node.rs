@@ -20,7 +20,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use hamok_tokio::hamok::{Index, Sequence, SessionId, open_session};
-use hamok_tokio::{Call, Map, Node, PostgresStore, RedisStore, RemoteMap};
+use hamok_tokio::{Call, Map, Node, RemoteMap};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
@@ -78,8 +78,10 @@ async fn serve(arguments: &[&str]) -> Result<()> {
     let builder = Node::builder(*address).seeds(seeds.iter().copied()).data_dir(folder);
     let builder = builder.tick(crate::TICK);
     let builder = match store.split(':').next() {
-        Some("redis") => builder.remote_store(RedisStore::new(store)?),
-        Some("postgres") => builder.remote_store(PostgresStore::new(store)?),
+        #[cfg(feature = "redis")]
+        Some("redis") => builder.remote_store(hamok_tokio::RedisStore::new(store)?),
+        #[cfg(feature = "postgres")]
+        Some("postgres") => builder.remote_store(hamok_tokio::PostgresStore::new(store)?),
         Some(_) | None => builder,
     };
     let node = builder.start().await?;

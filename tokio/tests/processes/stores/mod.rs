@@ -10,6 +10,7 @@ mod proxies;
 mod redis_setups;
 mod released;
 mod servers;
+mod sql;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -23,7 +24,10 @@ use hamok_tokio::hamok::{
 
 use self::clients::{COUNTER, Client, MAP};
 use self::group::{Group, call_until_answered};
-pub(crate) use self::servers::Server;
+use self::servers::Server;
+use self::sql::Sql;
+use crate::examples::output;
+use crate::ports::reserve_address;
 
 const CLIENTS: u64 = 4;
 /// The number of rounds that all clients complete between two faults.
@@ -98,15 +102,14 @@ fn a_permanent_postgres_error_is_a_result() {
 fn a_slow_postgres_operation_completes() {
     let Some(mut server) = Server::postgres() else { return };
     server.start();
-    let mut outsider =
-        postgres::Client::connect(&server.url(), postgres::NoTls).expect("the server answers");
+    let outsider = Sql::connect(&server.url()).expect("the server answers");
     let mut group = Group::new(move || server.connect());
     assert_eq!(group.call(MAP.set("a", 1)), None);
     let slow = "
         CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql
             AS $$ BEGIN PERFORM pg_sleep(6); RETURN OLD; END $$;
         CREATE TRIGGER slow BEFORE DELETE ON hamok_entries FOR EACH ROW EXECUTE FUNCTION slow();";
-    outsider.batch_execute(slow).expect("the server answers");
+    outsider.execute(slow);
     assert_eq!(group.call(MAP.clear().with_timeout(Ticks::new(100_000))), 1);
 }
 
@@ -114,20 +117,17 @@ fn a_slow_postgres_operation_completes() {
 fn a_concurrent_postgres_insert_is_not_overwritten() {
     let Some(mut server) = Server::postgres() else { return };
     server.start();
-    let mut outsider =
-        postgres::Client::connect(&server.url(), postgres::NoTls).expect("the server answers");
+    let outsider = Sql::connect(&server.url()).expect("the server answers");
     let mut group = Group::new(move || server.connect());
     let key = "a".to_owned();
     assert_eq!(group.call(MAP.set("b", 1)), None);
-    let mut theirs = outsider.transaction().expect("the server answers");
-    let insert = r"INSERT INTO hamok_entries VALUES ('shared', '\x0161', '\x09')";
-    theirs.execute(insert, &[]).expect("the server answers");
+    outsider.execute(r"BEGIN; INSERT INTO hamok_entries VALUES ('shared', '\x0161', '\x09')");
     let (id, ticket) = group.request(0, MAP.insert(&key, 1));
     while group.executing().is_none() {
         group.run();
     }
     (0..50).for_each(|_| group.run());
-    theirs.commit().expect("the server answers");
+    outsider.execute("COMMIT");
     let reply = loop {
         group.run();
         if let Some(reply) = group.reply(id) {
@@ -136,6 +136,26 @@ fn a_concurrent_postgres_insert_is_not_overwritten() {
     };
     assert_eq!(ticket.redeem(reply), Ok(Some(9)));
     assert_eq!(group.call(MAP.read(&key)), Some(9));
+}
+
+#[test]
+fn the_example_for_redis_keeps_a_user() {
+    if let Some(server) = Server::redis() {
+        keeps_a_user("redis", server);
+    }
+}
+
+#[test]
+fn the_example_for_postgres_keeps_a_user() {
+    if let Some(server) = Server::postgres() {
+        keeps_a_user("postgres", server);
+    }
+}
+
+fn keeps_a_user(example: &str, mut server: Server) {
+    server.start();
+    let output = output(example, &[server.url(), reserve_address()]);
+    assert_eq!(output, "user 17 was None\nuser 17 is Some(\"Ada\")\n");
 }
 
 /// Runs clients while the server and the leader are killed in turn, each time during an operation.

@@ -13,6 +13,7 @@ use super::clients::MAP;
 use super::group::Group;
 use super::proxies::find;
 use super::servers::{Server, blocking};
+use super::sql::Sql;
 
 const TEXTS: RemoteMap<String, String> = RemoteMap::new("texts");
 
@@ -49,17 +50,18 @@ fn pgbouncer_needs_no_settings() {
     let mut group = group_at(url.clone());
     for mode in ["session", "transaction"] {
         pool.start_pool(&server, mode);
-        let mut other = postgres::Client::connect(&url, postgres::NoTls).expect("it answers");
+        let other = Sql::connect(&url).expect("it answers");
         for text in ["x".repeat(10), "x".repeat(2_000)] {
             assert_eq!(group.call_once(TEXTS.set(&text, &text)), None);
             // With one session per transaction, this takes the one that the store has just used.
-            let mut theirs = other.transaction().expect("it answers");
+            other.execute("BEGIN");
             let left =
                 "SELECT current_setting('lock_timeout'), count(*) FROM pg_prepared_statements";
-            let left = theirs.query_typed(left, &[]).expect("it answers");
+            let left = other.query(left, &[]);
             assert_eq!((left[0].get(0), left[0].get(1)), ("0", 0_i64), "the session is unchanged");
             assert_eq!(group.call_once(TEXTS.read(&text)).as_ref(), Some(&text));
             assert_eq!(group.call_once(TEXTS.remove(&text)), Some(text));
+            other.execute("ROLLBACK");
         }
         pool.kill();
     }

@@ -9,8 +9,10 @@ use std::time::{Duration, Instant};
 use hamok_tokio::hamok::{RemoteCall, RemoteResult};
 use hamok_tokio::{PostgresStore, RedisStore, RemoteStore};
 use tempfile::TempDir;
+use tokio_postgres::types::Type;
 
 use super::programs::{find, unprivileged};
+use super::sql::Sql;
 use crate::processes::reserve_addresses;
 
 /// The longest time until a server answers, with a margin for a busy machine.
@@ -138,8 +140,7 @@ impl Server {
 
     /// Executes statements as the owner of the database.
     pub(crate) fn sql(&self, statements: &str) {
-        let client = postgres::Client::connect(&self.url(), postgres::NoTls);
-        client.expect("the server answers").batch_execute(statements).expect(statements);
+        Sql::connect(&self.url()).expect("the server answers").execute(statements);
     }
 
     /// The entries of a map, read directly from the server.
@@ -153,13 +154,10 @@ impl Server {
                 })
                 .expect("the server answers"),
             Kind::Postgres | Kind::PgBouncer => {
-                let client = postgres::Client::connect(&self.url(), postgres::NoTls);
+                let client = Sql::connect(&self.url()).expect("the server answers");
                 let select = "SELECT key, value FROM hamok_entries WHERE map = $1";
-                let rows = client.expect("the server answers").query(select, &[&map.as_bytes()]);
-                rows.expect("the server answers")
-                    .iter()
-                    .map(|row| (row.get(0), row.get(1)))
-                    .collect()
+                let rows = client.query(select, &[(&map.as_bytes(), Type::BYTEA)]);
+                rows.iter().map(|row| (row.get(0), row.get(1))).collect()
             }
         }
     }
@@ -180,9 +178,7 @@ impl Server {
                 .and_then(|client| client.get_connection())
                 .and_then(|mut connection| redis::cmd("PING").query::<String>(&mut connection))
                 .is_ok(),
-            Kind::Postgres | Kind::PgBouncer => {
-                postgres::Client::connect(&self.url(), postgres::NoTls).is_ok()
-            }
+            Kind::Postgres | Kind::PgBouncer => Sql::connect(&self.url()).is_ok(),
         }
     }
 
