@@ -29,9 +29,9 @@ pub use crate::collections::{
     Leases, LeasesView, Lock, LockEvent, LockHolder, LockRequest, LockView, Map, MapEvent,
     MapPrefix, MapView, Page, Part, Postcard, PrefixPage, Queue, QueueEvent, QueueView, Record,
     RecordEvent, RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, Results, Schedule,
-    ScheduleEvent, ScheduleView, StoredValue, Ticket, Transaction, TupleCodec, UncheckedRecord,
-    Unreadable, ValueError, ViewError, change_members, end_process, join, leave, open_session,
-    ready, remove_owned_entries, stop, submit, sync, transfer_leadership,
+    ScheduleEvent, ScheduleView, StoredValue, Ticket, Transaction, TupleCodec, Unreadable,
+    ValueError, ViewError, change_members, end_process, join, leave, open_session, ready,
+    remove_owned_entries, stop, submit, sync, transfer_leadership,
 };
 pub use crate::commands::{
     Answer, Change, CollectionKind, JobClaim, JobFailure, JobId, JobReceipt, JobState, Refusal,
@@ -43,11 +43,11 @@ pub use crate::config::{
     Admission, Bootstrap, Config, ConfigError, Priority, RemoteQueueLimits, SessionLimits,
 };
 pub use crate::interface::{
-    AdminRequest, CollectionStatus, Counters, Demand, DropCounts, DropReason, Emission,
-    EntryContent, Event, Input, Load, Membership, NotExecuted, Outcome, Output, Problem,
-    ProblemKind, ProtocolViolation, Reply, Request, Role, Status, Unknown, VoteRefusal, WaitsFor,
+    CollectionStatus, Counters, Demand, DropCounts, Emission, Event, Input, Load, Membership,
+    NotExecuted, Outcome, Output, Problem, ProblemKind, Reply, Request, Role, Status, Unknown,
+    WaitsFor,
 };
-pub use crate::log::{Entry, RestoreError, SnapshotHead, Stored, Write};
+pub use crate::log::{RestoreError, Stored, Write};
 pub use crate::node::{Node, NodeView};
 pub use crate::running_node::RunningNode;
 pub use crate::types::{
@@ -57,9 +57,21 @@ pub use crate::types::{
     Ticks, WriteId,
 };
 pub use crate::wire::{
-    AdminRefusal, Bundle, DecodeError, DurabilityClaim, Envelope, JoinRefusal, LogPart,
-    MAX_ENVELOPE_BYTES,
+    AdminRefusal, Bundle, DecodeError, Envelope, JoinRefusal, MAX_ENVELOPE_BYTES,
 };
+
+// Applications need not name these types: a `Record` dereferences to the first one, and the others are
+// for the simulator and for diagnostic events. They are released, so they must keep compiling.
+#[doc(hidden)]
+pub use crate::collections::UncheckedRecord;
+#[doc(hidden)]
+pub use crate::interface::{
+    AdminRequest, DropReason, EntryContent, ProtocolViolation, VoteRefusal,
+};
+#[doc(hidden)]
+pub use crate::log::{Entry, SnapshotHead};
+#[doc(hidden)]
+pub use crate::wire::{DurabilityClaim, LogPart};
 
 extern crate alloc;
 #[cfg(test)]

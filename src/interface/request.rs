@@ -150,6 +150,7 @@ impl Request {
     }
 
     /// Returns the requested change of the members or the leader, if this is one.
+    #[doc(hidden)]
     #[must_use]
     pub fn administration(&self) -> Option<&AdminRequest> {
         if let RequestKind::AdminRequest(request) = &*self.kind { Some(request) } else { None }

@@ -184,31 +184,31 @@ pub struct Load {
     pub buffered_event_bytes: u64,
 }
 
-/// Numbers of dropped envelopes, by [`DropReason`](crate::DropReason).
+/// Numbers of dropped envelopes, by reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DropCounts {
-    /// [`DropReason::WrongNode`](crate::DropReason::WrongNode)
+    /// The envelope was addressed to another node.
     pub wrong_node: u64,
-    /// [`DropReason::WrongLife`](crate::DropReason::WrongLife)
+    /// The envelope was addressed to another incarnation or life of this node.
     pub wrong_life: u64,
-    /// [`DropReason::WrongGroup`](crate::DropReason::WrongGroup)
+    /// The envelope belonged to another group.
     pub wrong_group: u64,
-    /// [`DropReason::StaleSender`](crate::DropReason::StaleSender)
+    /// The sender has a later life, or another one with the same number.
     pub stale_sender: u64,
-    /// [`DropReason::Starting`](crate::DropReason::Starting)
+    /// This node was starting: its first write was not durable yet.
     pub starting: u64,
-    /// [`DropReason::StorageFailed`](crate::DropReason::StorageFailed)
+    /// This node was out of service because its disk failed.
     pub storage_failed: u64,
-    /// [`DropReason::Busy`](crate::DropReason::Busy)
+    /// This node had too many unapplied entries to accept more.
     pub busy: u64,
-    /// [`DropReason::NotAMember`](crate::DropReason::NotAMember)
+    /// The sender was not a member of the group.
     pub not_a_member: u64,
-    /// [`DropReason::StaleTerm`](crate::DropReason::StaleTerm)
+    /// The envelope had a lower term than this node.
     pub stale_term: u64,
-    /// [`DropReason::Unexpected`](crate::DropReason::Unexpected)
+    /// The envelope matched no pending request, or its purpose was obsolete.
     pub unexpected: u64,
-    /// [`DropReason::ProtocolViolation`](crate::DropReason::ProtocolViolation)
+    /// The envelope violated the protocol. This indicates a bug, or damage in transit.
     pub protocol_violations: u64,
 }
 

@@ -126,6 +126,7 @@ impl Stored {
     }
 
     /// Returns the metadata of the snapshot.
+    #[doc(hidden)]
     #[must_use]
     pub fn snapshot(&self) -> Option<&SnapshotHead> {
         self.snapshot.as_deref().map(|snapshot| &snapshot.head)
@@ -145,6 +146,7 @@ impl Stored {
     }
 
     /// Returns the entry at `index`, unless the snapshot covers it.
+    #[doc(hidden)]
     #[must_use]
     pub fn entry(&self, index: Index) -> Option<&Entry> {
         let position = index.since(self.start().index).checked_sub(1)?;
@@ -152,6 +154,7 @@ impl Stored {
     }
 
     /// Returns the entries after the snapshot.
+    #[doc(hidden)]
     #[must_use]
     pub fn entries(&self) -> &[Entry] {
         &self.entries

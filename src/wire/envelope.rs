@@ -144,6 +144,7 @@ impl Envelope {
 
     /// Returns the fact that the sender must have made durable before sending this envelope, if
     /// any.
+    #[doc(hidden)]
     #[must_use]
     #[inline]
     pub fn durability_claim(&self) -> Option<DurabilityClaim> {
@@ -192,6 +193,7 @@ impl Envelope {
     }
 
     /// Returns the part of the sender's log or snapshot that this envelope contains, if any.
+    #[doc(hidden)]
     #[must_use]
     #[inline]
     pub fn log_part(&self) -> Option<LogPart> {

@@ -188,8 +188,8 @@ impl<T> Record<T> {
 
 /// Calls that write fields.
 ///
-/// They refuse a value that `T` would not read, with [`EncodeError::UnreadableField`]. For a `T` that
-/// does not implement `Deserialize`, [`UncheckedRecord`] has the same methods.
+/// They refuse a value that `T` would not read, with [`EncodeError::UnreadableField`]. If `T` does
+/// not implement `Deserialize`, you can call the same methods, but they cannot make this check.
 impl<T: DeserializeOwned> Record<T> {
     /// Sets the value of a field. Returns the previous value.
     ///
