@@ -245,11 +245,7 @@ pub enum Priority {
 impl Config {
     /// The latest format version of this library, for [`newest_version`](Config::newest_version).
     ///
-    /// | version | rules |
-    /// |---|---|
-    /// | 1 | those of the first release |
-    /// | 2 | [`Schedule::every`](crate::Schedule::every) keeps the rhythm of the transaction that it replaces |
-    /// | 3 | [`end_process`](crate::end_process), prefixes, conditions on existence and `drop_if_empty`; ended owners do not delay deadlines |
+    /// [The manual](crate::manual::upgrades#format-versions) lists what each version adds.
     pub const LATEST_VERSION: u8 = 3;
 
     /// Creates a configuration with default values and the latest format version.

@@ -63,6 +63,10 @@ pub mod group {}
 pub mod operation {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/upgrades.md")]
+pub mod upgrades {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/embedding.md")]
 pub mod embedding {}
 
@@ -91,6 +95,18 @@ pub mod typescript_servers {}
 #[doc = include_str!("../../docs/coming_from_typescript.md")]
 pub mod coming_from_typescript {}
 
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/architecture.md")]
+pub mod architecture {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/glossary.md")]
+pub mod glossary {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/figures.md")]
+pub mod figures {}
+
 #[cfg(test)]
 mod tests {
     use std::fs;
@@ -108,8 +124,8 @@ mod tests {
                 let (label, _) = definition.split_once(": ").expect("a label and a target");
                 let mut lines = text.lines();
                 let target = lines.find_map(|line| line.strip_prefix(label)?.strip_prefix(": "));
-                let is_valid = match target {
-                    Some(target) => target.starts_with("crate::") || folder.join(target).exists(),
+                let is_valid = match target.and_then(|target| target.split('#').next()) {
+                    Some(file) => file.starts_with("crate::") || folder.join(file).exists(),
                     None => !text.contains(label),
                 };
                 assert!(is_valid, "{}: {label} needs a valid target", path.display());
