@@ -36,7 +36,14 @@ pub struct Config {
     pub incarnation: Incarnation,
     /// How the node becomes part of a group when it starts for the first time.
     pub bootstrap: Bootstrap,
-    /// The seed of the random number generator, combined with the node's identity. Default 0.
+    /// The seed of the hash of keys, and of the random number generator. Default 0.
+    ///
+    /// If untrusted clients choose keys, use a secret random number for each start, as `hamok-tokio`
+    /// does. A client that knows the seed can choose keys whose hashes collide, which slows every call
+    /// on their collection. The hash is XXH3, which is not cryptographic.
+    ///
+    /// The nodes of a group may have different seeds. Results, the order of iteration, snapshots and
+    /// digests do not depend on the seed. The generator combines it with the node's identity.
     pub seed: u64,
     /// The minimum time without a message from the leader before a follower starts an election. The
     /// actual timeout is random, and less than twice this value. Default 10.

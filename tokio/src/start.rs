@@ -169,6 +169,8 @@ impl Builder {
         let bootstrap =
             if is_alone { Bootstrap::Found } else { Bootstrap::Join { contacts, voter: true } };
         let mut config = Config::latest(id, incarnation, bootstrap.clone());
+        // With a known seed, a client could choose keys whose hashes collide.
+        config.seed = getrandom::u64()?;
         if let Some(configure) = self.configure.take() {
             configure(&mut config);
         }

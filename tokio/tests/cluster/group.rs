@@ -196,3 +196,36 @@ async fn a_busy_node_without_a_disk_stops() {
         within("the writer stops", writer).await.expect("it does not panic");
     }
 }
+
+#[tokio::test]
+async fn each_start_has_another_seed_for_the_hash_of_keys_and_all_nodes_agree() {
+    let (places, (sender, seeds)) = (Places::new(4), std::sync::mpsc::channel());
+    let start = async |number| {
+        let sender = sender.clone();
+        let builder = places.builder(number).configure(move |config| {
+            config.max_log_entries = 20;
+            sender.send(config.seed).expect("the test waits");
+        });
+        builder.start().await.expect("it starts")
+    };
+    let mut nodes = vec![start(0).await, start(1).await, start(2).await];
+    for number in 0..60 {
+        nodes[0].retry(SCORES.set(number.to_string(), number)).await.expect("set");
+        nodes[0].retry(SCORES.delete((number / 2).to_string())).await.expect("deleted");
+    }
+    // One node loads its own snapshot with a new seed, and one that of the leader.
+    nodes[2].shutdown().await.expect("it has not failed");
+    assert!(nodes[2].status().counters.snapshots_taken > 0);
+    nodes[2] = start(2).await;
+    nodes.push(start(3).await);
+    let state = |node: &Node| {
+        let status = node.status();
+        (status.applied, status.digest)
+    };
+    wait_until("all agree", || nodes.iter().all(|node| state(node) == state(&nodes[0]))).await;
+    for node in &nodes {
+        let values = node.read(|view| view.map(&SCORES).values().flatten().collect::<Vec<_>>());
+        assert_eq!(values, Vec::from_iter(30..60));
+    }
+    assert_eq!(seeds.try_iter().collect::<std::collections::BTreeSet<_>>().len(), 5);
+}
