@@ -1,8 +1,9 @@
 //! Bad files are refused, and good ones are readable.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+use std::{env, fs};
 
 use hamok::{Cbor, Codec, Config, EncodeError, Jobs, Map, Queue, Shape, ValueError};
 use hamok_tokio::admin::{AdminError, Backup, FileFault, Restoration};
@@ -113,6 +114,36 @@ fn a_damaged_folder_shows_the_position_and_replaces_no_backup() -> Result {
     hamok(&root, "inspect old").ends(0, "No damage");
     let full_disk = Backup::of_folder(&log)?.write_to(&mut [0; 100][..]);
     assert!(matches!(full_disk, Err(AdminError::File { fault: FileFault::Io(_), .. })));
+    Ok(())
+}
+
+#[test]
+fn the_parents_of_a_folder_without_an_id_are_synced() -> Result {
+    const NAME: &str = "files::the_parents_of_a_folder_without_an_id_are_synced";
+    if let Some(folder) = env::var_os("HAMOK_TRACED_FOLDER") {
+        return alone(folder.as_ref()).map(drop);
+    }
+    if !can("strace true") {
+        return Ok(());
+    }
+    let temporary = TempDir::new()?;
+    let root = temporary.path().canonicalize()?;
+    let synced = |program: &str, arguments: &[&str]| -> Result<[bool; 3]> {
+        let mut command = Command::new("strace");
+        command.args(["-fy", "-e", "fsync", "-o", "trace", program]).args(arguments);
+        run(command.current_dir(&root).env("HAMOK_TRACED_FOLDER", "a/b/data")).ends(0, "");
+        let trace = fs::read_to_string(root.join("trace"))?;
+        Ok(["", "/a", "/a/b"].map(|it| trace.contains(&format!("<{}{it}>", root.display()))))
+    };
+    let server = env::current_exe()?.display().to_string();
+    assert_eq!(synced(&server, &[NAME])?, [true; 3], "a new folder");
+    assert_eq!(synced(&server, &[NAME])?, [false; 3], "a folder with an id");
+    fs::remove_file(root.join("a/b/data/id"))?;
+    assert_eq!(synced(&server, &[NAME])?, [true; 3], "a folder without an id");
+    assert_eq!(synced(HAMOK, &["recover", "a/b/data", "--yes"])?, [true; 3]);
+    hamok(&temporary, "backup a/b/data file").ends(0, "");
+    fs::remove_dir_all(root.join("a"))?;
+    assert_eq!(synced(HAMOK, &["restore", "file", "a/b/data"])?, [true; 3]);
     Ok(())
 }
 

@@ -24,7 +24,7 @@ export class Folder implements HamokStorage {
     }
     let [unlock, handle] = [() => {}, undefined as FileHandle | undefined];
     try {
-      await create(resolve(name));
+      await mkdir(resolve(name), { recursive: true });
       // A symbolic link may later lead to a folder that this process has not locked.
       const path = await realpath(name);
       unlock = await lockFolder(path, report);
@@ -47,8 +47,13 @@ export class Folder implements HamokStorage {
 
   async storeId(id: string): Promise<void> {
     if (id === this.id) return;
-    const stored = this.#replace('id', Buffer.from(`${id}\n`)).then((file) => file.close());
-    await stored.catch((error) => Promise.reject(failure(this.path, error)));
+    try {
+      // The id comes last, so that the next start repeats this after an interruption.
+      await syncParents(this.path);
+      await (await this.#replace('id', Buffer.from(`${id}\n`))).close();
+    } catch (error) {
+      throw failure(this.path, error);
+    }
   }
 
   load(): Uint8Array | undefined {
@@ -90,12 +95,17 @@ export class Folder implements HamokStorage {
   }
 }
 
-/** Creates a folder and its parents durably. */
-async function create(folder: string): Promise<void> {
-  const first = await mkdir(folder, { recursive: true });
-  for (let path = folder; first && path.startsWith(first); path = dirname(path)) {
-    const parent = await open(dirname(path));
-    await parent.sync().finally(() => parent.close());
+/** Syncs all folders above one. An interrupted start or an operator may have created any of them. */
+async function syncParents(folder: string): Promise<void> {
+  for (let path = folder; path !== dirname(path); path = dirname(path)) {
+    try {
+      const parent = await open(dirname(path));
+      await parent.sync().finally(() => parent.close());
+    } catch (error) {
+      // A server may lack the right to read a parent, and some file systems cannot sync a folder.
+      const impossible = /^(EACCES|EPERM|ERR_ACCESS_DENIED|EROFS|EINVAL|ENOTSUP|ENOSYS)$/;
+      if (!impossible.test((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    }
   }
 }
 

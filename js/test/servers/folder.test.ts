@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, mock } from 'node:test';
@@ -71,6 +71,8 @@ scenario(
   async (world) => {
     const [address] = await world.addresses();
     const dataDir = world.folder();
+    // An interrupted start has created it.
+    mkdirSync(dataDir);
     const handle = await open(process.execPath);
     const methods = Object.getPrototypeOf(handle) as FileHandle;
     await handle.close();
@@ -86,13 +88,17 @@ scenario(
     const server = await world.local({ address, dataDir, requestTimeoutInMs: PATIENCE });
     await insist(server, 'set ada 7');
     const expected = [
-      'folder: ',
+      // One for each folder above it.
+      ...realpathSync(dataDir)
+        .split('/')
+        .slice(1)
+        .map(() => 'folder: '),
       'file: id.new',
       'folder: id',
       'file: id log.new',
       'folder: id log',
     ];
-    assert.deepEqual(steps.slice(0, 5), expected);
+    assert.deepEqual(steps.slice(0, expected.length), expected);
 
     let resume = () => {};
     const resumed = new Promise<void>((resolve) => (resume = resolve));

@@ -11,7 +11,7 @@ use hamok::{GroupId, Incarnation, NodeId, Peer, Stored};
 
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{LOG, Scan, open};
-use crate::storage::sync_folder;
+use crate::storage::{sync_folder, sync_parents};
 
 /// The result of a restore or a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,6 +69,7 @@ impl Locked {
     pub(super) fn prepare(&self, image: &Image) -> Result<(), AdminError> {
         let path = self.path.join(PREPARED);
         let write = || {
+            sync_parents(&self.path)?;
             remove(&path)?;
             let mut file = create(&path)?;
             image.frames().try_for_each(|frame| file.write_all(&frame))?;

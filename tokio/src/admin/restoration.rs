@@ -12,7 +12,6 @@ use super::backup::Saved;
 use super::error::{AdminError, FileFault, io_at};
 use super::folder::{Locked, NewGroup, found};
 use super::inspection::Scan;
-use crate::storage::sync_folder;
 
 /// A backup that is completely read and checked, and can become the first server of a new group.
 ///
@@ -73,11 +72,7 @@ impl Restoration {
     }
 
     fn install(self, path: &Path, replaces: bool) -> Result<NewGroup, AdminError> {
-        if !path.is_dir() {
-            fs::create_dir_all(path)
-                .and_then(|()| sync_folder(&path.join("..")))
-                .map_err(io_at(path))?;
-        }
+        fs::create_dir_all(path).map_err(io_at(path))?;
         let folder = Locked::new(path)?;
         // A recovered folder has not started either, but may have newer data.
         let is_repetition = |it: &Outline| it.starts == 0 && it.last == self.image.last();

@@ -126,6 +126,8 @@ impl Folder {
     pub(crate) fn store_id(&self, id: NodeId) -> Result<(), StartError> {
         let path = self.path.join(ID);
         let store = || {
+            // The id comes last, so that the next start repeats this after an interruption.
+            sync_parents(&self.path)?;
             let temporary = path.with_extension("new");
             let mut file = File::create(&temporary)?;
             writeln!(file, "{}", id.get())?;
@@ -150,6 +152,18 @@ impl Opened {
         }
         Ok(self)
     }
+}
+
+/// Makes the path of a folder durable. This syncs all folders above it, since an interrupted start or an
+/// operator may have created any of them.
+pub(crate) fn sync_parents(folder: &Path) -> io::Result<()> {
+    use ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
+    // A server may lack the right to read a parent, and some file systems cannot sync a folder.
+    let impossible = [PermissionDenied, ReadOnlyFilesystem, InvalidInput, Unsupported];
+    fs::canonicalize(folder)?.ancestors().skip(1).try_for_each(|parent| {
+        sync_folder(parent)
+            .or_else(|it| if impossible.contains(&it.kind()) { Ok(()) } else { Err(it) })
+    })
 }
 
 /// Locks a folder. The operating system unlocks it when the process ends, however it ends.

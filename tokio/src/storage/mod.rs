@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-pub(crate) use self::folder::{Folder, Opened};
+pub(crate) use self::folder::{Folder, Opened, sync_parents};
 use self::log::Log;
 pub(crate) use self::log::sync_folder;
 use crate::error::StopError;
