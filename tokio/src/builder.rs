@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use hamok::{Config, GroupId};
 
+use crate::listen::shown;
 use crate::network::Seeds;
 use crate::stores::{AnyStore, RemoteStore};
 use crate::tls::Tls;
@@ -231,7 +232,8 @@ impl Builder {
 
     /// Changes the configuration of the core node, such as its limits.
     ///
-    /// The builder sets `id`, `incarnation`, `bootstrap` and `metadata` itself.
+    /// The builder sets `id`, `incarnation`, `bootstrap` and `metadata` itself. [`Config::seed`] is a new
+    /// random number at each start, unless this function changes it.
     pub fn configure(mut self, configure: impl FnOnce(&mut Config) + Send + 'static) -> Self {
         self.configure = Some(Box::new(configure));
         self
@@ -240,10 +242,11 @@ impl Builder {
 
 impl fmt::Debug for Builder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seeds: Vec<_> = self.seeds.addresses.iter().map(|seed| shown(seed)).collect();
         f.debug_struct("Builder")
-            .field("address", &self.address)
+            .field("address", &shown(&self.address))
             .field("cluster", &self.cluster)
-            .field("seeds", &self.seeds.addresses)
+            .field("seeds", &seeds)
             .finish_non_exhaustive()
     }
 }

@@ -17,7 +17,7 @@ pub(crate) async fn bind(
         return Err(StartError::AddressTooLong { bytes: advertised.len() });
     }
     let address = listen.unwrap_or(advertised);
-    let failed = |error| StartError::Listen { address: address.to_owned(), error };
+    let failed = |error| StartError::Listen { address: shown(address).into(), error };
     let with_advice = |error: io::Error| {
         let advice = match split(address) {
             Some((_, port)) => format!(
@@ -42,7 +42,15 @@ pub(crate) async fn bind(
 
 /// Fails unless an address consists of a host and a port.
 pub(crate) fn check(address: &str) -> Result<(), StartError> {
-    split(address).map(drop).ok_or_else(|| StartError::InvalidAddress { address: address.into() })
+    split(address)
+        .map(drop)
+        .ok_or_else(|| StartError::InvalidAddress { address: shown(address).into() })
+}
+
+/// Returns an address for a message. The URL of a store or a key may have been passed in its place.
+pub(crate) fn shown(address: &str) -> &str {
+    let is_secret = address.contains(['@', '=']) || address.contains("-----BEGIN");
+    if is_secret { "(not shown, since it may contain a password)" } else { address }
 }
 
 /// Whether a seed can only ever lead to this node. Another name may lead to more servers later.

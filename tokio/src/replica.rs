@@ -1,5 +1,6 @@
 //! The core node, which the driver and the handles share.
 
+use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -7,10 +8,15 @@ use std::time::Duration;
 use hamok::NodeView;
 use tokio::time::Instant;
 
-#[derive(Debug)]
 pub(crate) struct Shared(Mutex<Replica>);
 
-#[derive(Debug)]
+/// Shows neither the seed of the hash nor the data, which may contain passwords and tokens.
+impl fmt::Debug for Shared {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Shared").finish_non_exhaustive()
+    }
+}
+
 pub(crate) struct Replica {
     pub(crate) node: hamok::Node,
     /// The time until which this process can use its locks.

@@ -70,7 +70,7 @@ pub enum TlsError {
     Pem {
         /// What was expected, such as `"private key"`.
         expected: &'static str,
-        /// The reason.
+        /// The reason. It contains no part of the text.
         error: pem::Error,
     },
     /// The authority's certificates cannot verify others.
@@ -104,7 +104,7 @@ impl Tls {
         let roots = Arc::new(roots);
         let chain = certificates_in(certificates.as_ref(), "certificate of the node")?;
         let key = PrivateKeyDer::from_pem_slice(key.as_ref())
-            .map_err(|error| TlsError::Pem { expected: "private key", error })?;
+            .map_err(|error| pem_error(key.as_ref(), "private key", &error))?;
 
         let provider = provider();
         let servers =
@@ -299,11 +299,30 @@ fn certificates_in(
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match certificates {
         Ok(certificates) if certificates.is_empty() => {
-            Err(TlsError::Pem { expected, error: pem::Error::NoItemsFound })
+            Err(pem_error(text, expected, &pem::Error::NoItemsFound))
         }
         Ok(certificates) => Ok(certificates),
-        Err(error) => Err(TlsError::Pem { expected, error }),
+        Err(error) => Err(pem_error(text, expected, &error)),
     }
+}
+
+/// Replaces an error of the parser, which quotes a line. That line may be a whole private key.
+fn pem_error(text: &[u8], expected: &'static str, error: &pem::Error) -> TlsError {
+    let text = String::from_utf8_lossy(text);
+    let is_joined = |line: &str| line.contains("-----BEGIN") && line.contains("-----END");
+    let reason = if text.split(['\n', '\r']).any(is_joined) {
+        "its line ends are missing, or were replaced by spaces or `\\n`; restore them"
+    } else if !matches!(error, pem::Error::NoItemsFound) {
+        "the PEM text is truncated or damaged; copy it again, with its BEGIN and END lines"
+    } else if text.contains("-----BEGIN ENCRYPTED") && expected == "private key" {
+        "it is encrypted; decrypt it with `openssl pkey`"
+    } else if text.contains("-----BEGIN") {
+        "the PEM text is indented or of another kind; check that certificate and key are not swapped"
+    } else {
+        return TlsError::Pem { expected, error: pem::Error::NoItemsFound };
+    };
+    let error = pem::Error::Io(io::Error::new(io::ErrorKind::InvalidData, reason));
+    TlsError::Pem { expected, error }
 }
 
 /// Does not show the private key.
@@ -316,6 +335,9 @@ impl fmt::Debug for Tls {
 impl fmt::Display for TlsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Pem { expected, error: pem::Error::Io(reason) } => {
+                write!(f, "no valid {expected}: {reason}")
+            }
             Self::Pem { expected, error } => write!(f, "no valid {expected}: {error}"),
             Self::SameAuthority => f.write_str("operators need another authority than the nodes"),
             Self::Authority(error) => write!(f, "unusable authority: {error}"),

@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::support::{Places, within};
+use crate::support::{Places, alone, within};
 
 const SCORES: Map<String, u64> = Map::new("scores");
 
@@ -100,6 +100,60 @@ async fn new_connections_use_renewed_certificates() {
     old.replace(&new);
     within("it is ready", second.ready()).await.expect("it runs");
     assert_eq!(first.members().len(), 2);
+}
+
+#[test]
+fn errors_about_a_key_name_the_fault_and_contain_no_part_of_it() {
+    let (certificate, key) = certificate();
+    let body = key.lines().nth(1).expect("the key has a body");
+    let as_bytes = format!("{:?}", &body.as_bytes()[50..60]);
+    let indented: String = key.lines().map(|line| format!("  {line}\n")).collect();
+    let assert_explains = |result: Result<Tls, TlsError>, advice: &str| {
+        let error = result.expect_err("it is not valid");
+        let text = format!("{error} {error:?}");
+        assert!(error.to_string().contains(advice), "{text}");
+        assert!(!text.contains(&body[50..60]) && !text.contains(as_bytes.trim_matches(['[', ']'])));
+    };
+    for (bad, advice) in [
+        (key.replace('\n', " "), "replaced by spaces"),
+        (key.replace('\n', "\\n"), r"or `\n`"),
+        (key.replace('\n', ""), "line ends are missing"),
+        (key.replacen('\n', " ", 1), "truncated or damaged"),
+        (key[..100].to_owned(), "truncated or damaged"),
+        (indented, "indented"),
+    ] {
+        assert_explains(Tls::from_pem(&certificate, &certificate, &bad), advice);
+        assert_explains(Tls::from_pem(&certificate, &bad, &key), advice);
+        assert_explains(Tls::from_pem(&bad, &certificate, &key), advice);
+        let valid = Tls::from_pem(&certificate, &certificate, &key).expect("valid");
+        assert_explains(valid.with_operators(&bad), advice);
+    }
+    assert_explains(Tls::from_pem(&certificate, &key, &certificate), "swapped");
+    let encrypted = key.replace("PRIVATE", "ENCRYPTED PRIVATE");
+    assert_explains(Tls::from_pem(&certificate, &certificate, encrypted), "decrypt it");
+}
+
+#[tokio::test]
+async fn a_url_in_place_of_an_address_is_not_shown() {
+    let url = "postgres://ada:hunter2@localhost/game";
+    for builder in [Node::builder(url), Node::builder("127.0.0.1:0").seeds([url])] {
+        let before = format!("{builder:?}");
+        let error = builder.in_memory().start().await.expect_err("it is not an address");
+        let text = format!("{before} {error} {error:?}");
+        assert!(text.contains("a host and a port") && !text.contains("hunter2"), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn the_debug_form_of_a_node_contains_no_secret() {
+    let (certificate, key) = certificate();
+    let tls = Tls::from_pem(&certificate, &certificate, &key).expect("valid");
+    let node = alone(|builder| builder.tls(tls).configure(|it| it.seed = 987_654_321_987)).await;
+    node.retry(Map::<u8, String>::new("tokens").set(1, "hunter2")).await.expect("it is set");
+    let text = format!("{node:?} {:?}", node.admin());
+    for secret in ["987654321987", "hunter2", "104, 117, 110, 116", "68756e74", "PRIVATE"] {
+        assert!(!text.contains(secret), "{secret}");
+    }
 }
 
 /// Returns a certificate for loopback connections that has signed itself, and its key.

@@ -4,6 +4,7 @@
 mod connection;
 mod entries;
 
+use std::error::Error as _;
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -54,9 +55,9 @@ impl PostgresStore {
     /// `postgres://user@127.0.0.1:5432/database`, when it is needed.
     ///
     /// # Errors
-    /// If the URL is not valid.
+    /// If the URL is not valid. The error contains no part of the URL.
     pub fn new(url: &str) -> Result<Self, tokio_postgres::Error> {
-        let mut config: Config = url.parse()?;
+        let mut config: Config = url.parse().map_err(without_quotation)?;
         config.connect_timeout(TIMEOUT).tcp_user_timeout(TIMEOUT);
         config.keepalives_idle(TIMEOUT).keepalives_interval(TIMEOUT);
         Ok(Self { config, idle: Mutex::default(), permits: Semaphore::new(MAX_CONNECTIONS) })
@@ -112,6 +113,20 @@ impl PostgresStore {
     fn idle(&self) -> MutexGuard<'_, Vec<Connection>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Replaces the errors that quote a URL. After a mistyped scheme, for example, the client reports all up to the
+/// first `=` as an unknown option, including the password.
+fn without_quotation(error: tokio_postgres::Error) -> tokio_postgres::Error {
+    // The client has no constructor for errors, so the advice becomes the name of an unknown option.
+    const ADVICE: &str = "postgres://?(not shown, since it may contain a password; begin the URL with \
+        postgres://, percent-encode the password, and check the names of the options)=";
+    let reason = error.source().map(ToString::to_string).unwrap_or_default();
+    let harmless = ["invalid value for option", "unterminated", "unexpected EOF"];
+    if harmless.iter().any(|start| reason.starts_with(start)) {
+        return error;
+    }
+    ADVICE.parse::<Config>().expect_err("there is no such option")
 }
 
 /// Does not show the URL, which may contain a password.

@@ -27,6 +27,8 @@ use super::store::RemoteStore;
 pub struct RedisStore {
     servers: Servers,
     execute: Script,
+    /// Whether the client may have taken a part of the password for the address of the server.
+    hides_address: bool,
 }
 
 // A panic can at most leave a connection unusable, which is then replaced.
@@ -45,6 +47,11 @@ impl RedisStore {
     /// If the URL is not valid, or begins with `rediss://` without the feature `redis-tls`.
     pub fn new(url: &str) -> Result<Self, RedisError> {
         let client = Client::open(url).map_err(|error| {
+            // Only this error quotes the URL.
+            if error.to_string().contains("Invalid protocol version") {
+                let advice = "`protocol` in the URL must be 2 or 3; separate options with `&`";
+                return (ErrorKind::InvalidClientConfig, advice).into();
+            }
             if cfg!(feature = "redis-tls") || !url.starts_with("rediss://") {
                 return error;
             }
@@ -52,7 +59,21 @@ impl RedisStore {
             (ErrorKind::InvalidClientConfig, advice, error.to_string()).into()
         })?;
         let execute = Script::new(include_str!("execute.lua"));
-        Ok(Self { servers: Servers::new(client), execute })
+        // `/`, `?` and `#` end the address, even within a password.
+        let after_address =
+            url.split_once("://").and_then(|(_, it)| it.split_once(['/', '?', '#']));
+        let hides_address = after_address.is_some_and(|(_, rest)| rest.contains('@'))
+            || client.get_connection_info().addr().to_string().contains('=');
+        Ok(Self { servers: Servers::new(client), execute, hides_address })
+    }
+
+    fn log_failure(&self, map: &str, server: &Server, error: &RedisError) {
+        let hidden = "(not shown; check the URL, and percent-encode its password)";
+        let address = if self.hides_address { hidden.into() } else { server.address().to_string() };
+        // A server quotes the arguments of an unknown command. Those of `HELLO` contain the password.
+        let text = error.to_string();
+        let error = text.split_once(", with args").map_or(&*text, |(start, _)| start);
+        tracing::warn!(map, server = %address, %error, "Redis did not execute a call");
     }
 
     async fn try_perform(&self, server: &Server, call: &RemoteCall) -> RedisResult<RemoteResult> {
@@ -124,8 +145,7 @@ impl RemoteStore for RedisStore {
                 Err(error) => error,
             };
             if redirections == MAX_REDIRECTIONS || !self.servers.follow(map, &server, &error) {
-                let address = server.address();
-                tracing::warn!(map, server = %address, %error, "Redis did not execute a call");
+                self.log_failure(map, &server, &error);
                 self.servers.on_failure(map, &server);
                 return RemoteResult::Unanswered;
             }

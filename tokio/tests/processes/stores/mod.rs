@@ -4,6 +4,7 @@
 mod clients;
 mod group;
 mod killed;
+mod passwords;
 mod postgres_setups;
 mod programs;
 mod proxies;
