@@ -64,6 +64,14 @@ export function messageOf(error: unknown): string {
   }
 }
 
+/** Reports the failure of a store or a storage, whose client may put its password into an error. */
+export function failureOf(code: ErrorCode, subject: string, cause: unknown): HamokError {
+  const reason = messageOf(cause).replace(/:\/\/\S*[@?]\S*|, with args.*/gs, ' (not shown)');
+  const error = new HamokError(code, `${subject} has failed: ${reason}`, 'unknown');
+  // `console.log` and `util.inspect` do not call a getter.
+  return Object.defineProperty(error, 'cause', { get: () => cause, configurable: true });
+}
+
 export function invalid(name: string, expected: string, found: unknown): HamokError {
   return new HamokError('InvalidArgument', `${name} must be ${expected}, but is ${show(found)}`);
 }

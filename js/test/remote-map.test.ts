@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { inspect } from 'node:util';
 import { type RemoteChange, type RemoteMap, cbor } from 'hamok';
 import { Group, record } from './support/group.js';
 
@@ -179,4 +180,18 @@ test('a stored value that the codec rejects blocks nothing, and can be deleted',
   await assert.rejects(group.run(map.set('old', 1)), { code: 'StoreFailed' });
   await assert.rejects(group.run(map.get('old')), { code: 'StoreFailed' });
   assert(await group.run(map.delete('old')));
+});
+
+test('the error of a store does not show its password', async (t) => {
+  const { group, store, maps, errors } = await setUp(t);
+  // The client `ioredis` attaches the command that has failed.
+  const command = { name: 'auth', args: ['hunter2'] };
+  const cause = Object.assign(new Error('cannot reach redis://:hunter2@store'), { command });
+  store.token = () => Promise.reject(cause);
+  maps[0].set('x', 1).catch(() => {});
+  await group.until(() => errors.flat().length > 0);
+  const error = errors.flat()[0]![1] as Error;
+  assert.match(error.message, /has failed: cannot reach redis/);
+  assert.doesNotMatch(inspect(error, { depth: Infinity, showHidden: true }), /hunter2/);
+  assert.equal(error.cause, cause);
 });

@@ -114,7 +114,7 @@ class PageNode extends Hamok {
     try {
       socket = this.#socket = this.#open();
     } catch (error) {
-      return this.#reconnect(`InvalidConfig: cannot open a WebSocket: ${String(error)}`);
+      return this.#reconnect(`InvalidConfig: cannot open a WebSocket: ${withoutUrl(error)}`);
     }
     socket.binaryType = 'arraybuffer';
     // The socket is closed afterwards.
@@ -174,6 +174,13 @@ class PageNode extends Hamok {
     [this.#socket, this.#timer, this.#isAdmitted] = [undefined, undefined, false];
     if (socket) closeSocket(socket);
   }
+}
+
+/** Describes why a socket cannot be created. Its URL may contain a token. */
+function withoutUrl(error: unknown): string {
+  const text = String(error);
+  if (!/^SyntaxError|[/?@]/.test(text)) return text;
+  return 'check that its URL begins with ws:// or wss:// (only wss:// under HTTPS) and has no #';
 }
 
 /** Reads the code of the message, which follows the header. See `src/wire/encoding.rs`. */

@@ -1,6 +1,6 @@
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { HamokError, messageOf } from '../error.js';
+import { failureOf, HamokError } from '../error.js';
 import { nothing, same } from './collection.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
 import { type RemoteMap, RemoteStore } from './remote-store.js';
@@ -37,9 +37,8 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
     const store = new RemoteStore(driver, config.remoteMap, this.key, this.value);
     this.register(undefined, (id, action) => {
       store.perform(id, action).catch((cause) => {
-        const message = `the store of "${this.id}" has failed: ${messageOf(cause)}`;
-        if (!this.closed)
-          this.report('error', new HamokError('StoreFailed', message, 'unknown', { cause }));
+        const error = failureOf('StoreFailed', `the store of "${this.id}"`, cause);
+        if (!this.closed) this.report('error', error);
       });
     });
   }

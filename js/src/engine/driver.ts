@@ -4,7 +4,7 @@
 
 import { ByteWriter } from '../bytes.js';
 import { type DriverSettings, explained } from '../config.js';
-import { HamokError, invalid, messageOf } from '../error.js';
+import { failureOf, HamokError, invalid } from '../error.js';
 import { Instance, errorOf } from './instance.js';
 import { engineModule } from './module.js';
 import { Clock, Scheduler } from './time.js';
@@ -62,8 +62,7 @@ export class Driver {
       throw explained(error as HamokError, settings);
     }
     const onFailure = (cause: unknown) => {
-      const message = `the storage has failed: ${messageOf(cause)}`;
-      this.#fail(new HamokError('StorageFailed', message, 'unknown', { cause }));
+      this.#fail(failureOf('StorageFailed', 'the storage', cause));
     };
     this.#writes =
       settings.storage &&

@@ -40,7 +40,9 @@ export interface Relay {
 export function createRelay(hamok: Hamok, config: RelayConfig = {}): Relay {
   const server = servers.get(hamok);
   if (!server) throw new HamokError('InvalidConfig', 'a relay needs the result of startServer');
-  return new Pages(hamok, server, config);
+  const pages = new Pages(hamok, server, config);
+  // `util.inspect` would show the fields of `pages`, which lead to the private key of the server.
+  return { accept: (socket) => pages.accept(socket) };
 }
 
 /** The seconds without a message after which the socket of a page is closed. */

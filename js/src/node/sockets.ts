@@ -93,7 +93,11 @@ export function split(address: string): { host: string; port: number } {
     return { host, port };
   }
   const advice = 'write a host and a port, such as server1:7401';
-  throw new HamokError('InvalidConfig', `"${address}" is not an address; ${advice}`);
+  // The URL of a store or a key may have been passed in its place.
+  const shown = /[@=]|-----BEGIN/.test(address)
+    ? 'a text that may contain a password'
+    : `"${address}"`;
+  throw new HamokError('InvalidConfig', `${shown} is not an address; ${advice}`);
 }
 
 function loadCertificates(pem: TlsConfig): [tls.SecureContextOptions, tls.SecureContext] {
@@ -104,7 +108,11 @@ function loadCertificates(pem: TlsConfig): [tls.SecureContextOptions, tls.Secure
     const options = { ca, cert, key, minVersion: 'TLSv1.3' as const };
     return [options, tls.createSecureContext(options)];
   } catch (error) {
-    const reason = (error as Error).message;
+    const isJoined = (text: unknown) => /-----BEGIN.*-----END/.test(`${text}`);
+    const joined = (['ca', 'cert', 'key'] as const).find((name) => isJoined(pem[name]));
+    const reason = joined
+      ? `the line ends of \`${joined}\` are missing, or were replaced by spaces or \`\\n\`; restore them`
+      : (error as Error).message;
     throw new HamokError('InvalidConfig', `\`tls\` needs ca, cert and key as PEM: ${reason}`);
   }
 }

@@ -37,6 +37,15 @@ function open(world: World, to: string) {
 const lists = (server: Local, page: Local) =>
   server.hamok.status.members.some((member) => member.peerId === page.hamok.localPeerId);
 
+scenario('a page does not show the token in an invalid URL', [], async (world) => {
+  const problems: HamokError[] = [];
+  const onProblem = (problem: HamokError) => void problems.push(problem);
+  const page = connectToRelay(() => new WebSocket('ws://127.0.0.1:port/hunter2'), { onProblem });
+  world.defer(() => page.close());
+  const { message } = await reports({ problems }, 'InvalidConfig');
+  assert.ok(message.includes('begins with ws://') && !message.includes('hunter2'), message);
+});
+
 describe('a relay', { concurrency: 4 }, () => {
   scenario(
     'admits pages as learners up to its limit, and removes closed ones',

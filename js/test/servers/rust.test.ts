@@ -3,7 +3,8 @@ import { execFile } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe } from 'node:test';
-import { promisify } from 'node:util';
+import { inspect, promisify } from 'node:util';
+import { createRelay } from 'hamok/node';
 import { assertShared, insist, scenario, until, type World } from './support.js';
 
 /** Creates an authority and a certificate, and returns their folder and their content. */
@@ -25,6 +26,28 @@ async function certificates(world: World, host = '127.0.0.1', authority?: string
   const read = (name: string) => readFileSync(join(cwd, `${name}.pem`));
   return { cwd, tls: { ca: read('authority'), cert: read('certificate'), key: read('key') } };
 }
+
+scenario('no error and no object shows a key or a password', ['openssl'], async (world) => {
+  const [address] = await world.addresses();
+  const { tls } = await certificates(world);
+  const key = tls.key.toString();
+  const assertHides = (value: unknown) => {
+    const text = inspect(value, { depth: Infinity, showHidden: true });
+    for (const secret of [key.split('\n')[1]!, 'hunter2']) assert.ok(!text.includes(secret));
+  };
+  const { hamok } = await world.local({ address, tls: { ...tls, key } });
+  assertHides([hamok, createRelay(hamok)]);
+  for (const [config, message] of [
+    [{ tls: { ...tls, key: key.replaceAll('\n', ' ') } }, /line ends of `key`/],
+    [{ tls: { ...tls, key: key.replaceAll('\n', '\\n') } }, /line ends of `key`/],
+    [{ tls: { ...tls, cert: key } }, /as PEM/],
+    [{ seeds: ['redis://:hunter2@localhost'] }, /a host and a port/],
+  ] as const) {
+    const started = world.local({ address, ...config });
+    await assert.rejects(started, { message });
+    await started.catch(assertHides);
+  }
+});
 
 describe('with servers in Rust', { concurrency: 3 }, () => {
   scenario(
