@@ -87,7 +87,7 @@ impl<R: Read> Reader<R> {
             Some([VERSION]) => {}
             Some(&[version]) if version > VERSION => return Err(FileFault::TooNew { version }),
             _ if MAGIC.starts_with(&start) => return Err(FileFault::Truncated { offset }),
-            _ => return Err(FileFault::Foreign),
+            _ => return Err(compression(&start).unwrap_or(FileFault::Foreign)),
         }
         let mut reader = Self { input, sum: 0, offset };
         let taken = postcard::from_bytes(&reader.block()?);
@@ -123,6 +123,25 @@ impl<R: Read> Reader<R> {
             if is_end { FileFault::Truncated { offset: self.offset } } else { error.into() }
         })
     }
+}
+
+/// Recognizes a compressed file by its first bytes.
+pub(super) fn compression(start: &[u8]) -> Option<FileFault> {
+    const FORMATS: &[(&[u8], &str, &str)] = &[
+        (b"\x1f\x8b", "gzip", "gzip -dc"),
+        (b"\x28\xb5\x2f\xfd", "zstd", "zstd -dc"),
+        // The first frame of `pzstd`.
+        (b"\x50\x2a\x4d\x18", "zstd", "zstd -dc"),
+        (b"\xfd7zXZ\0", "xz", "xz -dc"),
+        (b"BZh", "bzip2", "bzip2 -dc"),
+        (b"\x04\x22\x4d\x18", "lz4", "lz4 -dc"),
+        (b"LZIP", "lzip", "lzip -dc"),
+        (b"\x89LZO", "lzop", "lzop -dc"),
+        (b"PK\x03\x04", "zip", "unzip -p"),
+        (b"7z\xbc\xaf\x27\x1c", "7-Zip", "7z x -so"),
+    ];
+    let &(_, format, command) = FORMATS.iter().find(|(magic, ..)| start.starts_with(magic))?;
+    Some(FileFault::Compressed { format, command })
 }
 
 pub(super) fn read_up_to(input: impl Read, count: usize) -> io::Result<Vec<u8>> {

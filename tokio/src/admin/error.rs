@@ -72,6 +72,13 @@ pub enum FileFault {
     Empty,
     /// Its checksums match, but its data cannot be used.
     Unusable(ImageError),
+    /// It must be decompressed first.
+    Compressed {
+        /// The name of its format, such as `gzip`.
+        format: &'static str,
+        /// The command that prints its contents, such as `gzip -dc`.
+        command: &'static str,
+    },
 }
 
 /// Why a server has not completed the request of an operator.
@@ -202,6 +209,11 @@ impl fmt::Display for FileFault {
             Self::Damaged { offset } => write!(f, "damaged at byte {offset} or soon after it"),
             Self::Empty => f.write_str("no data of a group"),
             Self::Unusable(error) => error.fmt(f),
+            Self::Compressed { format, command } => write!(
+                f,
+                "compressed with {format}; decompress it first, or pipe it in: \
+                 `{command} FILE | hamok inspect -`"
+            ),
         }
     }
 }

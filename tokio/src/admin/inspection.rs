@@ -32,14 +32,27 @@ pub struct Inspection {
 /// If not even the start of the file can be read. Later damage is in [`Inspection::fault`].
 pub fn inspect(path: impl AsRef<Path>) -> Result<Inspection, AdminError> {
     let (path, mut file) = open(path.as_ref())?;
-    let is_backup = read_up_to(file.get_ref(), MAGIC.len()).map_err(io_at(&path))? == MAGIC;
+    let start = read_up_to(file.get_ref(), MAGIC.len()).map_err(io_at(&path))?;
     file.get_mut().rewind().map_err(io_at(&path))?;
+    let is_backup = start == MAGIC || !is_log(&path);
+    examine(path.clone(), &mut file, is_backup).map_err(|fault| fault.at(&path))
+}
+
+/// Reads a backup from a stream, up to its end. [`Inspection::path`] is `-`.
+///
+/// # Errors
+/// As for [`inspect`].
+pub fn inspect_stream(mut input: impl Read) -> Result<Inspection, AdminError> {
+    Ok(examine("-".into(), &mut input, true)?)
+}
+
+fn examine(path: PathBuf, input: &mut dyn Read, is_backup: bool) -> Result<Inspection, FileFault> {
     let mut scan = Scan(FileReader::new());
-    let (taken, result) = if is_log(&path) && !is_backup {
-        (None, scan.read_log(file))
-    } else {
-        let (mut backup, taken) = archive::Reader::new(file).map_err(|it| it.at(&path))?;
+    let (taken, result) = if is_backup {
+        let (mut backup, taken) = archive::Reader::new(input)?;
         (Some(taken), scan.read_all(|| backup.block()))
+    } else {
+        (None, scan.read_log(input))
     };
     let outline = scan.0.outline();
     let (image, fault) = match Image::of_stored(scan.into_stored()) {
@@ -54,7 +67,12 @@ pub(super) struct Scan(pub(super) FileReader);
 
 impl Scan {
     pub(super) fn push(&mut self, bytes: &[u8]) -> Result<(), FileFault> {
-        self.0.push(bytes).map_err(|error| FileFault::of_log(error, self.0.outline().valid_bytes))
+        self.0.push(bytes).map_err(|error| {
+            let offset = self.0.outline().valid_bytes;
+            // A file such as `log.gz` has the name of a log.
+            let compressed = archive::compression(bytes).filter(|_| offset == 0);
+            compressed.unwrap_or_else(|| FileFault::of_log(error, offset))
+        })
     }
 
     pub(super) fn finish(&self) -> Result<Outline, FileFault> {

@@ -7,7 +7,7 @@
 //! | see who leads and who is missing; change members | [`Node::admin`](crate::Node::admin), or a [`Client`] in another process |
 //! | back up a working group | [`Admin::backup`], [`Client::backup`] |
 //! | back up a data folder | [`Backup::of_folder`] |
-//! | look into a folder or a backup | [`inspect`] |
+//! | look into a folder or a backup | [`inspect`], [`inspect_stream`] |
 //! | start a new group from a backup | [`Restoration`] |
 //! | continue after the loss of a majority | [`Recovery`] |
 //!
@@ -41,7 +41,7 @@ pub use self::backup::{Backup, Saved};
 pub use self::client::Client;
 pub use self::error::{AdminError, FileFault, Rejection};
 pub use self::folder::NewGroup;
-pub use self::inspection::{Inspection, inspect};
+pub use self::inspection::{Inspection, inspect, inspect_stream};
 pub use self::local::{Admin, MemberAction};
 pub use self::recovery::{Recovery, Survivor};
 pub use self::restoration::Restoration;
