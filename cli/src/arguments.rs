@@ -1,10 +1,11 @@
 //! The command line.
 
-use std::path::PathBuf;
+use std::env;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
 
-use crate::exit::CODES;
+use crate::exit::{CODES, Code, Result};
 
 /// Backs up, restores, recovers and administers groups of hamok servers
 #[derive(Parser)]
@@ -24,12 +25,12 @@ pub(crate) struct Arguments {
 pub(crate) enum Command {
     /// Check a data folder or a backup, and show its group, members and collections
     Inspect {
-        /// A data folder or a backup
+        /// A data folder, a backup, or - for a backup on standard input
         path: PathBuf,
     },
     /// Print the contents of a data folder or a backup as JSON Lines
     Dump {
-        /// A data folder or a backup
+        /// A data folder, a backup, or - for a backup on standard input
         path: PathBuf,
         /// Print only this collection
         #[arg(long, value_name = "NAME")]
@@ -39,7 +40,7 @@ pub(crate) enum Command {
     Backup {
         /// The address of a server, or a data folder (write ./NAME if its name looks like an address)
         source: PathBuf,
-        /// The file to write
+        /// The file to write, or - for standard output; the result then goes to standard error
         file: PathBuf,
         /// Save what this server has in memory, even if its group has no majority
         #[arg(long)]
@@ -49,7 +50,7 @@ pub(crate) enum Command {
     },
     /// Write the folder of the first server of a new group. Run it on one server only
     Restore {
-        /// A backup
+        /// A backup, or - for standard input
         file: PathBuf,
         /// The data folder to write
         folder: PathBuf,
@@ -129,13 +130,13 @@ pub(crate) struct Access {
     #[arg(long, global = true, env = "HAMOK_CLUSTER", value_name = "NAME")]
     pub(crate) cluster: Option<String>,
     /// For TLS: the certificate of the servers' authority
-    #[arg(long, global = true, env = "HAMOK_CA", value_name = "FILE")]
+    #[arg(long, global = true, env = "HAMOK_CA", hide_env_values = true, value_name = "FILE")]
     pub(crate) ca: Option<PathBuf>,
     /// For TLS: the certificate of an operator
-    #[arg(long, global = true, env = "HAMOK_CERT", value_name = "FILE")]
+    #[arg(long, global = true, env = "HAMOK_CERT", hide_env_values = true, value_name = "FILE")]
     pub(crate) cert: Option<PathBuf>,
     /// For TLS: the private key of that operator
-    #[arg(long, global = true, env = "HAMOK_KEY", value_name = "FILE")]
+    #[arg(long, global = true, env = "HAMOK_KEY", hide_env_values = true, value_name = "FILE")]
     pub(crate) key: Option<PathBuf>,
 }
 
@@ -143,4 +144,31 @@ pub(crate) struct Access {
 pub(crate) fn is_address(text: &str) -> bool {
     text.rsplit_once(':')
         .is_some_and(|(host, port)| !host.contains('/') && port.parse::<u16>().is_ok())
+}
+
+/// Refuses an argument that contains a key or a password, before an error can quote it.
+pub(crate) fn refuse_secrets() -> Result<()> {
+    let is_secret = |text: &str| {
+        // The second form is the first one in Base64, as in a secret of Kubernetes.
+        ["-----BEGIN", "LS0tLS1CRUdJT"].iter().any(|start| text.contains(start))
+            || text.split_once("://").is_some_and(|(_, rest)| rest.contains(['@', '?']))
+    };
+    let all: Vec<String> = env::args_os().map(|it| it.to_string_lossy().into()).collect();
+    // The name of a collection or a cluster may be any text.
+    let is_name = |at: usize| {
+        let follows = |option: &&str| all[at - 1] == *option || all[at].starts_with(option);
+        ["--collection", "--cluster"].iter().any(follows)
+    };
+    let Some(at) = (1..all.len()).find(|&at| is_secret(&all[at]) && !is_name(at)) else {
+        return Ok(());
+    };
+    Err(Code::Usage.with(format!(
+        "argument {at} is a PEM text or a URL, and is not shown; pass the path of a file, or an \
+         address such as 127.0.0.1:7401"
+    )))
+}
+
+/// Whether a path stands for the standard input or output. `./-` does not.
+pub(crate) fn is_stream(path: &Path) -> bool {
+    path.as_os_str() == "-"
 }

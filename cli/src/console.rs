@@ -1,8 +1,9 @@
 //! Results go to the standard output. Plans, questions and errors go to the standard error.
 
 use std::fmt::Display;
-use std::io::{self, ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
+use std::io::{self, ErrorKind, IsTerminal, StdinLock, Write, stderr, stdin, stdout};
 
+use hamok_tokio::admin::AdminError;
 use serde_json::{Value, json};
 
 use crate::exit::{Code, Failure, Result};
@@ -11,6 +12,8 @@ use crate::exit::{Code, Failure, Result};
 pub(crate) struct Console {
     pub(crate) json: bool,
     pub(crate) yes: bool,
+    /// Whether the standard output is for a backup. Results then go to the standard error, too.
+    pub(crate) pipes_backup: bool,
 }
 
 impl Console {
@@ -36,6 +39,10 @@ impl Console {
 
     pub(crate) fn result(self, text: impl Display, json: &Value) -> Result {
         let shown: &dyn Display = if self.json { json } else { &text };
+        if self.pipes_backup {
+            self.note(shown);
+            return Ok(Code::Done);
+        }
         unless_closed(writeln!(stdout(), "{shown}"))
     }
 
@@ -46,6 +53,18 @@ impl Console {
         }
         *code
     }
+}
+
+/// Reads a backup from the standard input.
+pub(crate) fn from_input<T>(
+    read: impl FnOnce(StdinLock<'static>) -> std::result::Result<T, AdminError>,
+) -> Result<T> {
+    if stdin().is_terminal() {
+        return Err(
+            Code::Usage.with("the standard input is a terminal; pipe a backup into the command")
+        );
+    }
+    read(stdin().lock()).map_err(|error| Failure::from(error).at("standard input"))
 }
 
 /// A reader such as `head` may close the output early.

@@ -9,7 +9,8 @@ use hamok::{CollectionKind, Shape, Ticks};
 use hamok_tokio::admin::{self, AdminError, Inspection, Origin, Taken};
 use serde_json::{Value, json};
 
-use crate::console::{Console, list, table, unless_closed};
+use crate::arguments::is_stream;
+use crate::console::{Console, from_input, list, table, unless_closed};
 use crate::exit::{Code, Result};
 use crate::readable::Type;
 
@@ -50,8 +51,12 @@ pub(crate) fn describe(file: &Path, outline: &Outline, taken: Option<Taken>) -> 
     })
 }
 
+fn read(path: &Path) -> Result<Inspection> {
+    if is_stream(path) { from_input(admin::inspect_stream) } else { Ok(admin::inspect(path)?) }
+}
+
 pub(crate) fn inspect(console: Console, path: &Path) -> Result {
-    let Inspection { path, taken, outline, image, fault, .. } = admin::inspect(path)?;
+    let Inspection { path, taken, outline, image, fault, .. } = read(path)?;
     let members = outline.configuration.members().map(|(peer, member)| {
         json!({
             "id": peer.id.to_string(),
@@ -85,7 +90,7 @@ pub(crate) fn inspect(console: Console, path: &Path) -> Result {
 
 /// Of a damaged file, this prints the state before the damage, and then fails.
 pub(crate) fn dump(path: &Path, only: Option<&str>) -> Result {
-    let Inspection { path, image, fault, .. } = admin::inspect(path)?;
+    let Inspection { path, image, fault, .. } = read(path)?;
     let all = image.iter().flat_map(Image::collections);
     let selected: Vec<_> = all.filter(|it| only.is_none_or(|name| it.name() == name)).collect();
     let mut output = BufWriter::new(stdout().lock());

@@ -1,15 +1,16 @@
 //! `backup`, `restore` and `recover`.
 
+use std::io::{IsTerminal, stdout};
 use std::path::{Path, PathBuf};
 
-use hamok_tokio::admin::{Backup, NewGroup, Recovery, Restoration};
+use hamok_tokio::admin::{AdminError, Backup, FileFault, NewGroup, Recovery, Restoration, Saved};
 use pollster::block_on;
 use serde_json::{Value, json};
 
-use crate::arguments::{Access, is_address};
-use crate::console::{Console, list, table};
+use crate::arguments::{Access, is_address, is_stream};
+use crate::console::{Console, from_input, list, table};
 use crate::contents::{FIELDS, describe};
-use crate::exit::{Code, Result};
+use crate::exit::{Code, Failure, Result};
 use crate::group::client;
 
 const WHAT_ENDS: &str = "Locks, sessions, subscriptions, leases and owned entries end. Claimed jobs return \
@@ -27,12 +28,15 @@ pub(crate) fn backup(
         return Err(Code::Usage.with("--local needs the address of a server"));
     }
     let kind = if address.is_some() { "server" } else { "folder" };
-    console.note(format!(
-        "Saving the data of the {kind} {} to {}.",
-        source.display(),
-        file.display()
-    ));
-    if file.is_file() {
+    let is_piped = is_stream(file);
+    if is_piped && stdout().is_terminal() {
+        return Err(
+            Code::Usage.with("the standard output is a terminal; redirect it, or name a file")
+        );
+    }
+    let target = if is_piped { "the standard output".into() } else { file.to_string_lossy() };
+    console.note(format!("Saving the data of the {kind} {} to {target}.", source.display()));
+    if !is_piped && file.is_file() {
         console.confirm("The file exists. Replace it?")?;
     }
     let backup = match address {
@@ -40,13 +44,28 @@ pub(crate) fn backup(
         Some(address) => block_on(client(address, access)?.backup())?,
         None => Backup::of_folder(source)?,
     };
-    let saved = backup.save(file)?;
+    let saved = if is_piped { pipe(backup)? } else { backup.save(file)? };
     let description = describe(file, &saved.outline, Some(saved.taken));
     console.result(list(FIELDS, &description).trim_end(), &description)
 }
 
+/// Unlike a result, a backup fails if its reader closes the pipe early.
+fn pipe(backup: Backup) -> Result<Saved> {
+    backup.write_to(stdout().lock()).map_err(|error| {
+        if let AdminError::File { path: None, fault: FileFault::Io(_) } = error {
+            Failure::from(error).at("standard output")
+        } else if let AdminError::Connection { .. } = error {
+            let advice = "a server also ends a backup that is not read for ten seconds";
+            Code::Unavailable.with(format!("{error}; {advice}"))
+        } else {
+            error.into()
+        }
+    })
+}
+
 pub(crate) fn restore(console: Console, file: &Path, folder: &Path, replace: bool) -> Result {
-    let restoration = Restoration::open(file)?;
+    let restoration =
+        if is_stream(file) { from_input(Restoration::read)? } else { Restoration::open(file)? };
     let saved = restoration.backup();
     let source = describe(file, &saved.outline, Some(saved.taken));
     console.note(list(FIELDS, &source));

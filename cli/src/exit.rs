@@ -41,6 +41,13 @@ impl Code {
     }
 }
 
+impl Failure {
+    /// Names the stream that has failed.
+    pub(crate) fn at(self, stream: &str) -> Self {
+        self.code.with(format!("{stream}: {}", self.text))
+    }
+}
+
 impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Self {
         let (code, advice) = match &error {

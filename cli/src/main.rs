@@ -8,16 +8,24 @@ mod exit;
 mod group;
 mod readable;
 
+use std::env;
 use std::process::ExitCode;
 
 use clap::Parser;
 
-use crate::arguments::{Arguments, Command};
+use crate::arguments::{Arguments, Command, is_stream, refuse_secrets};
 use crate::console::Console;
 
 fn main() -> ExitCode {
+    if let Err(failure) = refuse_secrets() {
+        let has = |word| env::args_os().any(|argument| argument == word);
+        let console =
+            Console { json: has("--json"), yes: false, pipes_backup: has("backup") && has("-") };
+        return ExitCode::from(console.fail(&failure) as u8);
+    }
     let Arguments { command, json, yes } = Arguments::parse();
-    let console = Console { json, yes };
+    let pipes_backup = matches!(&command, Command::Backup { file, .. } if is_stream(file));
+    let console = Console { json, yes, pipes_backup };
     let result = match command {
         Command::Inspect { path } => contents::inspect(console, &path),
         Command::Dump { path, collection } => contents::dump(&path, collection.as_deref()),
