@@ -117,6 +117,8 @@ fn replay(stored: Stored) -> Result<(Image, ReplicatedState), ImageError> {
     let (peer, group) = owner.ok_or(ImageError::Stored(RestoreError::Empty))?;
     let mut config = Config::latest(peer.id, peer.incarnation, Bootstrap::Found);
     config.schema_version = u32::MAX;
+    // The clients that have chosen the keys do not know this number, so they cannot make hashes collide.
+    config.seed = peer.incarnation.get();
     (config.max_log_bytes, config.max_log_entries) = (u64::MAX, u64::MAX);
     let mut machine = StateMachine::new(&config);
     if let Some(snapshot) = stored.snapshot {
