@@ -150,10 +150,11 @@ fn imports_are_found_in_every_form() {
 #[test]
 fn documents_name_files_that_exist() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    for document in ["README.md", "CONTRIBUTING.md", "tests/README.md", "docs/operation.md"] {
+    let pages = ["docs/architecture.md", "docs/operation.md"];
+    for document in ["README.md", "CONTRIBUTING.md", "tests/README.md"].into_iter().chain(pages) {
         let text = fs::read_to_string(root.join(document)).expect("a document can be read");
-        let named = text.split(['`', '(', ')', ' ', '\n']).filter(|word| {
-            ["src/", "app/", "cli/", "tokio/", "sim/", "tests/", "examples/"]
+        let named = text.split(['`', '(', ')', ' ', '\n', '#']).filter(|word| {
+            ["src/", "app/", "cli/", "tokio/", "sim/", "tests/", "examples/", "docs/"]
                 .iter()
                 .any(|folder| word.starts_with(folder))
                 && !word.contains('*')
