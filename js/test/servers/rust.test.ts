@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { describe } from 'node:test';
 import { promisify } from 'node:util';
-import { assertShared, insist, scenario, until, type World } from './support.js';
+import { program } from '../support/needs.js';
+import { assertShared, insist, Program, scenario, until, type World } from './support.js';
 
 /** Creates an authority and a certificate, and returns their folder and their content. */
 async function certificates(world: World, host = '127.0.0.1', authority?: string) {
@@ -104,36 +105,46 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
     await until('it is refused', () => /is a copy/.test(rust.errors));
   });
 
-  scenario(
-    'the first release founds a group with Node.js',
-    ['HAMOK_RELEASED_SERVER'],
-    async (world) => {
-      const [a, b, c] = await world.addresses();
-      const [seeds, dataDir, folder] = [[a, b, c], world.folder(), world.folder()];
-      const released = world.released([a, folder, ...seeds]);
-      const one = await world.local({ address: b, seeds });
-      let other = await world.local({ address: c, seeds, dataDir });
-      await assertShared(one, other);
-      await released.ask('lead');
+  for (const [release, format] of [
+    ['0.1.0', 1],
+    ['0.1.1', 3],
+  ] as const) {
+    scenario(
+      `release ${release} founds a group with Node.js`,
+      ['HAMOK_RELEASED_SERVER'],
+      async (world) => {
+        const [a, b, c] = await world.addresses();
+        const [seeds, dataDir, folder] = [[a, b, c], world.folder(), world.folder()];
+        const server = join(dirname(program('HAMOK_RELEASED_SERVER')), `server-${release}`);
+        const released = new Program(world, server, ['serve', a, folder, ...seeds], {});
+        const one = await world.local({ address: b, seeds });
+        let other = await world.local({ address: c, seeds, dataDir });
+        await assertShared(one, other);
+        await released.ask('lead');
 
-      // The leader has the first release, which only replaces a member by one with the same id.
-      await other.hamok.close();
-      rmSync(dataDir, { recursive: true });
-      other = await world.local({ address: c, seeds, dataDir });
-      await assertShared(one, other);
-      await until('three members remain', async () => (await one.ask('members')) === '3');
+        // A leader of the first release only replaces a member by one with the same id.
+        await other.hamok.close();
+        rmSync(dataDir, { recursive: true });
+        other = await world.local({ address: c, seeds, dataDir });
+        await assertShared(one, other);
+        await until('three members remain', async () => (await one.ask('members')) === '3');
 
-      await insist(one, 'lead');
-      await released.ask('ada');
-      const players = other.hamok.createMap<number, { name: string }>({ mapId: 'mixed cbor' });
-      await until('Node.js has the value', () => players.get(1)?.name === 'ada');
-      await until('all have the same state', async () => {
-        const [state, { digest, appliedIndex }] = [await released.ask('state'), one.hamok.status];
-        return state === `version 1, ${BigInt(digest).toString(16)} at ${appliedIndex}`;
-      });
+        await insist(one, 'lead');
+        await released.ask('ada');
+        const players = other.hamok.createMap<number, { name: string }>({ mapId: 'mixed cbor' });
+        await until('Node.js has the value', () => players.get(1)?.name === 'ada');
+        if (format >= 3) {
+          await until('the group has that format', () => one.hamok.status.formatVersion === format);
+          await released.ask('format 3 mixed');
+        }
+        await until('all have the same state', async () => {
+          const [state, { digest, appliedIndex }] = [await released.ask('state'), one.hamok.status];
+          return state === `version ${format}, ${BigInt(digest).toString(16)} at ${appliedIndex}`;
+        });
 
-      await released.kill();
-      await assertShared(one, await world.local({ address: a, seeds, dataDir: folder }));
-    },
-  );
+        await released.kill();
+        await assertShared(one, await world.local({ address: a, seeds, dataDir: folder }));
+      },
+    );
+  }
 });

@@ -1,40 +1,58 @@
-//! The recorded data folders and exports of each format version open whole. `server.rs` has written them.
+//! The recorded data folders, exports and backups open whole. `server.rs` has written them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use hamok::{Cluster, Config, Export, JobFailure, JobState, Sequence, Stored};
 use hamok_tokio::Node;
+use hamok_tokio::admin::{Origin, Restoration};
 use tempfile::TempDir;
 
 use crate::contents::{Collections, LONG, PLACES, Result, player};
+use crate::format_3::{Additions, NOTES};
 use crate::ports::reserve_address;
 use crate::{in_time, pause};
 
-fn recorded(version: u8) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../tests/released/format-{version}"))
+pub(crate) fn recorded(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released").join(name)
 }
 
-#[tokio::test]
-async fn data_folders_open_whole() -> Result {
-    for version in 1..=Config::LATEST_VERSION {
-        in_time(open(version)).await?;
+/// Returns the folder of each recording, with its format version.
+fn recordings() -> impl Iterator<Item = (PathBuf, u8)> {
+    let formats = (1..=Config::LATEST_VERSION).map(|it| (recorded(&format!("format-{it}")), it));
+    formats.chain([(recorded("0.1.1"), 3)])
+}
+
+/// The folders `format-1` to `format-3` have neither a backup nor the commands of format version 3.
+fn has_additions(folder: &Path) -> bool {
+    !["format-1", "format-2", "format-3"].iter().any(|name| folder.ends_with(name))
+}
+
+pub(crate) fn copy_folder(from: &Path, to: &Path) -> Result {
+    fs::create_dir(to)?;
+    for file in fs::read_dir(from)? {
+        let name = file?.file_name();
+        fs::copy(from.join(&name), to.join(name))?;
     }
     Ok(())
 }
 
-async fn open(version: u8) -> Result {
+#[tokio::test]
+async fn data_folders_open_whole() -> Result {
+    for (folder, version) in recordings() {
+        in_time(open(&folder, version)).await?;
+    }
+    Ok(())
+}
+
+async fn open(folder: &Path, version: u8) -> Result {
     let (addresses, copies) = ([(); 3].map(|()| reserve_address()), TempDir::new()?);
     let start = async |number: usize| -> Result<Node> {
         let name = format!("server-{number}");
-        let (from, to) = (recorded(version).join(&name), copies.path().join(name));
+        let (from, to) = (folder.join(&name), copies.path().join(name));
         let stored = Stored::decode(&fs::read(from.join("log"))?)?;
         assert!(stored.snapshot().is_some() && stored.entries().len() > 20);
-        fs::create_dir(&to)?;
-        for file in fs::read_dir(&from)? {
-            let name = file?.file_name();
-            fs::copy(from.join(&name), to.join(name))?;
-        }
+        copy_folder(&from, &to)?;
         Ok(Node::builder(&addresses[number - 1]).seeds(&addresses).data_dir(to).start().await?)
     };
     let first = start(1).await?;
@@ -44,7 +62,8 @@ async fn open(version: u8) -> Result {
     let places = PLACES.map(|place| Collections::new(place).expect("the names are short"));
     for node in [&first, &second] {
         node.ready().await?;
-        assert_eq!(node.read(|view| view.collections().count()), 22);
+        let count = if has_additions(folder) { 32 } else { 22 };
+        assert_eq!(node.read(|view| view.collections().count()), count);
         for all in &places {
             node.read(|view| has_all_contents(view, all))?;
         }
@@ -71,6 +90,65 @@ async fn open(version: u8) -> Result {
         assert!(owner.read(|view| view.lock(&all.lock).holder())?.is_none());
     }
     assert!(!first.status().configuration.is_joint());
+    if has_additions(folder) {
+        for place in PLACES {
+            let all = Additions::new(place)?;
+            // The scheduled transaction evaluates its stored conditions.
+            let lease = first.read(|view| list(view.leases(&all.leases).iter()))[0].0;
+            assert!(first.retry(all.leases.end(lease)).await?);
+            has_all_additions(&first, &all).await?;
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn backups_are_restored_whole() -> Result {
+    for (folder, version) in recordings().filter(|(folder, _)| has_additions(folder)) {
+        in_time(restore(&folder.join("backup.hamok"), version)).await?;
+    }
+    Ok(())
+}
+
+async fn restore(file: &Path, version: u8) -> Result {
+    let (backup, folder) = (Restoration::open(file)?, TempDir::new()?);
+    assert_eq!(backup.backup().taken.origin, Origin::Group);
+    assert_eq!(backup.backup().outline.configuration.version(), version);
+    backup.write(&folder)?;
+    let node = Node::builder(reserve_address()).data_dir(folder.path()).start().await?;
+    node.ready().await?;
+    assert_eq!(node.read(|view| view.collections().count()), 30, "all except the locks");
+    for place in PLACES {
+        let all = Collections::new(place)?;
+        // A restore ends all processes and leases.
+        node.read(|view| -> Result {
+            let entries = list(view.map(&all.map).iter());
+            assert_eq!(entries, [(4, player("stays")), (3, player("expires"))]);
+            assert!(view.map(&all.map).time_left(3)?.is_some());
+            assert_eq!(list(view.map(&all.cbor).iter()), [(1, player("cbor"))]);
+            assert_eq!(view.record(&all.record).instance()?, player("record"));
+            let queue = list(view.queue(&all.queue).iter());
+            assert_eq!(queue, ["first", "second", "process ended", "lease ended"]);
+            assert_eq!(list(view.schedule(&all.schedule).keys()), ["once", "regularly"]);
+            let jobs = view.jobs(&all.jobs).iter().map(|job| job.value);
+            assert_eq!(list(jobs), ["failed", "claimed", "ready", "delayed"]);
+            Ok(())
+        })?;
+        has_all_additions(&node, &Additions::new(place)?).await?;
+    }
+    Ok(node.shutdown().await?)
+}
+
+/// Checks what `format_3.rs` has written, after the end of its lease.
+async fn has_all_additions(node: &Node, all: &Additions) -> Result {
+    while node.retry(all.notes.read_len()).await? <= NOTES.len() as u64 {
+        pause().await;
+    }
+    assert_eq!(node.retry(all.notes.pop_many(9)).await?, [&NOTES[..], &["scheduled"]].concat());
+    // These reads fail without the index.
+    for (game, expected) in [(1, vec![((1, 2), 12)]), (2, vec![((2, 1), 21), ((2, 2), 22)])] {
+        assert_eq!(node.retry(all.scores.prefix(game)?.read()).await?.entries, expected);
+    }
     Ok(())
 }
 
@@ -117,9 +195,9 @@ fn has_exported_contents(view: &hamok::Node, all: &Collections) -> Result {
 
 #[test]
 fn exports_open_whole() -> Result {
-    for version in 1..=Config::LATEST_VERSION {
+    for (folder, _) in recordings() {
         let export = |name| -> Result<Export> {
-            Ok(Export::decode(&fs::read(recorded(version).join(format!("{name}.export")))?)?)
+            Ok(Export::decode(&fs::read(folder.join(format!("{name}.export")))?)?)
         };
         let (mut cluster, all) = (Cluster::new(1)?, Collections::new("imported")?);
         cluster.call(all.map.import(&export("map")?, true)?)?;
@@ -132,6 +210,8 @@ fn exports_open_whole() -> Result {
     Ok(())
 }
 
-fn list<T, E: std::fmt::Debug>(items: impl Iterator<Item = std::result::Result<T, E>>) -> Vec<T> {
+pub(crate) fn list<T, E: std::fmt::Debug>(
+    items: impl Iterator<Item = std::result::Result<T, E>>,
+) -> Vec<T> {
     items.map(|item| item.expect("it can be decoded")).collect()
 }

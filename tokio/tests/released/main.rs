@@ -2,7 +2,10 @@
 
 mod contents;
 mod data;
+#[expect(dead_code, reason = "only `server.rs` writes a backup")]
+mod format_3;
 mod mixed_group;
+mod nodejs;
 #[path = "../support/ports.rs"]
 mod ports;
 

@@ -1,7 +1,8 @@
-//! Processes of the release and nodes of this version form one group, and have the same state.
+//! Processes of the releases and nodes of this version form one group, and have the same state.
 
 use std::env;
 use std::io::{BufRead, BufReader, Write, stderr};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::Once;
 
@@ -13,30 +14,52 @@ use tokio::sync::{Mutex, mpsc};
 use self::Version::{Current, Released};
 use crate::contents::{LONG, Result, execute, start};
 use crate::ports::reserve_address;
-use crate::{in_time, pause};
+use crate::{format_3, in_time, pause};
 
 /// A process that is being started shares the locks and sockets of all nodes in this one.
 static STARTING: Mutex<()> = Mutex::const_new(());
 
+const FIRST: Version = Released { number: "0.1.0", format: 1 };
+const SECOND: Version = Released { number: "0.1.1", format: 3 };
+
 #[tokio::test]
-async fn a_group_is_upgraded_one_server_at_a_time() -> Result {
-    let folder = TempDir::new()?;
-    let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
-    // The upgrade of the first server is undone once.
-    let restarts = [(0, Current), (1, Current), (0, Released), (2, Current), (0, Current)];
-    in_time(upgrade(folders, [Released; 3], &restarts)).await
+async fn a_group_of_the_first_release_is_upgraded_one_server_at_a_time() -> Result {
+    upgrade_with_disks(FIRST).await
 }
 
 #[tokio::test]
-async fn both_versions_found_a_group_and_replace_each_other_without_disks() -> Result {
-    let restarts = [(0, Released), (1, Current), (2, Current), (0, Current)];
-    in_time(upgrade(["-"; 3].map(String::from), [Current, Released, Released], &restarts)).await
+async fn a_group_of_the_second_release_is_upgraded_one_server_at_a_time() -> Result {
+    upgrade_with_disks(SECOND).await
+}
+
+async fn upgrade_with_disks(release: Version) -> Result {
+    let folder = TempDir::new()?;
+    let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
+    // The upgrade of the first server is undone once.
+    let restarts = [(0, Current), (1, Current), (0, release), (2, Current), (0, Current)];
+    in_time(upgrade(folders, [release; 3], &restarts)).await
+}
+
+#[tokio::test]
+async fn all_versions_found_a_group_and_replace_each_other_without_disks() -> Result {
+    // The group raises its format version at the third restart, while it has servers of a release.
+    let restarts = [(0, FIRST), (1, Current), (0, SECOND), (2, Current), (0, Current)];
+    in_time(upgrade(["-"; 3].map(String::from), [Current, FIRST, SECOND], &restarts)).await
 }
 
 #[derive(Clone, Copy)]
 enum Version {
-    Released,
+    Released { number: &'static str, format: u8 },
     Current,
+}
+
+impl Version {
+    fn latest_format(self) -> u8 {
+        match self {
+            Released { format, .. } => format,
+            Current => Config::LATEST_VERSION,
+        }
+    }
 }
 
 enum Server {
@@ -46,7 +69,7 @@ enum Server {
 
 async fn upgrade(
     folders: [String; 3],
-    first: [Version; 3],
+    mut versions: [Version; 3],
     restarts: &[(usize, Version)],
 ) -> Result {
     let Some(program) = released_server() else { return Ok(()) };
@@ -55,13 +78,15 @@ async fn upgrade(
         let _turn = STARTING.lock().await;
         match version {
             Current => Ok(Server::Current(start(&seeds[at], &folders[at], &seeds).await?)),
-            Released => Server::spawn(
-                Command::new(&program).args(["serve", &seeds[at], &folders[at]]).args(&seeds),
+            Released { number, .. } => Server::spawn(
+                Command::new(program.with_file_name(format!("server-{number}")))
+                    .args(["serve", &seeds[at], &folders[at]])
+                    .args(&seeds),
             ),
         }
     };
     let mut servers = Vec::new();
-    for (at, version) in first.into_iter().enumerate() {
+    for (at, version) in versions.into_iter().enumerate() {
         servers.push(run(at, version).await?);
     }
     let mut writes = 0;
@@ -70,17 +95,41 @@ async fn upgrade(
             servers[leader].execute("lead").await?;
             write_through_all(&mut servers, &mut writes).await?;
         }
-        assert!(common_state(&mut servers).await?.starts_with("version 1,"));
+        use_common_format(&mut servers, versions, writes).await?;
         servers.remove(at).stop().await?;
         write_through_all(&mut servers, &mut writes).await?;
         servers.insert(at, run(at, version).await?);
+        versions[at] = version;
         assert_eq!(servers[at].execute("count").await?, writes.to_string());
     }
-    let latest = format!("version {},", Config::LATEST_VERSION);
-    while !common_state(&mut servers).await?.starts_with(&latest) {
+    use_common_format(&mut servers, versions, writes).await?;
+    write_through_all(&mut servers, &mut writes).await
+}
+
+/// Waits until the group has the latest format version that all servers support, and uses its commands.
+async fn use_common_format(servers: &mut [Server], versions: [Version; 3], round: u64) -> Result {
+    let expected = versions.map(Version::latest_format).into_iter().fold(u8::MAX, u8::min);
+    loop {
+        let state = common_state(servers).await?;
+        let format: u8 = state.split([' ', ',']).nth(1).ok_or("no version")?.parse()?;
+        assert!(format <= expected, "{state}");
+        if format == expected {
+            break;
+        }
         pause().await;
     }
-    write_through_all(&mut servers, &mut writes).await
+    if expected >= 3 {
+        for (at, server) in servers.iter_mut().enumerate() {
+            let place = format!("{round} {at}");
+            let notes = match server {
+                Server::Current(node) => format_3::fill(node, &place).await?,
+                Server::Released(..) => server.execute(&format!("format 3 {place}")).await?,
+            };
+            assert_eq!(notes, format_3::NOTES.join(", "));
+        }
+        common_state(servers).await?;
+    }
+    Ok(())
 }
 
 async fn write_through_all(servers: &mut [Server], writes: &mut u64) -> Result {
@@ -108,10 +157,10 @@ async fn common_state(servers: &mut [Server]) -> Result<String> {
     }
 }
 
-/// Returns the path of `server.rs`, as built with the released library.
-fn released_server() -> Option<String> {
+/// Returns the path of `server.rs`, as built with the first release. The other releases are beside it.
+fn released_server() -> Option<PathBuf> {
     static SKIPPED: Once = Once::new();
-    let program = env::var("HAMOK_RELEASED_SERVER").ok();
+    let program = env::var_os("HAMOK_RELEASED_SERVER").map(PathBuf::from);
     if program.is_none() {
         let reason = "a group with released servers; `tests/released/run group` builds them";
         assert!(env::var_os("HAMOK_REQUIRE_ALL").is_none(), "cannot test {reason}");

@@ -1,10 +1,11 @@
 //! A program that `tests/released/run` builds with the library of a release.
 //!
-//! - `record FOLDER` writes the data folders of three servers, and exports. It uses the ports
-//!   7401 to 7403.
+//! - `record FOLDER` writes the data folders of three servers, exports and a backup. It uses the
+//!   ports 7401 to 7403.
 //! - `serve ADDRESS FOLDER SEED…` runs a server, and executes one order per line of its input.
 
 mod contents;
+mod format_3;
 
 use std::path::Path;
 use std::time::Duration;
@@ -22,7 +23,11 @@ async fn main() -> Result {
         [_, command, address, folder, seeds @ ..] if command == "serve" => {
             let node = start(address, folder, seeds).await?;
             for order in io::stdin().lines() {
-                println!("{}", execute(&node, &order?).await?);
+                let order = order?;
+                match order.strip_prefix("format 3 ") {
+                    Some(place) => println!("{}", format_3::fill(&node, place).await?),
+                    None => println!("{}", execute(&node, &order).await?),
+                }
             }
             Ok(node.shutdown().await?)
         }
@@ -48,6 +53,7 @@ async fn record(folder: &Path) -> Result {
 
     let [in_snapshot, in_log] = PLACES.map(Collections::new);
     fill(owner, &in_snapshot?).await?;
+    format_3::fill(leader, PLACES[0]).await?;
     let filler = Map::<u8, u8>::new("filler");
     while nodes.iter().any(|node| node.status().snapshot.index.get() == 0) {
         leader.retry(filler.set(0, 0)).await?;
@@ -55,6 +61,8 @@ async fn record(folder: &Path) -> Result {
     leader.retry(filler.drop_collection()).await?;
     let (all, snapshot) = (in_log?, leader.status().snapshot);
     fill(owner, &all).await?;
+    format_3::fill(leader, PLACES[1]).await?;
+    format_3::back_up(leader, &folder.join("backup.hamok")).await?;
     assert_eq!(leader.status().snapshot, snapshot, "the second part is only in the log");
 
     let exports = owner.read(|view| {

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict';
+import { cpSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { PACKAGE, PATIENCE, scenario, until } from '../servers/support.js';
+import { LONG, openAll, PLACES, VALUES } from './contents.js';
+
+scenario('the data folder of release 0.1.1 opens whole', [], async (world) => {
+  const [[address], dataDir] = [await world.addresses(), world.folder()];
+  const recorded = join(PACKAGE, '../tests/released/0.1.1/nodejs');
+  cpSync(recorded, dataDir, { recursive: true });
+  const { hamok } = await world.local({ address, dataDir, requestTimeoutInMs: PATIENCE });
+  await hamok.waitUntilReady();
+  assert.equal(`${hamok.localPeerId}\n`, readFileSync(join(recorded, 'id'), 'utf8'));
+
+  for (const place of PLACES) {
+    const { map, queue, record, lock, jobs, leases, schedule } = openAll(hamok, place);
+    await until('the former process has ended', () => queue.size === 3);
+    assert.deepEqual(
+      [...map.entries()],
+      ['stays', 'expires', 'of a lease'].map((name, at) => [name, { name, level: at + 1 }]),
+    );
+    assert.ok(map.timeLeftInMs('expires')! > LONG / 2);
+    assert.deepEqual(record.instance, { round: 7, more: VALUES });
+    assert.deepEqual(lock.holders, []);
+    assert.deepEqual(
+      [...jobs].map(({ value, state }) => [value, state]),
+      [
+        ['ready', 'ready'],
+        ['delayed', 'delayed'],
+      ],
+    );
+    assert.deepEqual([...schedule.keys()], ['once', 'lease']);
+
+    const [[lease, value]] = [...leases] as [[string, string]];
+    assert.equal(value, 'ada');
+    assert.ok(await leases.end(lease));
+    await until('the lease has ended', () => queue.size === 4);
+    assert.deepEqual(await queue.popMany(9), ['first', 'second', 'process ended', 'lease ended']);
+    assert.deepEqual([...map.keys()], ['stays', 'expires']);
+  }
+});
