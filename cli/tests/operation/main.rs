@@ -13,6 +13,7 @@ mod members;
 mod monitoring;
 mod online;
 mod recovery;
+mod released;
 mod restored;
 mod seeded;
 mod support;

@@ -1,0 +1,150 @@
+//! The flags, the JSON fields and the metrics of release 0.1.1 remain. There may be more of each.
+
+use std::collections::BTreeSet;
+
+use crate::support::*;
+
+const ACCESS: &str = "--cluster --ca --cert --key HAMOK_CLUSTER HAMOK_CA HAMOK_CERT HAMOK_KEY";
+
+#[test]
+fn flags_remain() -> Result {
+    let root = TempDir::new()?;
+    for (command, flags, access) in [
+        ("inspect", "", ""),
+        ("dump", "--collection", ""),
+        ("backup", "--local", ACCESS),
+        ("restore", "--replace", ""),
+        ("recover", "--reused", ""),
+        ("status", "--wait --voters", ACCESS),
+        ("members", "remove promote demote", ACCESS),
+        ("members a:1 remove", "--alive", ACCESS),
+        ("transfer", "", ACCESS),
+    ] {
+        let help = hamok(&root, &format!("{command} --help")).ends(0, "").output;
+        for flag in format!("--json --yes {flags} {access}").split_whitespace() {
+            assert!(help.split([' ', '\n', '=']).any(|word| word == flag), "{command} {flag}");
+        }
+    }
+    Ok(())
+}
+
+/// The fields that describe a file, with their types. A field without a type is null in this test.
+const FILE: &str = "file:text group:text last_term:number last_index:number format_version:number \
+    schema_version:number valid_bytes:number contains:text server taken";
+const STATUS: &str = "health:text cluster:text group:text leader:text term:number committed:number \
+    format_version:number schema_version:number voters:number may_fail:number lacking_voters changing \
+    problem members.id:text members.address:text members.role:text members.state:text \
+    members.lag:number members.missing_seconds";
+const NEW_GROUP: &str = "group:text folder:text retired:text sources.file:text";
+
+#[track_caller]
+fn assert_fields(ran: Ran, expected: &str) {
+    fn collect(path: &str, value: &Value, found: &mut BTreeSet<String>) {
+        let kind = match value {
+            Value::Object(fields) => {
+                for (name, field) in fields {
+                    collect(format!("{path}.{name}").trim_start_matches('.'), field, found);
+                }
+                "object"
+            }
+            Value::Array(items) => {
+                items.iter().for_each(|item| collect(path, item, found));
+                "list"
+            }
+            Value::String(_) => "text",
+            Value::Number(_) => "number",
+            Value::Bool(_) => "flag",
+            Value::Null => "null",
+        };
+        found.extend([path.to_owned(), format!("{path}:{kind}")]);
+    }
+    let mut found = BTreeSet::new();
+    for line in ran.output.lines() {
+        collect("", &serde_json::from_str(line).expect("each line is JSON"), &mut found);
+    }
+    let missing: Vec<_> = expected.split(' ').filter(|field| !found.contains(*field)).collect();
+    assert!(missing.is_empty(), "{missing:?} are missing in {}", ran.output);
+}
+
+#[test]
+fn the_json_fields_of_commands_on_files_remain() -> Result {
+    let root = TempDir::new()?;
+    recorded(3, &root.path().join("old"))?;
+    recorded(3, &root.path().join("other"))?;
+    let json = |line: &str, code| hamok(&root, &format!("{line} --json")).ends(code, "");
+    let contents = "server:text damage members.id:text members.address:text members.role:text \
+        collections.collection:text collections.kind:text collections.items:number \
+        collections.bytes:number collections.types:text";
+    assert_fields(json("inspect old", 0), &format!("{FILE} {contents}"));
+    let items = "collection:text kind:text index:number key_hex:text value_hex:text key value \
+        ticks_left:number owned:flag job.id:number job.state:text";
+    assert_fields(json("dump old", 0), items);
+    assert_fields(json("backup old file", 0), &format!("{FILE} taken:text"));
+    assert_fields(json("restore file other --replace --yes", 0), NEW_GROUP);
+    assert_fields(json("restore file old", 5), "error:text code:number");
+    assert_fields(json("inspect missing", 1), "error:text code:number");
+    assert_fields(json("dump old --collection missing", 2), "error:text code:number");
+    Ok(())
+}
+
+#[test]
+fn the_json_fields_of_commands_on_groups_remain() -> Result {
+    let (root, [first, _, third], nodes) = group::<3>()?;
+    let json = |line: String| hamok(&root, &format!("{line} --json --yes")).ends(0, "");
+    assert_fields(json(format!("status {first} --voters 3 --wait 60")), STATUS);
+    assert_fields(json(format!("members {first}")), STATUS);
+    assert_fields(json(format!("transfer {first} {first}")), "leader:text");
+    let change = json(format!("members {first} demote {third}"));
+    assert_fields(change, "action:text id:text may_fail:number");
+    nodes.iter().for_each(stop);
+    assert_fields(json("recover 0".into()), NEW_GROUP);
+    Ok(())
+}
+
+/// The name and the type of each metric, and its label with the values that a healthy server has.
+const METRICS: &str = "
+    hamok_apply_lag_entries gauge
+    hamok_call_seconds histogram outcome done
+    hamok_commit_lag_entries gauge
+    hamok_disk_free_bytes gauge
+    hamok_disk_needed_bytes gauge
+    hamok_disk_wait_seconds gauge
+    hamok_dropped_messages_total counter
+    hamok_elections_total counter
+    hamok_entries_total counter
+    hamok_has_leader gauge
+    hamok_limit_usage_ratio gauge limit max_snapshot_bytes max_uncommitted_bytes max_sessions
+    hamok_limit_usage_ratio gauge limit max_pending_requests max_pending_bytes
+    hamok_log_bytes gauge
+    hamok_members gauge state ready not_ready missing
+    hamok_role gauge role leader follower candidate
+    hamok_spare_voters gauge
+    hamok_state_bytes gauge
+    hamok_term gauge
+    hamok_write_seconds histogram";
+
+#[test]
+fn metrics_remain() {
+    let mut expected = Vec::new();
+    for metric in METRICS.trim().lines() {
+        let words: Vec<_> = metric.split_whitespace().collect();
+        let (name, kind) = (words[0], words[1]);
+        expected.push(format!("# TYPE {name} {kind}$"));
+        let values = words.iter().skip(3);
+        expected.extend(values.map(|value| format!("{name}.*[{{,]{}=\"{value}\"", words[2])));
+    }
+    // Some metrics appear after a few seconds.
+    let commands = format!(
+        "fresh
+        for pattern in '{}'; do
+            until grep -q \"^$pattern\" metrics 2>/dev/null; do
+                [ $SECONDS -lt 90 ] || {{ echo \"missing: $pattern\"; exit 1; }}
+                sleep 0.2; curl -fsS 127.0.0.1:8401/metrics >metrics
+            done
+        done",
+        expected.join("' '")
+    );
+    if let Some(ran) = script("bash", &commands) {
+        ran.ends(0, "");
+    }
+}
