@@ -1,0 +1,132 @@
+# A part of `run`. It creates these folders in `target/released`:
+#
+#   0.1.0, 0.1.1   the sources of each release
+#   workspace      the programs of the latest release on today's crates, and a server on the crates of each release
+#   target         what cargo builds in that workspace
+
+# The released tests of the commands are compiled with the paths of today's commands.
+in_workspace() {
+    (cd "$copies/workspace" && env CARGO_TARGET_DIR="$copies/target" CARGO_BIN_EXE_hamok="$built/hamok" \
+        "CARGO_BIN_EXE_hamok-sim=$built/hamok-sim" cargo "$@")
+}
+
+prepare() {
+    mkdir -p "$built" "$CARGO_TARGET_DIR/debug"
+    (
+        flock 9
+        inputs=$(echo "$root" && cat Cargo.{toml,lock} tests/released/{run,workspace.sh} tokio/tests/released/*.rs)
+        inputs=$(sha256sum <<<"$inputs")
+        if [ "$inputs" != "$(cat "$copies/inputs" 2>/dev/null)" ]; then
+            rm -f "$copies/inputs"
+            write_workspace
+            echo "$inputs" >"$copies/inputs"
+        fi
+        copy_dependencies
+    ) 9>"$copies/lock"
+}
+
+# Released programs have the same names as today's, and would replace them in a shared target folder. So compiled
+# dependencies are copied, in one direction. The locks are those of cargo.
+copy_dependencies() (
+    cd "$CARGO_TARGET_DIR/debug"
+    shopt -s nullglob
+    exec 7>>.cargo-lock 8>>"$built/.cargo-lock"
+    flock 7
+    flock 8
+    printf '%s\n' .fingerprint/* build/* deps/lib* | sed '/hamok/d; /^$/d' |
+        tar -c --format=posix -T - | tar -x --skip-old-files -C "$built"
+)
+
+write_workspace() {
+    local workspace=$copies/workspace members='baseline", "documentation'
+    rm -rf "$workspace"
+    extract "$latest" "$workspace"
+    write_documentation "$workspace/documentation"
+    write_baseline "$workspace/baseline"
+    for version in "${!commits[@]}"; do
+        rm -rf "${copies:?}/$version"
+        extract "$version" "$copies/$version"
+        # The manifests of 0.1.1 have the number 0.1.0, and cargo must tell the releases apart.
+        sed -i "s/^version = \"0.1.0\"/version = \"$version\"/" "$copies/$version/Cargo.toml"
+        write_server "$version" "$workspace/server-$version"
+        members+="\", \"server-$version"
+    done
+
+    cd "$workspace"
+    # Only programs remain. Their tests read the manual, and the recordings of all format versions.
+    find src app/src sim/src tokio/src -name '*.rs' ! -path 'sim/src/command/*' ! -path sim/src/main.rs -delete
+    echo '//! The library is a dependency.' | tee {.,app,sim,tokio}/src/lib.rs >/dev/null
+    rm -r tests/released
+    ln -s "$root/tests/released" tests/released
+    use_todays_crates
+    sed -i "s/^members = \[/&\"$members\", /; /^\[profile/,\$d" Cargo.toml
+    awk '/^\[/ { is_profile = /^\[profile/ } is_profile' "$root/Cargo.toml" >>Cargo.toml
+    # Today's versions of all dependencies, and the released versions of those that are no longer used.
+    awk -v RS= -v ORS='\n\n' 'NR == FNR { seen[$4]; print; next } /\nsource = / && !($4 in seen)' \
+        "$root/Cargo.lock" "$copies/$latest/Cargo.lock" >Cargo.lock
+    cd "$root"
+}
+
+extract() {
+    mkdir -p "$2"
+    git archive "${commits[$1]}" | tar -x -C "$2"
+}
+
+# The manifests stay those of the release, so its programs keep their own dependencies.
+use_todays_crates() {
+    # With all dev-dependencies and features always on, each dependency is compiled once, as for `cargo test`.
+    sed -i -E "
+        s/^\[dev-dependencies\]/[target.'cfg(all())'.dependencies]/
+        s#^(hamok = .*path = )\"[^\"]*\"#\1\"$root\"#
+        s#^(hamok-(app|sim|tokio) = .*path = )\"[^\"]*\"#\1\"$root/\2\"#
+        s/^name = \"(hamok(-app|-sim|-tokio)?)\"/name = \"released-\1\"/
+    " {.,app,benches,cli,examples,js/engine,sim,tokio}/Cargo.toml
+    sed -i "/^\[dependencies\]/a hamok.path = \"$root\"" Cargo.toml
+    sed -i "/^\[dependencies\]/a hamok-sim.path = \"$root/sim\"" sim/Cargo.toml
+    sed -i '/^\[features\]/a default = ["postgres", "redis-tls"]' tokio/Cargo.toml
+}
+
+manifest() {
+    printf '%s\n' '[package]' "name = \"$1\"" 'edition = "2024"' '[dependencies]' \
+        'futures-util = { version = "0.3", default-features = false }' 'serde = "1"' 'tokio = "1"'
+}
+
+# A package whose doctests are the programs in the manual and in the comments of the latest release.
+write_documentation() {
+    mkdir -p "$1/src"
+    {
+        manifest documentation
+        echo "hamok.path = \"$root\""
+        for crate in app sim tokio; do echo "hamok-$crate.path = \"$root/$crate\""; done
+    } >"$1/Cargo.toml"
+    git grep -hE '^\s*//[/!]' "${commits[$latest]}" -- {.,app,sim,tokio}/src | sed -E 's#^\s*//[/!] ?##' |
+        awk '/^```/ { inside = !inside; print; next } inside' >"$1/src/comments.md"
+    cp "$1"/../src/manual/*.md "$1/src"
+    for page in $(basename -s .md "$1"/src/*.md); do
+        echo "#[cfg(doctest)] #[doc = include_str!(\"$page.md\")] mod $page {}"
+    done >"$1/src/lib.rs"
+}
+
+# A package through which `run api` reaches all crates of the latest release, with all features.
+write_baseline() {
+    mkdir -p "$1/src"
+    {
+        manifest baseline
+        echo "hamok-sim.path = \"$copies/$latest/sim\""
+        echo "hamok-tokio = { path = \"$copies/$latest/tokio\", features = [\"postgres\", \"redis-tls\"] }"
+    } >"$1/Cargo.toml"
+    touch "$1/src/lib.rs"
+}
+
+write_server() {
+    local version=$1 folder=$2
+    mkdir -p "$folder/src"
+    {
+        manifest "server-${commits[$version]}"
+        echo "hamok.path = \"$copies/$version\""
+        echo "hamok-tokio.path = \"$copies/$version/tokio\""
+    } >"$folder/Cargo.toml"
+    cp tokio/tests/released/{contents,format_3}.rs "$folder/src"
+    cp tokio/tests/released/server.rs "$folder/src/main.rs"
+    [ "$version" != 0.1.0 ] || cp tokio/tests/released/without_format_3.rs "$folder/src/format_3.rs"
+}
