@@ -14,6 +14,7 @@ mod monitoring;
 mod online;
 mod pipes;
 mod recovery;
+mod released;
 mod restored;
 mod secrets;
 mod seeded;
