@@ -10,6 +10,7 @@ use std::error::Error;
 use std::io::{BufRead, BufReader, Write, stdin};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::time::Instant;
 
 use hamok_tokio::hamok::sync;
 use hamok_tokio::{Map, Node, Queue};
@@ -63,7 +64,6 @@ fn contents(node: &Node) -> Result<String> {
     })
 }
 
-#[expect(clippy::disallowed_types, reason = "it shows the real time of the failover")]
 fn show() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let seeds = [(); 3].map(|()| ports::reserve_address());
@@ -83,7 +83,7 @@ fn show() -> Result<()> {
     let [killed, others @ ..] = &mut servers;
     println!("\nServer {} is the leader. It is killed, and the others continue.", killed.number);
     killed.process.kill()?;
-    let began = std::time::Instant::now();
+    let began = Instant::now();
     others[0].order("set bob 9")?;
     let (waited, leader) = (began.elapsed().as_millis(), leader_of(others)?);
     println!(
