@@ -22,7 +22,7 @@ fn flags_remain() -> Result {
     ] {
         let help = hamok(&root, &format!("{command} --help")).ends(0, "").output;
         for flag in format!("--json --yes {flags} {access}").split_whitespace() {
-            assert!(help.split([' ', '\n', '=']).any(|word| word == flag), "{command} {flag}");
+            assert!(help.split([' ', '\n', '=', ']']).any(|word| word == flag), "{command} {flag}");
         }
     }
     Ok(())
