@@ -9,7 +9,7 @@ use crate::writes::Workload;
 
 /// The instructions per write that are allowed for a transport and a number of outstanding writes.
 ///
-/// Each is about 5 % above the measured value, since compilers differ. Lower them after an improvement.
+/// Each is 3 to 5 % above the measured value, since compilers differ. Lower them after an improvement.
 const LIMITS: [(Transport, u64, u64); 5] = [
     (Transport::Structs, 1, 26_100),
     (Transport::Structs, 16, 13_200),

@@ -165,6 +165,7 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
         self.find(key).is_some()
     }
 
+    #[inline]
     pub(crate) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -173,7 +174,7 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
         Some(&self.pages[page].borrow()[at].1)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -213,20 +214,25 @@ impl<K: Ord, V, P: Page<(K, V)>> SortedMap<K, V, P> {
         }
     }
 
+    #[inline]
     pub(crate) fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
-        let (page, Ok(at)) = self.search(key) else { return None };
+        let (page, at) = self.find(key)?;
         Some(self.remove_at(page, at).1)
     }
 
     /// Returns the page and the position of a key. Mostly, it is the one that was last changed.
-    #[inline]
+    #[inline(always)]
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(usize, usize)>
     where
         K: Borrow<Q>,
     {
+        // Most maps of a node are empty most of the time.
+        if self.is_empty() {
+            return None;
+        }
         if let Some(page) = self.pages.get(self.recent.0)
             && let Some((recent, _)) = page.borrow().get(self.recent.1)
             && recent.borrow() == key
