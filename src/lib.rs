@@ -30,7 +30,7 @@ pub use crate::collections::{
     MapPrefix, MapView, Page, Part, Postcard, PrefixPage, Queue, QueueEvent, QueueView, Record,
     RecordEvent, RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, Results, Schedule,
     ScheduleEvent, ScheduleView, StoredValue, Ticket, Transaction, TupleCodec, Unreadable,
-    ValueError, ViewError, change_members, end_process, join, leave, open_session, ready,
+    ValueError, ViewError, cancel, change_members, end_process, join, leave, open_session, ready,
     remove_owned_entries, stop, submit, sync, transfer_leadership,
 };
 pub use crate::commands::{

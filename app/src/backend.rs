@@ -87,7 +87,8 @@ impl Backend {
             .min()
     }
 
-    /// Handles the reply to a request. `None` if the request or its reply was lost.
+    /// Handles the reply to a request. `None` if the request or its reply was lost; the outcome of a command
+    /// is then unknown.
     pub fn on_reply(&mut self, id: RequestId, reply: Option<Reply>) {
         self.calls.on_reply(id, reply);
     }

@@ -7,13 +7,14 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_channel::oneshot;
 use hamok::{
-    Demand, Failure, NotExecuted, Outcome, Reply, Request, RequestId, SessionId, Ticket, Ticks,
-    Unknown, WaitsFor, open_session,
+    Demand, Failure, NotExecuted, Outcome, Reply, Request, RequestId, Ticks, Unknown, WaitsFor,
+    cancel,
 };
 
 use crate::inbox::Submitted;
-use crate::retry::{Number, Persistence, Sessions, Verdict, delay};
+use crate::retry::{Persistence, delay, is_temporary};
 use crate::shared::Shared;
 
 pub(crate) struct Calls {
@@ -25,11 +26,10 @@ pub(crate) struct Calls {
     sent: BTreeMap<RequestId, Box<Pending>>,
     /// By the time of the next attempt.
     paused: BTreeMap<(Duration, u64), Box<Pending>>,
-    sessions: Sessions,
-    opening: Option<(RequestId, Ticket<SessionId>)>,
-    without_session: VecDeque<Box<Pending>>,
     /// When to look for waiting calls that have timed out.
     next_check: Option<Duration>,
+    /// When to look for commands without a timeout that must be cancelled.
+    next_review: Option<Duration>,
     last_id: u64,
 }
 
@@ -47,10 +47,16 @@ struct Lane {
 }
 
 struct Pending {
-    call: Submitted,
+    /// `None` for a command that the node has got.
+    request: Option<Request>,
+    persistence: Persistence,
+    caller: oneshot::Sender<Result<Reply, Failure>>,
     demand: Demand,
     since: Duration,
-    number: Option<Number>,
+    /// When to check whether a command without a timeout must be cancelled.
+    review_at: Option<Duration>,
+    /// The failure to report if it was cancelled in time.
+    cancelled_for: Option<NotExecuted>,
     pauses: u32,
     may_have_run: bool,
     /// Identifies it among the [acquisitions](crate::acquisitions).
@@ -60,6 +66,11 @@ struct Pending {
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Pending {
+    fn review_interval(&self, shared: &Shared) -> Duration {
+        let default = shared.settings.config.request_timeout;
+        shared.settings.duration(self.demand.timeout.map_or(default, |it| it.min(default)))
+    }
+
     fn lane(&self) -> usize {
         match self.demand.waits_for {
             Some(WaitsFor::Group) => 0,
@@ -98,10 +109,8 @@ impl Calls {
             outgoing: Vec::new(),
             sent: BTreeMap::new(),
             paused: BTreeMap::new(),
-            sessions: Sessions::default(),
-            opening: None,
-            without_session: VecDeque::new(),
             next_check: None,
+            next_review: None,
             last_id: 0,
             shared,
         }
@@ -113,11 +122,14 @@ impl Calls {
         new.for_each(|call| self.add(call));
         while let Some(due) = self.paused.first_entry().filter(|it| it.key().0 <= now) {
             let pending = due.remove();
-            if pending.call.caller.is_canceled() {
+            if pending.caller.is_canceled() {
                 self.finish(*pending, Err(Failure::Unknown(Unknown::TimedOut)));
             } else {
                 self.send(pending);
             }
+        }
+        if self.next_review.take_if(|at| *at <= now).is_some() {
+            self.review();
         }
         let must_check = self.next_check.take_if(|at| *at <= now).is_some();
         for lane in 0..self.lanes.len() {
@@ -136,22 +148,26 @@ impl Calls {
     }
 
     pub(crate) fn next_timer(&self) -> Option<Duration> {
-        self.paused.keys().next().map(|(at, _)| *at).into_iter().chain(self.next_check).min()
+        let paused = self.paused.keys().next().map(|(at, _)| *at);
+        [paused, self.next_check, self.next_review].into_iter().flatten().min()
     }
 
-    fn add(&mut self, call: Submitted) {
+    fn add(&mut self, Submitted { request, persistence, caller }: Submitted) {
         let pending = Box::new(Pending {
-            demand: call.request.demand(),
-            call,
+            demand: request.demand(),
+            request: Some(request),
+            persistence,
+            caller,
             since: self.now,
-            number: None,
+            review_at: None,
+            cancelled_for: None,
             pauses: 0,
             may_have_run: false,
             acquisition: None,
         });
         let waiting = &mut self.lanes[pending.lane()].waiting;
-        if pending.call.persistence == Persistence::Always {
-            let urgent = waiting.partition_point(|it| it.call.persistence == Persistence::Always);
+        if pending.persistence == Persistence::Always {
+            let urgent = waiting.partition_point(|it| it.persistence == Persistence::Always);
             waiting.insert(urgent, pending);
         } else {
             waiting.push_back(pending);
@@ -161,8 +177,8 @@ impl Calls {
     /// Ends the waiting calls that have timed out, or that no caller awaits.
     fn end_late(&mut self, lane: usize) {
         for pending in mem::take(&mut self.lanes[lane].waiting) {
-            if self.time_left(&pending) == Some(Ticks::ZERO) || pending.call.caller.is_canceled() {
-                drop(pending.call.caller.send(Err(Failure::NotExecuted(NotExecuted::TimedOut))));
+            if self.time_left(&pending) == Some(Ticks::ZERO) || pending.caller.is_canceled() {
+                drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::TimedOut))));
             } else {
                 self.lanes[lane].waiting.push_back(pending);
             }
@@ -180,27 +196,50 @@ impl Calls {
         };
         let passed = settings.ticks(self.now.saturating_sub(since));
         let left = Ticks::new(timeout.get().saturating_sub(passed.get()));
-        (pending.call.persistence == Persistence::Once).then_some(left)
+        (pending.persistence == Persistence::Once).then_some(left)
     }
 
     fn send(&mut self, mut pending: Box<Pending>) {
-        let mut request = pending.call.request.clone();
-        if let Some(left) = self.time_left(&pending) {
-            request = request.with_timeout(left);
-        } else if pending.demand.is_command {
-            pending.number = pending.number.or_else(|| self.sessions.next(self.now));
-            let Some(number) = pending.number else { return self.await_session(pending) };
-            request = self.sessions.place(request, number);
+        let is_command = pending.demand.is_command;
+        let request = if is_command { pending.request.take() } else { pending.request.clone() };
+        let request = request.expect("a command is not repeated");
+        let id = self.request(match self.time_left(&pending) {
+            Some(left) => request.with_timeout(left).while_busy(),
+            None => request.until_known(),
+        });
+        if is_command && pending.persistence != Persistence::Once {
+            let at = self.now + pending.review_interval(&self.shared);
+            pending.review_at = Some(at);
+            self.next_review = Some(self.next_review.map_or(at, |next| next.min(at)));
         }
-        let id = self.request(request);
         self.sent.insert(id, pending);
     }
 
-    fn await_session(&mut self, pending: Box<Pending>) {
-        self.without_session.push_back(pending);
-        if self.opening.is_none() {
-            let (request, ticket) = open_session().into_parts().expect("it has no arguments");
-            self.opening = Some((self.request(request), ticket));
+    /// Cancels the commands that have waited for a timeout, if their caller is gone or the node cannot
+    /// complete them. Until then, a dropped call may take effect, and a removed node may be added again.
+    fn review(&mut self) {
+        let (mut cancelled, mut next) = (Vec::new(), None::<Duration>);
+        let mut obstacles = None;
+        for (id, pending) in &mut self.sent {
+            if pending.review_at.take_if(|at| *at <= self.now).is_some() {
+                let (is_halted, is_removed) = *obstacles.get_or_insert_with(|| {
+                    (self.shared.inspect(|node| node.status().halted), self.shared.is_removed())
+                });
+                pending.cancelled_for = if is_halted {
+                    Some(NotExecuted::Halted)
+                } else if is_removed && pending.persistence == Persistence::Retry {
+                    Some(NotExecuted::Removed)
+                } else {
+                    pending.caller.is_canceled().then_some(NotExecuted::TimedOut)
+                };
+                cancelled.extend(pending.cancelled_for.map(|_| *id));
+                pending.review_at = Some(self.now + pending.review_interval(&self.shared));
+            }
+            next = next.into_iter().chain(pending.review_at).min();
+        }
+        self.next_review = next.map(|next| next.max(self.now + CHECK_INTERVAL));
+        for id in cancelled {
+            self.request(cancel(id).into_parts().expect("it encodes nothing").0);
         }
     }
 
@@ -213,9 +252,7 @@ impl Calls {
 
     /// Handles the reply to a request, or its loss.
     pub(crate) fn on_reply(&mut self, id: RequestId, reply: Option<Reply>) {
-        if let Some((_, ticket)) = self.opening.take_if(|(opening, _)| *opening == id) {
-            self.on_opened(reply.map(|reply| ticket.redeem(reply)));
-        } else if let Some(pending) = self.sent.remove(&id) {
+        if let Some(pending) = self.sent.remove(&id) {
             self.on_attempt(pending, reply);
         }
         if self.next_check.is_some() || !self.outgoing.is_empty() {
@@ -223,57 +260,40 @@ impl Calls {
         }
     }
 
-    fn on_opened(&mut self, opened: Option<Result<SessionId, Failure>>) {
-        if let Some(Ok(session)) = opened {
-            self.sessions.on_opened(session, self.now);
-        }
-        for pending in mem::take(&mut self.without_session) {
-            match opened {
-                Some(Ok(_)) => self.send(pending),
-                Some(Err(Failure::NotExecuted(reason))) => self.on_not_executed(pending, reason),
-                // A session that is not used expires, so another one may be opened.
-                Some(Err(_)) | None => self.pause(pending),
-            }
-        }
-    }
-
     fn on_attempt(&mut self, mut pending: Box<Pending>, reply: Option<Reply>) {
-        let lost = Outcome::Unknown(Unknown::TimedOut);
-        let outcome = reply.as_ref().map_or(&lost, Reply::outcome);
-        if let Outcome::NotExecuted(reason) = outcome {
-            return self.on_not_executed(pending, *reason);
-        }
-        let is_repeated = pending.call.persistence != Persistence::Once;
-        let verdict = if is_repeated { Verdict::of(outcome) } else { Verdict::Final };
-        let has_expired = matches!(outcome, Outcome::Unknown(Unknown::SessionExpired));
-        let is_unusable = has_expired || verdict == Verdict::OtherSession;
-        if let Some(number) = pending.number.take_if(|_| is_unusable) {
-            self.sessions.end(number);
-            self.sessions.abandon(number.0);
-        }
-        pending.may_have_run = verdict != Verdict::OtherSession;
-        match verdict {
-            Verdict::Final => {
-                self.finish(*pending, reply.ok_or(Failure::Unknown(Unknown::TimedOut)))
+        let timed_out = Failure::Unknown(Unknown::TimedOut);
+        let is_repeated = pending.persistence != Persistence::Once;
+        let failure = match reply.as_ref().map(Reply::outcome) {
+            Some(Outcome::NotExecuted(reason)) => {
+                let cancelled = pending.cancelled_for.filter(|_| *reason == NotExecuted::Cancelled);
+                return self.on_not_executed(pending, cancelled.unwrap_or(*reason));
             }
-            Verdict::Temporary => self.pause(pending),
-            Verdict::OtherSession => self.send(pending),
-        }
+            None | Some(Outcome::Unknown(Unknown::TimedOut))
+                if is_repeated && pending.request.is_some() =>
+            {
+                pending.may_have_run = true;
+                return self.pause(pending);
+            }
+            None if is_repeated => Failure::Unknown(Unknown::ResultUnavailable),
+            Some(Outcome::Unknown(Unknown::Cancelled)) => timed_out,
+            None | Some(_) => return self.finish(*pending, reply.ok_or(timed_out)),
+        };
+        self.finish(*pending, Err(failure));
     }
 
     fn on_not_executed(&mut self, pending: Box<Pending>, reason: NotExecuted) {
-        let is_temporary = Verdict::of(&Outcome::NotExecuted(reason)) == Verdict::Temporary;
+        let is_temporary = is_temporary(reason);
         let is_late = matches!(reason, NotExecuted::NoLeader | NotExecuted::TimedOut);
         let is_removed = is_temporary && reason != NotExecuted::Busy && self.shared.is_removed();
         let pause = self.shared.settings.ticks(delay(pending.pauses));
-        let repeats = match pending.call.persistence {
+        let repeats = match pending.persistence {
             Persistence::Once => {
                 reason == NotExecuted::Busy && self.time_left(&pending) > Some(pause)
             }
             Persistence::Retry => is_temporary && !is_removed,
             Persistence::Always => is_temporary,
         };
-        if repeats {
+        if repeats && pending.request.is_some() {
             return self.pause(pending);
         }
         let reason = if is_removed && is_late { NotExecuted::Removed } else { reason };
@@ -300,23 +320,20 @@ impl Calls {
         if let Ok(Outcome::Done { index, .. }) = result.as_ref().map(Reply::outcome) {
             (lane.progress, executed_at) = (self.now, Some(*index));
         }
-        if let Some(number) = pending.number {
-            self.sessions.end(number);
-        }
         if let Some(call) = pending.acquisition {
             self.shared.acquisitions.update(|all| all.end_call(call, executed_at));
         }
         // The caller may have stopped waiting.
-        drop(pending.call.caller.send(result));
+        drop(pending.caller.send(result));
     }
 
     /// Ends all calls. A caller without a result reports an unknown outcome.
     pub(crate) fn stop(&mut self, new: Vec<Submitted>) {
         let ended = mem::replace(self, Self::new(Arc::clone(&self.shared)));
         let waiting = ended.lanes.into_iter().flat_map(|lane| lane.waiting);
-        let unsent = waiting.chain(ended.without_session).chain(ended.paused.into_values());
-        for call in unsent.filter(|it| !it.may_have_run).map(|it| it.call).chain(new) {
-            drop(call.caller.send(Err(Failure::NotExecuted(NotExecuted::Stopped))));
+        let unsent = waiting.chain(ended.paused.into_values()).filter(|it| !it.may_have_run);
+        for caller in unsent.map(|it| it.caller).chain(new.into_iter().map(|it| it.caller)) {
+            drop(caller.send(Err(Failure::NotExecuted(NotExecuted::Stopped))));
         }
     }
 }

@@ -85,7 +85,8 @@ impl AppNode {
     /// If the node has too many pending calls, the call waits for its turn. The default timeout does
     /// not pass while the calls before it succeed. One from [`Call::with_timeout`] does.
     ///
-    /// If the future is dropped, the call may still take effect, but never more than once.
+    /// Calls take effect in the [order](hamok::manual::guarantees#order-of-calls) in which their futures are
+    /// first polled. If the future is dropped, the call may still take effect, but never more than once.
     ///
     /// # Errors
     /// See [`Failure`]. [`Failure::NotExecuted`] means that the call has not run and never will.
@@ -100,12 +101,12 @@ impl AppNode {
     /// There is no limit of time; use [`timeout`](AppNode::timeout) to set one. If the future is dropped,
     /// the call may still take effect, but never more than once.
     ///
-    /// The attempts belong to a [session](hamok::open_session) of this node. Only events that are
-    /// published with an [`Emitter`] are not part of it, and may be delivered more than once.
+    /// The call keeps its place in the [order](hamok::manual::guarantees#order-of-calls) of this node's calls.
+    /// An event that is published with an [`Emitter`] may be delivered more than once.
     ///
     /// # Errors
-    /// See [`Failure`]. [`Failure::Unknown`] is only returned if the node stops, or if the group no
-    /// longer has the result or the session.
+    /// See [`Failure`]. [`Failure::Unknown`] is only returned if the node stops, halts or is removed, or if
+    /// the group no longer has the result or the session.
     pub async fn retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
         self.measured(call, Persistence::Retry).await
     }

@@ -6,7 +6,7 @@ use super::call::Call;
 use super::results::{flag, index, nothing, session};
 use crate::commands::{Operation, ProcessCommand, Query};
 use crate::interface::{AdminRequest, NodeRequest, Request, RequestKind};
-use crate::types::{Index, MemberChange, NodeId, SessionId};
+use crate::types::{Index, MemberChange, NodeId, RequestId, SessionId};
 
 /// Changes the members of the group. Completes once the change is committed.
 ///
@@ -149,4 +149,12 @@ fn on_process(command: ProcessCommand) -> Request {
 /// requests again.
 pub fn stop() -> Call<()> {
     Call::new(Request::new(RequestKind::NodeRequest(NodeRequest::Stop)), nothing)
+}
+
+/// Ends a pending request of the node that executes this call, and does nothing if there is none.
+///
+/// That request gets the reply [`NotExecuted::Cancelled`](crate::NotExecuted), or
+/// [`Unknown::Cancelled`](crate::Unknown) if it may have taken effect or still may.
+pub fn cancel(id: RequestId) -> Call<()> {
+    Call::new(Request::new(RequestKind::NodeRequest(NodeRequest::Cancel(id))), nothing)
 }

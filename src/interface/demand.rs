@@ -1,6 +1,6 @@
 //! What a request needs of a node, for adapters that queue and repeat requests.
 
-use super::request::{Request, RequestKind};
+use super::request::{Patience, Request, RequestKind};
 use crate::commands::{CollectionCommand, JobsCommand, LockCommand, Operation};
 use crate::types::Ticks;
 
@@ -18,6 +18,8 @@ pub struct Demand {
     pub is_command: bool,
     /// Whether it requests a lock or claims jobs.
     pub acquires: bool,
+    /// Whether the node accepts it above the limits, since it [waits for room](Request::while_busy).
+    pub waits_while_busy: bool,
 }
 
 /// What a request waits for.
@@ -51,8 +53,8 @@ impl Request {
             ),
             RequestKind::NodeRequest(_) => (None, 0),
         };
-        let is_command =
-            matches!(*self.kind, RequestKind::Command { .. } | RequestKind::Subscription { .. });
+        let (is_command, timeout) = (self.is_command(), self.timeout());
+        let waits_while_busy = is_command && self.patience >= Patience::WhileBusy;
         let acquires = matches!(
             &*self.kind,
             RequestKind::Command { operation: Operation::Collection { command, .. }, .. } if matches!(
@@ -61,6 +63,6 @@ impl Request {
                     | CollectionCommand::Jobs(JobsCommand::Claim { .. })
             )
         );
-        Demand { waits_for, bytes, timeout: self.timeout, is_command, acquires }
+        Demand { waits_for, bytes, timeout, is_command, acquires, waits_while_busy }
     }
 }

@@ -14,8 +14,8 @@ mod status;
 
 pub(crate) use self::io::move_outputs;
 pub(crate) use self::request::{
-    CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Publish, RemoteRead,
-    RequestKind, UsedTypes,
+    CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Patience, Publish,
+    RemoteRead, RequestKind, UsedTypes,
 };
 
 pub use self::demand::{Demand, WaitsFor};

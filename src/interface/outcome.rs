@@ -84,7 +84,8 @@ pub enum NotExecuted {
     /// This node was [stopped](crate::stop).
     Stopped,
     /// The call has more keys or values than one command may have. It cannot be split, because it
-    /// has a single sequence number in a [session](crate::Request::in_session).
+    /// has a single sequence number in a [session](crate::Request::in_session), or because it waits
+    /// [until its outcome is known](crate::Request::until_known).
     TooManyItems {
         /// The number of keys or values.
         count: u64,
@@ -122,6 +123,8 @@ pub enum NotExecuted {
     /// A codec panicked while the node compared types or values. See
     /// [`Node::guard_codecs`](crate::Node::guard_codecs).
     CodecPanicked,
+    /// The request was [cancelled](crate::cancel).
+    Cancelled,
 }
 
 /// Why the result of a command is unknown.
@@ -145,6 +148,8 @@ pub enum Unknown {
     Closed,
     /// This node was stopped after the request was sent.
     Stopped,
+    /// The request was [cancelled](crate::cancel) after it was sent.
+    Cancelled,
 }
 
 impl Reply {
@@ -198,6 +203,7 @@ impl fmt::Display for NotExecuted {
             Self::Declined(reason) => write!(f, "declined: {reason}"),
             Self::Closed => f.write_str("the collection is closed on this node"),
             Self::Stopped => f.write_str("this node was stopped"),
+            Self::Cancelled => f.write_str("cancelled"),
             Self::TooManyItems { count, limit } => {
                 write!(f, "{count} items exceed the limit of {limit} per command")
             }
@@ -217,6 +223,7 @@ impl fmt::Display for Unknown {
             Self::ResultUnavailable => "result not available",
             Self::Closed => "the collection was closed after it was sent",
             Self::Stopped => "this node was stopped after it was sent",
+            Self::Cancelled => "cancelled after it was sent",
         })
     }
 }

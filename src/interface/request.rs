@@ -6,7 +6,7 @@ use core::fmt;
 
 use crate::commands::{Operation, Query, RemoteQuery, SubscriptionChange};
 use crate::types::{
-    Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, Sequence, SessionId, Ticks,
+    Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, RequestId, Sequence, SessionId, Ticks,
 };
 
 /// A request to a node. Created from a [`Call`](crate::Call).
@@ -16,6 +16,17 @@ pub struct Request {
     pub(crate) kind: Box<RequestKind>,
     pub(crate) timeout: Option<Ticks>,
     pub(crate) types: ExpectedTypes,
+    pub(crate) patience: Patience,
+}
+
+/// What a command waits for, instead of failing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Patience {
+    None,
+    /// See [`Request::while_busy`].
+    WhileBusy,
+    /// See [`Request::until_known`].
+    UntilKnown,
 }
 
 /// The types that the used collections must contain.
@@ -103,6 +114,7 @@ pub(crate) struct Publish {
 pub(crate) enum NodeRequest {
     Close(Name),
     Reopen(Name),
+    Cancel(RequestId),
     Stop,
 }
 
@@ -134,7 +146,8 @@ pub(crate) struct CommandId {
 impl Request {
     #[inline]
     pub(crate) fn new(kind: RequestKind) -> Self {
-        Self { kind: Box::new(kind), timeout: None, types: ExpectedTypes::OfHandle(None) }
+        let (types, patience) = (ExpectedTypes::OfHandle(None), Patience::None);
+        Self { kind: Box::new(kind), timeout: None, types, patience }
     }
 
     pub(crate) fn command(operation: Operation) -> Self {
@@ -154,6 +167,56 @@ impl Request {
     #[must_use]
     pub fn administration(&self) -> Option<&AdminRequest> {
         if let RequestKind::AdminRequest(request) = &*self.kind { Some(request) } else { None }
+    }
+
+    /// Returns the request that this one [cancels](crate::cancel), if it does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cancelled(&self) -> Option<RequestId> {
+        if let RequestKind::NodeRequest(NodeRequest::Cancel(id)) = *self.kind {
+            Some(id)
+        } else {
+            None
+        }
+    }
+
+    /// Lets a command wait while a queue is full, until its timeout. Other requests ignore this method.
+    ///
+    /// The command keeps its place in the [order of the calls](crate::manual::guarantees#order-of-calls).
+    /// One that fails with [`Busy`](crate::NotExecuted::Busy) and is made again does not.
+    ///
+    /// The node accepts the command even above [`Config::max_pending_requests`](crate::Config) and
+    /// `max_pending_bytes`. So limit the number and the [size](Request::demand) of such commands yourself.
+    #[must_use]
+    pub fn while_busy(mut self) -> Self {
+        self.patience = self.patience.max(Patience::WhileBusy);
+        self
+    }
+
+    /// Lets a command wait until its outcome is known. Other requests ignore this method.
+    ///
+    /// The command has no timeout. It waits [while a queue is full](Request::while_busy), and while the
+    /// disk of the node is stalled. It is never split, and fails with
+    /// [`TooManyItems`](crate::NotExecuted::TooManyItems) instead.
+    ///
+    /// [Cancel](crate::cancel) the command when you no longer need it, or when the node was removed or has
+    /// halted.
+    #[must_use]
+    pub fn until_known(mut self) -> Self {
+        self.patience = Patience::UntilKnown;
+        self
+    }
+
+    #[inline]
+    pub(crate) fn is_command(&self) -> bool {
+        matches!(*self.kind, RequestKind::Command { .. } | RequestKind::Subscription { .. })
+    }
+
+    /// Returns the timeout, unless it is the default.
+    #[inline]
+    pub(crate) fn timeout(&self) -> Option<Ticks> {
+        let has_none = self.patience == Patience::UntilKnown && self.is_command();
+        if has_none { Some(Ticks::FOREVER) } else { self.timeout }
     }
 
     /// Sets the timeout. The default is

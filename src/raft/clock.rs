@@ -13,8 +13,23 @@
 //! have passed since, of which the first may have been in progress. This holds because the leader
 //! appends the time before each command that depends on it. Losing an entry only loses time.
 //!
-//! **An outage adds little time.** Without a majority the time stands still. An entry contains at
-//! most four election timeouts, and a leader appends the next one only after it has applied the last.
+//! **No tick is carried past a command.** The entry before a command covers all ticks that have passed,
+//! processed or not. The count then restarts, also if the entry has left out some of them. So a command
+//! after a long quiet time gets its deadline after that time was added, and never expires early.
+//!
+//! **An outage adds little time.** Without a majority the time stands still. From format version 4 on, an
+//! entry contains all ticks *in contact*: those between two signs of a leader or a majority that are at
+//! most an election timeout apart. The signs are a heartbeat, a won election, and a passed check of the
+//! quorum. An entry contains at most four election timeouts of other ticks, and before version 4 at most
+//! that many in all. A leader appends the next entry only after it has applied the last. Ticks in contact
+//! are among the counted ones, so the proof above still holds.
+//!
+//! **A stable leader loses no time.** It checks its quorum once per election timeout. So at most one
+//! election timeout of its ticks is not in contact yet, which fits into the entry.
+//!
+//! **A change of the leader loses at most an election and one interval.** The count of the next leader
+//! restarts with the last entry that it has received, or with its life. The lost ticks are those of one
+//! entry that was not committed or not appended yet, and those without a leader.
 
 use super::roles::Leader;
 use super::state::{Core, Raft, Role};
@@ -52,8 +67,7 @@ impl Leader {
         {
             return u64::MAX;
         }
-        let patience = core.config.election_timeout.get();
-        core.clock.counted_from.saturating_add(remaining.min(patience))
+        core.clock.counted_from.saturating_add(remaining.min(core.time_interval(remaining)))
     }
 
     /// Returns whether a command that depends on the time needs an entry with time before it. Commands
@@ -67,21 +81,52 @@ impl Leader {
 
     /// Appends the ticks that have passed until then.
     pub(super) fn append_time(&mut self, core: &mut Core, until: u64) {
-        let limit = LONGEST_ENTRY.saturating_mul(core.config.election_timeout.get());
+        let mut limit = WITHOUT_CONTACT.saturating_mul(core.config.election_timeout.get());
+        if core.version() >= LONG_ENTRIES_FROM_VERSION {
+            limit = limit.saturating_add(core.clock.in_contact);
+        }
         let passed = until.saturating_sub(core.clock.counted_from).min(limit);
-        core.clock.counted_from = core.clock.counted_from.max(until);
+        (core.clock.counted_from, core.clock.in_contact) = (core.clock.counted_from.max(until), 0);
         let id = self.append_entry(core, Payload::Time(passed));
         self.last_time_entry = id.index;
-        self.has_appended_time = true;
+        self.has_appended_time = until >= core.clock.elapsed;
     }
 }
 
 impl Core {
     /// Starts to count with the next tick: the log or a snapshot contains the time up to now.
     pub(super) fn restart_clock(&mut self) {
-        self.clock.counted_from = self.clock.elapsed.saturating_add(1);
+        (self.clock.counted_from, self.clock.in_contact) =
+            (self.clock.elapsed.saturating_add(1), 0);
+    }
+
+    /// Records a sign of a leader or a majority.
+    pub(super) fn count_contact(&mut self) {
+        let clock = &mut self.clock;
+        let previous = core::mem::replace(&mut clock.last_contact, clock.now);
+        if clock.now - previous <= self.config.election_timeout.get() {
+            clock.in_contact += clock.now.saturating_sub(previous.max(clock.counted_from));
+        }
+    }
+
+    /// Returns the time between two entries, if the next deadline is `remaining` ticks away.
+    ///
+    /// A restart loses the ticks since the last entry. If processes lived shorter than one interval, a
+    /// distant deadline would never come. So a long interval is at most the age of the process at its start.
+    fn time_interval(&self, remaining: u64) -> u64 {
+        let timeout = self.config.election_timeout.get();
+        if self.version() < LONG_ENTRIES_FROM_VERSION {
+            return timeout;
+        }
+        let longest = self.clock.counted_from.max(FIRST_INTERVAL.saturating_mul(timeout));
+        (remaining / INTERVALS_TO_DEADLINE).clamp(timeout, longest)
     }
 }
 
-/// The longest time in one entry, in election timeouts.
-const LONGEST_ENTRY: u64 = 4;
+/// The first format version in which an entry contains all ticks in contact.
+const LONG_ENTRIES_FROM_VERSION: u8 = 4;
+/// The most other ticks in one entry, in election timeouts.
+const WITHOUT_CONTACT: u64 = 4;
+const INTERVALS_TO_DEADLINE: u64 = 60;
+/// The longest interval of a new process, in election timeouts. It is a minute by default.
+const FIRST_INTERVAL: u64 = 120;

@@ -163,6 +163,7 @@ impl Raft {
 
     fn become_leader(&mut self) {
         self.core.counters.elections_won += 1;
+        self.core.count_contact();
         self.core.snapshots.incoming = None;
         self.change_role(Role::Leader(Box::new(Leader::new(&self.core))));
         if let Role::Leader(leader) = &mut self.role {

@@ -125,6 +125,7 @@ impl Leader {
         if !has_quorum {
             return false;
         }
+        core.count_contact();
         let silent: Vec<Peer> = self
             .progress
             .iter_mut()
@@ -155,6 +156,7 @@ impl Core {
         if self.config.verbose {
             self.emit(Event::Heartbeat { leader: from });
         }
+        self.count_contact();
         self.on_leader_commit(commit);
         self.on_confirmed(round, confirmed, commit);
         let (term, matched) = (self.hard.term, self.matched);

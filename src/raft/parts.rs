@@ -37,6 +37,10 @@ pub(super) struct Clock {
     pub(super) elapsed: u64,
     /// No entry of the log contains the ticks after this time.
     pub(super) counted_from: u64,
+    /// How many of those ticks passed while this node was in contact with a leader or a majority.
+    pub(super) in_contact: u64,
+    /// The time of the last such contact.
+    pub(super) last_contact: u64,
 }
 
 /// What consensus passes to the rest of the node, in order.

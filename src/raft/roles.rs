@@ -61,7 +61,7 @@ pub(super) struct Leader {
     pub(super) first_index: Index,
     /// The last entry with time, or the first entry of this term.
     pub(super) last_time_entry: Index,
-    /// Whether this step has appended an entry with time.
+    /// Whether this step has appended an entry with all time that has passed.
     pub(super) has_appended_time: bool,
     pub(super) uncommitted_bytes: u64,
     /// The latest admin request of each incarnation of a node, as its life and number.

@@ -117,7 +117,7 @@ impl Raft {
             muted_until_write: 1,
             catch_up_index: None,
             rng,
-            clock: Clock { now: 0, elapsed: 0, counted_from: 1 },
+            clock: Clock { now: 0, elapsed: 0, counted_from: 1, in_contact: 0, last_contact: 0 },
             confirmation: Confirmation::default(),
             outgoing: Outgoing::default(),
             counters: Counters::default(),

@@ -101,7 +101,8 @@ impl ReplicatedState {
 impl Executor<'_> {
     /// Executes a session command, unless it was executed before.
     fn execute_once(&mut self, id: CommandId, operation: &Operation) {
-        self.applied.effect = Some(match self.state.sessions.begin_command(self.index, id) {
+        let check = self.state.sessions.begin_command(self.index, id, &self.state.members);
+        self.applied.effect = Some(match check {
             CommandCheck::Execute => return self.execute(id, operation),
             CommandCheck::Reply { outcome, duplicate } => {
                 Effect::Executed { command: id, outcome, duplicate }
@@ -109,6 +110,7 @@ impl Executor<'_> {
             CommandCheck::Queued(operation) => {
                 Effect::Queued { command: id, operation, duplicate: true }
             }
+            CommandCheck::Skip => Effect::Skipped { command: id },
         });
     }
 

@@ -2,13 +2,20 @@
 //!
 //! A client that gets no reply sends its command again, with the same session and sequence number.
 //! If the number was executed, the session still has the reply.
+//!
+//! From format version 4 on, the session of a node is *ordered*: a number runs only if each lower one has
+//! run or is below `answered_below`. Those below never run. So the commands that run do so in the order of
+//! their numbers, whatever the network and the leaders do.
 
 use super::session::Session;
 use super::session::{Executed, StoredReply, StoredResult};
 use super::sessions::Sessions;
 use crate::commands::Refusal;
 use crate::interface::{CommandId, Outcome, Unknown};
-use crate::types::{Index, Sequence};
+use crate::types::{Configuration, Index, Sequence};
+
+/// The first format version in which the calls of a node keep their order.
+pub(crate) const ORDERED_FROM_VERSION: u8 = 4;
 
 /// Whether to execute a command.
 #[derive(Debug, PartialEq)]
@@ -19,6 +26,8 @@ pub(super) enum CommandCheck {
     Reply { outcome: Outcome, duplicate: bool },
     /// Do not execute it; it is queued for an external store as this operation.
     Queued(Index),
+    /// Do not execute it, and store nothing: a lower number may still run.
+    Skip,
 }
 
 impl Sessions {
@@ -27,7 +36,12 @@ impl Sessions {
     /// The window is checked by the numbers in the command alone, so that all copies of a command
     /// are refused alike, whatever the state of the session.
     #[inline(always)]
-    pub(super) fn begin_command(&mut self, index: Index, command: CommandId) -> CommandCheck {
+    pub(super) fn begin_command(
+        &mut self,
+        index: Index,
+        command: CommandId,
+        members: &Configuration,
+    ) -> CommandCheck {
         let CommandId { session, sequence, answered_below } = command;
         let window = self.limits.window;
         if sequence < answered_below || sequence.get() - answered_below.get() >= window {
@@ -42,8 +56,12 @@ impl Sessions {
         };
         session.last_used = used;
         session.drop_below(answered_below);
-        if sequence >= session.end() {
+        if sequence == session.end() {
             return CommandCheck::Execute;
+        }
+        if sequence > session.end() {
+            let is_ordered = session.owner.is_some() && members.version() >= ORDERED_FROM_VERSION;
+            return if is_ordered { CommandCheck::Skip } else { CommandCheck::Execute };
         }
         match session.queued_operation(sequence) {
             Some(operation) => CommandCheck::Queued(operation),

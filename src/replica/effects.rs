@@ -38,6 +38,8 @@ pub(crate) enum Effect {
     /// A session command is queued for an external store, as this operation. `duplicate` if it was
     /// queued before.
     Queued { command: CommandId, operation: Index, duplicate: bool },
+    /// A command in the session of a node has no effect, because a lower number may still run.
+    Skipped { command: CommandId },
     /// A queued operation has completed.
     Completed { operation: Index, outcome: Outcome },
     /// The operation had completed before, is not the first of its queue, or cannot have this
@@ -66,7 +68,10 @@ impl Effect {
         match self {
             Self::Executed { duplicate, .. } | Self::Queued { duplicate, .. } => *duplicate,
             Self::CompletionIgnored { .. } => true,
-            Self::Opened { .. } | Self::Superseded { .. } | Self::Completed { .. } => false,
+            Self::Opened { .. }
+            | Self::Superseded { .. }
+            | Self::Skipped { .. }
+            | Self::Completed { .. } => false,
         }
     }
 
@@ -82,6 +87,7 @@ impl Effect {
                 digest_of_outcome(digest.number(6).number(operation.get()), outcome)
             }
             Self::CompletionIgnored { operation } => digest.number(7).number(operation.get()),
+            Self::Skipped { .. } => digest.number(8),
         }
         .get()
     }

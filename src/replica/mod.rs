@@ -23,6 +23,7 @@ mod transactions;
 
 pub(crate) use self::backup::SavedState;
 pub(crate) use self::difference::Difference;
+pub(crate) use self::duplicates::ORDERED_FROM_VERSION;
 pub(crate) use self::effects::{Applied, Effect};
 pub(crate) use self::state::ReplicatedState;
 pub(crate) use self::state_machine::{SnapshotError, StateMachine};

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::pending::{PendingCommand, PendingKind, RequestKey};
 use super::table::{OwnSession, Requests};
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
-use crate::replica::{Effect, ReplicatedState};
+use crate::replica::{Effect, ORDERED_FROM_VERSION, ReplicatedState};
 use crate::types::{EntryId, Index, SessionId, SortedSet};
 
 impl Requests {
@@ -25,6 +25,9 @@ impl Requests {
             }
             Effect::Executed { command, outcome, .. } => return self.on_executed(command, outcome),
             Effect::Queued { command, operation, .. } => self.on_queued(command, operation),
+            Effect::Skipped { command } => {
+                self.on_skipped(self.own_key_of(command)?, command.sequence, entry);
+            }
             Effect::Completed { operation, outcome } => {
                 self.on_remote_operation_completed(operation, &outcome);
             }
@@ -45,30 +48,46 @@ impl Requests {
         })
     }
 
-    /// Answers the reads that waited for an index up to `applied`.
+    /// Answers the reads that waited for an index up to `applied`, and for earlier commands.
     #[inline]
     pub(crate) fn serve_reads(&mut self, applied: Index, state: &ReplicatedState) {
-        if !self.reads.is_empty() {
+        if !self.reads.is_empty() || !self.order.reads.is_empty() {
             self.serve_due_reads(applied, state);
         }
     }
 
     fn serve_due_reads(&mut self, applied: Index, state: &ReplicatedState) {
-        while let Some((index, key)) = self.reads.pop_first_if(|(index, _)| *index <= applied) {
-            match self.pending.get(&key).map(|pending| &pending.kind) {
-                Some(PendingKind::Read(read)) => {
-                    let outcome = match self.guarded(|| state.query_types(&read.query, read.types))
-                    {
-                        Some(Ok(answer)) => Outcome::Done { index: applied, answer },
-                        Some(Err(reason)) => Outcome::Refused { index: applied, reason },
-                        None => Outcome::NotExecuted(NotExecuted::CodecPanicked),
-                    };
-                    self.finish(key, outcome);
-                }
-                Some(PendingKind::RemoteRead(_)) => self.wait_for_operations(key, index),
-                Some(PendingKind::Command(_) | PendingKind::Admin(_) | PendingKind::Publish(_))
-                | None => {}
+        while let Some(&key) = self.order.reads.first().filter(|it| !self.follows_command(**it)) {
+            self.order.reads.pop_first();
+            self.serve_read(key, applied, state);
+        }
+        let is_ordered = state.members().version() >= ORDERED_FROM_VERSION;
+        while let Some((_, key)) = self.reads.pop_first_if(|(index, _)| *index <= applied) {
+            let is_renewal = || {
+                let kind = self.pending.get(&key).map(|pending| &pending.kind);
+                matches!(kind, Some(PendingKind::Read(read)) if read.query.renews().is_some())
+            };
+            if is_ordered && self.follows_command(key) && !is_renewal() {
+                self.order.reads.insert(key);
+            } else {
+                self.serve_read(key, applied, state);
             }
+        }
+    }
+
+    fn serve_read(&mut self, key: RequestKey, applied: Index, state: &ReplicatedState) {
+        match self.pending.get(&key).map(|pending| &pending.kind) {
+            Some(PendingKind::Read(read)) => {
+                let outcome = match self.guarded(|| state.query_types(&read.query, read.types)) {
+                    Some(Ok(answer)) => Outcome::Done { index: applied, answer },
+                    Some(Err(reason)) => Outcome::Refused { index: applied, reason },
+                    None => Outcome::NotExecuted(NotExecuted::CodecPanicked),
+                };
+                self.finish(key, outcome);
+            }
+            Some(PendingKind::RemoteRead(_)) => self.wait_for_operations(key, applied),
+            Some(PendingKind::Command(_) | PendingKind::Admin(_) | PendingKind::Publish(_))
+            | None => {}
         }
     }
 

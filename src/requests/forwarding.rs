@@ -7,7 +7,7 @@ use super::pending::{
 };
 use super::table::{OwnSession, Requests};
 use crate::commands::Command;
-use crate::interface::{CommandId, NotExecuted, Outcome};
+use crate::interface::{CommandId, NotExecuted, Outcome, Patience};
 use crate::raft::{Forwarding, Raft};
 use crate::replica::ReplicatedState;
 use crate::wire::Proposal;
@@ -17,6 +17,7 @@ impl Requests {
     #[inline]
     pub(crate) fn forward(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
         if !self.due.is_empty()
+            || self.order.holds_commands()
             || !self.deferred_publishes.is_empty()
             || self.send_windows.has_due()
         {
@@ -29,11 +30,14 @@ impl Requests {
             self.due.extend(core::mem::take(&mut self.deferred_publishes).into_keys());
         }
         // Forwarding one request may make others due.
-        while !self.due.is_empty() {
+        loop {
             let mut due = core::mem::take(&mut self.due);
             due.sort_unstable();
             due.dedup();
             due.iter().for_each(|key| self.forward_request(*key, raft, state, now));
+            if self.order.holds_commands() {
+                self.forward_held(raft, state, now);
+            }
             due.clear();
             if self.due.is_empty() {
                 self.due = due;
@@ -44,7 +48,7 @@ impl Requests {
     }
 
     /// Forwards a request, unless it has ended or needs no reply of the leader now.
-    fn forward_request(
+    pub(super) fn forward_request(
         &mut self,
         key: RequestKey,
         raft: &mut Raft,
@@ -53,10 +57,17 @@ impl Requests {
     ) {
         match self.pending.get(&key).map(|pending| &pending.kind) {
             Some(kind) if raft.is_stalled_by_disk() && kind.fails_on_stalled_disk() => {
+                if matches!(kind, PendingKind::Command(it) if it.patience == Patience::UntilKnown) {
+                    return self.postpone(key, now);
+                }
                 self.finish(key, Outcome::NotExecuted(NotExecuted::DiskStalled));
             }
             // It was applied, and waits for an external store.
             Some(PendingKind::Command(command)) if command.remote_operation.is_some() => {}
+            Some(PendingKind::Command(command))
+                if !self.order.unnumbered.is_empty()
+                    && command.command_id.is_none()
+                    && !self.order.take_turn(key) => {}
             Some(PendingKind::Command(command))
                 if command.operation.first_version() > raft.version() =>
             {
@@ -101,12 +112,15 @@ impl Requests {
         state: &ReplicatedState,
         now: u64,
     ) {
-        let Some(command_id) = self.assign_command_id(key, state) else { return };
+        let Some(command_id) = self.assign_command_id(key, state, now) else { return };
         let Some(command) = self.pending.get_mut(&key).and_then(|pending| pending.command_mut())
         else {
             return;
         };
         if command.in_own_session {
+            if self.order.held_from.is_some_and(|from| command_id.sequence >= from) {
+                return;
+            }
             command.proposed_at.get_or_insert(now);
         }
         let CommandId { session, sequence, answered_below } = command_id;
@@ -119,8 +133,7 @@ impl Requests {
         // The encoded length grows with `answered_below`, so an earlier proposal may have been
         // short enough.
         if bytes > limit && proposals.is_empty() {
-            let reason = NotExecuted::TooLarge { bytes, limit };
-            return self.finish(key, Outcome::NotExecuted(reason));
+            return self.finish_refused(key, NotExecuted::TooLarge { bytes, limit });
         }
         self.propose(key, Proposal { needs_time, command }, raft, now);
     }
@@ -178,7 +191,7 @@ impl Requests {
                 self.retry_later(key, now);
             }
             Forwarding::NoLeader => {}
-            Forwarding::Refused(_) => self.finish_busy(key),
+            Forwarding::Refused(_) => self.on_busy(key, now),
         }
     }
 

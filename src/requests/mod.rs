@@ -12,14 +12,15 @@
 //!
 //! Several proposals of one command may be committed. Each contains the same session and sequence
 //! number, so the command takes effect at most once. Commands of the application that have no
-//! session run in the session of this node (`session.rs`).
+//! session run in the session of this node (`session.rs`), in the order of the calls (`order.rs`).
 //!
 //! # When the result is not known
 //!
 //! A command that reaches its deadline has one of these outcomes:
 //!
 //! - **Not executed:** No proposal can be committed. Either none was sent, or the leader has
-//!   refused it, or another entry was committed at its index. A truncated log is no proof, as
+//!   refused it, or the group has skipped it, or another entry was committed at its index.
+//!   A truncated log is no proof, as
 //!   another node may still hold the entry and commit it.
 //! - **Unknown:** A proposal may have been committed, or may still be.
 //! - **Partial:** The call was split into several commands, of which only the first ones are known
@@ -32,7 +33,8 @@
 //! - Changes of the members or the leader are executed by the leader (`admin_requests.rs`).
 //! - Events are sent directly to their subscribers (`publishing.rs`).
 //! - Bulk calls without items are answered immediately (`empty_calls.rs`).
-//! - Closing a collection and stopping the node concern only this node (`node_requests.rs`).
+//! - Closing a collection, cancelling a request and stopping the node concern only this node
+//!   (`node_requests.rs`).
 //!
 //! The number and the size of the pending requests are limited (`usage.rs`).
 //! A command is only proposed if the group has its format version (`versions.rs`).
@@ -43,6 +45,7 @@ mod bulk;
 mod empty_calls;
 mod forwarding;
 mod node_requests;
+mod order;
 mod pending;
 mod proposals;
 mod publishing;

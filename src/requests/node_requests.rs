@@ -1,4 +1,5 @@
-//! Requests that concern only this node: closing and reopening a collection, and stopping the node.
+//! Requests that concern only this node: closing and reopening a collection, cancelling a request, and
+//! stopping the node.
 
 use alloc::borrow::ToOwned;
 use alloc::sync::Arc;
@@ -42,6 +43,11 @@ impl Requests {
         match request {
             NodeRequest::Close(name) => self.close(name),
             NodeRequest::Reopen(name) => drop(Arc::make_mut(&mut self.closed).remove(&name)),
+            NodeRequest::Cancel(request) => {
+                if let Some(&key) = self.keys.get(&request) {
+                    self.cancel_request(key, CancelReason::Cancelled);
+                }
+            }
             NodeRequest::Stop => self.stop(state),
         }
         let answer = Answer(AnswerData::Nothing);
@@ -73,14 +79,14 @@ impl Requests {
 
     /// Ends the pending requests that match.
     fn cancel(&mut self, matches: impl Fn(&Pending) -> bool, reason: CancelReason) {
-        let cancelled: Vec<(RequestKey, Outcome)> = self
-            .pending
-            .iter()
-            .filter(|(_, pending)| matches(pending))
-            .map(|(key, pending)| (*key, pending.cancelled(reason, self.applied)))
-            .collect();
-        for (key, outcome) in cancelled {
-            self.finish(key, outcome);
+        let matching = self.pending.iter().filter(|(_, pending)| matches(pending));
+        let keys: Vec<RequestKey> = matching.map(|(key, _)| *key).collect();
+        keys.into_iter().for_each(|key| self.cancel_request(key, reason));
+    }
+
+    fn cancel_request(&mut self, key: RequestKey, reason: CancelReason) {
+        if let Some(pending) = self.pending.get(&key) {
+            self.finish(key, pending.cancelled(reason, self.applied));
         }
     }
 

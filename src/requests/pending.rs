@@ -7,7 +7,7 @@ use super::bulk::BulkCall;
 use crate::commands::{Answer, AnswerData, Operation, Query};
 use crate::delivery::SendWindows;
 use crate::interface::{
-    AdminRequest, CommandId, NotExecuted, Outcome, Publish, RemoteRead, Unknown, WaitsFor,
+    AdminRequest, CommandId, NotExecuted, Outcome, Patience, Publish, RemoteRead, Unknown, WaitsFor,
 };
 use crate::types::{
     EntryId, HandleTypes, Index, Name, NodeId, Peer, RemoteCallId, RequestId, Sequence, Sequential,
@@ -48,6 +48,9 @@ pub(super) struct PendingCommand {
     pub(super) command_id: Option<CommandId>,
     /// Whether it runs in the session of this node, not in one of the application.
     pub(super) in_own_session: bool,
+    pub(super) patience: Patience,
+    /// Whether it has waited because a queue was full.
+    pub(super) was_busy: bool,
     pub(super) bytes: u64,
     pub(super) proposals: Proposals,
     /// When it was first proposed, if it runs in the session of this node.
@@ -145,6 +148,7 @@ pub(super) struct PendingPublish {
 pub(super) enum CancelReason {
     Closed,
     Stopped,
+    Cancelled,
 }
 
 impl Sequential for RequestKey {
@@ -212,6 +216,8 @@ impl Pending {
         match (self.kind.may_take_effect(), reason) {
             (false, CancelReason::Closed) => Outcome::NotExecuted(NotExecuted::Closed),
             (false, CancelReason::Stopped) => Outcome::NotExecuted(NotExecuted::Stopped),
+            (false, CancelReason::Cancelled) => Outcome::NotExecuted(NotExecuted::Cancelled),
+            (true, CancelReason::Cancelled) => Outcome::Unknown(Unknown::Cancelled),
             (true, CancelReason::Closed) => Outcome::Unknown(Unknown::Closed),
             (true, CancelReason::Stopped) => Outcome::Unknown(Unknown::Stopped),
         }

@@ -2,7 +2,7 @@
 
 use super::pending::{Proposals, Proposed, RequestKey};
 use super::table::{OwnSession, Requests};
-use crate::interface::{NotExecuted, Outcome};
+use crate::interface::NotExecuted;
 use crate::raft::Raft;
 use crate::types::{EntryId, Index};
 use crate::wire::{ProposeOutcome, ProposeRefusal};
@@ -48,12 +48,12 @@ impl Requests {
             ProposeRefusal::Transferring => return self.retry_later(key, now),
         };
         if has_other || key == RequestKey::SESSION {
-            return self.retry_later(key, now);
+            self.retry_later(key, now);
+        } else if reason == NotExecuted::Busy {
+            self.on_busy(key, now);
+        } else {
+            self.finish_refused(key, reason);
         }
-        if reason == NotExecuted::Busy {
-            return self.finish_busy(key);
-        }
-        self.finish(key, Outcome::NotExecuted(reason));
     }
 
     /// Removes the proposals that another entry has replaced, now that `entry` is committed and

@@ -11,7 +11,7 @@ use super::pending::{
 use super::table::Requests;
 use crate::commands::{CollectionCommand, Operation};
 use crate::interface::{
-    CommandId, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField, Request,
+    CommandId, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField, Patience, Request,
     RequestKind, WaitsFor,
 };
 use crate::replica::ReplicatedState;
@@ -31,7 +31,8 @@ impl Requests {
         if self.keys.get(&id).is_some() {
             return self.outputs.push(Output::Event(Event::RequestIdInUse { id }));
         }
-        let Request { kind: mut requested, timeout, types } = request;
+        let timeout = request.timeout();
+        let Request { kind: mut requested, types, patience, .. } = request;
         let deadline = now.saturating_add(timeout.map_or(self.limits.timeout, |it| it.get()));
         if let Some(reason) = self.refusal(&requested, is_halted) {
             return self.reply(id, Outcome::NotExecuted(reason));
@@ -49,13 +50,19 @@ impl Requests {
                 let Some(shapes) = self.guarded(|| state.compare_types(operation, types)) else {
                     return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
                 };
-                return self.add_command(id, operation, command_id, shapes, deadline);
+                return self.add_command(id, operation, command_id, shapes, (deadline, patience));
             }
             RequestKind::Subscription { emitter, change, id: command_id } => {
                 let subscriber = self.me.peer;
                 let command = CollectionCommand::Emitter { subscriber, change };
                 let operation = &mut Operation::Collection { name: emitter, command };
-                return self.add_command(id, operation, command_id, Vec::new(), deadline);
+                return self.add_command(
+                    id,
+                    operation,
+                    command_id,
+                    Vec::new(),
+                    (deadline, patience),
+                );
             }
             RequestKind::Read(query) => {
                 let types = if let ExpectedTypes::OfHandle(types) = types { types } else { None };
@@ -99,12 +106,12 @@ impl Requests {
         operation: &mut Operation,
         command_id: Option<CommandId>,
         shapes: Vec<(Name, Shape)>,
-        deadline: u64,
+        (deadline, patience): (u64, Patience),
     ) {
         let bytes = operation.size();
         let bulk = match self.limits.bulk.exceeded_by(operation) {
             None => None,
-            Some((_, limit)) if command_id.is_none() => {
+            Some((_, limit)) if command_id.is_none() && patience != Patience::UntilKnown => {
                 let bulk;
                 (*operation, bulk) = BulkCall::new(operation.take(), limit);
                 Some(bulk)
@@ -116,7 +123,8 @@ impl Requests {
         };
         let waits_for =
             if operation.is_remote() { WaitsFor::ExternalStore } else { WaitsFor::Group };
-        let Some(key) = self.admit(id, waits_for, bytes, false) else { return };
+        let has_room = patience >= Patience::WhileBusy || self.usages.of(waits_for).has_room(bytes);
+        let Some(key) = self.admit(id, waits_for, bytes, has_room) else { return };
         if let Some(command) = command_id {
             self.wait_for_command(key, command);
         }
@@ -125,6 +133,8 @@ impl Requests {
             shapes,
             command_id,
             in_own_session: command_id.is_none(),
+            patience,
+            was_busy: false,
             bytes,
             proposals: Proposals::default(),
             proposed_at: None,
@@ -137,7 +147,9 @@ impl Requests {
     /// Adds a request that is not a command.
     fn add(&mut self, id: RequestId, kind: PendingKind, deadline: u64) {
         let is_full = matches!(kind, PendingKind::RemoteRead(_)) && self.has_too_many_calls();
-        let Some(key) = self.admit(id, kind.waits_for(), kind.bytes(), is_full) else { return };
+        let (waits_for, bytes) = (kind.waits_for(), kind.bytes());
+        let has_room = !is_full && self.usages.of(waits_for).has_room(bytes);
+        let Some(key) = self.admit(id, waits_for, bytes, has_room) else { return };
         let pending = Pending { id: Some(id), deadline, retry: None, kind };
         if let Some(admin) = pending.admin().filter(|admin| admin.request.is_membership_request()) {
             self.latest_membership_request = Some(admin.request.clone());
@@ -152,9 +164,9 @@ impl Requests {
         id: RequestId,
         waits_for: WaitsFor,
         bytes: u64,
-        is_full: bool,
+        has_room: bool,
     ) -> Option<RequestKey> {
-        if is_full || !self.usages.of(waits_for).has_room(bytes) {
+        if !has_room {
             self.count_busy(waits_for);
             self.reply(id, Outcome::NotExecuted(NotExecuted::Busy));
             return None;

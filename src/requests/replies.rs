@@ -4,7 +4,7 @@ use super::bulk::outcome_of_part;
 use super::pending::{PendingCommand, PendingKind, RemoteReadStage, RequestKey};
 use super::table::Requests;
 use crate::commands::{Answer, AnswerData, Operation, RemoteOutcome};
-use crate::interface::{NotExecuted, Outcome, Output, Reply, Unknown, WaitsFor};
+use crate::interface::{NotExecuted, Outcome, Output, Patience, Reply, Unknown, WaitsFor};
 use crate::raft::{Notice, Raft};
 use crate::types::{Index, Name, RequestId};
 
@@ -28,7 +28,7 @@ impl Requests {
             }
             Notice::ReadAnswered { read, index } => {
                 if let Some(key) = self.by_message.remove(&read) {
-                    self.on_read_index(key, index);
+                    self.on_read_index(key, index, now);
                 }
             }
             Notice::ProposeAnswered { number, outcome } => {
@@ -41,7 +41,7 @@ impl Requests {
 
     /// Handles the read index from the leader. `None` means that the leader has too many pending
     /// reads.
-    fn on_read_index(&mut self, key: RequestKey, index: Option<Index>) {
+    fn on_read_index(&mut self, key: RequestKey, index: Option<Index>, now: u64) {
         let index = match (self.pending.get_mut(&key).map(|pending| &mut pending.kind), index) {
             (Some(PendingKind::Read(read)), Some(index)) => {
                 read.index = Some(index);
@@ -52,7 +52,7 @@ impl Requests {
                 index
             }
             (Some(PendingKind::Read(_) | PendingKind::RemoteRead(_)), None) => {
-                return self.finish_busy(key);
+                return self.on_busy(key, now);
             }
             (
                 Some(PendingKind::Command(_) | PendingKind::Admin(_) | PendingKind::Publish(_))
@@ -90,10 +90,17 @@ impl Requests {
         }
     }
 
-    /// Ends a request because a queue is full.
-    pub(super) fn finish_busy(&mut self, key: RequestKey) {
-        self.count_busy(WaitsFor::Group);
-        self.finish(key, Outcome::NotExecuted(NotExecuted::Busy));
+    /// Ends a request because a queue is full, unless it is a command that waits for room.
+    pub(super) fn on_busy(&mut self, key: RequestKey, now: u64) {
+        let command = self.pending.get_mut(&key).and_then(|pending| pending.command_mut());
+        let Some(command) = command.filter(|it| it.patience >= Patience::WhileBusy) else {
+            self.count_busy(WaitsFor::Group);
+            return self.finish_refused(key, NotExecuted::Busy);
+        };
+        if !core::mem::replace(&mut command.was_busy, true) {
+            self.count_busy(WaitsFor::Group);
+        }
+        self.postpone(key, now);
     }
 
     /// Ends a request whose deadline has passed.
@@ -105,6 +112,9 @@ impl Requests {
             }
             PendingKind::Publish(publish) if publish.is_sent => publish.outcome(self.applied),
             kind if kind.may_take_effect() => Outcome::Unknown(Unknown::TimedOut),
+            PendingKind::Command(command) if command.was_busy && raft.leader().is_some() => {
+                Outcome::NotExecuted(NotExecuted::Busy)
+            }
             PendingKind::Command(_)
             | PendingKind::Read(_)
             | PendingKind::RemoteRead(_)
@@ -134,8 +144,9 @@ impl Requests {
                     command_id, in_own_session, remote_operation, proposals, ..
                 } = *command;
                 self.forget(key, proposals.last);
-                if let Some(command_id) = command_id {
-                    self.stop_waiting(key, command_id, in_own_session);
+                match command_id {
+                    Some(command_id) => self.stop_waiting(key, command_id, in_own_session),
+                    None => drop(self.order.unnumbered.remove(&key)),
                 }
                 if let Some(operation) = remote_operation {
                     self.remote_operations.remove(&(operation, key));
@@ -144,6 +155,7 @@ impl Requests {
             PendingKind::Read(read) => {
                 if let Some(index) = read.index {
                     self.reads.remove(&(index, key));
+                    self.order.reads.remove(&key);
                 }
                 self.forget_message(read.number);
             }
@@ -166,6 +178,7 @@ impl Requests {
             RemoteReadStage::ReadIndex { number } => self.forget_message(number),
             RemoteReadStage::Apply(index) => {
                 self.reads.remove(&(index, key));
+                self.order.reads.remove(&key);
             }
             RemoteReadStage::Operations(index) => {
                 if let Some(waiting) = reads.by_operation.get_mut(map) {
@@ -244,6 +257,6 @@ impl Requests {
         if let Some(operation) = operation {
             self.remote_operations.remove(&(operation, key));
         }
-        self.due.push(key);
+        self.order.unnumbered.insert(key);
     }
 }

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use super::pending::{Pending, Proposals, RequestKey};
 use super::table::{OwnSession, Requests};
-use crate::interface::{CommandId, Outcome, Unknown};
+use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::replica::ReplicatedState;
 use crate::types::{Index, RecentMap, Sequence, SessionId};
 
@@ -19,6 +19,7 @@ impl Requests {
         &mut self,
         key: RequestKey,
         state: &ReplicatedState,
+        now: u64,
     ) -> Option<CommandId> {
         let window = state.session_window();
         let command = self.pending.get_mut(&key)?.command_mut()?;
@@ -26,13 +27,14 @@ impl Requests {
             return command.command_id;
         }
         let OwnSession::Open { id, next, unanswered } = &mut self.session else {
+            self.order.unnumbered.insert(key);
             self.open_session();
             return None;
         };
         let sequence = command.command_id.map_or(*next, |command_id| command_id.sequence);
         let answered_below = unanswered.first_key().unwrap_or(sequence);
         if sequence.get() - answered_below.get() >= window {
-            self.finish_busy(key);
+            self.on_busy(key, now);
             return None;
         }
         let command_id = CommandId { session: *id, sequence, answered_below };
@@ -41,6 +43,20 @@ impl Requests {
             unanswered.insert(sequence, key);
         }
         Some(command_id)
+    }
+
+    /// Ends a request of which no proposal can run. If it has the last number, the next command gets that
+    /// number, and so is not skipped.
+    #[cold]
+    pub(super) fn finish_refused(&mut self, key: RequestKey, reason: NotExecuted) {
+        if let OwnSession::Open { next, unanswered, .. } = &mut self.session
+            && let Some(id) = self.pending.get(&key).and_then(Pending::command_id)
+            && unanswered.get(&id.sequence) == Some(&key)
+            && id.sequence.next() == *next
+        {
+            *next = id.sequence;
+        }
+        self.finish(key, Outcome::NotExecuted(reason));
     }
 
     fn open_session(&mut self) {
@@ -57,8 +73,6 @@ impl Requests {
         self.forget_proposals(RequestKey::SESSION);
         self.session =
             OwnSession::Open { id, next: Sequence::new(1), unanswered: RecentMap::new() };
-        let commands = self.pending.iter().filter(|(_, pending)| pending.is_in_own_session());
-        self.due.extend(commands.map(|(key, _)| *key));
     }
 
     /// Proposes the commands of this node's session in a new one, if the group has dropped that
@@ -67,7 +81,7 @@ impl Requests {
         if !matches!(&self.session, OwnSession::Open { id, .. } if *id == session) {
             return;
         }
-        self.session = OwnSession::Closed;
+        (self.session, self.order.held_from) = (OwnSession::Closed, None);
         let commands = self.pending.iter().filter(|(_, pending)| pending.is_in_own_session());
         let keys: Vec<RequestKey> = commands.map(|(key, _)| *key).collect();
         for key in keys {
@@ -82,7 +96,7 @@ impl Requests {
             let was_applied = command.remote_operation.is_some();
             command.command_id = None;
             if !was_applied {
-                self.due.push(key);
+                self.order.unnumbered.insert(key);
             }
         }
     }

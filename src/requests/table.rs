@@ -4,6 +4,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::bulk::BulkLimits;
+use super::order::Order;
 use super::pending::{Pending, Proposals, RequestKey};
 use super::usage::{Usage, Usages};
 use crate::config::Config;
@@ -24,6 +25,7 @@ pub(crate) struct Requests {
     pub(super) keys: RecentMap<RequestId, RequestKey>,
     pub(super) usages: Usages,
     pub(super) session: OwnSession,
+    pub(super) order: Order,
     /// The requests that wait for a command in a session of the application to be applied.
     pub(super) by_command: RecentMap<(SessionId, Sequence), List<RequestKey>>,
     /// The requests that wait for the leader's reply to the message with that number.
@@ -128,6 +130,7 @@ impl Requests {
             keys: RecentMap::new(),
             usages: Usages::new(config),
             session: OwnSession::Closed,
+            order: Order::default(),
             by_command: RecentMap::new(),
             by_message: RecentMap::new(),
             appended: RecentMap::new(),

@@ -14,7 +14,7 @@ impl Requests {
     pub(super) fn wait_for_version(&mut self, key: RequestKey, needed: u8, raft: &Raft, now: u64) {
         let may_follow = raft.configuration().version() >= needed || !self.is_settled(raft, now);
         if self.limits.newest_version >= needed && may_follow {
-            return self.set_retry(key, Some(now.saturating_add(1)));
+            return self.postpone(key, now);
         }
         let reason = NotExecuted::GroupTooOld { version: raft.version(), needed };
         self.finish(key, Outcome::NotExecuted(reason));

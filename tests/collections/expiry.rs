@@ -110,3 +110,69 @@ fn a_window_begins_with_the_first_call_in_every_format_version() -> Result {
     assert_eq!(cluster.call(other_types), Err(hamok::Failure::Refused(hamok::Refusal::OtherShape)));
     Ok(())
 }
+
+/// 20,000 election timeouts.
+const DISTANT: u64 = 200_000;
+
+/// Returns a group with an entry that expires after [`DISTANT`] ticks.
+fn with_distant_deadline(nodes: u64, version: u8) -> Cluster {
+    let configure = |config: &mut Config| {
+        (config.newest_version, config.heartbeat_interval) = (version, Ticks::new(9));
+    };
+    let mut cluster = Cluster::with_config(nodes, configure).expect("the settings are valid");
+    // This time passes before the entry is written.
+    cluster.advance(Ticks::new(5_000));
+    cluster.call(STAY.expires_after(Ticks::new(DISTANT)).set(1, 0)).expect("the group works");
+    cluster
+}
+
+fn entries_within(cluster: &mut Cluster, ticks: u64) -> u64 {
+    let before = cluster.node(1).status().last.index;
+    cluster.advance(Ticks::new(ticks));
+    cluster.node(1).status().last.index.get() - before.get()
+}
+
+#[test]
+fn a_distant_deadline_costs_few_entries_and_is_punctual() {
+    let mut cluster = with_distant_deadline(3, 4);
+    assert_eq!(entries_within(&mut cluster, DISTANT / 60 - 1), 0);
+    assert_eq!(time_left(&cluster, 1), Some(DISTANT));
+    assert_eq!(entries_within(&mut cluster, 1), 1);
+    assert_eq!(time_left(&cluster, 1), Some(DISTANT - DISTANT / 60));
+    assert!(entries_within(&mut cluster, DISTANT - DISTANT / 60) < 450);
+    assert!(time_left(&cluster, 1).is_some());
+    cluster.advance(Ticks::new(1));
+    assert_eq!(time_left(&cluster, 1), None);
+}
+
+#[test]
+fn an_older_group_appends_the_time_once_per_election_timeout() {
+    assert_eq!(entries_within(&mut with_distant_deadline(3, 3), 1_000), 100);
+}
+
+#[test]
+fn the_next_leader_counts_the_time_in_contact_but_no_outage() -> Result {
+    let mut cluster = with_distant_deadline(3, 4);
+    cluster.advance(Ticks::new(3_000));
+    let leader = cluster.node(1).status().leader.ok_or("no leader")?.get();
+    let [survivor, other] = [leader % 3 + 1, (leader + 1) % 3 + 1];
+    cluster.crash(leader);
+    cluster.crash(other);
+    cluster.advance(Ticks::new(20_000));
+    cluster.restart(other);
+    cluster.call_on(survivor, hamok::transfer_leadership(Some(survivor.into())))?;
+    cluster.call_on(survivor, EXPIRE.set(2, 0))?;
+    let left = cluster.node(survivor).map(&STAY).time_left(1)?.ok_or("expired")?.get();
+    assert!((2_990..3_100).contains(&(DISTANT - left)), "{left} ticks are left");
+    Ok(())
+}
+
+#[test]
+fn a_distant_deadline_comes_nearer_although_the_node_restarts_often() {
+    let mut cluster = with_distant_deadline(1, 4);
+    for _ in 0..10 {
+        cluster.restart(1);
+        cluster.advance(Ticks::new(2_000));
+    }
+    assert!(time_left(&cluster, 1).is_some_and(|left| left < DISTANT - 10_000));
+}

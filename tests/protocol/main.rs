@@ -4,6 +4,7 @@ mod batches;
 mod events;
 mod leader;
 mod members;
+mod order;
 mod paper;
 mod properties;
 mod remote_maps;

@@ -65,7 +65,7 @@ impl Checker for Answers {
                 && replies(step).all(|reply| reply.id() != id);
             let (reads, is_command) = (is_read.then_some(self.committed), demand.is_command);
             process.pending.insert(id, Asked { deadline, reads, is_command });
-            process.deadlines.insert((deadline.1, id));
+            process.deadlines.extend((deadline.1 < u64::MAX).then_some((deadline.1, id)));
         }
         if after.committed > self.committed {
             self.committed = after.committed;

@@ -1,4 +1,5 @@
-//! Checks that the log counts each tick once: never twice, and not less while a leader stays.
+//! Checks that the log counts each tick once: never twice, and not less while a leader stays. Of the ticks
+//! without a leader, an entry contains at most four election timeouts.
 
 use hamok::{EntryContent, NodeId, Role};
 
@@ -6,9 +7,21 @@ use super::steps::{appended, earliest_tick, stays_leader};
 use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 use crate::setup::FastMap;
 
-/// For each node, the earliest and the latest of its ticks up to which its log contains the time.
 #[derive(Debug, Default)]
-pub(super) struct GroupTime(FastMap<NodeId, (u64, u64)>);
+pub(super) struct GroupTime(FastMap<NodeId, Count>);
+
+/// What a node may have counted, in its own ticks.
+#[derive(Debug, Default)]
+struct Count {
+    /// The earliest and the latest tick up to which its log contains the time.
+    until: (u64, u64),
+    /// The end of the last step in which it did not stay the leader.
+    leads_since: u64,
+    /// When it has lost its leader, at the latest, unless it has one.
+    leaderless_since: Option<u64>,
+    /// The ticks after `until` in which it certainly had no leader for more than an election timeout.
+    outage: u64,
+}
 
 impl Checker for GroupTime {
     fn invariant(&self) -> Invariant {
@@ -16,47 +29,76 @@ impl Checker for GroupTime {
     }
 
     fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
-        self.0.insert(node, (0, 1));
+        self.0.insert(node, Count { until: (0, 1), leaderless_since: Some(0), ..Count::default() });
         Ok(())
     }
 
     fn subject(&self) -> Subject {
-        Subject::WRITE
+        Subject::WRITE | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+        let (node, earliest) = (cluster.node(step.node), earliest_tick(cluster, step));
+        let (count, now) = (self.0.entry(step.node).or_default(), node.ticks);
+        let timeout = node.config.election_timeout.get();
+        count.observe_leader(step, (earliest, now), timeout);
         if step.before.last == step.after.last && step.before.snapshot == step.after.snapshot {
             return Ok(());
         }
-        let (node, earliest) = (cluster.node(step.node), earliest_tick(cluster, step));
-        let (counted, now) = (self.0.entry(step.node).or_default(), node.ticks);
         let (before, after) = (&step.before.counters, &step.after.counters);
         if after.snapshots_installed > before.snapshots_installed {
-            *counted = (now, now + 1);
+            (count.until, count.outage) = ((now, now + 1), 0);
         } else if after.entries_truncated > before.entries_truncated {
-            counted.1 = now + 1;
+            count.until.1 = now + 1;
         }
         let follows =
             step.before.role != Role::Leader && before.elections_won == after.elections_won;
         for entry in appended(cluster, step).filter(|it| it.is_none_or(|it| it.command().is_none()))
         {
             match entry.map(hamok::Entry::content) {
-                Some(Some(EntryContent::Time(_))) if follows => *counted = (now, now + 1),
+                Some(Some(EntryContent::Time(_))) if follows => {
+                    (count.until, count.outage) = ((now, now + 1), 0);
+                }
                 Some(Some(EntryContent::Time(ticks))) if stays_leader(step) => {
-                    let longest = 4 * node.config.election_timeout.get();
-                    let passed = [earliest.saturating_sub(counted.1), now - counted.0];
-                    let [least, most] = passed.map(|ticks| ticks.min(longest));
+                    let [least, most] = count.bounds(step, (earliest, now), 4 * timeout);
                     if !(least..=most).contains(&ticks.get()) {
                         let text = format!("it has appended {ticks}, and not {least} to {most}");
                         return Err(INVARIANT.violated(Some(step.node), text));
                     }
-                    *counted = (earliest.max(counted.0 + ticks.get()), counted.1.max(now));
+                    count.until =
+                        (earliest.max(count.until.0 + ticks.get()), count.until.1.max(now));
+                    count.outage = 0;
                 }
                 Some(None) => {}
-                Some(Some(_)) | None => counted.1 = now + 1,
+                Some(Some(_)) | None => count.until.1 = now + 1,
             }
         }
         Ok(())
+    }
+}
+
+impl Count {
+    fn observe_leader(&mut self, step: &Step<'_>, (earliest, now): (u64, u64), timeout: u64) {
+        if !stays_leader(step) {
+            self.leads_since = now;
+        }
+        if step.after.leader.is_none() {
+            self.leaderless_since.get_or_insert(now);
+        } else if let Some(since) = self.leaderless_since.take()
+            && earliest > since + timeout
+        {
+            self.outage += earliest.saturating_sub(since.max(self.until.1));
+        }
+    }
+
+    /// Returns the fewest and the most ticks that an entry of a leader may contain.
+    fn bounds(&self, step: &Step<'_>, (earliest, now): (u64, u64), other: u64) -> [u64; 2] {
+        let passed = [earliest.saturating_sub(self.until.1), now - self.until.0];
+        let led = earliest.saturating_sub(self.until.1.max(self.leads_since));
+        let least = if step.before.version < 4 { other } else { other.max(led) };
+        let in_contact =
+            if step.after.version < 4 { 0 } else { passed[1].saturating_sub(self.outage) };
+        [passed[0].min(least), passed[1].min(other + in_contact)]
     }
 }
 

@@ -2,26 +2,49 @@
 //!
 //! Two limits on bytes have an exception: a single command that exceeds them is accepted when
 //! nothing else is pending. Otherwise it could never be sent. An entry counts 64 bytes more than
-//! its command.
+//! its command. The limits on pending requests do not apply to commands that wait for room, which
+//! their caller limits.
 //!
 //! The limit on sessions is part of the group's first entry. A forged message can change it, so
 //! hostile runs do not check it.
 
-use hamok::{Config, Load, MAX_ENVELOPE_BYTES, Output};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 
-use super::steps::stays_leader;
+use hamok::{Config, Load, MAX_ENVELOPE_BYTES, NodeId, Output, RequestId};
+
+use super::steps::{replies, requests, stays_leader};
 use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
 
 /// Compares the load in a node's status with its configuration, and measures its messages.
 #[derive(Debug, Default)]
 pub(super) struct ResourceLimits {
     hostile: bool,
+    /// The pending commands that wait for room, with their sizes.
+    exempt: BTreeMap<(NodeId, RequestId), u64>,
 }
 
 impl ResourceLimits {
     /// Returns the checker for a run with forged messages.
     pub(super) fn for_hostile_run() -> Self {
-        Self { hostile: true }
+        Self { hostile: true, ..Self::default() }
+    }
+
+    /// Returns the configuration of a node, with room for the commands that are exempt from its limits.
+    fn limits<'a>(&mut self, config: &'a Config, step: &Step<'_>) -> Cow<'a, Config> {
+        let demands = requests(step).map(|(id, request)| (id, request.demand()));
+        let exempt = demands.filter(|(_, demand)| demand.waits_while_busy);
+        self.exempt.extend(exempt.map(|(id, demand)| ((step.node, id), demand.bytes)));
+        let mut config = Cow::Borrowed(config);
+        if !self.exempt.is_empty() {
+            replies(step).for_each(|reply| _ = self.exempt.remove(&(step.node, reply.id())));
+            for (_, bytes) in self.exempt.iter().filter(|((node, _), _)| *node == step.node) {
+                config.to_mut().max_pending_requests += 1;
+                // The node adds its identity to some commands.
+                config.to_mut().max_pending_bytes += bytes + 64;
+            }
+        }
+        config
     }
 }
 
@@ -30,8 +53,13 @@ impl Checker for ResourceLimits {
         INVARIANT
     }
 
+    fn on_start(&mut self, _: &Cluster<'_>, started: NodeId) -> Result<(), Violation> {
+        self.exempt.retain(|(node, _), _| *node != started);
+        Ok(())
+    }
+
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
-        let config = &cluster.node(step.node).config;
+        let config = &*self.limits(&cluster.node(step.node).config, step);
         let before = &step.before.load;
         let excess = check_limits(config, &step.after.load)
             .err()

@@ -47,6 +47,10 @@ pub struct Options {
     pub hanging_disks: bool,
     /// The administrator reacts to silent members, with removals and transfers.
     pub reactions: bool,
+    /// Tasks make calls without waiting for the replies, and check their order.
+    pub order: bool,
+    /// The format version of the nodes that do not have the latest one, unless it is the first.
+    pub older_format: Option<u8>,
 }
 
 impl Options {
@@ -75,6 +79,8 @@ impl Options {
             ordinary_fault: rng.chance(300_000),
             hanging_disks: rng.chance(120_000),
             reactions: rng.chance(400_000),
+            order: rng.chance(400_000),
+            older_format: *rng.pick(&[None, Some(3)]),
         }
     }
 
@@ -86,6 +92,7 @@ impl Options {
         nodes: impl Iterator<Item = NodeId>,
     ) {
         (config.max_keys, config.max_values) = (self.max_keys, self.max_values);
+        config.newest_version = self.older_format.unwrap_or(config.newest_version);
         config.min_voters = self.min_voters.unwrap_or(config.min_voters);
         if self.short_remote_queues {
             (config.remote_queue.operations, config.remote_queue.bytes) = (3, 2_000);

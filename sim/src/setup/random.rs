@@ -148,6 +148,7 @@ pub enum Stream {
     Rollback = 125,
     Restart = 126,
     Reaction = 127,
+    Order = 140,
 }
 
 impl Draws {
@@ -251,6 +252,7 @@ impl RandomEvent {
                 | Stream::Script
                 | Stream::Player
                 | Stream::Version
+                | Stream::Order
         )
     }
 }

@@ -92,7 +92,8 @@ impl<'a> Context<'a> {
     }
 
     /// Sends a client's request to a node. If neither the request nor its reply is lost,
-    /// [`Workload::on_reply`](super::Workload::on_reply) gets the reply with the same `token`.
+    /// [`Workload::on_reply`](super::Workload::on_reply) gets the reply with the same `token`. To
+    /// [cancel](hamok::cancel) the request, use that token as its id.
     ///
     /// # Panics
     /// If there is no such node.

@@ -19,6 +19,7 @@ mod leases;
 mod locks;
 mod matches;
 mod model;
+mod order;
 mod pending_call;
 mod players;
 mod rounds;
@@ -36,7 +37,7 @@ pub use context::Context;
 pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
-pub(crate) const INVARIANTS: [Invariant; 15] = [
+pub(crate) const INVARIANTS: [Invariant; 16] = [
     application::RELIABLE,
     clients::VALID_REPLIES,
     emitter_tasks::DELIVERY,
@@ -48,6 +49,7 @@ pub(crate) const INVARIANTS: [Invariant; 15] = [
     locks::ORDERED,
     matches::CONSISTENT,
     model::PREDICTED,
+    order::IN_ORDER,
     players::LASTING,
     scripts::EXPECTED,
     transfers::ATOMIC,

@@ -10,6 +10,7 @@ use super::leases::{self, Leases};
 use super::locks::{self, Locks};
 use super::matches::{self, Matches};
 use super::model::{self, Model};
+use super::order::{self, Order};
 use super::players::{self, Players};
 use super::scripts::{self, Scripts};
 use super::transfers::{self, Transfers};
@@ -29,6 +30,7 @@ pub(super) struct Tasks {
     matches: Matches,
     model: AssertUnwindSafe<Model>,
     scripts: AssertUnwindSafe<Scripts>,
+    order: AssertUnwindSafe<Order>,
 }
 
 impl Tasks {
@@ -47,6 +49,7 @@ impl Tasks {
         self.matches.on_start(context);
         self.model.on_start(context);
         self.scripts.on_start(context);
+        self.order.on_start(context);
     }
 
     pub(super) fn on_reply(
@@ -56,7 +59,9 @@ impl Tasks {
         reply: Reply,
         tally: &mut Tally,
     ) {
-        if let Some(node) = scripts::ROUNDS.node_of(client) {
+        if let Some(node) = order::ROUNDS.node_of(client) {
+            self.order.on_reply(context, node, token, reply);
+        } else if let Some(node) = scripts::ROUNDS.node_of(client) {
             self.scripts.on_reply(context, node, token, reply);
         } else if let Some(node) = model::ROUNDS.node_of(client) {
             self.model.on_reply(context, node, token, reply);
@@ -83,7 +88,9 @@ impl Tasks {
         client: u64,
         tally: &mut Tally,
     ) {
-        if let Some(node) = scripts::ROUNDS.node_of(client) {
+        if let Some(node) = order::ROUNDS.node_of(client) {
+            self.order.on_pause_ended(context, node);
+        } else if let Some(node) = scripts::ROUNDS.node_of(client) {
             self.scripts.on_pause_ended(context, node);
         } else if let Some(node) = model::ROUNDS.node_of(client) {
             self.model.on_pause_ended(context, node);
@@ -112,6 +119,7 @@ impl Tasks {
             self.transfers.on_event(context, node, event);
             self.versions.on_event(context, node, event);
             self.players.on_event(context, node, event);
+            self.order.on_event(context, node, event);
         }
         self.matches.on_event(context, node, event);
         self.model.on_event(context, node, event);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Index, IndexMut};
 
-use hamok::{Input, Node, NodeId, RequestId, Ticks};
+use hamok::{Input, Node, NodeId, Request, RequestId, Ticks, cancel};
 
 use super::clock::Clock;
 use super::disk::Disk;
@@ -113,6 +113,18 @@ impl Machine {
         self.rejoins = false;
     }
 
+    /// A client names the request that it cancels by its token. Replaces that token by the id.
+    pub(crate) fn with_known_ids(&self, mut requester: Requester, request: Request) -> Request {
+        let Some(named) = request.cancelled() else { return request };
+        if let Requester::Client { token, .. } | Requester::LocalClient { token, .. } =
+            &mut requester
+        {
+            *token = named.get();
+        }
+        let id = self.pending.iter().find(|(_, it)| **it == requester).map(|(id, _)| *id);
+        crate::setup::parts_of(cancel(id.unwrap_or(RequestId::new(0)))).0
+    }
+
     /// Records a request and returns its id.
     pub(crate) fn add_request(&mut self, requester: Requester) -> RequestId {
         self.requests += 1;
@@ -200,6 +212,8 @@ impl Pause {
     /// Holds an input until the pause ends. Disk and external store never lose their answers.
     pub(crate) fn hold(&mut self, input: Input) {
         let lost = match &input {
+            // Its caller would wait for ever.
+            Input::Request(_, it) if it.demand().timeout == Some(Ticks::FOREVER) => false,
             Input::Receive(_) | Input::Request(..) | Input::PeerEnded(_) => {
                 self.kind.loses_messages
             }

@@ -331,6 +331,7 @@ impl World {
         }
         let machine = self.machine(node);
         if machine.node.is_some() {
+            let request = machine.with_known_ids(requester, request);
             let id = machine.add_request(requester);
             self.counts.requests += 1;
             self.feed(node, Input::Request(id, request));

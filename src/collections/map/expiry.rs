@@ -16,8 +16,8 @@ impl<K, V, C> Map<K, V, C> {
     /// Each further write through the handle, or [`renew`](Map::renew), starts the time again.
     ///
     /// The leader measures the time in its ticks, and the next leader continues. So an entry never
-    /// expires early, except by as much as the ticks of the leaders are too fast. It expires late by
-    /// the time in which the group had no leader or majority, and by up to a tick per leader.
+    /// expires early, except by as much as the ticks of the leaders are too fast. It may expire
+    /// [late](crate::manual::guarantees#deadlines) after an outage or a change of the leader.
     ///
     /// ```
     /// use hamok::{Cluster, Map, Ticks};

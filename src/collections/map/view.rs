@@ -140,6 +140,9 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// Returns the time until `key` [expires](crate::Map::expires_after), or `None` if it does not.
     /// O(log n).
     ///
+    /// The result [decreases in steps](crate::manual::guarantees#deadlines). It is too high by up to a
+    /// sixtieth, or by up to an election timeout if that is more.
+    ///
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn time_left(&self, key: impl EncodeAs<K, C>) -> Result<Option<Ticks>, ViewError> {

@@ -135,18 +135,30 @@ impl Server {
 
     async fn push(&self) {
         while self.pause(3).await {
-            let additions = if self.below(5) == 0 { 6 } else { 1 };
-            let add = |_| self.node.retry(COUNTS.add(self.below(2), 1));
             let value = self.app.ledger().pushes.len();
             self.app.ledger().pushes.push(None);
-            let (pushed, _) =
-                join(self.node.retry(JOBS.push(value)), join_all((0..additions).map(add))).await;
+            let (pushed, ()) = join(self.node.retry(JOBS.push(value)), self.count()).await;
             let mut ledger = self.app.ledger();
             ledger.require(!matches!(pushed, Err(Failure::Refused(_))), "a retry was refused");
             if !matches!(pushed, Err(Failure::Unknown(_))) {
                 ledger.pushes[value] = Some(pushed.is_ok());
             }
         }
+    }
+
+    /// Adds to a count and reads it, without waiting in between. The results show the order of the calls.
+    async fn count(&self) {
+        let (key, is_ordered) = (self.below(2), self.node.status().version >= 4);
+        let add = async |_| match self.below(3) {
+            0 => self.node.call(COUNTS.add(key, 1)).await,
+            _ => self.node.retry(COUNTS.add(key, 1)).await,
+        };
+        let additions = join_all((0..if self.below(3) == 0 { 6 } else { 1 }).map(add));
+        let (sums, read) = join(additions, self.node.call(COUNTS.read(key))).await;
+        let mut sums: Vec<i64> = sums.into_iter().flatten().flatten().collect();
+        sums.extend(read.ok().map(|count| count.unwrap_or(0)));
+        let text = format!("calls have lost their order: {sums:?}");
+        self.app.ledger().require(sums.is_sorted() || !is_ordered, text);
     }
 
     async fn work(&self) {

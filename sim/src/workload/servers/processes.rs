@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{self, Wake};
 use std::time::Duration;
 
-use hamok::{Event, NodeId, Outcome, Reply, Request, RequestId, Unknown};
+use hamok::{Event, NodeId, Outcome, Reply, Request, RequestId, Ticks, Unknown, cancel};
 use hamok_app::{Backend, Host, Settings};
 
 use super::node::{SimulatedHost, SimulatedNode};
@@ -49,8 +49,9 @@ struct Process<P: Program> {
     node: SimulatedNode,
     /// The requests that wait, because clients are quiet.
     held: Vec<(RequestId, Request)>,
-    /// The requests without a reply, and when they were sent, on the clock of the node.
-    pending: BTreeMap<RequestId, u64>,
+    /// The requests without a reply: when they were sent, on the clock of the node, and whether they have
+    /// a timeout.
+    pending: BTreeMap<RequestId, (u64, bool)>,
     /// The time of its earliest timer, on that clock.
     alarm: Option<u64>,
     /// Whether a request has failed, or the process was not confirmed, since this was last read.
@@ -80,7 +81,8 @@ impl<P: Program> Processes<P> {
     /// Returns whether the node has failed to serve its process promptly since the last call.
     pub(crate) fn was_disturbed(&mut self, context: &Context<'_>, id: NodeId) -> bool {
         let Some(process) = self.running.get_mut(&id) else { return true };
-        let is_slow = |sent: &u64| context.local_time(id).saturating_sub(*sent) > PROMPT;
+        let is_slow =
+            |(sent, _): &(u64, bool)| context.local_time(id).saturating_sub(*sent) > PROMPT;
         std::mem::take(&mut process.was_disturbed)
             || !context.is_awake(id)
             || !process.held.is_empty()
@@ -178,8 +180,8 @@ impl<P: Program> Process<P> {
     fn end_lost_requests(&mut self, context: &Context<'_>) {
         let now = context.local_time(self.node.id);
         let limit = 2 * context.plan().knobs.request_timeout * context.plan().tick;
-        self.pending.retain(|&id, &mut sent| {
-            let is_lost = now.saturating_sub(sent) > limit;
+        self.pending.retain(|&id, &mut (sent, has_timeout)| {
+            let is_lost = has_timeout && now.saturating_sub(sent) > limit;
             if is_lost {
                 self.backend.on_reply(id, None);
             }
@@ -190,9 +192,12 @@ impl<P: Program> Process<P> {
     fn send(&mut self, context: &mut Context<'_>) {
         let node = self.node.id;
         for (id, request) in self.held.drain(..) {
-            self.pending.insert(id, context.local_time(node));
-            let token = self.start << 32 | id.get();
-            context.request_here(P::FIRST_CLIENT + node.get(), token, node, request);
+            let has_timeout = request.demand().timeout != Some(Ticks::FOREVER);
+            self.pending.insert(id, (context.local_time(node), has_timeout));
+            let token = |id: RequestId| self.start << 32 | id.get();
+            let cancels = request.cancelled().map(|id| cancel(RequestId::new(token(id))));
+            let request = cancels.map_or(request, |call| crate::setup::parts_of(call).0);
+            context.request_here(P::FIRST_CLIENT + node.get(), token(id), node, request);
         }
     }
 

@@ -1,0 +1,104 @@
+//! Keeps the calls of this node in their order.
+//!
+//! The commands in the session of this node get their numbers in the order of the calls. From format
+//! version 4 on, the group skips a number until each lower one has run or never will
+//! (`replica/duplicates.rs`). So the order does not depend on anything else in this file, which only
+//! keeps useless proposals out of the log:
+//!
+//! - Once a command is skipped, so are all later ones. They are *held* until the lower numbers have
+//!   ended, and are then proposed again. This includes those whose skipped entries are not applied yet.
+//!   Otherwise each round would leave a new gap.
+//! - A command that must wait, for example for room in a queue, holds the later ones, too.
+//!
+//! A linearizable read is answered after all earlier commands have ended or been queued for a store.
+
+use alloc::vec::Vec;
+
+use super::pending::{Proposed, RequestKey};
+use super::table::{OwnSession, Requests};
+use crate::raft::Raft;
+use crate::replica::ReplicatedState;
+use crate::types::{EntryId, Sequence, SortedSet};
+
+/// The requests that wait for earlier commands in the session of this node.
+#[derive(Debug, Default)]
+pub(super) struct Order {
+    /// The commands from this number on are held.
+    pub(super) held_from: Option<Sequence>,
+    /// The commands that wait for a number. Only the first one can get it.
+    pub(super) unnumbered: SortedSet<RequestKey>,
+    /// The reads whose index is applied.
+    pub(super) reads: SortedSet<RequestKey>,
+}
+
+impl Order {
+    #[inline]
+    pub(super) fn holds_commands(&self) -> bool {
+        self.held_from.is_some() || !self.unnumbered.is_empty()
+    }
+
+    fn hold_from(&mut self, sequence: Sequence) {
+        self.held_from = Some(self.held_from.map_or(sequence, |from| from.min(sequence)));
+    }
+
+    /// Returns whether a command without a number is the next to get one. Otherwise it waits.
+    #[cold]
+    pub(super) fn take_turn(&mut self, key: RequestKey) -> bool {
+        self.unnumbered.insert(key);
+        self.unnumbered.first() == Some(&key) && self.unnumbered.remove(&key)
+    }
+}
+
+impl Requests {
+    /// Holds a command whose last proposal the group has skipped. That proposal can no longer run.
+    #[cold]
+    pub(super) fn on_skipped(&mut self, key: RequestKey, sequence: Sequence, entry: EntryId) {
+        let Some(proposals) = self.proposals_mut(key) else { return };
+        if proposals.last.take_if(|last| *last == Proposed::Appended(entry)).is_some() {
+            self.order.hold_from(sequence);
+        }
+    }
+
+    /// Forwards a command again after a tick, and holds the later ones.
+    #[cold]
+    pub(super) fn postpone(&mut self, key: RequestKey, now: u64) {
+        self.set_retry(key, Some(now.saturating_add(1)));
+        let command = self.pending.get(&key).and_then(|pending| pending.command());
+        match command.filter(|it| it.in_own_session).map(|it| it.command_id) {
+            Some(Some(id)) => self.order.hold_from(id.sequence.next()),
+            Some(None) => drop(self.order.unnumbered.insert(key)),
+            None => {}
+        }
+    }
+
+    /// Forwards the held commands whose turn has come.
+    #[cold]
+    pub(super) fn forward_held(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
+        if let OwnSession::Open { unanswered, .. } = &self.session
+            && let Some(from) = self.order.held_from
+            && unanswered.first_key().is_none_or(|first| first >= from)
+        {
+            self.order.held_from = None;
+            let mut held: Vec<_> = unanswered.iter().map(|(number, key)| (*number, *key)).collect();
+            held.sort_unstable();
+            held.into_iter().for_each(|(_, key)| self.forward_request(key, raft, state, now));
+        }
+        while let Some(&first) = self.order.unnumbered.first() {
+            self.forward_request(first, raft, state, now);
+            if self.order.unnumbered.first() == Some(&first) {
+                break;
+            }
+        }
+    }
+
+    /// Returns whether a command before this request has neither ended nor been queued for a store.
+    pub(super) fn follows_command(&self, key: RequestKey) -> bool {
+        let numbered = match &self.session {
+            OwnSession::Open { unanswered, .. } => {
+                unanswered.first_key().and_then(|first| unanswered.get(&first))
+            }
+            OwnSession::Closed | OwnSession::Opening { .. } => None,
+        };
+        numbered.into_iter().chain(self.order.unnumbered.first()).any(|first| *first < key)
+    }
+}
