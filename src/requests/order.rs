@@ -83,7 +83,9 @@ impl Requests {
             held.sort_unstable();
             held.into_iter().for_each(|(_, key)| self.forward_request(key, raft, state, now));
         }
-        while let Some(&first) = self.order.unnumbered.first() {
+        while let Some(&first) = self.order.unnumbered.first()
+            && !matches!(self.session, OwnSession::Opening { .. })
+        {
             self.forward_request(first, raft, state, now);
             if self.order.unnumbered.first() == Some(&first) {
                 break;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{NodeId, RequestId};
+use hamok::{NodeId, RequestId, Ticks};
 
 use super::reported_changes::{ReportedChange, ReportedChanges};
 use super::steps::{replies, requests};
@@ -19,8 +19,8 @@ use crate::setup::SimTime;
 #[derive(Debug, Default)]
 pub(super) struct ExactlyOnce {
     changes: ReportedChanges,
-    /// The requests without a reply, with the time of the request.
-    pending: BTreeMap<NodeId, BTreeMap<RequestId, SimTime>>,
+    /// The requests without a reply, with the time of the request, and whether it has a timeout.
+    pending: BTreeMap<NodeId, BTreeMap<RequestId, (SimTime, bool)>>,
 }
 
 impl ExactlyOnce {
@@ -31,8 +31,9 @@ impl ExactlyOnce {
             return Ok(());
         }
         let pending = self.pending.entry(step.node).or_default();
-        for (id, _) in requests(step) {
-            pending.entry(id).or_insert(step.moment.at);
+        for (id, request) in requests(step) {
+            let has_timeout = request.demand().timeout != Some(Ticks::FOREVER);
+            pending.entry(id).or_insert((step.moment.at, has_timeout));
         }
         for reply in replies(step) {
             if pending.remove(&reply.id()).is_none() {
@@ -59,9 +60,15 @@ impl ExactlyOnce {
     ) -> Result<(), Violation> {
         for (node, pending) in &self.pending {
             let healthy = liveness.healthy.contains(node) && cluster.node(*node).up;
-            for (id, requested) in pending {
+            // Without a timeout, a command waits for as long as its node is outside the group.
+            let has_leader =
+                cluster.node(*node).status.as_ref().is_some_and(|it| it.leader.is_some());
+            for (id, (requested, has_timeout)) in pending {
                 let waited = end.moment.at.since((*requested).max(liveness.began));
-                if healthy && waited > longest_wait(cluster, *node, liveness) {
+                if healthy
+                    && (*has_timeout || has_leader)
+                    && waited > longest_wait(cluster, *node, liveness)
+                {
                     let text = format!("request {id} from {requested} has no reply");
                     return Err(INVARIANT.violated(Some(*node), text));
                 }
@@ -237,7 +244,7 @@ mod tests {
             disagreement: String::new(),
         };
         let mut checker = ExactlyOnce::default();
-        let requests = BTreeMap::from([(RequestId::new(7), SimTime::ZERO)]);
+        let requests = BTreeMap::from([(RequestId::new(7), (SimTime::ZERO, true))]);
         checker.pending.insert(last.node, requests);
         for (at, overdue) in [(9, false), (11, true)] {
             let moment = crate::Moment { at: SimTime::from_secs(at), step: 1 };

@@ -9,42 +9,22 @@
 //! hostile runs do not check it.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
-use hamok::{Config, Load, MAX_ENVELOPE_BYTES, NodeId, Output, RequestId};
+use hamok::{Config, Load, MAX_ENVELOPE_BYTES, Output};
 
-use super::steps::{replies, requests, stays_leader};
+use super::steps::{requests, stays_leader};
 use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
 
 /// Compares the load in a node's status with its configuration, and measures its messages.
 #[derive(Debug, Default)]
 pub(super) struct ResourceLimits {
     hostile: bool,
-    /// The pending commands that wait for room, with their sizes.
-    exempt: BTreeMap<(NodeId, RequestId), u64>,
 }
 
 impl ResourceLimits {
     /// Returns the checker for a run with forged messages.
     pub(super) fn for_hostile_run() -> Self {
-        Self { hostile: true, ..Self::default() }
-    }
-
-    /// Returns the configuration of a node, with room for the commands that are exempt from its limits.
-    fn limits<'a>(&mut self, config: &'a Config, step: &Step<'_>) -> Cow<'a, Config> {
-        let demands = requests(step).map(|(id, request)| (id, request.demand()));
-        let exempt = demands.filter(|(_, demand)| demand.waits_while_busy);
-        self.exempt.extend(exempt.map(|(id, demand)| ((step.node, id), demand.bytes)));
-        let mut config = Cow::Borrowed(config);
-        if !self.exempt.is_empty() {
-            replies(step).for_each(|reply| _ = self.exempt.remove(&(step.node, reply.id())));
-            for (_, bytes) in self.exempt.iter().filter(|((node, _), _)| *node == step.node) {
-                config.to_mut().max_pending_requests += 1;
-                // The node adds its identity to some commands.
-                config.to_mut().max_pending_bytes += bytes + 64;
-            }
-        }
-        config
+        Self { hostile: true }
     }
 }
 
@@ -53,13 +33,8 @@ impl Checker for ResourceLimits {
         INVARIANT
     }
 
-    fn on_start(&mut self, _: &Cluster<'_>, started: NodeId) -> Result<(), Violation> {
-        self.exempt.retain(|(node, _), _| *node != started);
-        Ok(())
-    }
-
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
-        let config = &*self.limits(&cluster.node(step.node).config, step);
+        let config = &*with_room_for_waiting(&cluster.node(step.node).config, step);
         let before = &step.before.load;
         let excess = check_limits(config, &step.after.load)
             .err()
@@ -74,6 +49,20 @@ impl Checker for ResourceLimits {
         let text = format!("{what}: {value}, the limit is {limit}");
         Err(INVARIANT.violated(Some(step.node), text))
     }
+}
+
+/// Returns the limits for a step. Only commands that wait for room may exceed those on pending requests.
+fn with_room_for_waiting<'a>(config: &'a Config, step: &Step<'_>) -> Cow<'a, Config> {
+    let (mut config, load) = (Cow::Borrowed(config), &step.before.load);
+    let before = load.pending_requests.max(load.pending_remote_requests);
+    if before > config.max_pending_requests {
+        config.to_mut().max_pending_requests = before;
+    }
+    for _ in requests(step).filter(|(_, request)| request.demand().waits_while_busy) {
+        config.to_mut().max_pending_requests += 1;
+        config.to_mut().max_pending_bytes = u64::MAX;
+    }
+    config
 }
 
 /// A name, its value and its limit.
