@@ -23,8 +23,10 @@
 //!
 //! A notification is sent once, without acknowledgement. Its number lets the receiver drop
 //! duplicates and late arrivals. A message is addressed to one life of a node, which a publisher
-//! learns from the first message of that node. Until then it holds notifications, for up to one
-//! election timeout.
+//! learns from the first message of that node. Members greet each other when they start or join.
+//! Until the reply arrives, a publisher holds notifications, for up to one election timeout. A
+//! subscriber whose log is behind the publisher's accepts a notification even if its configuration
+//! does not contain the publisher yet.
 //!
 //! # Removed members
 //!
@@ -55,9 +57,7 @@ mod tests {
 
     use super::*;
     use crate::config::{Bootstrap, Config};
-    use crate::types::{
-        Bytes, Configuration, Identity, Incarnation, Index, Life, Name, NodeId, Peer, Sequence,
-    };
+    use crate::types::{Bytes, Identity, Incarnation, Index, Life, Name, NodeId, Peer, Sequence};
     use crate::wire::EventMessage;
 
     const SUBSCRIBER: u64 = 1;
@@ -190,7 +190,7 @@ mod tests {
             let number = Sequence::new(0);
             let message = EventMessage::Notify { emitter, event, payload, number, as_of };
             let from = Identity { peer: peer(OTHER), life: Life::FIRST };
-            let without_publisher = members(&[SUBSCRIBER]);
+            let without_publisher = |member, _| member == peer(SUBSCRIBER);
             self.receive_windows.receive(from, message, |_| false, &without_publisher);
             self.applied += 1;
         }
@@ -227,7 +227,7 @@ mod tests {
         ) {
             let from = Identity { peer: peer(PUBLISHER), life: Life::new(lives.0) };
             let is_subscribed = self.is_subscribed;
-            let members = members(&[SUBSCRIBER, PUBLISHER]);
+            let members = |member, _| member != peer(OTHER);
             let received = self.receive_windows.receive(from, message, |_| is_subscribed, &members);
             for received in received {
                 match received {
@@ -260,10 +260,6 @@ mod tests {
 
     fn peer(id: u64) -> Peer {
         Peer { id: NodeId::new(id), incarnation: Incarnation::new(id) }
-    }
-
-    fn members(ids: &[u64]) -> Configuration {
-        Configuration::from_voters(ids.iter().copied().map(peer))
     }
 
     fn event(number: u64, as_of: u64) -> PublishedEvent {

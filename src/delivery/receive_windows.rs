@@ -40,6 +40,9 @@ struct ReceiveWindow {
     next_notification: Sequence,
 }
 
+/// Returns whether a node that has published an event with this `as_of` may be a member.
+type Members<'a> = &'a dyn Fn(Peer, Index) -> bool;
+
 /// What to do after an event message was received.
 #[derive(Debug)]
 pub(crate) enum Received {
@@ -78,7 +81,7 @@ impl ReceiveWindows {
         from: Identity,
         message: EventMessage,
         is_subscribed: impl Fn(&PublishedEvent) -> bool,
-        members: &Configuration,
+        members: Members<'_>,
     ) -> Vec<Received> {
         match message {
             EventMessage::Publish { emitter, event, payload, sequence, lowest, as_of } => {
@@ -147,7 +150,7 @@ impl ReceiveWindows {
         (sequence, lowest): (Sequence, Sequence),
         event: PublishedEvent,
         is_subscribed: impl Fn(&PublishedEvent) -> bool,
-        members: &Configuration,
+        members: Members<'_>,
     ) -> Vec<(Sequence, Response)> {
         let size = self.size;
         let Some(window) = self.window(from, lowest, event.as_of, members) else {
@@ -171,7 +174,7 @@ impl ReceiveWindows {
         from: Identity,
         number: Sequence,
         as_of: Index,
-        members: &Configuration,
+        members: Members<'_>,
     ) -> bool {
         let Some(window) = self.window(from, Sequence::new(0), as_of, members) else {
             return false;
@@ -189,7 +192,7 @@ impl ReceiveWindows {
         from: Identity,
         first: Sequence,
         as_of: Index,
-        members: &Configuration,
+        members: Members<'_>,
     ) -> Option<&mut ReceiveWindow> {
         let Identity { peer, life } = from;
         if !self.windows.contains_key(&peer) {
@@ -213,10 +216,10 @@ impl ReceiveWindows {
         Some(window)
     }
 
-    fn remove_non_members(&mut self, members: &Configuration) {
+    fn remove_non_members(&mut self, members: Members<'_>) {
         let min_as_of = &mut self.min_as_of;
         self.windows.retain(|&peer, window| {
-            let is_member = members.contains(peer);
+            let is_member = members(peer, window.max_as_of);
             if !is_member {
                 *min_as_of = window.max_as_of.next().max(*min_as_of);
             }
@@ -305,8 +308,9 @@ mod tests {
         Identity { peer, life: Life::new(life) }
     }
 
-    fn members(ids: &[u64]) -> Configuration {
-        Configuration::from_voters(ids.iter().map(|id| identity(*id, 1).peer))
+    fn members<const N: usize>(ids: &[u64; N]) -> impl Fn(Peer, Index) -> bool + use<N> {
+        let ids = *ids;
+        move |peer, _| ids.contains(&peer.id.get())
     }
 
     fn config() -> Config {
@@ -465,7 +469,8 @@ mod tests {
             assert_eq!(publish(&mut windows, identity(id, 1), (1, 0), 9), "");
         }
         assert_eq!((windows.buffered_events(), windows.buffered_bytes()), (2, 2));
-        windows.on_members_changed(&members(&[1, 3]));
+        let remaining = [1, 3].map(|id| identity(id, 1).peer);
+        windows.on_members_changed(&Configuration::from_voters(remaining));
         assert_eq!((windows.buffered_events(), windows.buffered_bytes()), (1, 1));
         assert_eq!(publish(&mut windows, identity(3, 1), (0, 0), 9), "0 1");
         assert_eq!((windows.buffered_events(), windows.buffered_bytes()), (0, 0));

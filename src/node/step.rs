@@ -121,6 +121,7 @@ impl Engine {
         for notice in self.raft.take_notices() {
             if matches!(notice, Notice::MembersChanged) {
                 self.receive_windows.on_members_changed(self.raft.configuration());
+                self.raft.greet_unknown_members();
             }
             self.requests.on_notice(notice, &self.raft, self.now);
         }
@@ -140,8 +141,8 @@ impl Engine {
                 && !requests.is_closed(emitter)
                 && supports_group
         };
-        let members = self.raft.configuration();
-        for received in self.receive_windows.receive(from, message, is_subscribed, members) {
+        let members = |peer, as_of| self.raft.may_be_member(peer, as_of);
+        for received in self.receive_windows.receive(from, message, is_subscribed, &members) {
             match received {
                 Received::Event(emission) => {
                     self.raft.output(Output::Event(Event::Emitted(emission)));

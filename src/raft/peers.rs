@@ -45,9 +45,8 @@ impl Peers {
         self.lives.retain(|&peer, _| {
             configuration.contains(peer) || configuration.absent_peer(peer).is_some()
         });
-        self.hello_sent_at.retain(|&id, _| {
-            configuration.incarnations(id).next().is_some()
-                || configuration.absent().any(|peer| peer.id == id)
-        });
+        // The reply of a node that was no member is not recorded, so it may need another `Hello` in
+        // the same tick.
+        self.hello_sent_at.retain(|&id, _| configuration.absent().any(|peer| peer.id == id));
     }
 }

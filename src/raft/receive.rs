@@ -11,7 +11,7 @@ use super::parts::Notice;
 use super::roles::{Applicant, Leader};
 use super::state::{Core, Raft, Role};
 use crate::interface::{DropReason, Event, ProtocolViolation};
-use crate::types::{GroupId, Identity, Peer};
+use crate::types::{GroupId, Identity, Index, Peer};
 use crate::wire::{Envelope, EventMessage, Header, Message, Scope};
 
 impl Raft {
@@ -138,6 +138,12 @@ impl Raft {
         }
     }
 
+    /// Whether a node that was a member at the committed index `as_of` may still be one. If this
+    /// node lacks that entry, it may also lack the configuration that added the node.
+    pub(crate) fn may_be_member(&self, peer: Peer, as_of: Index) -> bool {
+        self.core.may_be_member(peer, as_of)
+    }
+
     /// Takes the received messages about emitted events.
     pub(crate) fn take_event_messages(&mut self) -> Vec<(Identity, EventMessage)> {
         self.core.outgoing.take_event_messages()
@@ -228,12 +234,19 @@ impl Core {
     }
 
     fn on_event_message(&mut self, from: Identity, message: EventMessage) {
-        if !self.configurations.configuration().contains(from.peer) {
+        // Other messages are sent again until this node has the configuration.
+        let as_of =
+            if let EventMessage::Notify { as_of, .. } = message { as_of } else { Index::ZERO };
+        if !self.may_be_member(from.peer, as_of) {
             self.drop_envelope(from, DropReason::NotAMember);
-        } else if !self.is_member() {
+        } else if self.hard.removed.is_some() || !self.may_be_member(self.me.peer, as_of) {
             self.drop_envelope(from, DropReason::Unexpected);
         } else {
             self.outgoing.pass_on(from, message);
         }
+    }
+
+    fn may_be_member(&self, peer: Peer, as_of: Index) -> bool {
+        self.configurations.configuration().contains(peer) || as_of > self.log.last().index
     }
 }

@@ -30,6 +30,20 @@ impl Raft {
         self.core.peers.latest_life(peer).is_some()
     }
 
+    /// Sends a `Hello` to the members whose life is not known. A later message to one of them, such
+    /// as a vote request, then does not have to wait for a round trip.
+    pub(crate) fn greet_unknown_members(&mut self) {
+        if self.core.is_muted() || self.membership_index().is_none() {
+            return;
+        }
+        for position in 0..self.core.configurations.others().len() {
+            let peer = self.core.configurations.others()[position];
+            if !self.can_address(peer) {
+                self.core.send_hello(peer.id, 0);
+            }
+        }
+    }
+
     /// Records that the messages to a node from the time `since` on wait for a slow link.
     pub(crate) fn on_backlog(&mut self, to: NodeId, since: u64) {
         let until = self.core.clock.elapsed.saturating_add(self.core.config.election_timeout.get());
@@ -58,10 +72,10 @@ impl Core {
         }
     }
 
-    /// Asks a node for its incarnation, life and group, at most once per tick. `attempt`
-    /// is the number that the reply returns, or 0 if no one waits for it.
+    /// Asks a node for its incarnation, life and group. `attempt` is the number that the reply
+    /// returns. It is 0 if no one waits for the reply, and then one `Hello` per tick is enough.
     pub(super) fn send_hello(&mut self, id: NodeId, attempt: u64) {
-        if self.peers.may_send_hello(id, self.clock.now) {
+        if self.peers.may_send_hello(id, self.clock.now) || attempt != 0 {
             let to = Address { id, run: None };
             self.send_envelope(self.hard.group, to, Message::Hello { attempt });
         }

@@ -159,7 +159,10 @@ impl Requests {
     /// Sends an event once.
     fn notify(&mut self, to: Peer, event: PublishedEvent, raft: &mut Raft, now: u64) {
         let notification = self.send_windows.notification(event);
-        if !raft.can_address(to) {
+        if raft.can_address(to) {
+            // The receiver would drop held notifications that arrive after this one.
+            self.send_published(raft);
+        } else {
             self.send_windows.hold(to, notification.clone(), now);
         }
         // If the member has sent no message yet, this sends a `Hello` instead.

@@ -2,6 +2,8 @@
 
 mod batches;
 mod events;
+mod first_messages;
+mod group;
 mod leader;
 mod members;
 mod paper;

@@ -179,6 +179,8 @@ impl Cluster {
             for output in self.machine_mut(id).step(input) {
                 self.transcript.output(id, &output);
                 match &output {
+                    // A script may add a member that has no machine.
+                    Output::Send(envelope) if !self.machines.contains_key(&envelope.to()) => {}
                     Output::Send(envelope) => self.network.send(envelope),
                     Output::Remote(call) => self.external.calls.push((id, call.clone())),
                     Output::Persist(_) | Output::Reply(_) | Output::Event(_) => {}

@@ -67,10 +67,7 @@ impl Discovery {
     pub(super) fn record(&mut self, reply: Reply) -> Option<bool> {
         let round = self.round;
         let latest = self.replies.get_mut(&reply.identity.peer.id)?;
-        if reply.round == 0
-            || reply.round > round
-            || latest.is_some_and(|latest| latest.round >= reply.round)
-        {
+        if reply.round > round || latest.is_some_and(|latest| latest.round >= reply.round) {
             return None;
         }
         let before = latest.replace(reply).map(|latest| (latest.identity, latest.group));

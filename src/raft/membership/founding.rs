@@ -41,7 +41,7 @@ impl Raft {
 
     pub(crate) fn on_hello_reply(&mut self, group: Option<GroupId>, from: Identity, attempt: u64) {
         if attempt == 0 {
-            self.core.notify_if_removed(group, from);
+            return self.core.notify_if_removed(group, from);
         }
         if let Role::Leader(leader) = &mut self.role {
             leader.on_applicant_reply(&mut self.core, from, attempt);
