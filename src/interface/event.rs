@@ -103,6 +103,18 @@ pub enum Event {
         /// Its [`Config::metadata`](crate::Config::metadata).
         metadata: Bytes,
     },
+    /// This node is about to send to a node that may not have sent to it, and that its configuration
+    /// may not contain. A transport that takes addresses from metadata must record this one.
+    ///
+    /// A leader emits it when a follower forwards a request to join. The joining node emits it when
+    /// that follower names the leader. It precedes the envelope in the outputs, and is repeated with
+    /// each request. It is not emitted for a node without metadata.
+    PeerIntroduced {
+        /// The other node.
+        identity: Identity,
+        /// Its [`Config::metadata`](crate::Config::metadata).
+        metadata: Bytes,
+    },
     /// The leader refused this node's request to join. The node retries.
     JoinRefused {
         /// The leader.

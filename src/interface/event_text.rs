@@ -37,6 +37,7 @@ impl fmt::Display for Event {
             Self::MembersChanged { configuration } => write!(f, "members {configuration}"),
             Self::Removed { index, rejoins } => fmt_removed(f, *index, *rejoins),
             Self::JoinRequested { identity, .. } => write!(f, "{identity} requests to join"),
+            Self::PeerIntroduced { identity, .. } => write!(f, "received metadata of {identity}"),
             Self::JoinRefused { leader, reason } => fmt_join_refused(f, *leader, *reason),
             Self::TransferStarted { to } => write!(f, "transferring leadership to {to}"),
             Self::TransferFailed { to } => write!(f, "leadership transfer to {to} timed out"),

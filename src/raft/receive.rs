@@ -85,6 +85,7 @@ impl Raft {
                 let joiner = *joiner;
                 self.on_join(from, Applicant { joiner, role, metadata, capabilities, hello: 0 });
             }
+            Redirect { leader, metadata } => self.on_redirect(group, from, *leader, &metadata),
             JoinRefused { reason } => self.core.on_join_refused(from, reason),
             Removed { by, rejoins } => self.on_removed(from, by, rejoins),
             EntriesLost { acknowledged, entry_term, .. } => {

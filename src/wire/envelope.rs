@@ -188,7 +188,8 @@ impl Envelope {
             | Message::Admin { .. }
             | Message::AdminReply { .. }
             | Message::Event(_)
-            | Message::LifeSuperseded { .. } => None,
+            | Message::LifeSuperseded { .. }
+            | Message::Redirect { .. } => None,
         }
     }
 
@@ -366,6 +367,7 @@ mod tests {
     /// Every message, in the order of the codes, with the expected bytes after the header.
     fn golden_messages() -> Vec<(Message, &'static str)> {
         let term = Term::new(5);
+        let metadata = Bytes::copy_from(b"xy");
         let last = EntryId::new(Index::new(300), Term::new(4));
         let index = Index::new(300);
         let entries = LogSlice::new(
@@ -476,6 +478,7 @@ mod tests {
         .into_iter()
         .chain(event_messages())
         .chain([(Message::LifeSuperseded { life: Life::new(3).with_mark(300) }, "1b03ac02")])
+        .chain([(Message::Redirect { leader: identity(3).into(), metadata }, "1c0383020200027879")])
         .collect()
     }
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::event_message::EventMessage;
 use super::join::{JoinRefusal, JoinRole};
+use super::rules::{Rules, Scope, TermRule};
 use crate::log::{LogSlice, SnapshotId};
 use crate::types::{
     Bytes, ChangeRefusal, EntryId, Identity, Index, Lease, Life, MemberChange, NodeId, Term,
@@ -174,6 +175,12 @@ pub(crate) enum Message {
     LifeSuperseded {
         life: Life,
     },
+    /// Names the leader to a node whose `Join` a follower has forwarded, so that the node can also
+    /// ask the leader itself. Only for nodes that support format version 4.
+    Redirect {
+        leader: Box<Identity>,
+        metadata: Bytes,
+    },
 }
 
 /// A command that a leader is asked to append.
@@ -255,57 +262,6 @@ pub(crate) enum ProposeRefusal {
     Transferring,
 }
 
-/// What a receiver checks before it handles a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Rules {
-    pub(crate) name: &'static str,
-    pub(crate) scope: Scope,
-    pub(crate) term: TermRule,
-}
-
-/// Between which nodes a message may be exchanged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scope {
-    /// All nodes.
-    Any,
-    /// Members of one group.
-    Group,
-    /// Members of one group, or from a node without a group.
-    FromNewcomer,
-    /// Members of one group, or to a node without a group.
-    ToNewcomer,
-    /// Members of one group, or to a node without a group that may be a member of the sender's. If
-    /// `enters` is set, the receiver then enters that group.
-    Invitation { enters: bool },
-}
-
-/// How a message depends on its term (Raft §5.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TermRule {
-    /// It is valid in every term.
-    Any,
-    /// It asks about a term that has not started.
-    Future(Term),
-    /// It is dropped if its term has ended.
-    Current(Term),
-    /// If its term has ended, it is dropped, and the sender is informed with the current term.
-    Leading(Term),
-    /// It remains true after its term has ended.
-    Lasting(Term),
-}
-
-impl TermRule {
-    fn get(self) -> Option<Term> {
-        match self {
-            Self::Any => None,
-            Self::Future(term)
-            | Self::Current(term)
-            | Self::Leading(term)
-            | Self::Lasting(term) => Some(term),
-        }
-    }
-}
-
 impl Message {
     /// The one list of who may send each message, and how it depends on the term.
     #[inline]
@@ -347,6 +303,7 @@ impl Message {
             Self::AdminReply { term, .. } => ("AdminReply", Group, Lasting(*term)),
             Self::Event(message) => (message.name(), Group, TermRule::Any),
             Self::LifeSuperseded { .. } => ("LifeSuperseded", Scope::Any, TermRule::Any),
+            Self::Redirect { .. } => ("Redirect", ToNewcomer, TermRule::Any),
         };
         Rules { name, scope, term }
     }
@@ -377,6 +334,7 @@ impl Message {
                 AdminOutcome::Unknown => write!(f, " #{number} unknown"),
             },
             Self::LifeSuperseded { life } => write!(f, " by life {life}"),
+            Self::Redirect { leader, .. } => write!(f, " to {leader}"),
             Self::Hello { .. }
             | Self::HelloReply { .. }
             | Self::PreVote { .. }
@@ -456,7 +414,8 @@ impl fmt::Display for Message {
             | Self::EntriesLost { .. }
             | Self::Admin { .. }
             | Self::AdminReply { .. }
-            | Self::LifeSuperseded { .. } => self.fmt_admin(f),
+            | Self::LifeSuperseded { .. }
+            | Self::Redirect { .. } => self.fmt_admin(f),
             Self::Event(message) => write!(f, " {message}"),
         }
     }

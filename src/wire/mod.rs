@@ -9,6 +9,7 @@ mod envelope;
 mod event_message;
 mod join;
 mod message;
+mod rules;
 #[cfg(test)]
 pub(crate) mod testing;
 
@@ -17,8 +18,9 @@ pub(crate) use self::event_message::EventMessage;
 pub(crate) use self::join::JoinRole;
 pub(crate) use self::message::{
     AdminOutcome, AppendOutcome, Capabilities, Message, Proposal, ProposeOutcome, ProposeRefusal,
-    Scope, Task, TermRule,
+    Task,
 };
+pub(crate) use self::rules::{Scope, TermRule};
 
 pub use self::bundle::Bundle;
 pub use self::envelope::{DecodeError, DurabilityClaim, Envelope, LogPart, MAX_ENVELOPE_BYTES};

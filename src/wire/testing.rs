@@ -196,6 +196,10 @@ fn any_admin_message(nodes: u64, group: GroupId) -> BoxedStrategy<Message> {
                 capabilities,
             },
         ),
+        1 => peer(nodes).prop_map(|peer| Message::Redirect {
+            leader: Identity { peer, life: Life::FIRST }.into(),
+            metadata: Bytes::default(),
+        }),
         1 => Just(Message::JoinRefused { reason: JoinRefusal::NotAdmitted }),
         1 => (entry_id(), any::<bool>())
             .prop_map(|(by, rejoins)| Message::Removed { by, rejoins }),

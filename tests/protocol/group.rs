@@ -1,10 +1,10 @@
 //! Nodes in virtual time, on links with a delay. Writes are durable at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{
-    Bootstrap, Call, Config, Envelope, Event, Failure, Incarnation, Input, Node, NodeId, Output,
-    Reply, RequestId, Role, Status, Stored, Ticks,
+    Bootstrap, Bytes, Call, Config, Configuration, Envelope, Event, Failure, Incarnation, Input,
+    Node, NodeId, Output, Reply, RequestId, Role, Status, Stored, Ticks,
 };
 
 pub(crate) struct Group {
@@ -18,6 +18,55 @@ pub(crate) struct Group {
     replies: BTreeMap<u64, Reply>,
     pub(crate) now: u64,
     last_number: u64,
+    /// If set, a node can only send to addresses that it has learned.
+    pub(crate) addresses: Option<Addresses>,
+}
+
+/// The transport that `docs/embedding.md` describes.
+#[derive(Default)]
+pub(crate) struct Addresses {
+    /// The first node has the address of the second.
+    known: BTreeSet<(u64, u64)>,
+    /// The envelopes for which the sender had no address.
+    pub(crate) missed: Vec<String>,
+}
+
+impl Addresses {
+    pub(crate) fn of(id: u64) -> Bytes {
+        Bytes::copy_from(format!("address of {id}").as_bytes())
+    }
+
+    fn on_start(&mut self, config: &Config, stored: &Configuration) {
+        let id = config.id.get();
+        self.known.retain(|(node, _)| *node != id);
+        if let Bootstrap::Join { contacts, .. } = &config.bootstrap {
+            self.known.extend(contacts.iter().map(|contact| (id, contact.get())));
+        }
+        self.learn_members(id, stored);
+    }
+
+    /// Returns false for an envelope that cannot be sent.
+    fn on_output(&mut self, id: u64, output: &Output) -> bool {
+        if let Output::Event(Event::MembersChanged { configuration }) = output {
+            self.learn_members(id, configuration);
+        } else if let Output::Event(Event::PeerIntroduced { identity, metadata }) = output {
+            self.learn(id, identity.peer.id, metadata);
+        } else if let Output::Send(envelope) = output
+            && !self.known.contains(&ends(envelope))
+        {
+            self.missed.push(envelope.to_string());
+            return false;
+        }
+        true
+    }
+
+    fn learn_members(&mut self, id: u64, configuration: &Configuration) {
+        configuration.members().for_each(|(peer, it)| self.learn(id, peer.id, &it.metadata));
+    }
+
+    fn learn(&mut self, id: u64, peer: NodeId, metadata: &Bytes) {
+        self.known.extend((*metadata == Self::of(peer.get())).then_some((id, peer.get())));
+    }
 }
 
 pub(crate) fn config(id: u64, bootstrap: Bootstrap) -> Config {
@@ -45,6 +94,7 @@ impl Group {
             replies: BTreeMap::new(),
             now: 0,
             last_number: 0,
+            addresses: None,
         }
     }
 
@@ -76,10 +126,13 @@ impl Group {
         let node = match self.files.get(&id) {
             Some(file) => {
                 let stored = Stored::decode(file).expect("the file is intact");
-                Node::restore(config, stored).expect("the file is valid")
+                Node::restore(config.clone(), stored).expect("the file is valid")
             }
-            None => Node::new(config).expect("the configuration is valid"),
+            None => Node::new(config.clone()).expect("the configuration is valid"),
         };
+        if let Some(addresses) = &mut self.addresses {
+            addresses.on_start(&config, &node.status().configuration);
+        }
         self.nodes.insert(id, node);
         self.step(id, [Input::Tick(Ticks::ZERO)]);
     }
@@ -115,7 +168,11 @@ impl Group {
             assert!(self.now <= end, "the condition is not met in time");
             if self.has_arrival() {
                 let (_, envelope) = self.in_transit.pop_first().expect("an envelope has arrived");
-                self.step(envelope.to().get(), [Input::Receive(envelope)]);
+                let (from, to) = ends(&envelope);
+                if let Some(addresses) = &mut self.addresses {
+                    addresses.known.insert((to, from));
+                }
+                self.step(to, [Input::Receive(envelope)]);
             } else {
                 self.now += 1;
                 for id in self.nodes.keys().copied().collect::<Vec<_>>() {
@@ -134,6 +191,9 @@ impl Group {
         let (mut outputs, mut written) = (Vec::new(), None);
         node.step_all(inputs, &mut outputs);
         for output in outputs {
+            if self.addresses.as_mut().is_some_and(|it| !it.on_output(id, &output)) {
+                continue;
+            }
             match output {
                 Output::Persist(write) => {
                     let file = self.files.entry(id).or_default();

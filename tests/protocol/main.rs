@@ -4,6 +4,7 @@ mod batches;
 mod events;
 mod first_messages;
 mod group;
+mod joining;
 mod leader;
 mod members;
 mod paper;

@@ -68,6 +68,7 @@ fn topic(event: &Event) -> &'static str {
         | Event::MembersChanged { .. }
         | Event::Removed { .. }
         | Event::JoinRequested { .. }
+        | Event::PeerIntroduced { .. }
         | Event::JoinRefused { .. } => "members",
         Event::TransferStarted { .. } | Event::TransferFailed { .. } => "transfers",
         Event::SnapshotTaken { .. }

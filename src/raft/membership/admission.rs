@@ -23,24 +23,45 @@ impl Raft {
             );
         }
         match &mut self.role {
-            Role::Leader(leader) => leader.verify_applicant(&mut self.core, applicant),
+            Role::Leader(leader) => {
+                if from != joiner {
+                    self.core.introduce(joiner, &applicant.metadata);
+                }
+                leader.verify_applicant(&mut self.core, applicant);
+            }
             Role::Follower(follower) => {
-                let Applicant { role, metadata, capabilities, .. } = applicant;
                 // Forwarded at most once, so that a request cannot circulate.
                 let is_direct = from == joiner;
-                let leader =
-                    follower.leader.filter(|&leader| is_direct && leader.peer != joiner.peer);
-                match leader {
-                    Some(leader) => self.core.send_in_group(
-                        leader,
-                        Message::Join { joiner: joiner.into(), role, metadata, capabilities },
-                    ),
+                match follower.leader.filter(|&leader| is_direct && leader.peer != joiner.peer) {
+                    Some(leader) => self.core.forward_join(leader, applicant),
                     None => self.core.drop_envelope(from, DropReason::Unexpected),
                 }
             }
             Role::PreCandidate(_) | Role::Candidate(_) => {
                 self.core.drop_envelope(from, DropReason::Unexpected);
             }
+        }
+    }
+}
+
+impl Core {
+    /// Forwards a request to the leader, and names the leader to the applicant. So the node can join
+    /// if the transport of either of the two can start to send to the other.
+    fn forward_join(&mut self, leader: Identity, applicant: Applicant) {
+        let Applicant { joiner, role, metadata, capabilities, .. } = applicant;
+        let join = Message::Join { joiner: joiner.into(), role, metadata, capabilities };
+        self.send_in_group(leader, join);
+        let member = self.configurations.configuration().member(leader.peer);
+        if let Some(member) = member.filter(|_| capabilities.versions.format >= 4) {
+            let metadata = member.metadata.clone();
+            self.send_in_group(joiner, Message::Redirect { leader: leader.into(), metadata });
+        }
+    }
+
+    /// Passes the metadata of a node to the transport, before a message is sent to that node.
+    pub(super) fn introduce(&mut self, identity: Identity, metadata: &Bytes) {
+        if !metadata.is_empty() {
+            self.emit(Event::PeerIntroduced { identity, metadata: metadata.clone() });
         }
     }
 }
@@ -52,8 +73,13 @@ impl Leader {
     /// is only admitted if this life of it replies.
     fn verify_applicant(&mut self, core: &mut Core, mut applicant: Applicant) {
         let joiner = applicant.joiner;
-        self.last_hello += 1;
-        applicant.hello = self.last_hello;
+        // A request arrives again through each contact and in each round. If each copy had a new
+        // number, then no reply would be in time on a slow link.
+        let pending = self.applicants.get(&joiner.peer.id);
+        let pending = pending.filter(|it| it.joiner == joiner && it.role == applicant.role);
+        self.last_hello += u64::from(pending.is_none());
+        let attempt = pending.map_or(self.last_hello, |it| it.hello);
+        applicant.hello = attempt;
         self.applicants.insert(joiner.peer.id, applicant);
         if self.applicants.len() > MAX_MEMBERS {
             // Drops the applicant that has not replied for the longest time.
@@ -61,7 +87,6 @@ impl Leader {
             let oldest = oldest.map(|(id, _)| *id);
             oldest.and_then(|id| self.applicants.remove(&id));
         }
-        let attempt = self.last_hello;
         core.send_in(core.hard.group, joiner, Message::Hello { attempt });
     }
 

@@ -55,6 +55,10 @@ impl Discovery {
         self.join_as
     }
 
+    pub(super) fn has_contact(&self, id: NodeId) -> bool {
+        self.replies.contains_key(&id)
+    }
+
     /// Starts a round, and returns its number and the nodes to send a `Hello` to.
     pub(super) fn begin_round(&mut self, next_round_at: u64) -> (u64, Vec<NodeId>) {
         self.round += 1;

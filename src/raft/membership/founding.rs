@@ -16,7 +16,7 @@ use crate::interface::{DropReason, Event};
 use crate::log::{Founding, Payload};
 use crate::raft::state::{Core, Raft, Role};
 use crate::types::{Configuration, GroupId, Identity, Index, Peer, Term};
-use crate::wire::{JoinRole, Message};
+use crate::wire::Message;
 
 impl Raft {
     /// Starts the next round of the discovery, or ends it if this node is a registered member.
@@ -51,21 +51,12 @@ impl Raft {
             self.core.drop_envelope(from, DropReason::Unexpected);
             return;
         };
-        // A request that only announces metadata must not undo a removal or change the role.
-        let role = match self.core.hard.join_requested {
-            true => discovery.join_as().unwrap_or(JoinRole::Voter),
-            false => JoinRole::Former,
-        };
         match group {
             Some(group) => {
                 if is_new {
                     self.core.emit(Event::GroupExists { peer: from.peer, group });
                 }
-                // A member that only announces new metadata waits until it has a leader.
-                let may_join = self.core.hard.join_requested || self.leader().is_some();
-                if may_join && self.core.hard.group.is_none_or(|ours| ours == group) {
-                    self.core.send_join(from, role);
-                }
+                self.ask_to_join(from, group);
             }
             None => self.found_if_complete(),
         }

@@ -8,7 +8,7 @@ use crate::config::Bootstrap;
 use crate::interface::{DropReason, Event};
 use crate::log::AutomaticReturn;
 use crate::raft::state::{Core, Raft};
-use crate::types::{Identity, MAX_MEMBERS, NodeId};
+use crate::types::{Bytes, GroupId, Identity, MAX_MEMBERS, NodeId};
 use crate::wire::{JoinRefusal, JoinRole, Message};
 
 impl Raft {
@@ -49,6 +49,39 @@ impl Raft {
             self.core.outbox.save_hard_state();
         }
         self.core.hard.join_requested
+    }
+
+    /// Asks a member to add this node to the group. A follower forwards the request to the leader.
+    pub(super) fn ask_to_join(&mut self, member: Identity, group: GroupId) {
+        let Some(discovery) = &self.core.discovery else { return };
+        // A request that only announces metadata must not undo a removal or change the role.
+        let role = match self.core.hard.join_requested {
+            true => discovery.join_as().unwrap_or(JoinRole::Voter),
+            false => JoinRole::Former,
+        };
+        // A member that only announces new metadata waits until it has a leader.
+        let may_join = self.core.hard.join_requested || self.leader().is_some();
+        if may_join && self.core.hard.group.is_none_or(|ours| ours == group) {
+            let (joiner, capabilities) = (self.core.me.into(), self.core.capabilities());
+            let metadata = self.core.config.metadata.clone();
+            self.core.send_in_group(member, Message::Join { joiner, role, metadata, capabilities });
+        }
+    }
+
+    /// Asks the leader that a contact has named. A leader that is a contact is asked anyway. Only
+    /// contacts can name one, so a request is redirected at most once.
+    pub(in crate::raft) fn on_redirect(
+        &mut self,
+        group: Option<GroupId>,
+        from: Identity,
+        leader: Identity,
+        metadata: &Bytes,
+    ) {
+        let (Some(discovery), Some(group)) = (&self.core.discovery, group) else { return };
+        if discovery.has_contact(from.peer.id) && !discovery.has_contact(leader.peer.id) {
+            self.core.introduce(leader, metadata);
+            self.ask_to_join(leader, group);
+        }
     }
 
     /// See [`Node::set_contacts`](crate::Node::set_contacts).
@@ -127,16 +160,6 @@ impl Core {
             Bootstrap::Discover { peers } => peers,
             Bootstrap::Found => &[],
         }
-    }
-
-    /// Asks a member to add this node to the group. A follower forwards the request to the leader.
-    pub(super) fn send_join(&mut self, member: Identity, role: JoinRole) {
-        let (joiner, capabilities) = (self.me, self.capabilities());
-        let metadata = self.config.metadata.clone();
-        self.send_in_group(
-            member,
-            Message::Join { joiner: joiner.into(), role, metadata, capabilities },
-        );
     }
 
     pub(crate) fn on_join_refused(&mut self, from: Identity, reason: JoinRefusal) {

@@ -1,0 +1,109 @@
+//! A node joins through any member, on a transport that must learn each address.
+
+use std::collections::BTreeSet;
+
+use hamok::{
+    Admission, Bootstrap, Config, Event, JoinRefusal, MemberChange, Membership, change_members,
+};
+
+use crate::group::{Addresses, Group, config, ends, join};
+
+#[test]
+fn a_node_joins_through_a_follower_and_each_envelope_has_an_address() {
+    for version in [1, Config::LATEST_VERSION] {
+        for delay in 0..=4 {
+            let mut group = three_voters(delay, version);
+            group.start(with_address(4, join(2), version));
+            group.run_until(|group| group.status(4).membership == Membership::Voter);
+            assert_all_had_an_address(group);
+        }
+    }
+}
+
+#[test]
+fn a_node_that_asks_a_follower_is_admitted_manually() {
+    for version in [1, Config::LATEST_VERSION] {
+        let mut group = three_voters(1, version);
+        for id in 1..=3 {
+            let mut config = with_address(id, join(id % 3 + 1), version);
+            config.admission = Admission::Manual;
+            group.start(config);
+        }
+        group.run_until(|group| (1..=3).all(|id| group.status(id).ready));
+        let leader = group.leader().expect("the nodes are ready");
+        group.start(with_address(4, join(leader % 3 + 1), version));
+        group.run(20);
+
+        let is_refusal = |(at, event): &(u64, Event)| {
+            *at == 4 && matches!(event, Event::JoinRefused { reason: JoinRefusal::NotAdmitted, .. })
+        };
+        assert!(group.events.iter().any(is_refusal));
+        let add = group.events.iter().find_map(|(_, event)| {
+            let Event::JoinRequested { identity, voter, metadata } = event.clone() else {
+                return None;
+            };
+            Some(MemberChange::Add { peer: identity.peer, metadata, voter, replaces: None })
+        });
+        let add = add.expect("the leader reports the request");
+        group.call(leader, change_members([add])).expect("the group works");
+        group.run_until(|group| group.status(4).membership == Membership::Voter);
+        assert_all_had_an_address(group);
+    }
+}
+
+#[test]
+fn a_node_joins_through_a_follower_if_the_leader_can_only_reply_to_it() {
+    let mut group = Group::of(3, 1, |_| {});
+    let mut used = BTreeSet::new();
+    group.set_link(move |envelope| {
+        let (from, to) = ends(envelope);
+        used.insert((from, to));
+        (to != 4 || used.contains(&(4, from))).then_some(1)
+    });
+    group.start(config(4, join(2)));
+    group.run_until(|group| group.status(4).membership == Membership::Voter);
+}
+
+#[test]
+fn a_node_of_an_earlier_release_gets_no_message_that_it_cannot_decode() {
+    let mut group = Group::of(3, 1, |config| config.newest_version = 3);
+    group.set_link(|envelope| {
+        assert_ne!(envelope.kind(), "Redirect");
+        Some(1)
+    });
+    let mut old = config(4, join(2));
+    old.newest_version = 3;
+    group.start(old);
+    group.run_until(|group| group.status(4).membership == Membership::Voter);
+}
+
+#[test]
+fn the_requests_through_several_contacts_do_not_cancel_each_other_on_slow_links() {
+    let mut group = Group::of(3, 4, |_| {});
+    let contacts = vec![1.into(), 2.into(), 3.into()];
+    group.start(config(4, Bootstrap::Join { contacts, voter: true }));
+    group.run_until(|group| group.status(4).membership == Membership::Voter);
+}
+
+/// Returns a group that node 1 leads.
+fn three_voters(delay: u64, version: u8) -> Group {
+    let mut group = Group::empty(delay);
+    group.addresses = Some(Addresses::default());
+    for (id, bootstrap) in [(1, Bootstrap::Found), (2, join(1)), (3, join(1))] {
+        group.start(with_address(id, bootstrap, version));
+        group.run(100);
+    }
+    assert_eq!(group.leader(), Some(1));
+    group
+}
+
+fn with_address(id: u64, bootstrap: Bootstrap, version: u8) -> Config {
+    let mut config = config(id, bootstrap);
+    (config.metadata, config.newest_version) = (Addresses::of(id), version);
+    config
+}
+
+fn assert_all_had_an_address(mut group: Group) {
+    group.run(50);
+    assert_eq!(group.addresses.expect("addresses are checked").missed, [""; 0]);
+}
