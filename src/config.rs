@@ -40,7 +40,8 @@ pub struct Config {
     ///
     /// If untrusted clients choose keys, use a secret random number for each start, as `hamok-tokio`
     /// does. A client that knows the seed can choose keys whose hashes collide, which slows every call
-    /// on their collection. The hash is XXH3, which is not cryptographic.
+    /// on their collection. The hash is XXH3, which is not cryptographic. Do not use the number of
+    /// [`incarnation`](Config::incarnation) as a secret seed: all members see the incarnation.
     ///
     /// The nodes of a group may have different seeds. Results, the order of iteration, snapshots and
     /// digests do not depend on the seed. The generator combines it with the node's identity.

@@ -177,7 +177,7 @@ mod tests {
     use crate::log::testing::snapshot;
     use crate::log::{LogSlice, OutgoingSnapshot, Payload, Record, Stored, Write};
     use crate::node::Node;
-    use crate::types::{EntryId, GroupId, Incarnation, Index, Life, NodeId, Peer, RequestId, Term};
+    use crate::types::{EntryId, GroupId, Incarnation, Index, NodeId, RequestId, Term};
     use crate::wire::testing::any_message;
     use crate::wire::{Address, Envelope, Header, Message};
 
@@ -185,10 +185,7 @@ mod tests {
 
     fn config(id: u64) -> Config {
         let peers = (1..=3).map(NodeId::new).collect();
-        let mut config =
-            Config::new(NodeId::new(id), Incarnation::new(id), Bootstrap::Discover { peers });
-        config.seed = id; // Equal to the incarnation, so that the mark of its life is 0.
-        config
+        Config::new(NodeId::new(id), Incarnation::new(id), Bootstrap::Discover { peers })
     }
 
     /// The group that the three nodes found. It is the same in every run.
@@ -228,9 +225,8 @@ mod tests {
     }
 
     fn envelope(node: &Node, (message, from, is_ours): (Message, u64, bool)) -> Envelope {
-        let peer = Peer { id: NodeId::new(from), incarnation: Incarnation::new(from) };
         let group = if is_ours { node.status().group } else { Some(GroupId::new(5)) };
-        let from = Identity { peer, life: Life::FIRST };
+        let from = Node::new(config(from)).expect("the configuration is valid").status().identity;
         let to = Address::of(node.status().identity);
         Envelope { header: Header { group, from, to }, message }
     }

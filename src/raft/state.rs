@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::backlogs::Backlogs;
 use super::outbox::Outbox;
@@ -17,7 +18,7 @@ use crate::log::{HardState, Log};
 use crate::raft::membership::discovery::Discovery;
 use crate::raft::membership::history::ConfigurationHistory;
 use crate::raft::membership::replaceable::Seats;
-use crate::types::{Identity, Index, Life, NodeId, Peer, Ticks};
+use crate::types::{EntryId, Identity, Index, Life, NodeId, Peer, Ticks};
 
 /// The consensus state of one node.
 #[derive(Debug)]
@@ -88,11 +89,11 @@ pub(super) struct DiskStall {
 
 impl Raft {
     pub(super) fn with_state(config: Config, peer: Peer, hard: HardState, log: Log) -> Self {
-        // A fresh random number for each start, although the node may keep its incarnation.
-        let [a, b, c, d, ..] = (config.seed ^ config.incarnation.get()).to_le_bytes();
-        let life = Life::new(hard.life).with_mark(u32::from_le_bytes([a, b, c, d]));
+        let life = Life::new(hard.life).with_mark(draw_mark(&config, &hard, log.last()));
         let me = Identity { peer, life };
-        let mut rng = seeded(config.seed, me);
+        // The sequence differs between nodes and between lives of a node.
+        let mut rng =
+            seeded([config.seed, peer.id.get(), peer.incarnation.get(), hard.life.into()]);
         let min_timeout = config.election_timeout;
         let follower = Follower::new(None, 0, min_timeout, draw_timeout(&mut rng, min_timeout));
         let core = Core {
@@ -161,10 +162,20 @@ pub(super) fn draw_timeout(rng: &mut ChaCha8Rng, minimum: Ticks) -> u64 {
     minimum.get() + rng.next_u64() % minimum.get()
 }
 
-/// Returns a generator whose sequence differs between nodes and between lives of a node.
-fn seeded(seed: u64, me: Identity) -> ChaCha8Rng {
+/// Returns the number that distinguishes two starts from copies of one file.
+///
+/// Each input has its own part of ChaCha's key. So no relation between the seed and the incarnation
+/// cancels them out, and the mark reveals no bit of the seed, which also keys the hash tables. If a
+/// program passes the same numbers at each start, then the stored state still differs unless the
+/// copies are equal. The last part is the number of the life in the node's own generator, never 0.
+fn draw_mark(config: &Config, hard: &HardState, last: EntryId) -> u32 {
+    let vote = hard.vote.map_or(0, |peer| peer.id.get());
+    let stored = [hard.term.get(), vote, last.index.get(), last.term.get()].map(u64::to_le_bytes);
+    seeded([config.seed, config.incarnation.get(), xxh3_64(stored.as_flattened()), 0]).next_u32()
+}
+
+fn seeded(parts: [u64; 4]) -> ChaCha8Rng {
     let mut key = [0; 32];
-    let parts = [seed, me.peer.id.get(), me.peer.incarnation.get(), u64::from(me.life.number())];
     for (bytes, part) in key.chunks_exact_mut(8).zip(parts) {
         bytes.copy_from_slice(&part.to_le_bytes());
     }

@@ -7,6 +7,7 @@ mod group;
 mod joining;
 mod leader;
 mod members;
+mod old_copies;
 mod paper;
 mod properties;
 mod remote_maps;
