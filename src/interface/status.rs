@@ -72,6 +72,9 @@ pub struct Status {
     /// Counts of events since the start of this node.
     pub counters: Counters,
     /// What is wrong with this node or its deployment, and what to do.
+    ///
+    /// A problem of the network is reported once it has lasted for several election timeouts, so an
+    /// ordinary election causes none. It is reported for at most three more after it has passed.
     pub problem: Option<Problem>,
 }
 

@@ -273,7 +273,7 @@ impl Candidate {
 
 impl Follower {
     /// Returns the leader, until the minimum election timeout ends.
-    fn live_leader(&self, core: &Core) -> Option<Identity> {
+    pub(super) fn live_leader(&self, core: &Core) -> Option<Identity> {
         self.leader.filter(|_| core.clock.now < self.earliest_election)
     }
 }
@@ -312,7 +312,7 @@ impl Core {
         self.send_to(peer, Message::PreVote { term, last });
     }
 
-    fn other_voters(&self) -> Vec<Peer> {
+    pub(super) fn other_voters(&self) -> Vec<Peer> {
         let configuration = self.configurations.configuration();
         configuration.voters().filter(|&peer| peer != self.me.peer).collect()
     }

@@ -42,6 +42,7 @@
 //! | committed time | `clock` |
 //! | locks of processes that end | `locks`, `ownership` |
 //! | membership changes | `admin_requests`, `membership/` |
+//! | what [`Status::problem`](crate::Status::problem) reports | `symptoms`, `problems/` |
 //!
 //! # Figure 2 of the paper
 //!
@@ -113,6 +114,7 @@ mod ownership;
 mod parts;
 mod peers;
 mod persistence;
+mod problems;
 mod progress;
 mod proposals;
 mod read_queue;
@@ -125,6 +127,7 @@ mod snapshot_transfer;
 mod start;
 mod state;
 mod status;
+mod symptoms;
 mod terms;
 mod timers;
 mod transfer;

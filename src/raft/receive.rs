@@ -12,7 +12,7 @@ use super::roles::{Applicant, Leader};
 use super::state::{Core, Raft, Role};
 use crate::interface::{DropReason, Event, ProtocolViolation};
 use crate::types::{GroupId, Identity, Index, Peer};
-use crate::wire::{Envelope, EventMessage, Header, Message, Scope};
+use crate::wire::{Envelope, EventMessage, Header, Message, ProposeOutcome, Scope};
 
 impl Raft {
     /// Validates an envelope and handles its message. A rejected one is dropped with an event.
@@ -67,9 +67,7 @@ impl Raft {
             Propose { number, proposal, .. } => {
                 self.serve(from, |it, core| it.on_propose(core, from, number, proposal))
             }
-            ProposeReply { number, outcome, .. } => {
-                self.notify(ProposeAnswered { number, outcome })
-            }
+            ProposeReply { number, outcome, .. } => self.on_propose_reply(from, number, outcome),
             ReadIndex { read, renews, .. } => {
                 self.serve(from, |it, core| it.on_read_index(core, from, read, renews))
             }
@@ -122,6 +120,15 @@ impl Raft {
             return self.core.reject_non_member(from);
         }
         self.lead(from, handle);
+    }
+
+    #[inline(always)]
+    fn on_propose_reply(&mut self, from: Identity, number: u64, outcome: ProposeOutcome) {
+        // A refused command is repeated although it has arrived.
+        if matches!(outcome, ProposeOutcome::Refused(_)) {
+            self.core.repetitions.remove(&from.peer.id);
+        }
+        self.notify(Notice::ProposeAnswered { number, outcome });
     }
 
     fn notify(&mut self, notice: Notice) {
@@ -215,14 +222,15 @@ impl Core {
                 // current one.
                 self.send_in(self.hard.group, from, Message::HelloReply { attempt: 0 });
                 self.notify_if_removed(group, from);
+                self.record_group_of(from.peer.id, group);
             }
+            DropReason::WrongGroup => self.record_group_of(from.peer.id, group),
             // Either the message is late, and its sender has ended, or the sender runs from an
             // old copy of its disk.
             DropReason::StaleSender { newest } => {
                 self.send_in(self.hard.group, from, Message::LifeSuperseded { life: newest });
             }
             DropReason::WrongNode
-            | DropReason::WrongGroup
             | DropReason::Starting
             | DropReason::StorageFailed
             | DropReason::Busy

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 
 use super::state::{Core, Raft, Role};
+use super::symptoms::Part;
 use crate::interface::{DropReason, Event, Output};
 use crate::types::{GroupId, Identity, NodeId, Peer};
 use crate::wire::{Address, Envelope, EventMessage, Header, Message};
@@ -99,10 +100,13 @@ impl Core {
 
     /// Inlined with its callers, so that a message is not copied from call to call.
     #[inline(always)]
-    fn send_envelope(&mut self, group: Option<GroupId>, to: Address, message: Message) {
+    pub(super) fn send_envelope(&mut self, group: Option<GroupId>, to: Address, message: Message) {
         assert!(!self.is_muted(), "cannot send a message before the first write is durable");
         if to.id == self.me.peer.id {
             return; // The member with this id is an earlier incarnation of this node.
+        }
+        if let Some(part) = Part::of(&message) {
+            self.record_large_message(to.id, part);
         }
         self.counters.envelopes_sent += 1;
         let header = Header { group, from: self.me, to };

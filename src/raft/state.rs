@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 
+use litemap::LiteMap;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use xxhash_rust::xxh3::xxh3_64;
@@ -12,6 +13,7 @@ use super::ownership::Confirmation;
 use super::parts::{Clock, Outgoing, Snapshots};
 use super::peers::Peers;
 use super::roles::{Candidate, Follower, Leader, PreCandidate};
+use super::symptoms::{Probes, Repetition, SecondGroup};
 use crate::config::Config;
 use crate::interface::{Counters, Role as RoleName};
 use crate::log::{HardState, Log};
@@ -55,6 +57,9 @@ pub(super) struct Core {
     pub(super) seats: Seats,
     pub(super) outbox: Outbox,
     pub(super) disk_stall: Option<DiskStall>,
+    pub(super) probes: Probes,
+    pub(super) repetitions: LiteMap<NodeId, Repetition>,
+    pub(super) second_group: Option<SecondGroup>,
     /// The node neither sends nor accepts messages until this write is durable: the first write of
     /// a life, or the write that founds a group. `u64::MAX` once the node is out of service.
     pub(super) muted_until_write: u64,
@@ -115,6 +120,9 @@ impl Raft {
             seats: Seats::default(),
             outbox: Outbox::new(me.life),
             disk_stall: None,
+            probes: Probes::new(),
+            repetitions: LiteMap::new(),
+            second_group: None,
             muted_until_write: 1,
             catch_up_index: None,
             rng,

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::parts::Notice;
 use super::progress::Progress;
 use super::state::{Core, Raft, Role};
-use crate::interface::{Counters, Membership, Output, Problem, Role as RoleName};
+use crate::interface::{Counters, Membership, Output, Role as RoleName};
 use crate::log::AutomaticReturn;
 use crate::types::{Configuration, EntryId, Fence, GroupId, Identity, Index, NodeId, Term};
 
@@ -100,16 +100,6 @@ impl Raft {
         } else {
             Membership::NotInConfiguration
         }
-    }
-
-    pub(crate) fn problem(&self) -> Option<Problem> {
-        if self.membership() == Membership::Removed {
-            return Some(Problem::removed());
-        }
-        // Another leader may still have had the entries.
-        let (_, bytes) =
-            self.core.snapshots.oversized.filter(|(last, _)| *last > self.core.commit_index)?;
-        Some(Problem::snapshot_too_large(bytes, self.core.config.max_snapshot_bytes))
     }
 
     pub(crate) fn snapshot_last(&self) -> EntryId {

@@ -15,10 +15,16 @@ impl Raft {
         if self.core.discovery.as_ref().is_some_and(|discovery| discovery.next_round_at() <= now) {
             self.continue_discovery();
         }
+        if self.core.probes.next_at <= now {
+            self.probe();
+        }
         match &mut self.role {
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => {
                 // Raft §5.2: a node that gets no message from a leader in time starts an election.
                 let timed_out = self.election_deadline() <= now;
+                if timed_out {
+                    self.core.begin_probes();
+                }
                 if timed_out && self.core.may_campaign() {
                     self.core.greet_contacts();
                     self.become_pre_candidate();
@@ -28,8 +34,12 @@ impl Raft {
             }
             Role::Leader(leader) => {
                 leader.end_late_transfer(&mut self.core);
+                let is_check_due = leader.next_quorum_check <= now;
                 if leader.check_quorum(&mut self.core) {
                     leader.tick_leader(&mut self.core);
+                    if is_check_due {
+                        leader.check_round_trip(&mut self.core);
+                    }
                 } else {
                     self.become_follower(None);
                     self.core.record_own_removal();
@@ -55,7 +65,8 @@ impl Raft {
                 self.election_deadline()
             }
         };
-        self.core.discovery.as_ref().map_or(role, |discovery| role.min(discovery.next_round_at()))
+        let next = role.min(self.core.probes.next_at);
+        self.core.discovery.as_ref().map_or(next, |discovery| next.min(discovery.next_round_at()))
     }
 
     /// If the leader's process has ended, ends the minimum election timeout, which protects a leader from

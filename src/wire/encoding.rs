@@ -67,7 +67,8 @@ fn number(reader: &mut Reader<'_>) -> Result<u64, Malformed> {
 
 impl Message {
     /// Returns about how many bytes its entries, its command or its chunk need.
-    pub(super) fn content_bytes(&self) -> usize {
+    #[inline(always)]
+    pub(crate) fn content_bytes(&self) -> usize {
         if let Self::AppendEntries { entries, .. } = self {
             entries.encoded_bytes()
         } else if let Self::Propose { proposal: Proposal { command: bytes, .. }, .. }

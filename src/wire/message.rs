@@ -21,7 +21,8 @@ use crate::types::{
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// Asks a node for its incarnation, life and group. The reply contains
-    /// the same `attempt`: the round of a discovery, the number of an applicant's check, or 0.
+    /// the same `attempt`: the round of a discovery, the number of an applicant's check or of a
+    /// probe, or 0.
     Hello {
         attempt: u64,
     },
@@ -263,6 +264,9 @@ pub(crate) enum ProposeRefusal {
 }
 
 impl Message {
+    /// Set in the `attempt` of a `Hello` that measures the round trip. The other bits are the time.
+    pub(crate) const PROBE: u64 = 1 << 63;
+
     /// The one list of who may send each message, and how it depends on the term.
     #[inline]
     pub(crate) fn rules(&self) -> Rules {
@@ -370,7 +374,7 @@ impl fmt::Display for Message {
             | Self::PreVoteRefused { .. }
             | Self::TermPassed { .. }
             | Self::TimeoutNow { .. } => Ok(()),
-            Self::Hello { attempt } | Self::HelloReply { attempt } => write!(f, " #{attempt}"),
+            Self::Hello { attempt } | Self::HelloReply { attempt } => fmt_attempt(f, *attempt),
             Self::PreVote { last, .. } | Self::RequestVote { last, transfer: false, .. } => {
                 write!(f, " last {last}")
             }
@@ -418,6 +422,13 @@ impl fmt::Display for Message {
             | Self::Redirect { .. } => self.fmt_admin(f),
             Self::Event(message) => write!(f, " {message}"),
         }
+    }
+}
+
+fn fmt_attempt(f: &mut fmt::Formatter<'_>, attempt: u64) -> fmt::Result {
+    match attempt.checked_sub(Message::PROBE) {
+        Some(time) => write!(f, " probe of tick {time}"),
+        None => write!(f, " #{attempt}"),
     }
 }
 

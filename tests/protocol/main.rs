@@ -9,6 +9,7 @@ mod leader;
 mod members;
 mod old_copies;
 mod paper;
+mod problems;
 mod properties;
 mod remote_maps;
 mod scripts;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{
-    Bootstrap, Codec, Config, Emitter, EncodeError, Incarnation, Input, Lock, Map, NodeId, Output,
-    Peer, Request, RequestId, Role, Status, Stored, Ticks, ValueError, Write,
+    Bootstrap, Codec, Config, Emitter, EncodeError, Envelope, Incarnation, Input, Lock, Map,
+    NodeId, Output, Peer, Request, RequestId, Role, Status, Stored, Ticks, ValueError, Write,
 };
 
 use super::machine::{Machine, Speed};
@@ -18,6 +18,8 @@ pub(crate) struct Cluster {
     pub(super) network: Network,
     pub(super) transcript: Transcript,
     last_request: u64,
+    /// How many probes the nodes have sent.
+    probes: u64,
     pub(super) external: ExternalStore,
 }
 
@@ -50,6 +52,7 @@ impl Cluster {
             network: Network::default(),
             transcript: Transcript::new(),
             last_request: 0,
+            probes: 0,
             external: ExternalStore::default(),
         }
     }
@@ -178,6 +181,9 @@ impl Cluster {
             let Some(input) = next else { return };
             for output in self.machine_mut(id).step(input) {
                 self.transcript.output(id, &output);
+                let is_probe =
+                    |it: &Envelope| it.kind() == "Hello" && it.to_string().contains("probe");
+                self.probes += u64::from(matches!(&output, Output::Send(it) if is_probe(it)));
                 match &output {
                     // A script may add a member that has no machine.
                     Output::Send(envelope) if !self.machines.contains_key(&envelope.to()) => {}
@@ -237,15 +243,18 @@ impl Cluster {
         }
     }
 
-    /// Advances one node's clock until it starts an election: it sends a message or changes its
-    /// role or term.
+    /// Advances one node's clock until it starts an election: it sends a message other than a probe,
+    /// or changes its role or term.
     pub(super) fn start_election(&mut self, id: NodeId) {
-        let observed = |status: Status| (status.role, status.term, status.counters.envelopes_sent);
-        let before = observed(self.status(id));
+        let observed = |cluster: &Self| {
+            let Status { role, term, counters, .. } = cluster.status(id);
+            (role, term, counters.envelopes_sent.wrapping_sub(cluster.probes))
+        };
+        let before = observed(self);
         let limit = 2 * self.machine(id).config.election_timeout.get();
         for _ in 0..limit {
             self.feed(id, Input::Tick(Ticks::new(1)));
-            if observed(self.status(id)) != before {
+            if observed(self) != before {
                 return;
             }
         }

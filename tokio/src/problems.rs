@@ -61,9 +61,42 @@ pub(crate) fn ends_with_leader(problem: &Problem) -> bool {
     !matches!(problem.kind(), CopiedData | SameAddress | SecondGroup)
 }
 
+/// Chooses between the problem of the core node and the one that a survey has found.
+pub(crate) fn most_useful(core: Option<Problem>, found: Option<Problem>) -> Option<Problem> {
+    // The survey detects a missing majority, too. It names addresses, and the commands of a server.
+    let core = core.filter(|it| it.kind() != ProblemKind::Waiting);
+    // The survey has the cause of what the core observes on the network, unless it only waits.
+    let rank = |problem: &Problem| match problem.kind() {
+        ProblemKind::Removed | ProblemKind::SnapshotTooLarge => 2,
+        ProblemKind::Waiting => 0,
+        _ => 1,
+    };
+    // Of equal ones, this returns the last.
+    core.into_iter().chain(found).max_by_key(rank)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_core_does_not_hide_a_better_diagnosis_of_the_survey() {
+        use ProblemKind::*;
+        for (core, found, expected) in [
+            (Waiting, None, None),
+            (Waiting, Some(Waiting), Some("survey")),
+            (Waiting, Some(MajorityLost), Some("survey")),
+            (SecondGroup, Some(SecondGroup), Some("survey")),
+            (SlowNetwork, Some(CopiedData), Some("survey")),
+            (SlowNetwork, Some(Waiting), Some("core")),
+            (MessageTooLarge, None, Some("core")),
+            (Removed, Some(SecondGroup), Some("core")),
+        ] {
+            let found = found.map(|kind| Problem::new(kind, "survey"));
+            let chosen = most_useful(Some(Problem::new(core, "core")), found);
+            assert_eq!(chosen.map(|it| it.to_string()).as_deref(), expected, "{core:?}");
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_lasting_problem_is_repeated_at_least_once_a_minute() {

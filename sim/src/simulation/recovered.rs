@@ -1,5 +1,5 @@
-//! Whether a group has recovered: it has one leader, one configuration and one state, and no change
-//! of its members is pending.
+//! Whether a group has recovered: it has one leader, one configuration and one state, no change of
+//! its members is pending, and no member reports a problem.
 
 use std::collections::BTreeSet;
 
@@ -28,6 +28,9 @@ pub(super) fn check_recovered(world: &World, healthy: &BTreeSet<NodeId>) -> Resu
     for (id, status) in all {
         if first.configuration.contains(status.identity.peer) {
             compare((leader, first), (id, status))?;
+            if let Some(problem) = &status.problem {
+                return Err(format!("{id} reports a problem: {problem}"));
+            }
         } else {
             check_outsider(world, &first.configuration, (id, status))?;
         }

@@ -43,6 +43,9 @@ impl Raft {
         if attempt == 0 {
             return self.core.notify_if_removed(group, from);
         }
+        if let Some(sent_at) = attempt.checked_sub(Message::PROBE) {
+            return self.core.on_probe_reply(group, from, sent_at);
+        }
         if let Role::Leader(leader) = &mut self.role {
             leader.on_applicant_reply(&mut self.core, from, attempt);
         }
@@ -98,6 +101,7 @@ impl Core {
             self.send_in(self.hard.group, from, Message::HelloReply { attempt });
         }
         self.notify_if_removed(group, from);
+        self.record_group_of(from.peer.id, group);
     }
 
     /// Founds a group with these members, and appends its first entry.

@@ -14,7 +14,7 @@ use crate::disk_wait::DiskWait;
 use crate::identity::card::{Card, Profile, Progress};
 use crate::identity::own::Own;
 use crate::message::Message;
-use crate::problems::ends_with_leader;
+use crate::problems::{ends_with_leader, most_useful};
 use crate::replica::Shared;
 use crate::tls::Tls;
 
@@ -118,7 +118,7 @@ impl Context {
             .problem
             .clone()
             .filter(|it| status.leader.is_none() || !ends_with_leader(it));
-        status.problem = status.problem.or(found);
+        status.problem = most_useful(status.problem, found);
         status
     }
 

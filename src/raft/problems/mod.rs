@@ -1,0 +1,30 @@
+//! The problems that a node can observe. They are only reported, and affect no decision.
+
+mod probes;
+mod repetitions;
+mod second_group;
+
+use super::state::Raft;
+use crate::interface::{Membership, Problem};
+
+impl Raft {
+    /// Returns the gravest problem.
+    pub(crate) fn problem(&self) -> Option<Problem> {
+        let core = &self.core;
+        if self.membership() == Membership::Removed {
+            return Some(Problem::removed());
+        }
+        // Another leader may still have had the entries.
+        let oversized = core.snapshots.oversized.filter(|(last, _)| *last > core.commit_index);
+        if let Some((_, bytes)) = oversized {
+            return Some(Problem::snapshot_too_large(bytes, core.config.max_snapshot_bytes));
+        }
+        if core.is_muted() {
+            return None;
+        }
+        core.second_group().or_else(|| self.quorum_problem()).or_else(|| self.lost_message())
+    }
+}
+
+/// For how many election timeouts a symptom must last to be reported, and is remembered afterwards.
+const PATIENCE: u64 = 3;
