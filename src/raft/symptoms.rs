@@ -25,6 +25,8 @@ pub(super) struct Probes {
 pub(super) struct Reply {
     pub(super) sent_at: u64,
     pub(super) received_at: u64,
+    /// The round trip that this reply and an earlier one confirm. 0 for the first.
+    pub(super) round_trip: u64,
 }
 
 impl Probes {

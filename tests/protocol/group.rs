@@ -10,8 +10,7 @@ use hamok::{
 pub(crate) struct Group {
     pub(crate) nodes: BTreeMap<u64, Node>,
     pub(crate) files: BTreeMap<u64, Vec<u8>>,
-    /// Returns the ticks that an envelope needs, or `None` if it is lost.
-    link: Box<dyn FnMut(&Envelope) -> Option<u64>>,
+    link: Link,
     /// The envelopes in transit, by the time of their arrival and their number.
     pub(crate) in_transit: BTreeMap<(u64, u64), Envelope>,
     pub(crate) events: Vec<(u64, Event)>,
@@ -21,6 +20,9 @@ pub(crate) struct Group {
     /// If set, a node can only send to addresses that it has learned.
     pub(crate) addresses: Option<Addresses>,
 }
+
+/// Returns the ticks that an envelope needs, or `None` if it is lost.
+type Link = Box<dyn FnMut(&Envelope) -> Option<u64>>;
 
 /// The transport that `docs/embedding.md` describes.
 #[derive(Default)]

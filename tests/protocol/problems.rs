@@ -63,6 +63,24 @@ fn a_leader_reports_a_round_trip_that_has_grown_slowly() {
 }
 
 #[test]
+fn replies_that_were_held_during_an_outage_do_not_count_as_slow_links() {
+    let mut group = Group::of(3, 1, |_| {});
+    group.set_link(|_| Some(10_000));
+    group.run(100);
+    assert_reports(&group, 2, ProblemKind::Waiting, &[]);
+    group.set_link(|_| Some(1));
+    let held = std::mem::take(&mut group.in_transit).into_iter();
+    group.in_transit = held.map(|((_, number), it)| ((0, number), it)).collect();
+    let end = group.now + 100;
+    group.run_until(|group| {
+        let problems = (1..=3).filter_map(|id| group.status(id).problem);
+        problems.for_each(|it| assert_eq!(it.kind(), ProblemKind::Waiting, "{it}"));
+        group.now == end
+    });
+    assert_quiet(&mut group, 10);
+}
+
+#[test]
 fn a_new_group_reports_a_long_round_trip_and_works_with_a_longer_timeout() {
     let mut group = Group::empty(8);
     group.discover(3, |_| {});

@@ -66,10 +66,12 @@ pub(crate) fn most_useful(core: Option<Problem>, found: Option<Problem>) -> Opti
     // The survey detects a missing majority, too. It names addresses, and the commands of a server.
     let core = core.filter(|it| it.kind() != ProblemKind::Waiting);
     // The survey has the cause of what the core observes on the network, unless it only waits.
-    let rank = |problem: &Problem| match problem.kind() {
-        ProblemKind::Removed | ProblemKind::SnapshotTooLarge => 2,
-        ProblemKind::Waiting => 0,
-        _ => 1,
+    let rank = |problem: &Problem| {
+        let kind = problem.kind();
+        (
+            matches!(kind, ProblemKind::Removed | ProblemKind::SnapshotTooLarge),
+            kind != ProblemKind::Waiting,
+        )
     };
     // Of equal ones, this returns the last.
     core.into_iter().chain(found).max_by_key(rank)

@@ -40,7 +40,7 @@ impl Raft {
         let round_trip = |peer: Peer| {
             let is_recent = |it: &&Reply| clock.now - it.received_at <= PATIENCE * timeout;
             let reply = probes.replies.get(&peer).filter(is_recent);
-            reply.map(|it| it.received_at - it.sent_at).or((peer == me.peer).then_some(0))
+            reply.map(|it| it.round_trip).or((peer == me.peer).then_some(0))
         };
         let configuration = self.configuration();
         let suffices = |limit: &u64| {
@@ -98,14 +98,23 @@ impl Core {
         from: Identity,
         sent_at: u64,
     ) {
-        let reply = Reply { sent_at, received_at: self.clock.now };
+        let (now, timeout) = (self.clock.now, self.config.election_timeout.get());
+        let latest = self.probes.replies.get(&from.peer);
         let is_expected = self.probes.rounds > 0
-            && reply.sent_at <= reply.received_at
+            && sent_at <= now
+            && latest.is_none_or(|it| it.sent_at < sent_at)
             && (group.is_none() || group == self.hard.group)
             && self.configurations.configuration().is_voter(from.peer);
-        let latest = self.probes.replies.get(&from.peer);
-        if is_expected && latest.is_none_or(|it| it.sent_at < reply.sent_at) {
-            self.probes.replies.insert(from.peer, reply);
+        if !is_expected {
+            return;
         }
+        // After an outage, old replies arrive in a burst. On slow links, they arrive one by one.
+        let earlier = latest.map_or(0, |it| match now - it.received_at {
+            gap if gap > PATIENCE * timeout => 0,
+            gap if gap < timeout.div_ceil(2) => it.round_trip,
+            _ => it.received_at - it.sent_at,
+        });
+        let round_trip = earlier.min(now - sent_at);
+        self.probes.replies.insert(from.peer, Reply { sent_at, received_at: now, round_trip });
     }
 }
