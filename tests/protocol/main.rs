@@ -8,6 +8,7 @@ mod joining;
 mod leader;
 mod members;
 mod old_copies;
+mod order;
 mod paper;
 mod problems;
 mod properties;
