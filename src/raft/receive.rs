@@ -11,8 +11,8 @@ use super::parts::Notice;
 use super::roles::{Applicant, Leader};
 use super::state::{Core, Raft, Role};
 use crate::interface::{DropReason, Event, ProtocolViolation};
-use crate::types::{GroupId, Identity, Peer};
-use crate::wire::{Envelope, EventMessage, Header, Message, Scope};
+use crate::types::{GroupId, Identity, Index, Peer};
+use crate::wire::{Envelope, EventMessage, Header, Message, ProposeOutcome, Scope};
 
 impl Raft {
     /// Validates an envelope and handles its message. A rejected one is dropped with an event.
@@ -67,9 +67,7 @@ impl Raft {
             Propose { number, proposal, .. } => {
                 self.serve(from, |it, core| it.on_propose(core, from, number, proposal))
             }
-            ProposeReply { number, outcome, .. } => {
-                self.notify(ProposeAnswered { number, outcome })
-            }
+            ProposeReply { number, outcome, .. } => self.on_propose_reply(from, number, outcome),
             ReadIndex { read, renews, .. } => {
                 self.serve(from, |it, core| it.on_read_index(core, from, read, renews))
             }
@@ -85,6 +83,7 @@ impl Raft {
                 let joiner = *joiner;
                 self.on_join(from, Applicant { joiner, role, metadata, capabilities, hello: 0 });
             }
+            Redirect { leader, metadata } => self.on_redirect(group, from, *leader, &metadata),
             JoinRefused { reason } => self.core.on_join_refused(from, reason),
             Removed { by, rejoins } => self.on_removed(from, by, rejoins),
             EntriesLost { acknowledged, entry_term, .. } => {
@@ -123,6 +122,15 @@ impl Raft {
         self.lead(from, handle);
     }
 
+    #[inline(always)]
+    fn on_propose_reply(&mut self, from: Identity, number: u64, outcome: ProposeOutcome) {
+        // A refused command is repeated although it has arrived.
+        if matches!(outcome, ProposeOutcome::Refused(_)) {
+            self.core.repetitions.remove(&from.peer.id);
+        }
+        self.notify(Notice::ProposeAnswered { number, outcome });
+    }
+
     fn notify(&mut self, notice: Notice) {
         self.core.outgoing.notify(notice);
     }
@@ -136,6 +144,12 @@ impl Raft {
             self.core.outgoing.notify(Notice::PeerStarted { peer: from.peer });
             self.on_peer_started(from.peer);
         }
+    }
+
+    /// Whether a node that was a member at the committed index `as_of` may still be one. If this
+    /// node lacks that entry, it may also lack the configuration that added the node.
+    pub(crate) fn may_be_member(&self, peer: Peer, as_of: Index) -> bool {
+        self.core.may_be_member(peer, as_of)
     }
 
     /// Takes the received messages about emitted events.
@@ -208,14 +222,15 @@ impl Core {
                 // current one.
                 self.send_in(self.hard.group, from, Message::HelloReply { attempt: 0 });
                 self.notify_if_removed(group, from);
+                self.record_group_of(from.peer.id, group);
             }
+            DropReason::WrongGroup => self.record_group_of(from.peer.id, group),
             // Either the message is late, and its sender has ended, or the sender runs from an
             // old copy of its disk.
             DropReason::StaleSender { newest } => {
                 self.send_in(self.hard.group, from, Message::LifeSuperseded { life: newest });
             }
             DropReason::WrongNode
-            | DropReason::WrongGroup
             | DropReason::Starting
             | DropReason::StorageFailed
             | DropReason::Busy
@@ -228,12 +243,19 @@ impl Core {
     }
 
     fn on_event_message(&mut self, from: Identity, message: EventMessage) {
-        if !self.configurations.configuration().contains(from.peer) {
+        // Other messages are sent again until this node has the configuration.
+        let as_of =
+            if let EventMessage::Notify { as_of, .. } = message { as_of } else { Index::ZERO };
+        if !self.may_be_member(from.peer, as_of) {
             self.drop_envelope(from, DropReason::NotAMember);
-        } else if !self.is_member() {
+        } else if self.hard.removed.is_some() || !self.may_be_member(self.me.peer, as_of) {
             self.drop_envelope(from, DropReason::Unexpected);
         } else {
             self.outgoing.pass_on(from, message);
         }
+    }
+
+    fn may_be_member(&self, peer: Peer, as_of: Index) -> bool {
+        self.configurations.configuration().contains(peer) || as_of > self.log.last().index
     }
 }

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 
 use super::state::{Core, Raft, Role};
+use super::symptoms::Part;
 use crate::interface::{DropReason, Event, Output};
 use crate::types::{GroupId, Identity, NodeId, Peer};
 use crate::wire::{Address, Envelope, EventMessage, Header, Message};
@@ -28,6 +29,20 @@ impl Raft {
     /// Whether the current life of a member is known, so that messages can be addressed to it.
     pub(crate) fn can_address(&self, peer: Peer) -> bool {
         self.core.peers.latest_life(peer).is_some()
+    }
+
+    /// Sends a `Hello` to the members whose life is not known. A later message to one of them, such
+    /// as a vote request, then does not have to wait for a round trip.
+    pub(crate) fn greet_unknown_members(&mut self) {
+        if self.core.is_muted() || self.membership_index().is_none() {
+            return;
+        }
+        for position in 0..self.core.configurations.others().len() {
+            let peer = self.core.configurations.others()[position];
+            if !self.can_address(peer) {
+                self.core.send_hello(peer.id, 0);
+            }
+        }
     }
 
     /// Records that the messages to a node from the time `since` on wait for a slow link.
@@ -58,10 +73,10 @@ impl Core {
         }
     }
 
-    /// Asks a node for its incarnation, life and group, at most once per tick. `attempt`
-    /// is the number that the reply returns, or 0 if no one waits for it.
+    /// Asks a node for its incarnation, life and group. `attempt` is the number that the reply
+    /// returns. It is 0 if no one waits for the reply, and then one `Hello` per tick is enough.
     pub(super) fn send_hello(&mut self, id: NodeId, attempt: u64) {
-        if self.peers.may_send_hello(id, self.clock.now) {
+        if self.peers.may_send_hello(id, self.clock.now) || attempt != 0 {
             let to = Address { id, run: None };
             self.send_envelope(self.hard.group, to, Message::Hello { attempt });
         }
@@ -85,10 +100,13 @@ impl Core {
 
     /// Inlined with its callers, so that a message is not copied from call to call.
     #[inline(always)]
-    fn send_envelope(&mut self, group: Option<GroupId>, to: Address, message: Message) {
+    pub(super) fn send_envelope(&mut self, group: Option<GroupId>, to: Address, message: Message) {
         assert!(!self.is_muted(), "cannot send a message before the first write is durable");
         if to.id == self.me.peer.id {
             return; // The member with this id is an earlier incarnation of this node.
+        }
+        if let Some(part) = Part::of(&message) {
+            self.record_large_message(to.id, part);
         }
         self.counters.envelopes_sent += 1;
         let header = Header { group, from: self.me, to };

@@ -2,10 +2,15 @@
 
 mod batches;
 mod events;
+mod first_messages;
+mod group;
+mod joining;
 mod leader;
 mod members;
+mod old_copies;
 mod order;
 mod paper;
+mod problems;
 mod properties;
 mod remote_maps;
 mod scripts;

@@ -55,6 +55,10 @@ impl Discovery {
         self.join_as
     }
 
+    pub(super) fn has_contact(&self, id: NodeId) -> bool {
+        self.replies.contains_key(&id)
+    }
+
     /// Starts a round, and returns its number and the nodes to send a `Hello` to.
     pub(super) fn begin_round(&mut self, next_round_at: u64) -> (u64, Vec<NodeId>) {
         self.round += 1;
@@ -67,10 +71,7 @@ impl Discovery {
     pub(super) fn record(&mut self, reply: Reply) -> Option<bool> {
         let round = self.round;
         let latest = self.replies.get_mut(&reply.identity.peer.id)?;
-        if reply.round == 0
-            || reply.round > round
-            || latest.is_some_and(|latest| latest.round >= reply.round)
-        {
+        if reply.round > round || latest.is_some_and(|latest| latest.round >= reply.round) {
             return None;
         }
         let before = latest.replace(reply).map(|latest| (latest.identity, latest.group));
