@@ -11,8 +11,8 @@ use crate::types::{Identity, Lease};
 use crate::wire::{Message, ProposeRefusal};
 
 impl Raft {
-    /// Requests an index at which a linearizable read may be served. `read` must be unique in this
-    /// life. Renews a lease if the read is for this.
+    /// Requests an index at which a linearizable read may be served. `read` must identify one read in
+    /// this life. Renews a lease if the read is for this.
     pub(crate) fn read_index(&mut self, read: u64, renews: Option<Lease>) -> Forwarding<()> {
         match self.role.locate_leader(&self.core) {
             LeaderLocation::Here(leader) => match leader.queue_read(&self.core, None, read, renews)

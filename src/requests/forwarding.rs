@@ -166,8 +166,8 @@ impl Requests {
     /// Requests a read index: the read is linearizable once that index is applied (Raft thesis
     /// §6.4).
     pub(super) fn forward_read(&mut self, key: RequestKey, raft: &mut Raft, now: u64) {
-        let number = self.next_message();
-        let (last_number, renews) = match self.pending.get_mut(&key).map(|it| &mut it.kind) {
+        let unused = self.next_message();
+        let (number, renews) = match self.pending.get_mut(&key).map(|it| &mut it.kind) {
             Some(PendingKind::Read(PendingRead { number, query, .. })) => (number, query.renews()),
             Some(PendingKind::RemoteRead(PendingRemoteRead {
                 stage: RemoteReadStage::ReadIndex { number },
@@ -181,10 +181,9 @@ impl Requests {
             )
             | None => return,
         };
-        // A late reply to an earlier message would be valid, too. Ignoring it bounds `by_message`.
-        if let Some(last_number) = last_number.replace(number) {
-            self.by_message.remove(&last_number);
-        }
+        // All copies have one number, since the reply to any of them is valid. It takes two round trips,
+        // which may exceed the retry interval.
+        let number = *number.get_or_insert(unused);
         match raft.read_index(number, renews) {
             Forwarding::Accepted(()) | Forwarding::Sent => {
                 self.by_message.insert(number, key);

@@ -15,21 +15,10 @@
 use alloc::vec::Vec;
 
 use super::pending::{Proposed, RequestKey};
-use super::table::{OwnSession, Requests};
+use super::table::{Order, OwnSession, Requests};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
-use crate::types::{EntryId, Sequence, SortedSet};
-
-/// The requests that wait for earlier commands in the session of this node.
-#[derive(Debug, Default)]
-pub(super) struct Order {
-    /// The commands from this number on are held.
-    pub(super) held_from: Option<Sequence>,
-    /// The commands that wait for a number. Only the first one can get it.
-    pub(super) unnumbered: SortedSet<RequestKey>,
-    /// The reads whose index is applied.
-    pub(super) reads: SortedSet<RequestKey>,
-}
+use crate::types::{EntryId, Sequence};
 
 impl Order {
     #[inline]
@@ -74,6 +63,14 @@ impl Requests {
     /// Forwards the held commands whose turn has come.
     #[cold]
     pub(super) fn forward_held(&mut self, raft: &mut Raft, state: &ReplicatedState, now: u64) {
+        while let Some(&first) = self.order.unnumbered.first()
+            && !matches!(self.session, OwnSession::Opening { .. })
+        {
+            self.forward_request(first, raft, state, now);
+            if self.order.unnumbered.first() == Some(&first) {
+                break;
+            }
+        }
         if let OwnSession::Open { unanswered, .. } = &self.session
             && let Some(from) = self.order.held_from
             && unanswered.first_key().is_none_or(|first| first >= from)
@@ -82,14 +79,6 @@ impl Requests {
             let mut held: Vec<_> = unanswered.iter().map(|(number, key)| (*number, *key)).collect();
             held.sort_unstable();
             held.into_iter().for_each(|(_, key)| self.forward_request(key, raft, state, now));
-        }
-        while let Some(&first) = self.order.unnumbered.first()
-            && !matches!(self.session, OwnSession::Opening { .. })
-        {
-            self.forward_request(first, raft, state, now);
-            if self.order.unnumbered.first() == Some(&first) {
-                break;
-            }
         }
     }
 

@@ -89,7 +89,7 @@ pub(super) struct PendingRead {
     pub(super) types: Option<HandleTypes>,
     /// Whether it waits until this node is a member.
     pub(super) needs_membership: bool,
-    /// The number of the last message to the leader.
+    /// The number of its messages to the leader.
     pub(super) number: Option<u64>,
     /// The index to apply before the read, once the leader has returned it.
     pub(super) index: Option<Index>,
@@ -106,7 +106,7 @@ pub(super) struct PendingRemoteRead {
 /// What a read of an external store waits for.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum RemoteReadStage {
-    /// The leader, for a read index. `number` is that of the last message to it.
+    /// The leader, for a read index. `number` is that of the messages to it.
     ReadIndex { number: Option<u64> },
     /// This index to be applied.
     Apply(Index),

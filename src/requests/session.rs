@@ -81,7 +81,10 @@ impl Requests {
         if !matches!(&self.session, OwnSession::Open { id, .. } if *id == session) {
             return;
         }
-        (self.session, self.order.held_from) = (OwnSession::Closed, None);
+        self.session = OwnSession::Closed;
+        // The first command goes alone. If all nodes repeated all of theirs, their new sessions could
+        // expire behind each other's entries, again and again.
+        self.order.held_from = (!self.pending.is_empty()).then_some(Sequence::new(2));
         let commands = self.pending.iter().filter(|(_, pending)| pending.is_in_own_session());
         let keys: Vec<RequestKey> = commands.map(|(key, _)| *key).collect();
         for key in keys {

@@ -4,7 +4,6 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::bulk::BulkLimits;
-use super::order::Order;
 use super::pending::{Pending, Proposals, RequestKey};
 use super::usage::{Usage, Usages};
 use crate::config::Config;
@@ -92,6 +91,17 @@ pub(super) enum OwnSession {
         /// The requests whose commands were not applied yet, by sequence number.
         unanswered: RecentMap<Sequence, RequestKey>,
     },
+}
+
+/// The requests that wait for earlier commands in the session of this node.
+#[derive(Debug, Default)]
+pub(super) struct Order {
+    /// The commands from this number on are held.
+    pub(super) held_from: Option<Sequence>,
+    /// The commands that wait for a number. Only the first one can get it.
+    pub(super) unnumbered: SortedSet<RequestKey>,
+    /// The reads whose index is applied.
+    pub(super) reads: SortedSet<RequestKey>,
 }
 
 /// The reads of external stores, by what they wait for.

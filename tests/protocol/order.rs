@@ -64,6 +64,16 @@ fn a_read_sees_the_earlier_call() {
 }
 
 #[test]
+fn a_read_succeeds_although_its_two_round_trips_exceed_the_election_timeout() {
+    let mut group = Group::new(|config| {
+        (config.heartbeat_interval, config.election_timeout) = (Ticks::new(1), Ticks::new(3));
+    });
+    let read = group.call(POSITION.read(()));
+    group.run(10);
+    assert_eq!(group.result(read), Ok(Some(0)));
+}
+
+#[test]
 fn a_call_that_has_timed_out_never_runs_after_a_later_one() {
     let mut group = Group::new(|_| {});
     group.lose = vec!["Propose"];
@@ -138,6 +148,19 @@ fn a_call_without_a_timeout_outlasts_a_stalled_disk() {
     }
     group.run(30);
     assert_eq!(group.moves(), [1, 3]);
+}
+
+#[test]
+fn calls_complete_although_each_burst_lets_the_session_of_another_node_expire() {
+    let mut group = Group::new(|config| config.sessions.lifetime_entries = 10);
+    for step in 0..30 {
+        let request = || MOVES.push(step).into_parts().unwrap().0.until_known();
+        for node in [FOLLOWER, 2] {
+            group.step(node, Input::Request(RequestId::new(100 + u64::from(step)), request()));
+        }
+    }
+    group.run(200);
+    assert_eq!(group.moves().len(), 60);
 }
 
 #[test]
