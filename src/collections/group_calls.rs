@@ -15,7 +15,8 @@ use crate::types::{Index, MemberChange, NodeId, SessionId};
 /// and becomes a voter once it has caught up.
 ///
 /// The changes describe the desired members, so a retry has no further effect. Changes are made one
-/// at a time; a call may wait for an earlier one. Every node emits
+/// at a time, and those of one node in the order of its calls. Waiting removals of different nodes
+/// share one change. A call without an effect needs a majority, too. Every node emits
 /// [`Event::MembersChanged`](crate::Event) for each new configuration.
 ///
 /// An impossible change ([`ChangeRefusal`](crate::ChangeRefusal)), or one whose voters have no
@@ -26,8 +27,7 @@ pub fn change_members(changes: impl IntoIterator<Item = MemberChange>) -> Call<(
 }
 
 /// Makes the node that executes this call a member of its group again, after it was removed.
-/// Completes once the node has received a committed configuration that contains it, or the leader
-/// confirms one.
+/// Completes once the leader confirms a committed configuration that contains the node.
 ///
 /// The node joins as a learner. With `voter`, it becomes a voter once it has caught up. This also
 /// promotes a node that already is a learner; `join(false)` does not demote a voter.
@@ -45,7 +45,8 @@ pub fn join(voter: bool) -> Call<()> {
 /// Removes the node that executes this call from its group. Afterwards the node may be stopped
 /// permanently.
 ///
-/// A leader transfers leadership first. The last voter cannot leave:
+/// Any number of members may leave at once. On the leader, the call completes when it has handed over,
+/// or after it has tried that for one election timeout. The last voter cannot leave:
 /// [`NotExecuted::Declined`](crate::NotExecuted). The node emits [`Event::Removed`](crate::Event).
 ///
 /// On a node that was already removed, the call stops any attempt to [`join`] again, also one from
@@ -62,7 +63,8 @@ pub fn leave() -> Call<()> {
 /// leader.
 ///
 /// Commands wait during the transfer, and none is lost. The leader emits
-/// [`Event::TransferStarted`](crate::Event).
+/// [`Event::TransferStarted`](crate::Event). The transfer begins after a change of the members that
+/// is in progress. If `to` has just joined, it waits up to an election timeout for its promotion.
 ///
 /// If `to` is not a voter, the call fails with [`NotExecuted::Declined`](crate::NotExecuted). If
 /// `to` does not become leader within an election timeout, the leader emits

@@ -1,20 +1,47 @@
 //! Admin requests: membership changes and leadership transfers, which only the leader can carry
 //! out.
+//!
+//! **Requests wait at the leader** while the members change. A waiting request has no reply, so its
+//! caller cannot conclude that it was not executed. The leader drops it, and replies *later*, when its
+//! node sends another request, restarts or is removed, and when the leadership ends.
+//!
+//! **A deposed leader gives no final answer.** An answer follows the commit of an entry that was
+//! appended after the request arrived. If the request appends nothing, the answer waits for a quorum to
+//! reply to a later round of heartbeats, as a linearizable read does (Raft thesis §6.4).
+
+use alloc::vec::Vec;
+
+use litemap::LiteMap;
 
 use super::parts::Notice;
 use super::proposals::{Forwarding, LeaderLocation};
 use super::roles::{AdminRequester, Leader};
 use super::state::{Core, Raft};
 use crate::interface::DropReason;
-use crate::types::Identity;
+use crate::types::{Identity, Life, MemberChange, Peer};
 use crate::wire::{AdminOutcome, Message, Task};
+
+/// The admin requests that a leader has received.
+#[derive(Debug, Default)]
+pub(super) struct AdminQueue {
+    /// The latest request of each incarnation of a node, as its life and number.
+    latest: LiteMap<Peer, (Life, u64)>,
+    /// The requests that have not begun, in the order of their arrival. At most one per node.
+    pub(super) waiting: Vec<(AdminRequester, Task)>,
+    /// The requests that the membership change in progress fulfils.
+    pub(super) running: Vec<AdminRequester>,
+    /// The answer to this leader's request to remove itself. It waits until the handover can begin.
+    pub(super) own_removal: Option<(AdminRequester, AdminOutcome)>,
+    /// The answers that wait for a quorum to reply to a round of heartbeats, ordered by that round.
+    unconfirmed: Vec<(u64, AdminRequester, AdminOutcome)>,
+}
 
 impl Raft {
     /// Requests a task from the leader. The outcome is a [`Notice`].
     pub(crate) fn request_admin(&mut self, number: u64, task: Task) -> Forwarding<()> {
         match self.role.locate_leader(&self.core) {
             LeaderLocation::Here(leader) => {
-                leader.execute_admin(&mut self.core, None, number, task);
+                leader.queue_admin(&mut self.core, AdminRequester { node: None, number }, task);
                 Forwarding::Accepted(())
             }
             LeaderLocation::Remote(leader) => {
@@ -36,22 +63,105 @@ impl Leader {
         task: Task,
     ) {
         // A late or repeated request could undo a later one.
-        let latest = self.admin_requests.entry(from.peer).or_insert((from.life, 0));
+        let latest = self.admin.latest.entry(from.peer).or_insert((from.life, 0));
         if *latest < (from.life, number) {
             *latest = (from.life, number);
-            self.execute_admin(core, Some(from), number, task);
+            self.queue_admin(core, AdminRequester { node: Some(from), number }, task);
         } else {
             core.drop_envelope(from, DropReason::Unexpected);
         }
     }
 
-    fn execute_admin(&mut self, core: &mut Core, node: Option<Identity>, number: u64, task: Task) {
-        let requester = AdminRequester { node, number };
-        let outcome = match task {
-            Task::Change(changes) => self.begin_requested_change(core, requester, &changes),
-            Task::Transfer(to) => self.begin_requested_transfer(core, requester, to),
-        };
-        if let Some(outcome) = outcome {
+    /// Lets a request wait for the end of the step, in place of the previous one of its node.
+    fn queue_admin(&mut self, core: &mut Core, requester: AdminRequester, task: Task) {
+        // The previous request may have arrived in this step.
+        if self.admin.waiting.iter().any(|(it, _)| it.node == requester.node) {
+            self.advance_membership_change(core);
+        }
+        match self.admin.waiting.iter_mut().find(|(it, _)| it.node == requester.node) {
+            Some(previous) => {
+                core.answer_admin(previous.0, AdminOutcome::Later);
+                *previous = (requester, task);
+            }
+            None => self.admin.waiting.push((requester, task)),
+        }
+    }
+
+    /// Begins the requests that can begin, and the round of heartbeats that answers wait for.
+    #[cold]
+    pub(super) fn advance_admin_requests(&mut self, core: &mut Core) {
+        self.admin.waiting.retain(|(requester, task)| {
+            let is_valid = core.may_request(*requester, task);
+            if !is_valid {
+                core.answer_admin(*requester, AdminOutcome::Later);
+            }
+            is_valid
+        });
+        self.begin_waiting_requests(core);
+        if self.admin.unconfirmed.last().is_some_and(|(round, ..)| *round > self.round) {
+            self.send_heartbeats(core);
+        }
+    }
+
+    fn begin_waiting_requests(&mut self, core: &mut Core) {
+        while self.may_begin_change(core)
+            && self.admin.waiting.first().is_some_and(|(_, task)| !core.awaits_promotion(task))
+        {
+            let (requester, task) = self.admin.waiting.remove(0);
+            let outcome = match task {
+                Task::Change(changes) => self.begin_requested_change(core, requester, changes),
+                Task::Transfer(to) => self.begin_requested_transfer(core, requester, to),
+            };
+            if let Some(outcome) = outcome {
+                self.answer_when_confirmed(requester, outcome);
+            }
+        }
+        // After the waiting removals, so that the successor is a node that stays.
+        if self.may_begin_change(core) && self.admin.own_removal.is_some() {
+            self.admin.answer_own_removal(core);
+            self.begin_automatic_transfer(core);
+        }
+    }
+
+    /// Sends an answer once a quorum has replied to the next round of heartbeats.
+    pub(super) fn answer_when_confirmed(
+        &mut self,
+        requester: AdminRequester,
+        outcome: AdminOutcome,
+    ) {
+        self.admin.unconfirmed.push((self.round + 1, requester, outcome));
+    }
+}
+
+impl AdminQueue {
+    /// Whether the end of a step has nothing to do for admin requests.
+    #[inline]
+    pub(super) fn is_idle(&self) -> bool {
+        self.waiting.is_empty() && self.own_removal.is_none() && self.unconfirmed.is_empty()
+    }
+
+    /// Sends the answers that are confirmed once a quorum has replied to `round`.
+    #[inline]
+    pub(super) fn on_confirmed(&mut self, core: &mut Core, round: u64) {
+        while self.unconfirmed.first().is_some_and(|(needed, ..)| *needed <= round) {
+            let (_, requester, outcome) = self.unconfirmed.remove(0);
+            core.answer_admin(requester, outcome);
+        }
+    }
+
+    /// Drops the requests that have had no effect, so that their nodes ask the next leader.
+    pub(super) fn on_leadership_ended(mut self, core: &mut Core) {
+        self.answer_own_removal(core);
+        for (requester, _) in &self.waiting {
+            core.answer_admin(*requester, AdminOutcome::Later);
+        }
+        for (_, requester, _) in &self.unconfirmed {
+            core.answer_admin(*requester, AdminOutcome::Later);
+        }
+    }
+
+    fn answer_own_removal(&mut self, core: &mut Core) {
+        if let Some((requester, outcome)) = self.own_removal.take() {
             core.answer_admin(requester, outcome);
         }
     }
@@ -68,4 +178,20 @@ impl Core {
             }
         }
     }
+
+    /// Whether the sender of a request still runs and is a member. A leader that is no member may
+    /// repeat its removal and choose its successor.
+    fn may_request(&self, requester: AdminRequester, task: &Task) -> bool {
+        let is_member = |peer| self.configurations.configuration().contains(peer);
+        match (requester.node, task) {
+            (Some(node), _) => is_member(node.peer) && self.peers.superseding(node).is_none(),
+            (None, Task::Change(changes)) => is_member(self.me.peer) || are_removals(changes),
+            (None, Task::Transfer(_)) => true,
+        }
+    }
+}
+
+/// Whether the changes remove members and do nothing else.
+pub(super) fn are_removals(changes: &[MemberChange]) -> bool {
+    !changes.is_empty() && changes.iter().all(|change| matches!(change, MemberChange::Remove(_)))
 }

@@ -62,8 +62,8 @@ impl Leader {
         true
     }
 
-    /// Answers the reads for which a quorum has confirmed this node's leadership, and confirms earlier
-    /// replies.
+    /// Answers the reads and admin requests for which a quorum has confirmed this node's leadership,
+    /// and confirms earlier replies.
     pub(super) fn confirm_reads(&mut self, core: &mut Core) {
         let (me, round) = (core.me.peer, self.round);
         let confirmed = core.configurations.configuration().reached_by_quorum(|peer| {
@@ -74,6 +74,7 @@ impl Leader {
         });
         let reads = self.reads.take_confirmed(confirmed);
         self.confirm_replies(core, confirmed);
+        self.admin.on_confirmed(core, confirmed);
         for (reader, index) in reads {
             let (read, index) = (reader.read, Some(index));
             match reader.node {

@@ -5,6 +5,7 @@ use core::cmp::Ordering;
 
 use litemap::LiteMap;
 
+use super::admin_requests::AdminQueue;
 use super::ownership::{Leases, Owners};
 use super::progress::Progress;
 use super::read_queue::ReadQueue;
@@ -64,10 +65,7 @@ pub(super) struct Leader {
     /// Whether this step has appended an entry with time.
     pub(super) has_appended_time: bool,
     pub(super) uncommitted_bytes: u64,
-    /// The latest admin request of each incarnation of a node, as its life and number.
-    pub(super) admin_requests: LiteMap<Peer, (Life, u64)>,
-    /// Gets the reply when the membership change in progress is complete.
-    pub(super) change_requester: Option<AdminRequester>,
+    pub(super) admin: AdminQueue,
     /// Removed members, to be notified once their removal is committed.
     pub(super) removed_members: Vec<Identity>,
     /// Nodes that asked to join and have not yet answered the leader's `Hello`.

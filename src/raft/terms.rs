@@ -43,7 +43,9 @@ impl Raft {
 
     pub(super) fn change_role(&mut self, role: Role) {
         let before = (self.role.name(), self.leader());
-        self.role = role;
+        if let Role::Leader(leader) = core::mem::replace(&mut self.role, role) {
+            leader.admin.on_leadership_ended(&mut self.core);
+        }
         let (term, name, leader) = (self.core.hard.term, self.role.name(), self.leader());
         if before.0 != name {
             self.core.emit(Event::RoleChanged { term, role: name });

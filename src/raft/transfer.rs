@@ -23,6 +23,11 @@ impl Raft {
         }
     }
 
+    /// Whether this node leads although it is no member.
+    pub(crate) fn has_to_hand_over(&self) -> bool {
+        self.role.as_leader().is_some() && !self.is_member()
+    }
+
     pub(crate) fn transferring_to(&self) -> Option<NodeId> {
         self.role.as_leader()?.transfer.as_ref().map(|transfer| transfer.to.id)
     }
@@ -30,7 +35,7 @@ impl Raft {
 
 impl Leader {
     /// Starts a requested transfer, to the best successor if `to` is `None`. Returns the outcome if
-    /// it is known at once.
+    /// no transfer starts.
     pub(super) fn begin_requested_transfer(
         &mut self,
         core: &mut Core,
@@ -52,6 +57,10 @@ impl Leader {
             return Some(AdminOutcome::Later);
         }
         self.begin_transfer(core, target, Some(requester));
+        // The requester's read confirms its term only if a quorum replies before the election.
+        if self.reads.awaits_round_start() {
+            self.send_heartbeats(core);
+        }
         None
     }
 
@@ -61,7 +70,10 @@ impl Leader {
         let is_stuck = self.has_stuck_disk(core);
         let is_unsuited = core.halted || core.config.priority == Priority::Low || is_stuck;
         let is_voter = core.configurations.configuration().is_voter(core.me.peer);
-        let is_due = !is_voter || (is_unsuited && self.next_automatic_transfer <= core.clock.now);
+        let is_due = match is_voter {
+            true => is_unsuited && self.next_automatic_transfer <= core.clock.now,
+            false => self.may_begin_change(core),
+        };
         if !is_due || self.transfer.is_some() {
             return;
         }
@@ -136,11 +148,12 @@ impl Leader {
         core.emit(Event::TransferFailed { to: transfer.to.id });
         if let Some(requester) = transfer.requester {
             // A `TimeoutNow` that is still in the network may yet start an election.
-            let outcome = match transfer.timeout_now_round {
-                Some(_) => AdminOutcome::Unknown,
-                None => AdminOutcome::Refused(AdminRefusal::TransferTimedOut),
-            };
-            core.answer_admin(requester, outcome);
+            if transfer.timeout_now_round.is_some() {
+                core.answer_admin(requester, AdminOutcome::Unknown);
+            } else {
+                let refusal = AdminOutcome::Refused(AdminRefusal::TransferTimedOut);
+                self.answer_when_confirmed(requester, refusal);
+            }
         }
         // Commands that were refused during the transfer can be proposed again.
         core.outgoing.notify(Notice::LeaderChanged);

@@ -11,7 +11,7 @@ use crate::interface::{
 };
 use crate::types::{
     EntryId, HandleTypes, Index, Name, NodeId, Peer, RemoteCallId, RequestId, Sequence, Sequential,
-    Shape, SortedMap, SortedSet,
+    Shape, SortedMap, SortedSet, Term,
 };
 
 /// Identifies a pending request. Keys are assigned in order of arrival.
@@ -124,10 +124,18 @@ pub(super) struct PendingAdmin {
     pub(super) request: AdminRequest,
     /// The number of the last message to the leader, until the leader replies.
     pub(super) number: Option<u64>,
+    /// The term of that message.
+    pub(super) term: Term,
     /// Whether an earlier message without a reply may have taken effect.
     pub(super) is_uncertain: bool,
     /// The leader when the request was first forwarded.
     pub(super) first_leader: Option<NodeId>,
+    /// The commit index of this node at that time.
+    pub(super) first_commit: Index,
+    /// Whether a quorum has confirmed this node's term since the call. Only a transfer asks for that.
+    pub(super) is_term_confirmed: bool,
+    /// The index at which the request was executed, while the reply waits for this node to hand over.
+    pub(super) done_at: Option<Index>,
 }
 
 #[derive(Debug)]
@@ -308,7 +316,16 @@ impl RemoteReadStage {
 
 impl PendingAdmin {
     pub(super) fn new(request: AdminRequest) -> Self {
-        Self { request, number: None, is_uncertain: false, first_leader: None }
+        Self {
+            request,
+            number: None,
+            term: Term::default(),
+            is_uncertain: false,
+            first_leader: None,
+            first_commit: Index::ZERO,
+            is_term_confirmed: false,
+            done_at: None,
+        }
     }
 }
 

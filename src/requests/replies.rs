@@ -23,7 +23,7 @@ impl Requests {
             Notice::PeerStarted { peer } => self.send_windows.on_peer_started(peer, now),
             Notice::AdminAnswered { number, outcome } => {
                 if let Some(key) = self.by_message.remove(&number) {
-                    self.on_admin_reply(key, outcome, now);
+                    self.on_admin_reply(key, outcome, raft, now);
                 }
             }
             Notice::ReadAnswered { read, index } => {
@@ -54,11 +54,8 @@ impl Requests {
             (Some(PendingKind::Read(_) | PendingKind::RemoteRead(_)), None) => {
                 return self.finish_busy(key);
             }
-            (
-                Some(PendingKind::Command(_) | PendingKind::Admin(_) | PendingKind::Publish(_))
-                | None,
-                _,
-            ) => return,
+            (Some(PendingKind::Admin(_)), _) => return self.on_admin_read(key, index.is_some()),
+            (Some(PendingKind::Command(_) | PendingKind::Publish(_)) | None, _) => return,
         };
         self.set_retry(key, None);
         self.reads.insert((index, key), ());
@@ -150,7 +147,10 @@ impl Requests {
             PendingKind::RemoteRead(remote) => {
                 self.remove_remote_read(key, &remote.read.map.clone(), remote.stage);
             }
-            PendingKind::Admin(admin) => self.forget_message(admin.number),
+            PendingKind::Admin(admin) => {
+                self.forget_message(admin.number);
+                self.forward_next_admin_requests(key);
+            }
             PendingKind::Publish(publish) => {
                 self.deferred_publishes.remove(&key);
                 publish.abandon(&mut self.send_windows);

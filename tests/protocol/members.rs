@@ -1,14 +1,15 @@
-//! Random schedules of membership changes and leadership transfers, with crashes and lost messages.
+//! Changes of the members: random schedules, and members that leave together.
 //!
-//! Nodes that have applied the same index have the same state, no term has two leaders, and every
-//! request has one reply. After the faults, the group has a leader, and all members agree.
+//! The schedules contain leadership transfers, crashes and lost messages. Nodes that have applied the
+//! same index have the same state, no term has two leaders, and every request has one reply. After the
+//! faults, the group has a leader, and all members agree.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hamok::{
-    Bootstrap, Bytes, Config, Envelope, Incarnation, Index, Input, Map, MemberChange, Node, NodeId,
-    Output, Peer, Request, RequestId, Role, Stored, Term, Ticks, Write, change_members, join,
-    leave, transfer_leadership,
+    AdminRefusal, Bootstrap, Bytes, Call, ChangeRefusal, Config, Envelope, Incarnation, Index,
+    Input, Map, MemberChange, Node, NodeId, NotExecuted, Outcome, Output, Peer, Request, RequestId,
+    Role, Status, Stored, Term, Ticks, Write, change_members, join, leave, transfer_leadership,
 };
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -325,4 +326,291 @@ proptest! {
         world.settle(300);
         world.check_agreement();
     }
+}
+
+/// A group whose messages take `delay` ticks, and whose disks take no time. n1 leads at first.
+pub(crate) struct Lobby {
+    nodes: BTreeMap<u64, Node>,
+    now: u64,
+    delay: u64,
+    /// The messages in flight, with the times of their arrival.
+    pub(crate) wire: VecDeque<(u64, Envelope)>,
+    pub(crate) loses: Box<dyn FnMut(&Envelope) -> bool>,
+    duplicates: bool,
+    /// The nodes that get neither ticks nor messages, and the messages that they have missed.
+    pub(crate) paused: Vec<u64>,
+    pub(crate) missed: Vec<(u64, Envelope)>,
+    /// For each call, whether its node exits at the reply, and its outcome.
+    calls: Vec<(bool, Option<Outcome>)>,
+    pub(crate) first_term: Term,
+}
+
+impl Lobby {
+    pub(crate) fn new(size: u64, delay: u64) -> Self {
+        let mut lobby = Self {
+            nodes: BTreeMap::new(),
+            now: 0,
+            delay: 0,
+            wire: VecDeque::new(),
+            loses: Box::new(|_| false),
+            duplicates: false,
+            paused: Vec::new(),
+            missed: Vec::new(),
+            calls: Vec::new(),
+            first_term: Term::new(0),
+        };
+        for id in 1..=size {
+            lobby.start(id, 1);
+            lobby.run_until(40, |it| it.leader().is_some() && it.voters().len() as u64 == id);
+        }
+        lobby.run(2);
+        Self { delay, first_term: lobby.status(1).term, ..lobby }
+    }
+
+    /// Starts a node that joins through `contact`. n1 founds the group.
+    pub(crate) fn start(&mut self, id: u64, contact: u64) {
+        let contacts = vec![contact.into()];
+        let bootstrap =
+            if id == 1 { Bootstrap::Found } else { Bootstrap::Join { contacts, voter: true } };
+        let config = Config::new(id.into(), Incarnation::new(id), bootstrap);
+        self.nodes.insert(id, Node::new(config).expect("a valid configuration"));
+    }
+
+    pub(crate) fn call<R>(&mut self, node: u64, call: Call<R>) -> usize {
+        self.request(node, call, false)
+    }
+
+    /// Makes a call, and ends the node at the reply.
+    pub(crate) fn exit_after(&mut self, node: u64, call: Call<()>) -> usize {
+        self.request(node, call, true)
+    }
+
+    pub(crate) fn complete<R>(&mut self, node: u64, call: Call<R>) {
+        let call = self.call(node, call);
+        self.run_until(50, |it| it.is_done(call));
+    }
+
+    pub(crate) fn run(&mut self, ticks: u64) {
+        for _ in 0..ticks {
+            self.now += 1;
+            let running = self.nodes.keys().filter(|id| !self.paused.contains(id));
+            for id in running.copied().collect::<Vec<_>>() {
+                self.step(id, Input::Tick(Ticks::new(1)));
+            }
+            self.deliver();
+        }
+    }
+
+    /// Delivers the messages that have arrived.
+    fn deliver(&mut self) {
+        while self.wire.front().is_some_and(|(at, _)| *at <= self.now) {
+            let (at, envelope) = self.wire.pop_front().expect("it is not empty");
+            if self.paused.contains(&envelope.to().get()) {
+                self.missed.push((at, envelope));
+                continue;
+            }
+            for _ in 0..=u8::from(self.duplicates) {
+                if !(self.loses)(&envelope) {
+                    self.step(envelope.to().get(), Input::Receive(envelope.clone()));
+                }
+            }
+        }
+    }
+
+    #[track_caller]
+    pub(crate) fn run_until(&mut self, most: u64, holds: impl Fn(&Self) -> bool) {
+        let end = self.now + most;
+        while !holds(self) {
+            assert!(self.now < end, "not within {most} ticks; calls: {:?}", self.calls);
+            self.run(1);
+        }
+    }
+
+    pub(crate) fn outcome(&self, call: usize) -> Option<&Outcome> {
+        self.calls[call].1.as_ref()
+    }
+
+    pub(crate) fn is_done(&self, call: usize) -> bool {
+        matches!(self.outcome(call), Some(Outcome::Done { .. }))
+    }
+
+    pub(crate) fn status(&self, node: u64) -> Status {
+        self.nodes[&node].status()
+    }
+
+    pub(crate) fn leader(&self) -> Option<Status> {
+        let leaders = self.nodes.values().map(Node::status).filter(|it| it.role == Role::Leader);
+        leaders.max_by_key(|it| it.term)
+    }
+
+    fn voters(&self) -> Vec<u64> {
+        let leader = self.leader().expect("the group has a leader");
+        leader.configuration.voters().map(|peer| peer.id.get()).collect()
+    }
+
+    fn request<R>(&mut self, node: u64, call: Call<R>, exits: bool) -> usize {
+        let number = self.calls.len();
+        self.calls.push((exits, None));
+        let request = call.into_parts().expect("the arguments can be encoded").0;
+        self.step(node, Input::Request(RequestId::new(number as u64), request));
+        number
+    }
+
+    fn step(&mut self, id: u64, input: Input) {
+        let Some(node) = self.nodes.get_mut(&id) else { return };
+        let mut written = None;
+        for output in node.step(input) {
+            match output {
+                Output::Persist(write) => written = Some(write.id()),
+                Output::Send(envelope) => self.wire.push_back((self.now + self.delay, envelope)),
+                Output::Reply(reply) => {
+                    let number = usize::try_from(reply.id().get()).expect("the id is small");
+                    self.calls[number].1 = Some(reply.outcome().clone());
+                    if self.calls[number].0 {
+                        self.nodes.remove(&id);
+                    }
+                }
+                Output::Event(_) | Output::Remote(_) => {}
+            }
+        }
+        if let Some(write) = written {
+            self.step(id, Input::Persisted(write));
+        }
+    }
+}
+
+/// The size of a group, and the members that leave it together.
+const DEPARTURES: [(u64, &[u64]); 7] = [
+    (8, &[1, 2, 3, 4, 5]),
+    (8, &[4, 5, 6, 7, 8]),
+    (8, &[1, 5, 6, 7, 8]),
+    (3, &[1, 2]),
+    (3, &[2, 3]),
+    (4, &[1, 3, 4]),
+    (4, &[2, 3, 4]),
+];
+
+#[test]
+fn members_that_leave_together_are_gone_within_six_round_trips() {
+    for (size, leavers) in DEPARTURES {
+        for pause in [0, 1] {
+            let mut lobby = Lobby::new(size, 2);
+            for &id in leavers.iter().rev() {
+                lobby.exit_after(id, leave());
+                lobby.run(pause);
+            }
+            lobby.run_until(24, |it| (0..leavers.len()).all(|call| it.is_done(call)));
+            lobby.run_until(4, |it| it.leader().is_some());
+            let staying: Vec<u64> = (1..=size).filter(|id| !leavers.contains(id)).collect();
+            assert_eq!(lobby.voters(), staying);
+            lobby.complete(staying[0], SCORES.set(0, 0));
+        }
+    }
+}
+
+#[test]
+fn members_leave_together_although_messages_are_lost_and_repeated() {
+    for (size, leavers) in DEPARTURES {
+        for mut random in 0..20_u64 {
+            let mut lobby = Lobby::new(size, 2);
+            lobby.duplicates = random % 2 == 0;
+            lobby.loses = Box::new(move |_| {
+                random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                (random >> 33) % 10 == 0
+            });
+            for &id in leavers {
+                lobby.exit_after(id, leave().with_timeout(Ticks::new(100)));
+            }
+            lobby.run_until(100, |it| (0..leavers.len()).all(|call| it.is_done(call)));
+            lobby.loses = Box::new(|_| false);
+            let stays = (1..=size).find(|id| !leavers.contains(id)).expect("one stays");
+            lobby.complete(stays, SCORES.set(0, 0));
+        }
+    }
+}
+
+#[test]
+fn if_all_members_leave_the_last_voter_is_refused() {
+    let last_voter = AdminRefusal::Change(ChangeRefusal::NoVoterLeft);
+    let refusal = Outcome::NotExecuted(NotExecuted::Declined(last_voter));
+    for (size, delay) in [(2, 0), (3, 1), (3, 2), (8, 2)] {
+        let mut lobby = Lobby::new(size, delay);
+        let mut calls: Vec<usize> = (1..size).map(|id| lobby.exit_after(id, leave())).collect();
+        calls.push(lobby.call(size, leave()));
+        lobby.run_until(28, |it| calls.iter().all(|call| it.outcome(*call).is_some()));
+        assert_eq!(calls.pop().and_then(|last| lobby.outcome(last)), Some(&refusal));
+        assert!(calls.iter().all(|call| lobby.is_done(*call)));
+        assert_eq!(lobby.voters(), [size]);
+    }
+}
+
+/// Returns five nodes whose leader cannot complete the removal of n5 while `loses` is set.
+fn lobby_with_busy_leader() -> Lobby {
+    let mut lobby = Lobby::new(5, 0);
+    lobby.loses = Box::new(|it| it.kind() == "AppendEntries");
+    lobby.call(1, change_members([MemberChange::Remove(5.into())]));
+    lobby
+}
+
+#[test]
+fn a_waiting_leave_does_not_run_after_the_next_request_of_its_node() {
+    for node in [1, 2] {
+        let mut lobby = lobby_with_busy_leader();
+        let left = lobby.call(node, leave().with_timeout(Ticks::new(20)));
+        lobby.run(1);
+        let joined = lobby.call(node, join(true));
+        lobby.run(1);
+        lobby.loses = Box::new(|_| false);
+        for _ in 0..30 {
+            lobby.run(1);
+            assert!(lobby.voters().contains(&node));
+        }
+        assert!(matches!(lobby.outcome(left), Some(Outcome::NotExecuted(_))));
+        assert!(lobby.is_done(joined));
+    }
+}
+
+#[test]
+fn a_waiting_leave_that_times_out_is_unknown_and_ends_with_the_leadership() {
+    let mut lobby = lobby_with_busy_leader();
+    let left = lobby.call(2, leave().with_timeout(Ticks::new(5)));
+    lobby.run(6);
+    assert!(matches!(lobby.outcome(left), Some(Outcome::Unknown(_))));
+    lobby.loses = Box::new(|it| it.from().peer.id.get() == 1);
+    lobby.run(60);
+    lobby.loses = Box::new(|_| false);
+    lobby.complete(3, transfer_leadership(Some(1.into())));
+    lobby.run(20);
+    assert!(lobby.voters().contains(&2));
+}
+
+#[test]
+fn only_removals_share_a_change_and_each_is_checked() {
+    let mut lobby = lobby_with_busy_leader();
+    let first = lobby.call(2, leave());
+    let demotion = lobby.call(3, change_members([MemberChange::Demote(3.into())]));
+    let all = lobby.call(4, change_members([1, 3, 4].map(|id| MemberChange::Remove(id.into()))));
+    lobby.run(1);
+    lobby.loses = Box::new(|_| false);
+    lobby.run(6);
+    let index = |call| match lobby.outcome(call) {
+        Some(Outcome::Done { index, .. }) => *index,
+        other => panic!("{other:?}"),
+    };
+    assert!(index(first) < index(demotion));
+    assert!(matches!(lobby.outcome(all), Some(Outcome::NotExecuted(NotExecuted::Declined(_)))));
+    assert_eq!(lobby.voters(), [1, 4]);
+}
+
+#[test]
+fn the_changes_of_one_node_run_in_the_order_of_its_calls() {
+    let mut lobby = lobby_with_busy_leader();
+    let demotion = lobby.call(2, change_members([MemberChange::Demote(3.into())]));
+    lobby.run(3);
+    let promotion = lobby.call(2, change_members([MemberChange::Promote(3.into())]));
+    lobby.run(1);
+    lobby.loses = Box::new(|_| false);
+    lobby.run_until(8, |it| it.is_done(demotion) && it.is_done(promotion));
+    lobby.run(20);
+    assert_eq!(lobby.voters(), [1, 2, 3, 4]);
 }

@@ -890,6 +890,7 @@ fn a_leader_catches_its_successor_up_before_the_transfer() {
         request 1 set k 1
         drop 1 2 AppendEntries
         request 1 transfer 2
+        drop 1 2 Heartbeat
         show AppendEntries TimeoutNow",
     );
     cluster.play("settle");

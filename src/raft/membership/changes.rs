@@ -5,6 +5,9 @@
 //! term is. Without the second condition, two leaders could each change one member and use quorums
 //! that do not overlap (Raft thesis §4.1, as corrected in 2015). Once a joint configuration is
 //! committed, the leader leaves it, even if an earlier leader started it.
+//!
+//! Removals that wait for the same change share one joint configuration. Their requests are answered
+//! when the configuration after it is committed, so no later election or commit needs a removed member.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -12,42 +15,87 @@ use alloc::vec::Vec;
 
 use crate::interface::Event;
 use crate::log::Payload;
+use crate::raft::admin_requests::are_removals;
 use crate::raft::progress::Progress;
 use crate::raft::roles::{AdminRequester, Leader};
 use crate::raft::state::Core;
-use crate::types::{Configuration, Identity, MemberChange, MemberRole, Peer};
-use crate::wire::{AdminOutcome, AdminRefusal};
+use crate::types::{Configuration, Identity, Member, MemberChange, MemberRole, Peer};
+use crate::wire::{AdminOutcome, AdminRefusal, Task};
 
 impl Leader {
-    /// Starts a requested change. Returns the outcome if it is known at once.
+    /// Starts a requested change. Returns the outcome if there is nothing to append.
     pub(in crate::raft) fn begin_requested_change(
         &mut self,
         core: &mut Core,
         requester: AdminRequester,
-        changes: &[MemberChange],
+        changes: Vec<MemberChange>,
     ) -> Option<AdminOutcome> {
-        if !self.may_begin_change(core) {
-            return Some(AdminOutcome::Later);
-        }
-        match core.configurations.configuration().changed(changes) {
-            Err(reason) => Some(AdminOutcome::Refused(AdminRefusal::Change(reason))),
+        match self.checked_change(core, &changes) {
+            Err(reason) => Some(AdminOutcome::Refused(reason)),
             Ok(target) if target == **core.configurations.configuration() => {
                 Some(AdminOutcome::Done(core.configurations.index()))
             }
-            Ok(target) if !self.has_responsive_majority(core, &target) => {
-                Some(AdminOutcome::Refused(AdminRefusal::NoResponsiveMajority))
-            }
             Ok(target) => {
+                self.admin.running.push(requester);
+                let target = self.with_waiting_removals(core, changes, target);
                 self.append_configuration(core, target);
-                self.change_requester = Some(requester);
                 None
             }
         }
     }
 
+    /// Returns the configuration after these changes, or why they are refused.
+    fn checked_change(
+        &self,
+        core: &Core,
+        changes: &[MemberChange],
+    ) -> Result<Configuration, AdminRefusal> {
+        let current = core.configurations.configuration();
+        let target = current.changed(changes).map_err(AdminRefusal::Change)?;
+        if target != **current && !self.has_responsive_majority(core, &target) {
+            return Err(AdminRefusal::NoResponsiveMajority);
+        }
+        Ok(target)
+    }
+
+    /// Adds the waiting removals to a change that only removes members. Removals commute, so the
+    /// result is that of one after the other.
+    ///
+    /// A removal that would be refused continues to wait: the others are not committed yet.
+    fn with_waiting_removals(
+        &mut self,
+        core: &Core,
+        mut merged: Vec<MemberChange>,
+        mut target: Configuration,
+    ) -> Configuration {
+        for (requester, task) in core::mem::take(&mut self.admin.waiting) {
+            if let Task::Change(changes) = &task
+                && let both = [merged.as_slice(), changes].concat()
+                && are_removals(&merged)
+                && are_removals(changes)
+                && let Ok(checked) = self.checked_change(core, &both)
+            {
+                (merged, target) = (both, checked);
+                self.admin.running.push(requester);
+            } else {
+                self.admin.waiting.push((requester, task));
+            }
+        }
+        target
+    }
+
+    /// Continues the change in progress, or begins the next one.
+    #[inline]
+    pub(crate) fn advance_membership_change(&mut self, core: &mut Core) {
+        self.advance_configuration(core);
+        if !self.admin.is_idle() {
+            self.advance_admin_requests(core);
+        }
+    }
+
     /// Takes the next step of a change once the last one is committed: leaves a joint
     /// configuration, promotes learners, or raises the versions.
-    pub(crate) fn advance_membership_change(&mut self, core: &mut Core) {
+    fn advance_configuration(&mut self, core: &mut Core) {
         if !self.may_change_members(core) {
             return;
         }
@@ -62,7 +110,7 @@ impl Leader {
             let new = configuration.leave_joint();
             return self.append_configuration(core, new);
         }
-        self.answer_change_requester(core);
+        self.answer_change_requesters(core);
         if self.has_asked_successor() {
             return;
         }
@@ -80,7 +128,7 @@ impl Leader {
     }
 
     /// Whether no other change of the members or the leader is in progress.
-    pub(super) fn may_begin_change(&self, core: &Core) -> bool {
+    pub(in crate::raft) fn may_begin_change(&self, core: &Core) -> bool {
         self.may_change_members(core)
             && !core.configurations.configuration().is_joint()
             && !self.has_asked_successor()
@@ -131,10 +179,15 @@ impl Leader {
         responsive > all / 2
     }
 
-    fn answer_change_requester(&mut self, core: &mut Core) {
-        let index = core.configurations.index();
-        if let Some(requester) = self.change_requester.take() {
-            core.answer_admin(requester, AdminOutcome::Done(index));
+    /// Answers the requests that the committed configuration fulfils.
+    fn answer_change_requesters(&mut self, core: &mut Core) {
+        let done = AdminOutcome::Done(core.configurations.index());
+        while let Some(requester) = self.admin.running.pop() {
+            if requester.node.is_none() && !core.is_member() {
+                self.admin.own_removal = Some((requester, done));
+            } else {
+                core.answer_admin(requester, done);
+            }
         }
     }
 
@@ -188,6 +241,16 @@ impl Leader {
 }
 
 impl Core {
+    /// Whether a task is a transfer to a learner that has just joined, and is about to be promoted.
+    pub(in crate::raft) fn awaits_promotion(&self, task: &Task) -> bool {
+        let Task::Transfer(Some(to)) = task else { return false };
+        let is_promoted = |(peer, member): (Peer, &Member)| {
+            peer.id == *to && matches!(member.role, MemberRole::Learner { promote: true, .. })
+        };
+        self.clock.now.saturating_sub(self.seats.changed_at) < self.config.election_timeout.get()
+            && self.configurations.configuration().members().any(is_promoted)
+    }
+
     /// Handles that another configuration is in force.
     pub(crate) fn on_members_changed(&mut self) {
         self.peers.retain_members(self.configurations.configuration());

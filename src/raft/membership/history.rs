@@ -91,6 +91,11 @@ impl ConfigurationHistory {
             .is_some_and(|(last, earlier)| earlier.iter().any(contains_me) && !contains_me(last))
     }
 
+    /// Whether all configurations from `index` on are known, and contain this node.
+    pub(super) fn contains_me_since(&self, index: Index) -> bool {
+        self.at(index).0 <= index && self.possible(index).all(|it| it.contains(self.me))
+    }
+
     pub(crate) fn ever_contained_me(&self) -> bool {
         self.history.iter().any(|(_, configuration)| configuration.contains(self.me))
     }

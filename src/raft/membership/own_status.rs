@@ -14,6 +14,11 @@ impl Raft {
         self.core.is_member()
     }
 
+    /// Whether the log shows that this node has been a member since `index`, without a break.
+    pub(crate) fn is_member_since(&self, index: Index) -> bool {
+        self.core.configurations.contains_me_since(index)
+    }
+
     /// Returns the index of the committed configuration if it contains this node.
     pub(crate) fn membership_index(&self) -> Option<Index> {
         let (index, committed) = self.core.configurations.at(self.core.commit_index);
