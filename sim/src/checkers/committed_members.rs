@@ -27,6 +27,16 @@ impl CommittedMembers {
         found.map(|(_, configuration)| configuration)
     }
 
+    /// Returns the index of the last committed configuration.
+    pub(super) fn last_index(&self) -> Index {
+        self.all.last().map_or(Index::ZERO, |(at, _)| *at)
+    }
+
+    /// Returns the committed configurations whose entries are at `index` or later.
+    pub(super) fn since(&self, index: Index) -> impl Iterator<Item = &Configuration> {
+        self.all.iter().filter(move |(at, _)| *at >= index).map(|(_, configuration)| configuration)
+    }
+
     /// Returns the last role that an incarnation has had.
     pub(super) fn last_role(&self, peer: Peer) -> Option<MemberRole> {
         self.all.iter().rev().find_map(|(_, it)| it.member(peer)).map(|member| member.role)

@@ -1,9 +1,10 @@
 //! Checks that a leader sends no more heartbeats than necessary: one round per interval, and one
-//! round for linearizable reads that were requested since the previous one.
+//! round for linearizable reads that were requested since the previous one. The answer to an admin
+//! request may need a round, too.
 
 use std::collections::BTreeMap;
 
-use hamok::{Envelope, Input, NodeId, Role, Term};
+use hamok::{AdminRequest, Envelope, Input, NodeId, Role, Term};
 
 use super::steps::envelopes;
 use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
@@ -50,7 +51,7 @@ impl Checker for HeartbeatRate {
         }
         let requests = step.inputs.iter().filter(|input| match input {
             Input::Request(..) => true,
-            Input::Receive(envelope) => envelope.kind() == "ReadIndex",
+            Input::Receive(envelope) => matches!(envelope.kind(), "ReadIndex" | "Admin"),
             Input::Tick(_)
             | Input::Resumed
             | Input::PeerEnded(_)
@@ -61,7 +62,11 @@ impl Checker for HeartbeatRate {
         let requested = requests.count() as u64;
         // A node also repeats its own reads that wait for a long time.
         let queued = step.after.load.pending_reads.saturating_sub(load.pending_reads);
-        rounds.reads += requested.max(queued);
+        // A transfer is also a read.
+        let transfers = super::steps::requests(step).filter(|(_, request)| {
+            matches!(request.administration(), Some(AdminRequest::Transfer(_)))
+        });
+        rounds.reads += requested.max(queued) + transfers.count() as u64;
         rounds.sent += rounds_in(step);
         let passed = node.ticks - rounds.since;
         let due = 1 + passed / node.config.heartbeat_interval.get();

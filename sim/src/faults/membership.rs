@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hamok::{
-    MemberChange, Membership, NodeId, Peer, Request, Status, change_members, join, leave,
+    MemberChange, Membership, NodeId, Peer, Request, Role, Status, change_members, join, leave,
     transfer_leadership,
 };
 
@@ -17,8 +17,9 @@ use crate::world::{FEWEST_VOTERS, GroupRequest, World};
 /// Draws a request and sends it. Returns false if there is no suitable one, or if the node is down.
 pub(super) fn request_change(world: &mut World, request: GroupRequest, mut rng: Rng) -> bool {
     let ids: Vec<NodeId> = world.plan.node_ids().collect();
-    let receiver = *rng.pick(&ids);
+    let receiver = deposed_leader(world).unwrap_or(*rng.pick(&ids));
     let request = match request {
+        GroupRequest::Remove if rng.chance(300_000) => return leave_together(world, &mut rng),
         GroupRequest::Remove => removal(world, receiver, &mut rng),
         GroupRequest::Add => addition(world, receiver, &mut rng),
         GroupRequest::Transfer => {
@@ -28,6 +29,35 @@ pub(super) fn request_change(world: &mut World, request: GroupRequest, mut rng: 
     };
     let Some((receiver, request)) = request else { return false };
     world.request_as_admin(receiver, request)
+}
+
+/// Returns a node that leads, although a later leader exists.
+fn deposed_leader(world: &World) -> Option<NodeId> {
+    let term = world.leader()?.term;
+    let running = world.nodes.values().filter(|node| node.up);
+    let mut statuses = running.filter_map(|node| node.status.as_ref());
+    statuses.find(|it| it.role == Role::Leader && it.term < term).map(|it| it.identity.peer.id)
+}
+
+/// Lets several voters leave at once, as far as enough remain. Some make another request right away.
+fn leave_together(world: &mut World, rng: &mut Rng) -> bool {
+    let Some(status) = world.leader() else { return false };
+    let leader = status.identity.peer.id;
+    let voters: Vec<NodeId> = status.configuration.new_voters().map(|peer| peer.id).collect();
+    let (first, mut has_sent) = (*rng.pick(&Vec::from_iter(0..voters.len())), false);
+    for &id in voters[first..].iter().chain(&voters[..first]) {
+        let Some(voter) = running_voter(world, id) else { continue };
+        if !can_remove(world, &voters, &[id].into()) {
+            continue;
+        }
+        world.group.add_removal(world.now, id);
+        world.group.add_leaver(voter);
+        has_sent |= world.request_as_admin(id, request_of(leave()));
+        if rng.chance(250_000) {
+            world.request_as_admin(id, request_of(transfer_leadership(Some(leader))));
+        }
+    }
+    has_sent
 }
 
 /// Draws a request that removes or demotes voters, if enough remain.
