@@ -9,32 +9,13 @@
 //! appended after the request arrived. If the request appends nothing, the answer waits for a quorum to
 //! reply to a later round of heartbeats, as a linearizable read does (Raft thesis §6.4).
 
-use alloc::vec::Vec;
-
-use litemap::LiteMap;
-
 use super::parts::Notice;
 use super::proposals::{Forwarding, LeaderLocation};
-use super::roles::{AdminRequester, Leader};
+use super::roles::{AdminQueue, AdminRequester, Leader};
 use super::state::{Core, Raft};
 use crate::interface::DropReason;
-use crate::types::{Identity, Life, MemberChange, Peer};
+use crate::types::{Identity, MemberChange};
 use crate::wire::{AdminOutcome, Message, Task};
-
-/// The admin requests that a leader has received.
-#[derive(Debug, Default)]
-pub(super) struct AdminQueue {
-    /// The latest request of each incarnation of a node, as its life and number.
-    latest: LiteMap<Peer, (Life, u64)>,
-    /// The requests that have not begun, in the order of their arrival. At most one per node.
-    pub(super) waiting: Vec<(AdminRequester, Task)>,
-    /// The requests that the membership change in progress fulfils.
-    pub(super) running: Vec<AdminRequester>,
-    /// The answer to this leader's request to remove itself. It waits until the handover can begin.
-    pub(super) own_removal: Option<(AdminRequester, AdminOutcome)>,
-    /// The answers that wait for a quorum to reply to a round of heartbeats, ordered by that round.
-    unconfirmed: Vec<(u64, AdminRequester, AdminOutcome)>,
-}
 
 impl Raft {
     /// Requests a task from the leader. The outcome is a [`Notice`].

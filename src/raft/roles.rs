@@ -5,12 +5,11 @@ use core::cmp::Ordering;
 
 use litemap::LiteMap;
 
-use super::admin_requests::AdminQueue;
 use super::ownership::{Leases, Owners};
 use super::progress::Progress;
 use super::read_queue::ReadQueue;
 use crate::types::{Bytes, Identity, Index, Life, NodeId, Peer, SortedSet, Ticks};
-use crate::wire::{Capabilities, JoinRole};
+use crate::wire::{AdminOutcome, Capabilities, JoinRole, Task};
 
 #[derive(Debug)]
 pub(super) struct Follower {
@@ -77,6 +76,21 @@ pub(super) struct Leader {
     pub(super) next_automatic_transfer: u64,
     /// The last write that the disk of this node has confirmed, and when the leader noticed it.
     pub(super) last_confirmed: (u64, u64),
+}
+
+/// The admin requests that a leader has received.
+#[derive(Debug, Default)]
+pub(super) struct AdminQueue {
+    /// The latest request of each incarnation of a node, as its life and number.
+    pub(super) latest: LiteMap<Peer, (Life, u64)>,
+    /// The requests that have not begun, in the order of their arrival. At most one per node.
+    pub(super) waiting: Vec<(AdminRequester, Task)>,
+    /// The requests that the membership change in progress fulfils.
+    pub(super) running: Vec<AdminRequester>,
+    /// The answer to this leader's request to remove itself. It waits until the handover can begin.
+    pub(super) own_removal: Option<(AdminRequester, AdminOutcome)>,
+    /// The answers that wait for a quorum to reply to a round of heartbeats, ordered by that round.
+    pub(super) unconfirmed: Vec<(u64, AdminRequester, AdminOutcome)>,
 }
 
 /// The sender of an admin request, and the number it gave to the request.

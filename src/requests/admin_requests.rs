@@ -93,10 +93,18 @@ impl Requests {
 
     /// Forwards the requests that may have waited for the one that ends.
     pub(super) fn forward_next_admin_requests(&mut self, ended: RequestKey) {
-        if self.first_change() == Some(ended) {
-            self.forward_matching(|kind| {
-                matches!(kind, PendingKind::Admin(PendingAdmin { number: None, .. }))
-            });
+        if self.first_change() != Some(ended) {
+            return;
+        }
+        let is_unsent = |admin: &PendingAdmin| admin.number.is_none();
+        let later = self
+            .pending
+            .iter()
+            .filter(|(key, it)| **key > ended && it.admin().is_some_and(is_unsent));
+        for key in later.map(|(key, _)| *key).collect::<Vec<_>>() {
+            self.due.push(key);
+            // A leader answers itself after the forwarding of a step. The next tick is then due.
+            self.set_retry(key, Some(0));
         }
     }
 
@@ -213,10 +221,11 @@ impl Requests {
         index: Index,
         is_fulfilled: impl Fn(&PendingAdmin) -> bool,
     ) {
-        let fulfilled =
-            self.pending.iter().filter(|(_, pending)| pending.admin().is_some_and(&is_fulfilled));
-        let keys: Vec<RequestKey> = fulfilled.map(|(&key, _)| key).collect();
-        for key in keys {
+        let fulfilled = self.pending.iter().filter_map(|(&key, pending)| {
+            let admin = pending.admin().filter(|admin| is_fulfilled(admin))?;
+            Some((key, admin.done_at.unwrap_or(index)))
+        });
+        for (key, index) in fulfilled.collect::<Vec<_>>() {
             self.finish_done(key, index);
         }
     }

@@ -196,6 +196,18 @@ fn a_leader_that_leaves_has_handed_over_at_the_reply() {
 }
 
 #[test]
+fn a_reply_that_waits_for_the_handover_has_the_index_of_its_own_change() {
+    let mut lobby = Lobby::new(3, 1);
+    lobby.complete(1, change_members([MemberChange::Demote(3.into())]));
+    let joint = lobby.status(1).last.index.next();
+    let changes = [MemberChange::Remove(1.into()), MemberChange::Promote(3.into())];
+    let call = lobby.call(1, change_members(changes));
+    lobby.run(20);
+    let outcome = lobby.outcome(call);
+    assert!(matches!(outcome, Some(Outcome::Done { index, .. }) if *index == joint.next()));
+}
+
+#[test]
 fn a_leader_that_cannot_hand_over_leaves_after_an_election_timeout() {
     for (timeout, ticks) in [(50, 10), (6, 5)] {
         let mut lobby = Lobby::new(3, 0);

@@ -614,3 +614,16 @@ fn the_changes_of_one_node_run_in_the_order_of_its_calls() {
     lobby.run(20);
     assert_eq!(lobby.voters(), [1, 2, 3, 4]);
 }
+
+#[test]
+fn a_leader_announces_the_tick_that_begins_its_next_change() {
+    let mut lobby = Lobby::new(3, 0);
+    let [first, second] =
+        [3, 9].map(|id| lobby.call(1, change_members([MemberChange::Remove(id.into())])));
+    while !lobby.is_done(first) {
+        let (_, envelope) = lobby.wire.pop_front().expect("the change is in progress");
+        lobby.step(envelope.to().get(), Input::Receive(envelope));
+    }
+    assert_eq!(lobby.status(1).idle_ticks, Ticks::new(1));
+    lobby.run_until(1, |it| it.is_done(second));
+}
