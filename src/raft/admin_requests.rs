@@ -86,7 +86,11 @@ impl Leader {
 
     fn begin_waiting_requests(&mut self, core: &mut Core) {
         while self.may_begin_change(core)
-            && self.admin.waiting.first().is_some_and(|(_, task)| !core.awaits_promotion(task))
+            && self
+                .admin
+                .waiting
+                .first()
+                .is_some_and(|(_, task)| !core.awaits_promotion(task, self.next_check))
         {
             let (requester, task) = self.admin.waiting.remove(0);
             let outcome = match task {

@@ -236,3 +236,24 @@ fn a_transfer_to_a_node_that_has_just_joined_needs_no_election_timeout() {
         }
     }
 }
+
+#[test]
+fn a_transfer_to_a_new_node_that_does_not_catch_up_is_refused_in_an_announced_tick() {
+    for phase in 0..2 {
+        let mut lobby = Lobby::new(3, 0);
+        lobby.run(phase);
+        lobby.loses = Box::new(|it| it.kind() == "HeartbeatReply" && it.from().peer.id.get() == 4);
+        lobby.start(4, 1);
+        lobby.run_until(10, |it| it.status(1).configuration.learners().count() == 1);
+        let call = lobby.call(1, transfer_leadership(Some(4.into())));
+        lobby.run(7);
+        assert_eq!(lobby.outcome(call), None);
+        for _ in 0..4 {
+            let (idle, was_pending) = (lobby.status(1).idle_ticks, lobby.outcome(call).is_none());
+            lobby.run(1);
+            assert!(idle == Ticks::new(1) || was_pending == lobby.outcome(call).is_none());
+        }
+        let refusal = Outcome::NotExecuted(NotExecuted::Declined(AdminRefusal::NotAVoter));
+        assert_eq!(lobby.outcome(call), Some(&refusal));
+    }
+}

@@ -242,12 +242,14 @@ impl Leader {
 
 impl Core {
     /// Whether a task is a transfer to a learner that has just joined, and is about to be promoted.
-    pub(in crate::raft) fn awaits_promotion(&self, task: &Task) -> bool {
+    ///
+    /// The wait is measured at the leader's `next_check`, so that it ends in a tick that is announced.
+    pub(in crate::raft) fn awaits_promotion(&self, task: &Task, next_check: u64) -> bool {
         let Task::Transfer(Some(to)) = task else { return false };
         let is_promoted = |(peer, member): (Peer, &Member)| {
             peer.id == *to && matches!(member.role, MemberRole::Learner { promote: true, .. })
         };
-        self.clock.now.saturating_sub(self.seats.changed_at) < self.config.election_timeout.get()
+        next_check.saturating_sub(self.seats.changed_at) <= self.config.election_timeout.get()
             && self.configurations.configuration().members().any(is_promoted)
     }
 
