@@ -13,7 +13,7 @@ use litemap::LiteMap;
 use super::ownership::{Leases, Owners};
 use super::progress::Progress;
 use super::read_queue::ReadQueue;
-use super::roles::{Candidate, Follower, Leader, PreCandidate};
+use super::roles::{AdminQueue, Candidate, Follower, Leader, PreCandidate};
 use super::state::{Core, Raft, Role};
 use crate::interface::{Event, VoteRefusal};
 use crate::log::{Entry, Payload};
@@ -242,8 +242,7 @@ impl Leader {
             last_time_entry: last.next(),
             has_appended_time: false,
             uncommitted_bytes,
-            admin_requests: LiteMap::new(),
-            change_requester: None,
+            admin: AdminQueue::default(),
             removed_members: Vec::new(),
             applicants: LiteMap::new(),
             last_hello: 0,
