@@ -5,6 +5,18 @@ import { Group, record } from './support/group.js';
 
 const scores = (node: Hamok) => node.createMap<string, number>({ mapId: 'scores' });
 
+test('calls keep their order after a lost message, and a read sees them', async (t) => {
+  const group = await Group.of(t, 3);
+  const [follower] = group.followers;
+  const map = scores(follower);
+  await group.run(map.set('x', 0));
+  let lost = 0;
+  group.loses = (from) => from === follower && lost++ === 0;
+  const calls = [1, 2, 3, 4, 5].map((value) => map.set('x', value));
+  assert.equal(await group.run(map.read('x')), 5);
+  assert.deepEqual(await group.run(Promise.all(calls)), [0, 1, 2, 3, 4]);
+});
+
 test('a map has the same results and events on all nodes', async (t) => {
   const group = await Group.of(t, 3);
   const maps = group.each(scores);

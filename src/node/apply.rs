@@ -53,7 +53,7 @@ impl Engine {
         self.raft.on_applied(index);
         self.emit(Event::SnapshotLoaded { last });
         self.requests.on_restored(index, self.machine.state());
-        self.requests.serve_reads(index, self.machine.state());
+        self.requests.serve_reads(index, self.machine.state(), &self.raft);
         self.report_differences();
     }
 
@@ -122,7 +122,7 @@ impl Engine {
         if let Some(proposed_at) = requests.on_applied(id, &mut applied.effect) {
             raft.on_own_command(proposed_at);
         }
-        requests.serve_reads(index, machine.state());
+        requests.serve_reads(index, machine.state(), raft);
         cost
     }
 

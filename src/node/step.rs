@@ -107,7 +107,7 @@ impl Engine {
             self.handle_notices();
         }
         let (state, applied) = (self.machine.state(), self.machine.applied());
-        self.requests.serve_reads(applied, state);
+        self.requests.serve_reads(applied, state, &self.raft);
         if self.requests.has_remote_reads() {
             self.requests.read_stores(applied, state, &mut self.calls);
         }

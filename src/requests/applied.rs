@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use super::pending::{PendingCommand, PendingKind, RequestKey};
 use super::table::{OwnSession, Requests};
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
+use crate::raft::Raft;
 use crate::replica::{Effect, ORDERED_FROM_VERSION, ReplicatedState};
 use crate::types::{EntryId, Index, SessionId, SortedSet};
 
@@ -50,18 +51,19 @@ impl Requests {
 
     /// Answers the reads that waited for an index up to `applied`, and for earlier commands.
     #[inline]
-    pub(crate) fn serve_reads(&mut self, applied: Index, state: &ReplicatedState) {
+    pub(crate) fn serve_reads(&mut self, applied: Index, state: &ReplicatedState, raft: &Raft) {
         if !self.reads.is_empty() || !self.order.reads.is_empty() {
-            self.serve_due_reads(applied, state);
+            self.serve_due_reads(applied, state, raft);
         }
     }
 
-    fn serve_due_reads(&mut self, applied: Index, state: &ReplicatedState) {
+    fn serve_due_reads(&mut self, applied: Index, state: &ReplicatedState, raft: &Raft) {
         while let Some(&key) = self.order.reads.first().filter(|it| !self.follows_command(**it)) {
             self.order.reads.pop_first();
             self.serve_read(key, applied, state);
         }
-        let is_ordered = state.members().version() >= ORDERED_FROM_VERSION;
+        // A new group is ready before the change to this version is committed.
+        let is_ordered = raft.configuration().version() >= ORDERED_FROM_VERSION;
         while let Some((_, key)) = self.reads.pop_first_if(|(index, _)| *index <= applied) {
             let is_renewal = || {
                 let kind = self.pending.get(&key).map(|pending| &pending.kind);

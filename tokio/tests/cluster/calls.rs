@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures_util::future::join_all;
+use futures_util::FutureExt;
+use futures_util::future::{Either, join_all, join3};
 use hamok_tokio::hamok::{
     MemberChange, RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult, Ticks, Unknown,
-    change_members, open_session,
+    change_members, open_session, transfer_leadership,
 };
 use hamok_tokio::{
     Builder, Failure, Jobs, Lock, Map, MapEvent, Missed, Node, Queue, RemoteMap, RemoteStore,
@@ -23,20 +24,41 @@ const MATCH: Lock<u64> = Lock::new("match");
 const SCORES: Map<u64, u64> = Map::new("scores");
 const USERS: RemoteMap<u64, u64> = RemoteMap::new("users");
 
-/// The group has forgotten whether it has executed the call, so another session must not repeat it.
+/// The node has applied the end of its session, so it knows that the call has not run there.
 #[tokio::test]
-async fn a_call_is_not_repeated_in_another_session() {
+async fn a_call_continues_in_a_new_session() {
     let builder = Node::builder("127.0.0.1:0").in_memory();
     let builder = builder.configure(|config| config.sessions.max_sessions = 2);
     let node = builder.start().await.expect("it starts");
     within("it is ready", node.ready()).await.expect("it runs");
     node.retry(JOBS.push(1)).await.expect("the session is open");
-    // This session takes the place of the one for retries.
-    node.call(open_session()).await.expect("it is opened");
-    let expired = Err(Failure::Unknown(Unknown::SessionExpired));
-    assert_eq!(node.retry(JOBS.push(2)).await, expired);
-    node.retry(JOBS.push(3)).await.expect("there is a new session");
-    assert_eq!(node.read(|view| view.queue(&JOBS).len()), 2);
+    // The second of these sessions takes the place of the node's own.
+    let (open, push) = (|| node.call(open_session()), node.retry(JOBS.push(2)));
+    let (_, _, pushed) = tokio::join!(biased; open(), open(), push);
+    assert_eq!((pushed, node.read(|view| view.queue(&JOBS).len())), (Ok(()), 2));
+}
+
+#[tokio::test]
+async fn calls_keep_their_order_although_the_leader_is_busy_and_changes() {
+    let places = Places::new(3);
+    let start = |at| places.builder(at).configure(|it| it.max_uncommitted_bytes = 2_000).start();
+    let nodes: Vec<Node> = join_all((0..3).map(start)).await.into_iter().flatten().collect();
+    wait_until("the calls are ordered", || nodes.iter().all(|it| it.status().version >= 4)).await;
+    let leader = leader_of(&nodes).await;
+    let node = &nodes[(leader + 1) % 3];
+    let push = |number| match number % 2 {
+        0 => Either::Left(node.retry(JOBS.push(number))),
+        _ => Either::Right(node.call(JOBS.push(number).with_timeout(Ticks::new(2_000)))),
+    };
+    let mut pushes: Vec<_> = (0..200).map(push).map(Box::pin).collect();
+    for push in &mut pushes {
+        assert!(push.now_or_never().is_none());
+    }
+    let transfer = nodes[leader].retry(transfer_leadership(None));
+    let calls = join3(node.retry(JOBS.read_len()), join_all(pushes), transfer);
+    let (len, ..) = within("all calls end", calls).await;
+    let pushed: Vec<u64> = node.read(|view| view.queue(&JOBS).iter().flatten().collect());
+    assert_eq!((len, pushed), (Ok(200), Vec::from_iter(0..200)));
 }
 
 #[tokio::test]
