@@ -23,19 +23,20 @@ mod wire;
 
 pub use crate::cluster::Cluster;
 pub use crate::collections::{
-    BulkResult, Call, Cbor, ClaimedJob, Codec, Collection, Condition, ConditionFailed, Cursor,
-    Delivered, Emitted, Emitter, EmitterEvent, EmitterView, EncodeAs, EncodeError, Export, Failure,
-    Field, Fields, ImportError, InstanceError, JobStatus, Jobs, JobsEvent, JobsView, LeaseEvent,
-    Leases, LeasesView, Lock, LockEvent, LockHolder, LockRequest, LockView, Map, MapEvent,
-    MapPrefix, MapView, Page, Part, Postcard, PrefixPage, Queue, QueueEvent, QueueView, Record,
-    RecordEvent, RecordView, RemoteMap, RemoteMapEvent, RemoteMapView, Results, Schedule,
-    ScheduleEvent, ScheduleView, StoredValue, Ticket, Transaction, TupleCodec, Unreadable,
-    ValueError, ViewError, change_members, end_process, join, leave, open_session, ready,
-    remove_owned_entries, stop, submit, sync, transfer_leadership,
+    Ascending, BulkResult, Call, Cbor, ClaimedJob, Codec, Collection, Condition, ConditionFailed,
+    Cursor, Delivered, Descending, Emitted, Emitter, EmitterEvent, EmitterView, EncodeAs,
+    EncodeError, Export, Failure, Field, Fields, ImportError, InstanceError, JobStatus, Jobs,
+    JobsEvent, JobsView, LeaseEvent, Leases, LeasesView, Lock, LockEvent, LockHolder, LockRequest,
+    LockView, Map, MapEvent, MapPrefix, MapRange, MapView, Page, Part, Postcard, PrefixPage, Queue,
+    QueueEvent, QueueView, RangePage, RangeView, Record, RecordEvent, RecordView, RemoteMap,
+    RemoteMapEvent, RemoteMapView, Results, Schedule, ScheduleEvent, ScheduleView, SortedCodec,
+    SortedKey, SortedNumber, StoredValue, Ticket, Transaction, TupleCodec, Unreadable, ValueError,
+    ViewError, change_members, end_process, join, leave, open_session, ready, remove_owned_entries,
+    stop, submit, sync, transfer_leadership,
 };
 pub use crate::commands::{
-    Answer, Change, CollectionKind, JobClaim, JobFailure, JobId, JobReceipt, JobState, Refusal,
-    RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation, RemoteOutcome,
+    Answer, Change, CollectionKind, JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState,
+    Refusal, RemoteAction, RemoteAnswer, RemoteCall, RemoteFence, RemoteOperation, RemoteOutcome,
     RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict, ScheduleFailure,
     StoreError,
 };

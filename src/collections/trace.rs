@@ -21,8 +21,10 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Returns a description of a type. Types with equal descriptions have the same postcard encoding.
 ///
 /// Collections store the description, so it must stay the same in later versions of this library.
-/// The names of types are not part of it. Where the description contains `?`, the type rejects the
-/// values that tracing needs, and what follows is not described. A very long description is shortened.
+/// The names of types are not part of it, except for `Ascending` and `Descending`.
+///
+/// Where the description contains `?`, the type rejects the values that tracing needs, and what follows is
+/// not described. A very long description is shortened.
 pub(super) fn trace<T: DeserializeOwned>() -> String {
     let mut root = Part::Unknown;
     for _ in 0..MAX_ATTEMPTS {
@@ -175,8 +177,13 @@ impl Step<'_> {
 
 /// Returns a value for an element before the traced one: 0, an empty string and so on.
 fn sample<'de, S: DeserializeSeed<'de>>(seed: S) -> Result<S::Value, Aborted> {
-    let mut zeros = postcard::Deserializer::from_bytes(&[0; 256]);
+    let mut zeros = postcard::Deserializer::from_bytes(&ZEROS);
     seed.deserialize(&mut zeros).map_err(|_| Aborted)
+}
+
+/// Returns whether a byte string is part of a sample. A type that rejects the empty string can accept this one.
+pub(super) fn is_sample(bytes: &[u8]) -> bool {
+    ZEROS.as_ptr_range().contains(&bytes.as_ptr())
 }
 
 impl<'de> MapAccess<'de> for Step<'_> {
@@ -313,9 +320,13 @@ impl<'de> Deserializer<'de> for Tracer<'_> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
         self,
-        _: &'static str,
+        name: &'static str,
         visitor: V,
     ) -> Result<V::Value, Aborted> {
+        // Sorted numbers are all strings of 8 bytes, so only their names distinguish them.
+        if let Some(name) = name.strip_prefix("hamok::") {
+            return self.simple(name);
+        }
         visitor.visit_newtype_struct(self.unless_recursive::<V>()?)
     }
 
@@ -412,6 +423,8 @@ impl serde::de::Error for Aborted {
     }
 }
 
+/// The input of all samples.
+static ZEROS: [u8; 256] = [0; 256];
 /// Limits the time for very large types. What is left is not compared.
 const MAX_ATTEMPTS: usize = 1024;
 /// The longest description in bytes. Of a longer one, the rest is replaced by a digest.

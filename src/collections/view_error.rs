@@ -19,7 +19,8 @@ pub enum ViewError {
         /// Its kind.
         actual: CollectionKind,
     },
-    /// A read of a [prefix](crate::MapPrefix) needs the complete [index](crate::Map::build_index) of its map.
+    /// A read of a [prefix](crate::MapPrefix) or a [range](crate::MapRange) needs the complete
+    /// [index](crate::Map::build_index) of its map.
     NoIndex,
 }
 

@@ -83,6 +83,40 @@ pub enum JobState {
     Failed(JobFailure),
 }
 
+/// The number of jobs in each [state](JobState). [`JobsView::counts`](crate::JobsView::counts) returns it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct JobCounts {
+    /// The jobs that wait for a worker.
+    pub ready: usize,
+    /// The jobs whose delay has not passed.
+    pub delayed: usize,
+    /// The jobs that wait for an earlier job with the same ordering key, even if they also have a delay.
+    pub blocked: usize,
+    /// The jobs that workers have.
+    pub claimed: usize,
+    /// The jobs without attempts left.
+    pub failed: usize,
+}
+
+impl JobCounts {
+    /// Returns the number of all jobs.
+    #[must_use]
+    pub fn total(&self) -> usize {
+        self.ready + self.delayed + self.blocked + self.claimed + self.failed
+    }
+
+    pub(crate) fn of(&mut self, state: &JobState) -> &mut usize {
+        match state {
+            JobState::Ready => &mut self.ready,
+            JobState::Delayed => &mut self.delayed,
+            JobState::Blocked => &mut self.blocked,
+            JobState::Claimed(_) => &mut self.claimed,
+            JobState::Failed(_) => &mut self.failed,
+        }
+    }
+}
+
 /// Why an attempt at a job has failed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]

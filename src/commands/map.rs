@@ -1,10 +1,12 @@
 //! Commands, queries and changes of maps.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::range::RangeQuery;
 use super::size::{size_of_entries, size_of_values};
 use crate::types::{Bytes, Identity, Index, KeyValue, Lifetime, List, Malformed, Owner, Reader};
 
@@ -61,11 +63,8 @@ pub(crate) enum Expiry {
 pub(crate) enum MapQuery {
     Get(Vec<Bytes>),
     Len,
-    /// The first entries whose keys begin with `prefix` and follow `after`.
-    WithPrefix {
-        prefix: Bytes,
-        after: Option<Bytes>,
-    },
+    /// Needs the complete index.
+    Range(Box<RangeQuery>),
 }
 
 /// A change of one entry, or the removal of all entries.

@@ -15,6 +15,7 @@ mod lock;
 mod map;
 mod query;
 mod queue;
+mod range;
 mod record;
 mod refusal;
 mod remote_call;
@@ -35,6 +36,7 @@ pub(crate) use self::lock::{LockChange, LockCommand};
 pub(crate) use self::map::{EntryChange, Expiry, MapCommand, MapQuery, PrefixCommand};
 pub(crate) use self::query::Query;
 pub(crate) use self::queue::{QueueChange, QueueCommand, QueueQuery};
+pub(crate) use self::range::{Boundary, KeyRange, RangeQuery, Window};
 pub(crate) use self::record::{RecordCommand, RecordQuery};
 pub(crate) use self::remote_call::Calls;
 pub(crate) use self::remote_operation::RemoteCommand;
@@ -45,7 +47,7 @@ pub(crate) use self::transaction::{
 
 pub use self::answer::Answer;
 pub use self::change::Change;
-pub use self::jobs::{JobClaim, JobFailure, JobId, JobReceipt, JobState};
+pub use self::jobs::{JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState};
 pub use self::kind::CollectionKind;
 pub use self::refusal::Refusal;
 pub use self::remote_call::{

@@ -6,7 +6,7 @@ use super::map::MapQuery;
 use super::queue::QueueQuery;
 use super::record::RecordQuery;
 use super::size::size_of_values;
-use crate::types::{Bytes, Lease, Name};
+use crate::types::{Lease, Name};
 
 /// A read of the applied state.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,9 +47,7 @@ impl Query {
             Self::Map { query: MapQuery::Get(keys), .. }
             | Self::Record { query: RecordQuery::Get(keys), .. } => size_of_values(keys),
             Self::Emitter { query: EmitterQuery::HasSubscribers(event), .. } => event.len_u64(),
-            Self::Map { query: MapQuery::WithPrefix { prefix, after }, .. } => {
-                prefix.len_u64() + after.as_ref().map_or(0, Bytes::len_u64)
-            }
+            Self::Map { query: MapQuery::Range(query), .. } => query.size(),
             Self::Nothing
             | Self::Map { query: MapQuery::Len, .. }
             | Self::Queue { .. }

@@ -58,7 +58,8 @@ pub enum Refusal {
     TooManyLeases,
     /// A collection of leases cannot be dropped while some are open.
     LeasesOpen,
-    /// A call on a [prefix](crate::MapPrefix) needs the complete [index](crate::Map::build_index) of its map.
+    /// A call on a [prefix](crate::MapPrefix) or a [range](crate::MapRange) needs the complete
+    /// [index](crate::Map::build_index) of its map.
     NoIndex,
 }
 

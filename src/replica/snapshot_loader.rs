@@ -140,9 +140,9 @@ impl Loader {
 }
 
 /// Returns whether the collection that was loaded last may contain the slot. Registers the
-/// operation of a remote map.
+/// operation of a remote map, and counts a job.
 fn accepts_slot(
-    collections: &Collections,
+    collections: &mut Collections,
     queued: &mut QueuedOperations,
     slot: &SnapshotSlot,
 ) -> bool {
@@ -161,6 +161,7 @@ fn accepts_slot(
     is_valid_slot(kind, &slot.into())
         && has_valid_lifetime
         && (kind != CollectionKind::RemoteMap || queued.insert(slot.version, name.clone()))
+        && (kind != CollectionKind::Jobs || jobs::count_loaded(collections, &slot.entry).is_some())
 }
 
 #[cfg(test)]

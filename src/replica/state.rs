@@ -115,7 +115,7 @@ impl ReplicatedState {
         {
             return Err(Refusal::WrongKind { actual: found });
         }
-        if matches!(query, Query::Map { query: MapQuery::WithPrefix { .. }, .. })
+        if matches!(query, Query::Map { query: MapQuery::Range(_), .. })
             && collection.is_some_and(|map| !map.has_complete_index())
         {
             return Err(Refusal::NoIndex);

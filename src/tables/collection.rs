@@ -11,7 +11,7 @@ use super::metadata::{Metadata, RemoteProgress};
 use super::owners::Owners;
 use super::pages::Place;
 use super::snapshot_slot::SnapshotSlot;
-use crate::commands::{Change, ChangeKind, CollectionKind, Expiry};
+use crate::commands::{Change, ChangeKind, CollectionKind, Expiry, JobCounts};
 use crate::types::{
     Bytes, Digest, Identity, Index, KeyValue, Lifetime, Name, Owner, SetDigest, Shape, SortedSet,
 };
@@ -36,6 +36,8 @@ pub(super) struct Collection {
     pub(super) created_after: u64,
     /// The frozen state, if it is needed.
     pub(super) frozen: Option<Box<FrozenCollection>>,
+    /// Only job queues have them. They follow from the slots, so digests and snapshots omit them.
+    job_counts: Option<Box<JobCounts>>,
 }
 
 /// Read access to one collection.
@@ -81,6 +83,7 @@ impl Collection {
             edited: None,
             created_after,
             frozen: None,
+            job_counts: None,
         }
     }
 
@@ -126,6 +129,10 @@ impl Collection {
         }
     }
 
+    pub(super) fn job_counts_mut(&mut self) -> &mut JobCounts {
+        self.job_counts.get_or_insert_default()
+    }
+
     pub(super) fn keyed(&self) -> Option<&KeyedSlots> {
         match &self.contents {
             Contents::Keyed(slots) => Some(slots),
@@ -147,6 +154,10 @@ impl<'a> CollectionRef<'a> {
     /// Returns the progress of a remote map.
     pub(crate) fn progress(self) -> RemoteProgress {
         self.0.metadata.progress
+    }
+
+    pub(crate) fn job_counts(self) -> JobCounts {
+        self.0.job_counts.as_deref().copied().unwrap_or_default()
     }
 
     /// Returns the slot of a key. O(1), or O(log n) for emitters.
@@ -272,6 +283,10 @@ impl CollectionMut<'_> {
     /// Returns the progress of a remote map. Other kinds do not use it.
     pub(crate) fn progress_mut(&mut self) -> &mut RemoteProgress {
         &mut self.collection.metadata.progress
+    }
+
+    pub(crate) fn job_counts_mut(&mut self) -> &mut JobCounts {
+        self.collection.job_counts_mut()
     }
 
     /// Adds a value at the end of a kind without keys.

@@ -12,7 +12,7 @@ use super::frozen::{Moment, Next};
 use super::metadata::Metadata;
 use super::owners::Owners;
 use super::snapshot_slot::SnapshotSlot;
-use crate::commands::CollectionKind;
+use crate::commands::{CollectionKind, JobCounts};
 use crate::types::{Index, Lifetime, Name, SetDigest, Shape, SortedMap};
 
 /// All collections.
@@ -289,6 +289,11 @@ impl Collections {
     /// Returns the collection that was loaded last.
     pub(crate) fn last_loaded(&self) -> Option<(&Name, CollectionKind)> {
         self.directory.last().map(|(name, found)| (name, found.metadata.kind))
+    }
+
+    /// Returns the job counts of the collection that was loaded last.
+    pub(crate) fn loaded_job_counts(&mut self) -> Option<&mut JobCounts> {
+        self.directory.last_mut().map(|(_, found)| found.job_counts_mut())
     }
 
     /// Sets the shape of the collection that was loaded last, which has no slots yet. Returns whether

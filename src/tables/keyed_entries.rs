@@ -3,9 +3,9 @@
 use super::collection::{CollectionMut, CollectionRef};
 use super::contents::{Contents, Slot};
 use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry};
-use crate::types::{Bytes, KeyValue, List};
+use crate::types::{KeyValue, List};
 
-impl<'a> CollectionRef<'a> {
+impl CollectionRef<'_> {
     /// Returns whether the map has an index of prefixes, which may be incomplete.
     pub(crate) fn has_index(self) -> bool {
         self.0.metadata.indexed_from.is_some()
@@ -13,17 +13,6 @@ impl<'a> CollectionRef<'a> {
 
     pub(crate) fn has_complete_index(self) -> bool {
         self.0.metadata.indexed_from == Some(0)
-    }
-
-    /// Returns the entries in the index whose keys begin with `prefix` and follow `after`, ordered by key.
-    /// O(log n).
-    pub(crate) fn indexed_entries(
-        self,
-        prefix: Bytes,
-        after: Option<&Bytes>,
-    ) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
-        let keys = self.0.keyed().and_then(|slots| Some(slots.prefixes()?.keys(prefix, after)));
-        keys.into_iter().flatten().map(move |key| self.entry(key).expect("indexed keys exist"))
     }
 }
 

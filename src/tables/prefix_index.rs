@@ -1,19 +1,17 @@
-//! The ordered keys of a map, with which it finds those that have a common prefix.
+//! The ordered keys of a map, with which it finds those that have a common prefix or are in a range.
 //!
 //! Only maps that ask for it have this index. It contains each new key at once. Commands add the earlier
 //! ones, a limited number each, from the last position to the first. Only that progress is part of the
 //! replicated state: a node that loads a snapshot rebuilds the index with the slots.
 
-use core::ops::Bound;
-
 use super::pages::Place;
-use crate::types::{Bytes, PagedMap};
+use super::ranked_keys::RankedKeys;
 
 /// The keys of the slots from one position on.
 #[derive(Clone, Debug)]
 pub(super) struct PrefixIndex {
     /// They are copies, so that they keep no replaced value in memory.
-    keys: PagedMap<Bytes, ()>,
+    keys: RankedKeys,
     /// The first position that it covers.
     pub(super) from: u64,
     /// The last slot before that position.
@@ -22,23 +20,16 @@ pub(super) struct PrefixIndex {
 
 impl PrefixIndex {
     pub(super) fn new(from: u64, last_missing: Place) -> Self {
-        Self { keys: PagedMap::default(), from, last_missing }
+        Self { keys: RankedKeys::default(), from, last_missing }
     }
 
-    /// Returns the keys that begin with `prefix` and follow `after`, in order. O(log n).
-    pub(super) fn keys<'a>(
-        &'a self,
-        prefix: Bytes,
-        after: Option<&Bytes>,
-    ) -> impl Iterator<Item = &'a Bytes> + use<'a> {
-        let after = after.filter(|after| **after >= prefix);
-        let keys = self.keys.iter_from(after.map_or(Bound::Included(&prefix), Bound::Excluded));
-        keys.map(|(key, ())| key).take_while(move |key| key.starts_with(&prefix))
+    pub(super) fn keys(&self) -> &RankedKeys {
+        &self.keys
     }
 
     /// Adds the last missing slot. `previous` is the one before it.
     pub(super) fn add_missing(&mut self, key: &[u8], position: u64, previous: Place) {
-        self.keys.insert(Bytes::copy_from(key), ());
+        self.keys.insert(key);
         (self.from, self.last_missing) = (position, previous);
     }
 
@@ -47,7 +38,7 @@ impl PrefixIndex {
         if position < self.from {
             self.last_missing = place;
         } else {
-            self.keys.insert(Bytes::copy_from(key), ());
+            self.keys.insert(key);
         }
     }
 

@@ -15,6 +15,7 @@ mod lifecycle;
 mod locks;
 mod prefixes;
 mod published_events;
+mod ranges;
 mod readable;
 mod record_fields;
 mod removed_values;

@@ -8,7 +8,8 @@ use alloc::vec::Vec;
 use super::slots::{self, Key};
 use super::state::{apply, expire, remove_owned};
 use crate::commands::{
-    CollectionKind, JobClaim, JobFailure, JobId, JobOptions, JobReceipt, JobState, JobsCommand,
+    CollectionKind, JobClaim, JobCounts, JobFailure, JobId, JobOptions, JobReceipt, JobState,
+    JobsCommand,
 };
 use crate::tables::testing::{Draws, edited};
 use crate::tables::{CollectionRef, Collections};
@@ -256,6 +257,9 @@ fn random_operations_match_the_model() {
             let found = slots::jobs(jobs).map(|(id, job)| (id, plain(jobs, id, job)));
             assert_eq!(found.collect::<BTreeMap<_, _>>(), model.jobs, "{action:?} at {now}");
             assert_eq!(jobs.len(), model.slots() as u64, "{action:?} at {now}");
+            let mut counts = JobCounts::default();
+            model.jobs.values().for_each(|job| *counts.of(&job.state) += 1);
+            assert_eq!(jobs.job_counts(), counts, "{action:?} at {now}");
         }
     }
 }

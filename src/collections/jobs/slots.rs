@@ -8,14 +8,14 @@ use alloc::vec::Vec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::commands::{Expiry, JobClaim, JobId, JobState};
-use crate::tables::{CollectionMut, CollectionRef, Slot};
+use crate::commands::{Expiry, JobClaim, JobCounts, JobId, JobState};
+use crate::tables::{CollectionMut, CollectionRef, Collections, Slot};
 use crate::types::{Bytes, Index, KeyValue, Lifetime, Name};
 
 /// A job and its progress.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Job {
-    pub(crate) value: Bytes,
+pub(crate) struct Job<V = Bytes> {
+    pub(crate) value: V,
     pub(crate) priority: u8,
     /// How many attempts have begun.
     pub(crate) attempts: u32,
@@ -123,9 +123,15 @@ pub(super) fn first_blocked(jobs: CollectionRef<'_>, ordering_key: &Name) -> Opt
     if let Key::Blocked(_, job) = first(jobs, &blocked(ordering_key))? { Some(job) } else { None }
 }
 
-/// Returns the number of jobs. O(n).
+/// Returns the number of jobs. O(1).
 pub(crate) fn len(jobs: CollectionRef<'_>) -> u64 {
-    jobs.with_prefix([JOB][..].into()).count() as u64
+    jobs.job_counts().total() as u64
+}
+
+/// Counts the job in a slot of a snapshot, if it contains one. Returns `None` if no collection was loaded.
+pub(crate) fn count_loaded(collections: &mut Collections, entry: &KeyValue) -> Option<()> {
+    recount(collections.loaded_job_counts()?, None, state_in(entry));
+    Some(())
 }
 
 /// Returns all jobs, ordered by their id.
@@ -151,7 +157,7 @@ pub(super) fn read<T: DeserializeOwned>(jobs: CollectionRef<'_>, key: &Key) -> O
     decode(jobs.entry(&key.encode())?.value())
 }
 
-/// Writes a slot.
+/// Writes a slot. The slots of jobs only change here and in [`remove`], which keep the counts.
 pub(super) fn write(
     jobs: &mut CollectionMut<'_>,
     key: &Key,
@@ -159,17 +165,37 @@ pub(super) fn write(
     expiry: Expiry,
 ) {
     let value = postcard::to_allocvec(value).expect("the slots of jobs serialise into memory");
-    jobs.write(KeyValue::new(&key.encode(), &value), expiry);
+    let entry = KeyValue::new(&key.encode(), &value);
+    let new = state_in(&entry);
+    let old = jobs.write(entry, expiry);
+    recount(jobs.job_counts_mut(), old.as_ref().and_then(state_in), new);
 }
 
 /// Removes a slot. Returns whether it existed.
 pub(super) fn remove(jobs: &mut CollectionMut<'_>, key: &Key) -> bool {
-    jobs.remove(&key.encode()).is_some()
+    let Some(old) = jobs.remove(&key.encode()) else { return false };
+    recount(jobs.job_counts_mut(), state_in(&old), None);
+    true
 }
 
 /// Decodes the value of a slot.
 pub(super) fn decode<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
     postcard::from_bytes(value).ok()
+}
+
+/// Returns the state of the job in a slot, without copying its value.
+fn state_in(entry: &KeyValue) -> Option<JobState> {
+    let value = entry.key().starts_with(&[JOB]).then(|| entry.value())?;
+    postcard::from_bytes::<Job<&[u8]>>(value).ok().map(|job| job.state)
+}
+
+fn recount(counts: &mut JobCounts, old: Option<JobState>, new: Option<JobState>) {
+    if let Some(old) = old {
+        *counts.of(&old) -= 1;
+    }
+    if let Some(new) = new {
+        *counts.of(&new) += 1;
+    }
 }
 
 fn first(jobs: CollectionRef<'_>, prefix: &[u8]) -> Option<Key> {

@@ -8,7 +8,7 @@ use super::slots::{self, Job, Key, read};
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_queue};
 use crate::collections::local_process::LocalProcess;
-use crate::commands::{CollectionKind, JobClaim, JobId, JobReceipt, JobState};
+use crate::commands::{CollectionKind, JobClaim, JobCounts, JobId, JobReceipt, JobState};
 use crate::tables::CollectionRef;
 use crate::types::{Fence, Lifetime, Ticks};
 
@@ -57,6 +57,12 @@ impl<'a, T, C> JobsView<'a, T, C> {
     pub(crate) fn new(found: Option<CollectionRef<'a>>, time: u64, process: LocalProcess) -> Self {
         let jobs = found.filter(|found| found.kind() == CollectionKind::Jobs);
         Self { jobs, time, process, types: PhantomData }
+    }
+
+    /// Returns the number of jobs in each state. O(1).
+    #[must_use]
+    pub fn counts(&self) -> JobCounts {
+        self.jobs.map(CollectionRef::job_counts).unwrap_or_default()
     }
 
     /// Returns the claims of this process that wait or have jobs. O(n).

@@ -5,26 +5,30 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use super::handle::{Map, MapEvent};
-use super::state::{MAX_DELETED, PAGE_LEN};
+use super::range::page;
+use super::range_answer::PAGE_LEN;
+use super::state::MAX_DELETED;
 use super::view::MapView;
-use crate::collections::call::{Call, Failure};
+use crate::collections::call::Call;
 use crate::collections::codec::sealed::Purpose;
 use crate::collections::codec::{Cbor, Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, to_find};
-use crate::collections::results::{decode_entry, entries, flag, nothing};
+use crate::collections::results::{decode_entry, flag, nothing};
 use crate::collections::view_error::ViewError;
 use crate::commands::{
-    Answer, Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, MapQuery,
-    PrefixCommand,
+    Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, KeyRange, MapQuery,
+    PrefixCommand, RangeQuery, Window,
 };
+use crate::tables::IndexedRange;
 use crate::types::Bytes;
 
 /// The entries of a [`Map`] whose keys begin with the same elements. [`Map::prefix`] returns it.
 ///
 /// Reading and deleting them needs the [index](Map::build_index) of the map; events do not. The entries are
-/// ordered by the encoding of their keys, which is the same on all nodes, but differs from `Ord`.
+/// ordered by the encoding of their keys, which is the same on all nodes, but differs from `Ord`. To order
+/// them by a number, use [`Map::prefix_range`].
 ///
 /// As a [`Collection`], it has the name of the map. The calls that would close, reopen or drop the map fail
 /// with [`EncodeError::NeedsWholeMap`]. The [manual](crate::manual::maps#group-entries-by-a-prefix) has an
@@ -67,8 +71,8 @@ impl TupleCodec for Cbor {
 }
 
 impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {
-    /// Gives the map the index that reads and deletions by [prefix](MapPrefix) need. Returns whether keys
-    /// are left to add: repeat the call until it returns false.
+    /// Gives the map the index that [prefixes](MapPrefix) and [ranges](crate::MapRange) need. Returns whether
+    /// keys are left to add: repeat the call until it returns false.
     ///
     /// Each call adds up to 1,024 existing keys, so one is enough for a new map. Later calls change nothing,
     /// so every server may make them when it starts. The index remains until the map is dropped, and is not
@@ -139,13 +143,13 @@ impl<K, V, C: Codec<K> + Codec<V>> MapPrefix<K, V, C> {
     /// A map that does not exist reads as empty. For one without an index, the call fails with
     /// [`Refusal::NoIndex`](crate::Refusal).
     pub fn read(&self) -> Call<PrefixPage<K, V>> {
-        self.read_page(Ok(None))
+        self.read_page(Ok(Window::From { rank: 0, limit: PAGE_LEN }))
     }
 
     /// Like [`read`](Self::read), for the entries after `key`, which need not exist. Other changes may come
     /// between two pages.
     pub fn read_after(&self, key: impl EncodeAs<K, C>) -> Call<PrefixPage<K, V>> {
-        self.read_page(to_find::<K, C>(key).map(Some))
+        self.read_page(to_find::<K, C>(key).map(|key| Window::After { key, limit: PAGE_LEN }))
     }
 
     /// Removes the first `limit` entries atomically: at least 1 and at most 1,024. Returns whether any are
@@ -169,9 +173,13 @@ impl<K, V, C: Codec<K> + Codec<V>> MapPrefix<K, V, C> {
         if self.is_affected_by(change) { self.map.event(change) } else { None }
     }
 
-    fn read_page(&self, after: Result<Option<Bytes>, EncodeError>) -> Call<PrefixPage<K, V>> {
-        let query = after.map(|after| MapQuery::WithPrefix { prefix: self.prefix.clone(), after });
-        self.map.query(query, page::<K, V, C>)
+    fn read_page(&self, window: Result<Window, EncodeError>) -> Call<PrefixPage<K, V>> {
+        let range = KeyRange::with_prefix(&self.prefix);
+        let query = window.map(|window| MapQuery::Range(Box::new(RangeQuery { range, window })));
+        self.map.query(query, |answer| {
+            let page = page::<K, V, C>(answer)?;
+            Ok(PrefixPage { entries: page.entries, has_more: page.has_more })
+        })
     }
 }
 
@@ -188,8 +196,8 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     ) -> Result<impl Iterator<Item = Result<(K, V), ValueError>> + use<'a, K, V, C>, ViewError>
     {
         self.check()?;
-        let found = self.indexed()?.map(|map| map.indexed_entries(prefix.prefix.clone(), None));
-        Ok(found.into_iter().flatten().map(decode_entry::<K, V, C>))
+        let found = IndexedRange::new(self.indexed()?, &KeyRange::with_prefix(&prefix.prefix));
+        Ok(found.map(decode_entry::<K, V, C>))
     }
 }
 
@@ -243,10 +251,4 @@ fn key_of(change: &Change) -> Option<&[u8]> {
         | EntryChange::Remove(entry) => Some(entry.key()),
         EntryChange::Clear => None,
     }
-}
-
-fn page<K, V, C: Codec<K> + Codec<V>>(answer: Answer) -> Result<PrefixPage<K, V>, Failure> {
-    let found = entries(answer)?;
-    let entries = found.iter().take(PAGE_LEN).map(decode_entry::<K, V, C>);
-    Ok(PrefixPage { entries: entries.collect::<Result<_, _>>()?, has_more: found.len() > PAGE_LEN })
 }

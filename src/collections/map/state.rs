@@ -2,9 +2,10 @@
 
 use alloc::vec::Vec;
 
+use super::range_answer::RangeAnswer;
 use crate::collections::codec::{Codec, Postcard};
-use crate::commands::{Answer, AnswerData, ChangeKind, Expiry, MapCommand, MapQuery};
-use crate::tables::{CollectionMut, CollectionRef};
+use crate::commands::{Answer, AnswerData, ChangeKind, Expiry, KeyRange, MapCommand, MapQuery};
+use crate::tables::{CollectionMut, CollectionRef, IndexedRange};
 use crate::types::{Bytes, KeyValue, Owner};
 
 /// Reads a map. One that does not exist reads as empty.
@@ -14,10 +15,8 @@ pub(crate) fn query(map: Option<CollectionRef<'_>>, query: &MapQuery) -> Answer 
             let found = keys.iter().filter_map(|key| map.and_then(|map| map.entry(key)));
             AnswerData::Entries(found.cloned().collect())
         }
-        MapQuery::WithPrefix { prefix, after } => {
-            let found = map.map(|map| map.indexed_entries(prefix.clone(), after.as_ref()));
-            // One more shows that there is another page.
-            AnswerData::Entries(found.into_iter().flatten().take(PAGE_LEN + 1).cloned().collect())
+        MapQuery::Range(query) => {
+            RangeAnswer::read(&IndexedRange::new(map, &query.range), &query.window).encode()
         }
         MapQuery::Len => AnswerData::Count(map.map_or(0, CollectionRef::len)),
     })
@@ -115,7 +114,7 @@ pub(crate) fn build_index(map: &mut CollectionMut<'_>) -> Answer {
 /// Removes the first entries with a prefix. The answer is whether any are left.
 pub(crate) fn delete_prefix(map: &mut CollectionMut<'_>, prefix: &Bytes, limit: u64) -> Answer {
     let limit = usize::try_from(limit.min(MAX_DELETED)).expect("it is small");
-    let found = map.as_ref().indexed_entries(prefix.clone(), None);
+    let found = IndexedRange::new(Some(map.as_ref()), &KeyRange::with_prefix(prefix));
     let found: Vec<KeyValue> = found.take(limit + 1).cloned().collect();
     map.remove_entries(found.iter().take(limit).map(KeyValue::key));
     Answer(AnswerData::Flag(found.len() > limit))
@@ -125,8 +124,6 @@ pub(crate) fn delete_prefix(map: &mut CollectionMut<'_>, prefix: &Bytes, limit: 
 pub(crate) const MAX_INDEXED: u64 = 1024;
 /// The most entries of a prefix that one command removes. Changing it requires a new format version.
 pub(super) const MAX_DELETED: u64 = 1024;
-/// The most entries of a prefix that one read returns.
-pub(super) const PAGE_LEN: usize = 1024;
 
 #[cfg(test)]
 mod tests {
