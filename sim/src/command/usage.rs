@@ -131,7 +131,7 @@ fn functions(source: &str, has_handles: bool) -> Vec<String> {
             && (["pub ", "pub const "].contains(&before) || is_trait && before.is_empty())
         {
             let result = signature.rsplit_once("->").map_or("", |(_, result)| result.trim());
-            let is_call = ["Call", "Condition", "Field", "MapPrefix"]
+            let is_call = ["Call", "Condition", "Field", "MapPrefix", "MapRange"]
                 .iter()
                 .any(|name| result.split(|c: char| !c.is_alphanumeric()).any(|word| word == *name));
             let is_option = signature.contains("self") && result.contains("Self");

@@ -3,7 +3,7 @@
 use std::convert::identity;
 use std::ops::RangeInclusive;
 
-use hamok::{Collection, Export, Map, MapEvent, PrefixPage, Refusal};
+use hamok::{Collection, Descending, Export, Map, MapEvent, PrefixPage};
 
 use super::draw::{Draw, Operation, pair, pair_by};
 use super::state::{Changed, Key, MAPS, State};
@@ -27,7 +27,7 @@ impl Draw<'_> {
     }
 
     pub(super) fn key(&mut self) -> Key {
-        (self.below(2), self.below(3))
+        (Descending(self.below(2)), self.below(3))
     }
 
     fn writer(&mut self) -> Writer {
@@ -160,9 +160,11 @@ impl Draw<'_> {
     pub(super) fn crowd(&mut self) -> Option<Operation> {
         let Writer { at, map, of_new, owner, .. } = self.writer();
         let ends = matches!(of_new, Expiry::After(_) | Expiry::With(_));
-        let is_cheap = self.knobs.snapshot_chunk_bytes >= 2_000 && self.below(6) == 0;
+        let fits = self.knobs.max_entry_bytes >= 4_000;
+        let is_cheap = fits && self.knobs.snapshot_chunk_bytes >= 2_000 && self.below(5) == 0;
         (ends && is_cheap).then_some(())?;
-        let entries: Vec<_> = (0..140).flat_map(|key| [((2, key), 0), ((3, key), 0)]).collect();
+        let entries: Vec<_> =
+            (0..140).flat_map(|key| [2, 3].map(|it| ((Descending(it), key), 0))).collect();
         let operation =
             pair(map.set_all(entries.clone()), move |s| s.set_all(at, &entries, of_new));
         Some(operation.creating(MAPS[at]).owned_by(owner))
@@ -198,8 +200,7 @@ impl Draw<'_> {
             move |s| {
                 let mut found = s.with_prefix(at, key.0);
                 found.retain(|(key, _)| Some(*key) > after);
-                let has_index = s.indexed[at] || !s.existing.contains(MAPS[at]);
-                if has_index { Ok((found, false)) } else { Err(Refusal::NoIndex) }
+                s.require_index(at).map(|()| (found, false))
             },
         ))
     }
@@ -260,7 +261,7 @@ impl State {
         self.drop_collection(MAPS[at], Changed::Map(at, MapEvent::Dropped))
     }
 
-    fn with_prefix(&self, at: usize, prefix: u8) -> Vec<(Key, i64)> {
+    fn with_prefix(&self, at: usize, prefix: Descending<u8>) -> Vec<(Key, i64)> {
         let slots = self.maps[at].0.iter().filter(|slot| slot.key.0 == prefix);
         let mut found: Vec<_> = slots.map(|slot| (slot.key, slot.value)).collect();
         found.sort_unstable();

@@ -9,6 +9,7 @@ mod follower;
 mod jobs;
 mod maps;
 mod owners;
+mod ranges;
 mod removal;
 mod state;
 mod table;
@@ -54,7 +55,7 @@ type Kind = fn(&mut Draw<'_>) -> Option<Operation>;
 
 /// A run has all or none of a family.
 const FAMILIES: [&[Kind]; 8] = [
-    &[|it| it.map_write(), |it| it.map_change(), |it| it.map_read()],
+    &[|it| it.map_write(), |it| it.map_change(), |it| it.map_read(), |it| it.range_read()],
     &[|it| it.whole_map()],
     &[|it| it.crowd(), |it| it.process_end()],
     &[|it| it.lock(), |it| it.lock(), |it| it.process_end()],

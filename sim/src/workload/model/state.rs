@@ -4,9 +4,9 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use hamok::{
-    Change, Identity, JobClaim, JobId, JobState, Jobs, JobsEvent, Lease, LeaseEvent, Leases, Lock,
-    LockEvent, LockRequest, Map, MapEvent, Peer, Queue, QueueEvent, Refusal, Schedule,
-    ScheduleEvent,
+    Change, Descending, Identity, JobClaim, JobId, JobState, Jobs, JobsEvent, Lease, LeaseEvent,
+    Leases, Lock, LockEvent, LockRequest, Map, MapEvent, Peer, Queue, QueueEvent, Refusal,
+    Schedule, ScheduleEvent,
 };
 
 use super::table::{Now, Owner, Table};
@@ -19,7 +19,8 @@ pub(super) const QUEUE: &str = "model queue";
 pub(super) const RECORD: &str = "model record";
 pub(super) const SCHEDULE: &str = "model schedule";
 
-pub(super) type Key = (u8, u8);
+/// Its encoding has the same order.
+pub(super) type Key = (Descending<u8>, u8);
 
 #[derive(Default)]
 pub(super) struct State {

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use hamok::{
-    Collection, Condition, ConditionFailed, Field, Jobs, Lock, Map, Queue, QueueEvent, Record,
-    Results, Schedule, ScheduleEvent, Ticks, Transaction,
+    Collection, Condition, ConditionFailed, Descending, Field, Jobs, Lock, Map, Queue, QueueEvent,
+    Record, Results, Schedule, ScheduleEvent, Ticks, Transaction,
 };
 use serde::Deserialize;
 
@@ -204,7 +204,7 @@ impl Draw<'_> {
         let mut both = if is_usual { Both::default() } else { self.parts(is_regular) };
         self.is_scheduled = outer;
         self.id += 1;
-        let (id, key) = (if is_usual { 0 } else { self.id }, (9, 9));
+        let (id, key) = (if is_usual { 0 } else { self.id }, (Descending(9), 9));
         let call = Map::<Key, i64>::new(MAPS[0]).set(key, id);
         both.add(pair(call, move |s| s.set(0, key, id, Expiry::Never)).creating(MAPS[0]));
         both.parts.id = id;

@@ -2,7 +2,9 @@
 
 use std::fmt::Debug;
 
-use hamok::{Jobs, Leases, Lock, Map, Node, Queue, Record, Schedule, Status, Ticks};
+use hamok::{
+    JobCounts, JobState, Jobs, Leases, Lock, Map, Node, Queue, Record, Schedule, Status, Ticks,
+};
 
 use super::state::{JOBS, Key, LEASES, LOCK, MAPS, QUEUE, RECORD, SCHEDULE, State};
 use super::table::Owner;
@@ -41,6 +43,7 @@ impl State {
             same(name, found.take(MOST_COMPARED), expected.take(MOST_COMPARED))?;
             same(name, [view.len()], [table.0.len()])?;
         }
+        (0..MAPS.len()).try_for_each(|at| self.compare_ranges(node, at))?;
         let queue = node.queue(&Queue::<i64>::new(QUEUE));
         same(QUEUE, queue.iter().flatten(), self.queue.iter().copied())?;
         same(RECORD, [node.record(&Record::<Unit>::new(RECORD)).get(&FIELD)], [Ok(self.field)])?;
@@ -70,6 +73,18 @@ impl State {
         let expected =
             self.jobs.0.iter().map(|it| (it.key, it.value.state.clone(), it.value.attempts));
         same(JOBS, jobs.iter().map(|it| (it.id, it.state, it.attempts)), expected)?;
+        let count = |is_in: fn(&JobState) -> bool| {
+            self.jobs.0.iter().filter(|job| is_in(&job.value.state)).count()
+        };
+        let JobCounts { ready, delayed, blocked, claimed, failed, .. } = jobs.counts();
+        let expected = [
+            count(|it| *it == JobState::Ready),
+            count(|it| *it == JobState::Delayed),
+            count(|it| *it == JobState::Blocked),
+            count(|it| matches!(it, JobState::Claimed(_))),
+            count(|it| matches!(it, JobState::Failed(_))),
+        ];
+        same("the job counts", [ready, delayed, blocked, claimed, failed], expected)?;
         same("the claims", jobs.own_claims(), self.claims.owned(me))?;
         self.claims.0.iter().try_for_each(|claim| {
             let found = jobs.claimed(claim.key).map(|it| (it.receipt.job(), Some(it.time_left)));
@@ -84,4 +99,4 @@ impl State {
 }
 
 /// The events show the other entries of a large map.
-const MOST_COMPARED: usize = 12;
+pub(super) const MOST_COMPARED: usize = 12;

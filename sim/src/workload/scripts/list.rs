@@ -3,16 +3,25 @@
 use std::ops::Range;
 
 use hamok::{
-    Collection, Emitter, Failure, Fields, Map, Node, NotExecuted, Page, Queue, Record, RemoteMap,
-    Ticks, UncheckedRecord,
+    Ascending, Collection, Emitter, Failure, Fields, Map, Node, NotExecuted, Page, Queue, Record,
+    RemoteMap, Ticks, UncheckedRecord,
 };
 use serde::{Deserialize, Serialize};
 
 use super::step::{Script, equal, returns};
 use crate::coverage::counted;
 
-pub(super) const SCRIPTS: [fn(&mut Script); 8] =
-    [map, queue, record, unchecked_record, prefixes, remote_writes, remote_reads, node_calls];
+pub(super) const SCRIPTS: [fn(&mut Script); 9] = [
+    map,
+    queue,
+    record,
+    unchecked_record,
+    prefixes,
+    ranges,
+    remote_writes,
+    remote_reads,
+    node_calls,
+];
 
 const SHORT: &str = "the name is short";
 
@@ -112,6 +121,24 @@ fn prefixes(s: &mut Script) {
         s.then(prefix.expect("numbers can be encoded").read(), move |_, page| {
             equal("the page", &page.entries, &keys.map(|key| (key, ()))[..count].to_vec())
         });
+    }
+    returns!(s, map.drop_collection(), true);
+}
+
+fn ranges(s: &mut Script) {
+    type Number = Ascending<i16>;
+    let map = Map::<(u8, Number, Number, Number), ()>::named(s.name.clone()).expect(SHORT);
+    let keys = [(1, 0, 0, -1), (1, 0, 0, 256), (1, 0, 255, 0), (1, 9, 0, 0), (2, 0, 0, 0)];
+    let keys = keys.map(|(a, b, c, d)| (a, Ascending(b), Ascending(c), Ascending(d)));
+    returns!(s, map.build_index(), false);
+    returns!(s, map.set_all(keys.map(|key| (key, ()))), Vec::new());
+    for rank in [2, 1, 0] {
+        let range = match rank {
+            2 => counted!(s.uses, map.prefix_range(1, -5..)),
+            1 => counted!(s.uses, map.prefix2_range(1, Ascending(0), ..=255)),
+            _ => counted!(s.uses, map.prefix3_range(1, Ascending(0), Ascending(0), -1..257)),
+        };
+        s.expect(range.rev().read_rank(keys[1]), Ok(Some(rank)));
     }
     returns!(s, map.drop_collection(), true);
 }
