@@ -37,7 +37,7 @@ pub(super) struct Collection {
     /// The frozen state, if it is needed.
     pub(super) frozen: Option<Box<FrozenCollection>>,
     /// Only job queues have them. They follow from the slots, so digests and snapshots omit them.
-    job_counts: Option<Box<JobCounts>>,
+    pub(super) job_counts: Option<Box<JobCounts>>,
 }
 
 /// Read access to one collection.
@@ -129,10 +129,6 @@ impl Collection {
         }
     }
 
-    pub(super) fn job_counts_mut(&mut self) -> &mut JobCounts {
-        self.job_counts.get_or_insert_default()
-    }
-
     pub(super) fn keyed(&self) -> Option<&KeyedSlots> {
         match &self.contents {
             Contents::Keyed(slots) => Some(slots),
@@ -154,10 +150,6 @@ impl<'a> CollectionRef<'a> {
     /// Returns the progress of a remote map.
     pub(crate) fn progress(self) -> RemoteProgress {
         self.0.metadata.progress
-    }
-
-    pub(crate) fn job_counts(self) -> JobCounts {
-        self.0.job_counts.as_deref().copied().unwrap_or_default()
     }
 
     /// Returns the slot of a key. O(1), or O(log n) for emitters.
@@ -283,10 +275,6 @@ impl CollectionMut<'_> {
     /// Returns the progress of a remote map. Other kinds do not use it.
     pub(crate) fn progress_mut(&mut self) -> &mut RemoteProgress {
         &mut self.collection.metadata.progress
-    }
-
-    pub(crate) fn job_counts_mut(&mut self) -> &mut JobCounts {
-        self.collection.job_counts_mut()
     }
 
     /// Adds a value at the end of a kind without keys.

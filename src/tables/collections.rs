@@ -293,7 +293,7 @@ impl Collections {
 
     /// Returns the job counts of the collection that was loaded last.
     pub(crate) fn loaded_job_counts(&mut self) -> Option<&mut JobCounts> {
-        self.directory.last_mut().map(|(_, found)| found.job_counts_mut())
+        self.directory.last_mut().map(|(_, found)| &mut **found.job_counts.get_or_insert_default())
     }
 
     /// Sets the shape of the collection that was loaded last, which has no slots yet. Returns whether

@@ -1,8 +1,8 @@
-//! Operations on the entries of maps and records.
+//! Operations on the entries of maps and records, and the counts of job queues.
 
 use super::collection::{CollectionMut, CollectionRef};
 use super::contents::{Contents, Slot};
-use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry};
+use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry, JobCounts};
 use crate::types::{KeyValue, List};
 
 impl CollectionRef<'_> {
@@ -14,9 +14,17 @@ impl CollectionRef<'_> {
     pub(crate) fn has_complete_index(self) -> bool {
         self.0.metadata.indexed_from == Some(0)
     }
+
+    pub(crate) fn job_counts(self) -> JobCounts {
+        self.0.job_counts.as_deref().copied().unwrap_or_default()
+    }
 }
 
 impl CollectionMut<'_> {
+    pub(crate) fn job_counts_mut(&mut self) -> &mut JobCounts {
+        self.collection.job_counts.get_or_insert_default()
+    }
+
     /// Adds up to `limit` keys to the index of prefixes, which is created if it does not exist.
     pub(crate) fn extend_index(&mut self, limit: u64) {
         if !self.as_ref().has_index() {

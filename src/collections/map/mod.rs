@@ -2,6 +2,7 @@
 
 mod expiry;
 pub(super) mod handle;
+pub(super) mod key_codecs;
 mod numbers;
 pub(super) mod prefix;
 pub(super) mod range;

@@ -5,13 +5,14 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use super::handle::{Map, MapEvent};
+use super::key_codecs::TupleCodec;
 use super::range::page;
 use super::range_answer::PAGE_LEN;
 use super::state::MAX_DELETED;
 use super::view::MapView;
 use crate::collections::call::Call;
 use crate::collections::codec::sealed::Purpose;
-use crate::collections::codec::{Cbor, Codec, EncodeError, Postcard, ValueError};
+use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, to_find};
@@ -46,28 +47,6 @@ pub struct PrefixPage<K, V> {
     pub entries: Vec<(K, V)>,
     /// Whether more follow. Pass the last key to [`MapPrefix::read_after`].
     pub has_more: bool,
-}
-
-/// A codec whose tuples can be found by a [prefix](MapPrefix).
-///
-/// It must encode a tuple as a header followed by the encodings of the elements. The encoding of a value
-/// must not begin with that of another value of its type.
-pub trait TupleCodec {
-    /// Returns the bytes before the first element of a tuple with `len` elements, from 2 to 4.
-    fn tuple_header(len: u8) -> Vec<u8>;
-}
-
-impl TupleCodec for Postcard {
-    fn tuple_header(_: u8) -> Vec<u8> {
-        Vec::new()
-    }
-}
-
-impl TupleCodec for Cbor {
-    fn tuple_header(len: u8) -> Vec<u8> {
-        // RFC 8949 §3.1: an array with fewer than 24 items.
-        Vec::from([0x80 | len])
-    }
 }
 
 impl<K, V, C: Codec<K> + Codec<V>> Map<K, V, C> {

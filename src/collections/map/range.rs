@@ -6,8 +6,9 @@ use core::fmt;
 use core::ops::{Bound, RangeBounds};
 
 use super::handle::Map;
+use super::key_codecs::SortedCodec;
 use super::range_answer::RangeAnswer;
-use super::sorted_keys::{SortedCodec, SortedKey};
+use super::sorted_keys::SortedKey;
 use crate::collections::call::{Call, Decode, Failure};
 use crate::collections::codec::sealed::Purpose;
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};

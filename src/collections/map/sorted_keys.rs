@@ -8,9 +8,9 @@ use core::marker::PhantomData;
 use serde::de::{self, Deserialize, Deserializer, SeqAccess, Visitor};
 use serde::ser::{self, Serialize, Serializer};
 
-use super::prefix::TupleCodec;
+use super::key_codecs::SortedCodec;
 use crate::collections::codec::sealed::Purpose;
-use crate::collections::codec::{Cbor, Codec, EncodeError, Postcard};
+use crate::collections::codec::{Codec, EncodeError};
 use crate::collections::trace::is_sample;
 
 /// A number in a key that sorts from the smallest to the greatest.
@@ -60,20 +60,6 @@ pub trait SortedKey<C> {
     #[doc(hidden)]
     fn encode_start(_: Purpose, _: Self::Number, _: &mut Vec<u8>) -> Result<(), EncodeError>;
 }
-
-/// A codec with which [`Ascending`] and [`Descending`] keep their order.
-///
-/// These types pass 8 bytes to serde. If one of these byte strings is less than another, its encoding must be
-/// less, too. That holds if the codec writes the same header each time, followed by the bytes.
-#[diagnostic::on_unimplemented(
-    message = "keys with the codec `{Self}` have no ranges",
-    note = "implement `SortedCodec` if the codec keeps the order of byte strings with equal lengths"
-)]
-pub trait SortedCodec: TupleCodec {}
-
-impl SortedCodec for Postcard {}
-
-impl SortedCodec for Cbor {}
 
 mod sealed {
     pub trait Number: Copy + Default {
@@ -251,7 +237,7 @@ mod tests {
     use serde::de::value::{Error, SeqDeserializer};
 
     use super::*;
-    use crate::collections::codec::ValueError;
+    use crate::collections::codec::{Cbor, Postcard, ValueError};
     use crate::collections::trace::trace;
 
     fn assert_order_is_kept<T: SortedNumber + PartialOrd + fmt::Debug>(one: T, other: T) {

@@ -1,0 +1,41 @@
+//! What prefixes and ranges require of the codec of a map.
+
+use alloc::vec::Vec;
+
+use crate::collections::codec::{Cbor, Postcard};
+
+/// A codec whose tuples can be found by a [prefix](crate::MapPrefix).
+///
+/// It must encode a tuple as a header followed by the encodings of the elements. The encoding of a value
+/// must not begin with that of another value of its type.
+pub trait TupleCodec {
+    /// Returns the bytes before the first element of a tuple with `len` elements, from 2 to 4.
+    fn tuple_header(len: u8) -> Vec<u8>;
+}
+
+impl TupleCodec for Postcard {
+    fn tuple_header(_: u8) -> Vec<u8> {
+        Vec::new()
+    }
+}
+
+impl TupleCodec for Cbor {
+    fn tuple_header(len: u8) -> Vec<u8> {
+        // RFC 8949 §3.1: an array with fewer than 24 items.
+        Vec::from([0x80 | len])
+    }
+}
+
+/// A codec with which [`Ascending`](crate::Ascending) and [`Descending`](crate::Descending) keep their order.
+///
+/// These types pass 8 bytes to serde. If one of these byte strings is less than another, its encoding must be
+/// less, too. That holds if the codec writes the same header each time, followed by the bytes.
+#[diagnostic::on_unimplemented(
+    message = "keys with the codec `{Self}` have no ranges",
+    note = "implement `SortedCodec` if the codec keeps the order of byte strings with equal lengths"
+)]
+pub trait SortedCodec: TupleCodec {}
+
+impl SortedCodec for Postcard {}
+
+impl SortedCodec for Cbor {}
