@@ -37,7 +37,7 @@ const example = <T>(type: cbor.Type<T>, value: NoInfer<T>) => ({
   type: type as cbor.Type<unknown>,
   value,
 });
-const { array, tuple, option, bool, unit, string, u8 } = cbor;
+const { ascending, descending, array, tuple, option, bool, unit, string, u8 } = cbor;
 /** The values of `engine/examples/native/cbor.rs`. */
 // prettier-ignore
 const EXAMPLES = {
@@ -51,6 +51,9 @@ const EXAMPLES = {
   'states': example(array(State), ['Idle', { Waiting: 300 }, { Moving: [-1, 1] }]),
   'text keys': example(cbor.map(string, u8), new Map(['🦀', '\uff5e', 'b', 'aa'].map((key) => [key, 1]))),
   'tuple keys': example(cbor.map(tuple(cbor.i32, bool), unit), new Map<[number, boolean], null>([[[10, true], null], [[-3, true], null], [[10, false], null]])),
+  'sorted': example(tuple(ascending(cbor.u16), descending(cbor.bigU64), descending(cbor.i8), ascending(cbor.bigI64)), [258, 2n ** 64n - 1n, -2, -(2n ** 63n)]),
+  'sorted floats': example(tuple(array(descending(cbor.f64)), ascending(cbor.f32)), [[-1.5, 0, 2, Infinity], Math.fround(0.1)]),
+  'sorted keys': example(cbor.map(descending(u8), unit), new Map([[1, null], [2, null]])),
   'tree': example(Tree, { children: [{ children: [] }] }),
   'player': example(Player, player),
 };
@@ -77,6 +80,17 @@ test('a wrong value is refused with its place', () => {
   tree.children.push(tree);
   assert.throws(() => Tree.encode(tree), /too deep/);
   assert.throws(() => cbor.u64.decode(cbor.bigU64.encode(2n ** 53n)), /expected an integer/);
+});
+
+test('a sorted number must fit its type, and equal ones have equal bytes', () => {
+  const [byte, float] = [ascending(u8), ascending(cbor.f64)];
+  assert.throws(() => byte.encode(256), /expected an integer from 0 to 255/);
+  assert.throws(() => byte.decode(ascending(cbor.u16).encode(256)), /from 0 to 255/);
+  assert.throws(() => byte.decode(cbor.bytes.encode(Uint8Array.of(1))), /expected 8 bytes/);
+  assert.throws(() => float.encode(NaN), /has an order/);
+  assert.throws(() => ascending(cbor.f32).decode(float.encode(0.1)), /of this type/);
+  assert.throws(() => ascending(string as never), /only an integer or a float/);
+  assert.deepEqual(float.encode(-0), float.encode(0));
 });
 
 test('a struct reads older and newer forms', () => {

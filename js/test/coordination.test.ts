@@ -140,6 +140,21 @@ test('the job of a worker that is cut off goes to another one, and takes effect 
   assert.equal(checkFence(attempts[0]!.fence, attempts[1]!.fence), 'stale');
 });
 
+test('jobs are counted by state', async (t) => {
+  const group = await Group.of(t, 1);
+  const jobs = jobsOn(group.leader);
+  await group.run(jobs.push('fails', { maxAttempts: 1 }));
+  for (let i = 0; i < 6; i++) await group.run(jobs.push('ordered', { orderingKey: 'ada' }));
+  for (let i = 0; i < 4; i++) await group.run(jobs.push('late', { delayInMs: 600_000 }));
+  for (let i = 0; i < 4; i++) await group.run(jobs.push('plain'));
+  const execute = ({ value }: Job<string>) => {
+    return value === 'fails' ? Promise.reject(new Error('no good')) : new Promise(() => {});
+  };
+  void jobs.work(execute, { concurrency: 2 });
+  await group.until(() => jobs.counts().failed === 1 && jobs.counts().running === 2);
+  assert.deepEqual(jobs.counts(), { failed: 1, running: 2, ready: 3, delayed: 4, blocked: 5 });
+});
+
 test('concurrency limits the jobs at a time, and close lets them finish', async (t) => {
   const group = await Group.of(t, 3);
   const [a, b] = group.each(jobsOn);

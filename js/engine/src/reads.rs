@@ -42,6 +42,10 @@ pub(crate) fn read(node: &Node, from: &mut Arguments) -> Result<Value, Error> {
         ("lock", "waiting") => node.lock(&Lock::named(name)?).waiting().into(),
         ("jobs", "get") => node.jobs(&Jobs::named(name)?).get(from.token()?).into(),
         ("jobs", "all") => Value::list(node.jobs(&Jobs::named(name)?).iter()),
+        ("jobs", "counts") => {
+            let counts = node.jobs(&Jobs::named(name)?).counts();
+            list![counts.ready, counts.delayed, counts.blocked, counts.claimed, counts.failed]
+        }
         ("leases", "get") => node.leases(&Leases::named(name)?).get(from.token()?)?.into(),
         ("leases", "entries") => all(node.leases(&Leases::named(name)?).iter())?,
         ("schedule", "has") => {

@@ -9,6 +9,8 @@ export interface Type<T> extends HamokCodec<T> {
   read(from: Reader): T;
   /** @internal Compares as `Ord` does in Rust. Only types that may be keys of a map have it. */
   compare?: ((a: never, b: never) => number) | undefined;
+  /** @internal Only numbers have it. */
+  kind?: 'unsigned' | 'signed' | 'float';
 }
 
 export function type<T>(

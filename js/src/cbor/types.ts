@@ -47,21 +47,23 @@ function integer<T extends number | bigint>(min: T, max: T): Type<T> {
     expect(isWhole && (value as T) >= min && (value as T) <= max, expected, value);
     return value as T;
   };
-  return type(
+  const plain = type(
     (to, value) => to.integer(check(value)),
     (from) => check(kind === 'bigint' ? BigInt(from.integer()) : from.integer()),
     order,
   );
+  return { ...plain, kind: min < 0 ? 'signed' : 'unsigned' };
 }
 
 function float(bits: 32 | 64): Type<number> {
-  return type(
+  const plain = type(
     (to, value) => {
       expect(typeof value === 'number', 'a number', value);
       to.float(value, bits);
     },
     (from) => from.float(),
   );
+  return { ...plain, kind: 'float' };
 }
 
 /** `u8`. */
@@ -88,6 +90,48 @@ export const bigI64 = integer<bigint>(-(2n ** 63n), 2n ** 63n - 1n);
 export const f32 = float(32);
 /** `f64`. */
 export const f64 = float(64);
+
+/** `Ascending<T>` of hamok: a number in a key that sorts. `T` is an integer or a float, but not NaN. */
+export function ascending<T extends number | bigint>(number: Type<T>): Type<T> {
+  return sorted(number, false);
+}
+
+/** `Descending<T>` of hamok. Otherwise like {@link ascending}. */
+export function descending<T extends number | bigint>(number: Type<T>): Type<T> {
+  return sorted(number, true);
+}
+
+const SIGN = 2n ** 63n;
+
+/** Repeats the encoding of `src/collections/map/sorted_keys.rs`. */
+function sorted<T extends number | bigint>(number: Type<T>, isDescending: boolean): Type<T> {
+  const { kind } = number;
+  if (!kind) throw new TypeError('only an integer or a float can be sorted');
+  const [mask, offset] = [isDescending ? -1n : 0n, kind === 'signed' ? SIGN : 0n];
+  const view = new DataView(new ArrayBuffer(8));
+  const bytesOf = (given: unknown): Uint8Array => {
+    // This checks the range, and rounds an `f32`.
+    const value = number.decode(number.encode(given as T));
+    expect(!Number.isNaN(value), 'a number that has an order', value);
+    view.setFloat64(0, Number(value));
+    const bits = view.getBigUint64(0);
+    const code = kind !== 'float' ? BigInt(value) + offset : value < 0 ? ~bits : bits | SIGN;
+    view.setBigUint64(0, code ^ mask);
+    return new Uint8Array(view.buffer);
+  };
+  const read = (from: Reader): T => {
+    const stored = from.byteString();
+    expect(stored.length === 8, '8 bytes', stored);
+    const code = BigInt.asUintN(64, new DataView(stored.buffer).getBigUint64(0) ^ mask);
+    view.setBigUint64(0, code < SIGN ? ~code : code ^ SIGN);
+    const plain = kind === 'float' ? f64.encode(view.getFloat64(0)) : any.encode(code - offset);
+    const value = number.decode(plain);
+    expect(compareBytes(bytesOf(value), stored) === 0, 'a sorted number of this type', stored);
+    return value;
+  };
+  const compare = (a: T, b: T) => (isDescending ? order(b, a) : order(a, b));
+  return type((to, value) => to.byteString(bytesOf(value)), read, compare);
+}
 
 /** `bool`. */
 export const bool: Type<boolean> = type(

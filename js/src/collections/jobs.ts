@@ -62,6 +62,9 @@ export interface JobStatus<T> {
   failure: string | undefined;
 }
 
+/** The number of jobs in each state. */
+export type JobCounts = Record<JobStatus<unknown>['state'], number>;
+
 /** The events of {@link HamokJobs}. All nodes emit them in the same order. */
 export interface HamokJobsEvents<T> {
   pushed: [id: string, value: T];
@@ -73,6 +76,7 @@ export interface HamokJobsEvents<T> {
 }
 
 type Status = [string, Uint8Array, JobStatus<0>['state'], number, string | undefined];
+type Counts = [number, number, number, number, number];
 
 /** A queue whose jobs return if their worker fails. */
 export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
@@ -141,6 +145,12 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
   get(id: string): JobStatus<T> | undefined {
     const status = this.local<Status | undefined>('get', id);
     return status && this.#status(status);
+  }
+
+  /** Returns the number of jobs in each state on this node. O(1). */
+  counts(): JobCounts {
+    const [ready, delayed, blocked, running, failed] = this.local<Counts>('counts');
+    return { ready, delayed, blocked, running, failed };
   }
 
   /** Returns the jobs that this node knows now. O(n). */

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Bytes, Cbor, Codec};
+use hamok::{Ascending, Bytes, Cbor, Codec, Descending};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +43,12 @@ pub(crate) fn print() {
     line("states", &[State::Idle, State::Waiting(300), State::Moving(-1, 1)]);
     line("text keys", &BTreeMap::from(["🦀", "\u{ff5e}", "b", "aa"].map(|it| (it.to_owned(), 1))));
     line("tuple keys", &BTreeMap::from([((10, true), ()), ((-3, true), ()), ((10, false), ())]));
+    line(
+        "sorted",
+        &(Ascending(258_u16), Descending(u64::MAX), Descending(-2_i8), Ascending(i64::MIN)),
+    );
+    line("sorted floats", &([-1.5, 0.0, 2.0, f64::INFINITY].map(Descending), Ascending(0.1_f32)));
+    line("sorted keys", &BTreeMap::from([(Descending(1_u8), ()), (Descending(2), ())]));
     line("tree", &Tree { children: vec![Tree { children: Vec::new() }] });
     let player = Player {
         name: "ada".to_owned(),
