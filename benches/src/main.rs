@@ -5,6 +5,7 @@ mod growth;
 mod kinds;
 mod limits;
 mod nodes;
+mod ranks;
 mod reads;
 mod recovery;
 mod soak;
@@ -54,6 +55,12 @@ enum Command {
         #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 256])]
         windows: Vec<u64>,
     },
+    /// Measure the reads, the writes and the memory of a leaderboard.
+    Ranks {
+        /// The number of entries.
+        #[arg(long, default_value_t = 1_000_000)]
+        entries: u64,
+    },
     /// Measure how long a new member takes to get a large state.
     Recover {
         /// The number of entries.
@@ -88,6 +95,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         Command::Check => limits::check()?,
         Command::Grow { quantity, to } => quantity.run(to),
         Command::Reads { windows } => reads::run(&windows),
+        Command::Ranks { entries } => ranks::run(entries),
         Command::Recover { entries } => recovery::run(entries),
         Command::Steps { entries } => steps::run(entries),
         Command::Soak { days } => soak::run(days),

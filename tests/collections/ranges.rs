@@ -73,6 +73,23 @@ fn a_leaderboard_has_each_player_once_in_the_order_of_the_scores() -> Result {
 }
 
 #[test]
+fn ties_are_ordered_by_the_length_of_a_name_and_then_by_its_bytes() -> Result {
+    const NAMED: Map<(Descending<u64>, String), (), Cbor> = Map::new("named");
+    let names = [0, 1, 23, 24, 127, 128, 129, 255].map(|len| "z".repeat(len));
+    let keys = names.iter().flat_map(|name| [name.replace('z', "a"), name.clone()]).skip(1);
+    let entries = Vec::from_iter(keys.map(|name| ((Descending(7), name), ())));
+    let mut cluster = Cluster::new(1)?;
+    for index in [RANKING.build_index(), NAMED.build_index()] {
+        cluster.call(index)?;
+    }
+    cluster.call(RANKING.set_all(entries.iter().rev().cloned()))?;
+    cluster.call(NAMED.set_all(entries.iter().rev().cloned()))?;
+    assert_eq!(cluster.call(RANKING.range(7..=7).read(99))?.entries, entries);
+    assert_eq!(cluster.call(NAMED.range(7..=7).read(99))?.entries, entries);
+    Ok(())
+}
+
+#[test]
 fn a_read_returns_at_most_1024_entries() -> Result {
     let mut cluster = Cluster::new(1)?;
     cluster.call(TIMES.build_index())?;
