@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::commands::{Expiry, JobClaim, JobCounts, JobId, JobState};
+use crate::commands::{Expiry, JobClaim, JobId, JobState};
 use crate::tables::{CollectionMut, CollectionRef, Collections, Slot};
 use crate::types::{Bytes, Index, KeyValue, Lifetime, Name};
 
@@ -30,6 +30,25 @@ pub(crate) struct WaitingClaim {
     pub(crate) limit: u64,
     pub(crate) ticks: u64,
 }
+
+/// The value of a slot.
+pub(super) trait SlotValue: Serialize {
+    fn job_state(&self) -> Option<&JobState> {
+        None
+    }
+}
+
+impl SlotValue for Job {
+    fn job_state(&self) -> Option<&JobState> {
+        Some(&self.state)
+    }
+}
+
+impl SlotValue for WaitingClaim {}
+
+impl SlotValue for Vec<JobId> {}
+
+impl SlotValue for () {}
 
 /// What a slot is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,7 +149,9 @@ pub(crate) fn len(jobs: CollectionRef<'_>) -> u64 {
 
 /// Counts the job in a slot of a snapshot, if it contains one. Returns `None` if no collection was loaded.
 pub(crate) fn count_loaded(collections: &mut Collections, entry: &KeyValue) -> Option<()> {
-    recount(collections.loaded_job_counts()?, None, state_in(entry));
+    if let Some(state) = state_in(entry) {
+        *collections.loaded_job_counts()?.of(&state) += 1;
+    }
     Some(())
 }
 
@@ -161,20 +182,23 @@ pub(super) fn read<T: DeserializeOwned>(jobs: CollectionRef<'_>, key: &Key) -> O
 pub(super) fn write(
     jobs: &mut CollectionMut<'_>,
     key: &Key,
-    value: &impl Serialize,
+    value: &impl SlotValue,
     expiry: Expiry,
 ) {
-    let value = postcard::to_allocvec(value).expect("the slots of jobs serialise into memory");
-    let entry = KeyValue::new(&key.encode(), &value);
-    let new = state_in(&entry);
-    let old = jobs.write(entry, expiry);
-    recount(jobs.job_counts_mut(), old.as_ref().and_then(state_in), new);
+    let encoded = postcard::to_allocvec(value).expect("the slots of jobs serialise into memory");
+    let old = jobs.write(KeyValue::new(&key.encode(), &encoded), expiry);
+    if let Some(state) = value.job_state() {
+        *jobs.job_counts_mut().of(state) += 1;
+    }
+    if let Some(old) = old {
+        uncount(jobs, &old);
+    }
 }
 
 /// Removes a slot. Returns whether it existed.
 pub(super) fn remove(jobs: &mut CollectionMut<'_>, key: &Key) -> bool {
     let Some(old) = jobs.remove(&key.encode()) else { return false };
-    recount(jobs.job_counts_mut(), state_in(&old), None);
+    uncount(jobs, &old);
     true
 }
 
@@ -189,12 +213,9 @@ fn state_in(entry: &KeyValue) -> Option<JobState> {
     postcard::from_bytes::<Job<&[u8]>>(value).ok().map(|job| job.state)
 }
 
-fn recount(counts: &mut JobCounts, old: Option<JobState>, new: Option<JobState>) {
-    if let Some(old) = old {
-        *counts.of(&old) -= 1;
-    }
-    if let Some(new) = new {
-        *counts.of(&new) += 1;
+fn uncount(jobs: &mut CollectionMut<'_>, removed: &KeyValue) {
+    if let Some(state) = state_in(removed) {
+        *jobs.job_counts_mut().of(&state) -= 1;
     }
 }
 
