@@ -6,6 +6,7 @@ use cbor4ii::core::Value as Cbor;
 use cbor4ii::core::dec::Decode;
 use cbor4ii::core::enc::Encode;
 use cbor4ii::core::utils::{BufWriter, SliceReader};
+use hamok::{Ascending, Descending, SortedNumber};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -19,8 +20,16 @@ pub(crate) enum Type<'a> {
     Compound(&'a str, Vec<(&'a str, Type<'a>)>),
 }
 
-const BRACKETS: [(&str, char); 6] =
-    [("Option<", '>'), ("Map<", '>'), ("[", ']'), ("(", ')'), ("{", '}'), ("enum {", '}')];
+const BRACKETS: [(&str, char); 8] = [
+    ("Ascending<", '>'),
+    ("Descending<", '>'),
+    ("Option<", '>'),
+    ("Map<", '>'),
+    ("[", ']'),
+    ("(", ')'),
+    ("{", '}'),
+    ("enum {", '}'),
+];
 const MAX_DEPTH: usize = 64;
 
 impl<'a> Type<'a> {
@@ -59,6 +68,10 @@ impl<'a> Type<'a> {
         };
         match open {
             "Option<" if !take::<bool>(bytes)? => Some(Value::Null),
+            "Ascending<" | "Descending<" => match parts {
+                [(_, Self::Simple(name))] => sorted(open == "Descending<", name, bytes),
+                _ => None,
+            },
             "[" | "Map<" => {
                 let length = take::<usize>(bytes).filter(|length| *length <= bytes.len())?;
                 (0..length).map(|_| tuple(bytes)).collect()
@@ -100,6 +113,23 @@ fn simple(name: &str, bytes: &mut &[u8]) -> Option<Value> {
             let value = Cbor::decode(&mut SliceReader::new(bytes)).ok()?;
             match_cbor(&value, bytes)?
         }
+        _ => return None,
+    })
+}
+
+/// Reads a sorted number. The smaller types are encoded like the largest one.
+fn sorted(is_descending: bool, name: &str, bytes: &mut &[u8]) -> Option<Value> {
+    fn number<T: SortedNumber>(is_descending: bool, bytes: &mut &[u8]) -> Option<T> {
+        Some(if is_descending {
+            take::<Descending<T>>(bytes)?.0
+        } else {
+            take::<Ascending<T>>(bytes)?.0
+        })
+    }
+    Some(match name {
+        "u8" | "u16" | "u32" | "u64" => number::<u64>(is_descending, bytes)?.into(),
+        "i8" | "i16" | "i32" | "i64" => number::<i64>(is_descending, bytes)?.into(),
+        "f32" | "f64" => float(number(is_descending, bytes)?),
         _ => return None,
     })
 }

@@ -11,7 +11,7 @@ use super::metadata::{Metadata, RemoteProgress};
 use super::owners::Owners;
 use super::pages::Place;
 use super::snapshot_slot::SnapshotSlot;
-use crate::commands::{Change, ChangeKind, CollectionKind, Expiry};
+use crate::commands::{Change, ChangeKind, CollectionKind, Expiry, JobCounts};
 use crate::types::{
     Bytes, Digest, Identity, Index, KeyValue, Lifetime, Name, Owner, SetDigest, Shape, SortedSet,
 };
@@ -36,6 +36,8 @@ pub(super) struct Collection {
     pub(super) created_after: u64,
     /// The frozen state, if it is needed.
     pub(super) frozen: Option<Box<FrozenCollection>>,
+    /// Only job queues have them. They follow from the slots, so digests and snapshots omit them.
+    pub(super) job_counts: Option<Box<JobCounts>>,
 }
 
 /// Read access to one collection.
@@ -81,6 +83,7 @@ impl Collection {
             edited: None,
             created_after,
             frozen: None,
+            job_counts: None,
         }
     }
 

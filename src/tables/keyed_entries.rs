@@ -1,11 +1,11 @@
-//! Operations on the entries of maps and records.
+//! Operations on the entries of maps and records, and the counts of job queues.
 
 use super::collection::{CollectionMut, CollectionRef};
 use super::contents::{Contents, Slot};
-use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry};
-use crate::types::{Bytes, KeyValue, List};
+use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry, JobCounts};
+use crate::types::{KeyValue, List};
 
-impl<'a> CollectionRef<'a> {
+impl CollectionRef<'_> {
     /// Returns whether the map has an index of prefixes, which may be incomplete.
     pub(crate) fn has_index(self) -> bool {
         self.0.metadata.indexed_from.is_some()
@@ -15,19 +15,16 @@ impl<'a> CollectionRef<'a> {
         self.0.metadata.indexed_from == Some(0)
     }
 
-    /// Returns the entries in the index whose keys begin with `prefix` and follow `after`, ordered by key.
-    /// O(log n).
-    pub(crate) fn indexed_entries(
-        self,
-        prefix: Bytes,
-        after: Option<&Bytes>,
-    ) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
-        let keys = self.0.keyed().and_then(|slots| Some(slots.prefixes()?.keys(prefix, after)));
-        keys.into_iter().flatten().map(move |key| self.entry(key).expect("indexed keys exist"))
+    pub(crate) fn job_counts(self) -> JobCounts {
+        self.0.job_counts.as_deref().copied().unwrap_or_default()
     }
 }
 
 impl CollectionMut<'_> {
+    pub(crate) fn job_counts_mut(&mut self) -> &mut JobCounts {
+        self.collection.job_counts.get_or_insert_default()
+    }
+
     /// Adds up to `limit` keys to the index of prefixes, which is created if it does not exist.
     pub(crate) fn extend_index(&mut self, limit: u64) {
         if !self.as_ref().has_index() {

@@ -138,12 +138,12 @@ mod tls;
 pub use hamok;
 #[doc(no_inline)]
 pub use hamok::{
-    Call, Cbor, Codec, Emitter, EmitterEvent, EncodeError, Failure, Fence, Field, Fields, GroupId,
-    JobClaim, JobId, JobReceipt, Jobs, JobsEvent, Lease, LeaseEvent, Leases, Lock, LockEvent,
-    LockRequest, Map, MapEvent, MapPrefix, MemberChange, MemberRole, NodeId, NotExecuted, Problem,
-    ProblemKind, Queue, QueueEvent, Record, RecordEvent, Refusal, RemoteMap, RemoteMapEvent,
-    RunningNode, Schedule, ScheduleEvent, Status, Ticks, Transaction, Unknown, ValueError,
-    ViewError,
+    Ascending, Call, Cbor, Codec, Descending, Emitter, EmitterEvent, EncodeError, Failure, Fence,
+    Field, Fields, GroupId, JobClaim, JobId, JobReceipt, Jobs, JobsEvent, Lease, LeaseEvent,
+    Leases, Lock, LockEvent, LockRequest, Map, MapEvent, MapPrefix, MapRange, MemberChange,
+    MemberRole, NodeId, NotExecuted, Problem, ProblemKind, Queue, QueueEvent, Record, RecordEvent,
+    Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent, Status, Ticks,
+    Transaction, Unknown, ValueError, ViewError,
 };
 pub use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe};
 

@@ -173,6 +173,20 @@ impl Codec<Vec<u8>> for Raw {
 }
 
 #[test]
+fn a_dump_shows_sorted_numbers_as_numbers() -> Result {
+    use hamok::{Ascending, Descending};
+
+    let root = TempDir::new()?;
+    let (node, _) = alone(root.path())?;
+    let key = (Descending(300_u16), Ascending(-2_i64), Descending(0.5_f32), "ada".to_owned());
+    node.blocking_retry(
+        Map::<(Descending<u16>, Ascending<i64>, Descending<f32>, String), u8>::new("a").set(key, 1),
+    )?;
+    assert_eq!(hamok(&root, "dump .").json()["key"], json!([300, -2, 0.5, "ada"]));
+    Ok(())
+}
+
+#[test]
 fn a_dump_has_readable_values_only_where_they_encode_to_the_same_bytes() -> Result {
     let root = TempDir::new()?;
     let (node, _) = alone(root.path())?;
