@@ -58,7 +58,8 @@ pub struct Config {
     /// The maximum size of the log entries in one message. A single larger entry is sent by itself.
     /// At most 16 MiB; default 64 KiB.
     pub max_message_bytes: u64,
-    /// The maximum size of unacknowledged log entries per follower. Default 1 MiB.
+    /// The maximum size of unacknowledged log entries per follower, and of its commands that wait at the
+    /// leader for earlier ones. Default 1 MiB.
     pub max_inflight_bytes: u64,
     /// The maximum number of unacknowledged messages with log entries per follower. Default 64.
     pub max_inflight_messages: u64,

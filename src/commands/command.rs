@@ -123,6 +123,17 @@ impl Command {
         Bytes::copy_from(buffer)
     }
 
+    /// Returns the session, the sequence number and `answered_below` of an encoded execution.
+    pub(crate) fn id_of(bytes: &[u8]) -> Option<(SessionId, Sequence, Sequence)> {
+        let [_, EXECUTE | EXECUTE_WITH_SHAPES, rest @ ..] = bytes else { return None };
+        let mut reader = Reader::copying(rest);
+        Some((
+            SessionId::new(reader.index().ok()?),
+            reader.sequence().ok()?,
+            reader.sequence().ok()?,
+        ))
+    }
+
     /// Decodes a command of any format version up to `newest`.
     pub(crate) fn decode(bytes: &Bytes, newest: u8) -> Result<Self, CommandError> {
         let mut command = Self::NOTHING;

@@ -119,6 +119,10 @@ impl Engine {
             emit(Event::Applied { entry: id, digest: machine.compute_digest(), outcome });
         }
         raft.on_applied(index);
+        applied.expired.iter().for_each(|session| raft.on_session_expired(*session));
+        if let Some(Effect::Skipped { command }) = &applied.effect {
+            raft.on_command_skipped(command.session);
+        }
         if let Some(proposed_at) = requests.on_applied(id, &mut applied.effect) {
             raft.on_own_command(proposed_at);
         }

@@ -7,7 +7,8 @@
 //!
 //! **A deposed leader gives no final answer.** An answer follows the commit of an entry that was
 //! appended after the request arrived. If the request appends nothing, the answer waits for a quorum to
-//! reply to a later round of heartbeats, as a linearizable read does (Raft thesis §6.4).
+//! reply to a later round of heartbeats, as a linearizable read does (Raft thesis §6.4). Only a node of
+//! release 0.1.0 or 0.1.1 gets such an answer at once, since it would ignore a late one.
 
 use super::parts::Notice;
 use super::proposals::{Forwarding, LeaderLocation};
@@ -26,12 +27,17 @@ impl Raft {
                 Forwarding::Accepted(())
             }
             LeaderLocation::Remote(leader) => {
-                let term = self.core.hard.term;
+                let (term, number) = (self.core.hard.term, number | Message::PATIENT);
                 self.core.send_in_group(leader, Message::Admin { term, number, task });
                 Forwarding::Sent
             }
             LeaderLocation::Unknown => Forwarding::NoLeader,
         }
+    }
+
+    pub(super) fn on_admin_reply(&mut self, number: u64, outcome: AdminOutcome) {
+        let number = number & !Message::PATIENT;
+        self.core.outgoing.notify(Notice::AdminAnswered { number, outcome });
     }
 }
 
@@ -86,6 +92,7 @@ impl Leader {
 
     fn begin_waiting_requests(&mut self, core: &mut Core) {
         while self.may_begin_change(core)
+            && !self.admin.has_delayed_handover
             && self
                 .admin
                 .waiting
@@ -98,10 +105,12 @@ impl Leader {
                 Task::Transfer(to) => self.begin_requested_transfer(core, requester, to),
             };
             if let Some(outcome) = outcome {
-                self.answer_when_confirmed(requester, outcome);
+                self.answer_when_confirmed(core, requester, outcome);
+            } else {
+                self.admin.has_delayed_handover = self.admin.own_removal.is_some();
             }
         }
-        // After the waiting removals, so that the successor is a node that stays.
+        // After one change for the waiting removals, so that the successor is a node that stays.
         if self.may_begin_change(core) && self.admin.own_removal.is_some() {
             self.admin.answer_own_removal(core);
             self.begin_automatic_transfer(core);
@@ -111,9 +120,13 @@ impl Leader {
     /// Sends an answer once a quorum has replied to the next round of heartbeats.
     pub(super) fn answer_when_confirmed(
         &mut self,
+        core: &mut Core,
         requester: AdminRequester,
         outcome: AdminOutcome,
     ) {
+        if requester.node.is_some() && requester.number & Message::PATIENT == 0 {
+            return core.answer_admin(requester, outcome);
+        }
         self.admin.unconfirmed.push((self.round + 1, requester, outcome));
     }
 }
@@ -146,6 +159,7 @@ impl AdminQueue {
     }
 
     fn answer_own_removal(&mut self, core: &mut Core) {
+        self.has_delayed_handover = false;
         if let Some((requester, outcome)) = self.own_removal.take() {
             core.answer_admin(requester, outcome);
         }

@@ -230,6 +230,7 @@ impl Leader {
         Self {
             progress,
             seen_proposals: LiteMap::new(),
+            early_proposals: LiteMap::new(),
             round: 0,
             round_commit: Index::ZERO,
             next_heartbeat: core.clock.now,

@@ -116,6 +116,7 @@ mod peers;
 mod persistence;
 mod problems;
 mod progress;
+mod proposal_order;
 mod proposals;
 mod read_queue;
 mod reads;

@@ -1,10 +1,12 @@
 //! Proposed commands: a node appends them if it leads, and forwards them to the leader if not.
 
+use super::proposal_order::{EarlyProposals, Forwarded};
 use super::roles::{DuplicateFilter, Leader};
 use super::state::{Core, Raft, Role};
+use crate::commands::Command;
 use crate::interface::DropReason;
 use crate::log::Payload;
-use crate::types::{EntryId, Identity};
+use crate::types::{EntryId, Identity, SessionId};
 use crate::wire::{Message, Proposal, ProposeOutcome, ProposeRefusal};
 
 /// What happened to a request that only the leader can handle.
@@ -51,6 +53,21 @@ impl Raft {
         let Role::Leader(leader) = &mut self.role else { return false };
         leader.append_within_limits(&mut self.core, proposal).is_ok()
     }
+
+    /// Lets a leader restore the order of the proposals in a session, after one of them was skipped.
+    #[cold]
+    pub(crate) fn on_command_skipped(&mut self, session: SessionId) {
+        if let Role::Leader(leader) = &mut self.role {
+            leader.early_proposals.entry(session).or_insert_with(EarlyProposals::new);
+        }
+    }
+
+    #[cold]
+    pub(crate) fn on_session_expired(&mut self, session: SessionId) {
+        if let Role::Leader(leader) = &mut self.role {
+            leader.early_proposals.remove(&session);
+        }
+    }
 }
 
 impl Leader {
@@ -76,12 +93,31 @@ impl Leader {
         if let Some(progress) = self.progress.get_mut(&from.peer) {
             progress.last_proposal_at = core.clock.elapsed;
         }
-        let outcome = match self.append_command(core, proposal) {
-            Ok(id) => ProposeOutcome::Appended(id),
-            Err(reason) => ProposeOutcome::Refused(reason),
-        };
+        let forwarded = Forwarded { from, number, proposal };
+        if !self.early_proposals.is_empty()
+            && let Some((session, sequence, answered_below)) =
+                Command::id_of(&forwarded.proposal.command)
+            && let Some(mut early) = self.early_proposals.remove(&session)
+        {
+            let limit = core.config.max_inflight_bytes;
+            early.add((sequence, answered_below), forwarded, limit, &mut |it| {
+                self.append_forwarded(core, it)
+            });
+            self.early_proposals.insert(session, early);
+        } else {
+            self.append_forwarded(core, forwarded);
+        }
+    }
+
+    /// Appends or refuses a proposal, and replies. Returns whether it was appended.
+    #[inline]
+    fn append_forwarded(&mut self, core: &mut Core, forwarded: Forwarded) -> bool {
+        let Forwarded { from, number, proposal } = forwarded;
+        let appended = self.append_command(core, proposal);
+        let outcome = appended.map_or_else(ProposeOutcome::Refused, ProposeOutcome::Appended);
         let term = core.hard.term;
         core.send_in_group(from, Message::ProposeReply { term, number, outcome });
+        appended.is_ok()
     }
 
     fn append_command(

@@ -92,7 +92,7 @@ impl Raft {
             Admin { number, task, .. } => {
                 self.serve(from, |it, core| it.on_admin_request(core, from, number, task))
             }
-            AdminReply { number, outcome, .. } => self.notify(AdminAnswered { number, outcome }),
+            AdminReply { number, outcome, .. } => self.on_admin_reply(number, outcome),
             Message::Event(message) => self.core.on_event_message(from, *message),
             LifeSuperseded { life } => self.on_life_superseded(life),
         }

@@ -7,8 +7,9 @@ use litemap::LiteMap;
 
 use super::ownership::{Leases, Owners};
 use super::progress::Progress;
+use super::proposal_order::EarlyProposals;
 use super::read_queue::ReadQueue;
-use crate::types::{Bytes, Identity, Index, Life, NodeId, Peer, SortedSet, Ticks};
+use crate::types::{Bytes, Identity, Index, Life, NodeId, Peer, SessionId, SortedSet, Ticks};
 use crate::wire::{AdminOutcome, Capabilities, JoinRole, Task};
 
 #[derive(Debug)]
@@ -45,6 +46,8 @@ pub(super) struct Leader {
     /// The proposals received from each incarnation of a node. An entry outlives the membership of
     /// its node: the node may rejoin, and late copies of its commands may arrive again.
     pub(super) seen_proposals: LiteMap<Peer, DuplicateFilter>,
+    /// The open sessions in which a command was skipped during this leadership.
+    pub(super) early_proposals: LiteMap<SessionId, EarlyProposals>,
     /// The number of the last round of heartbeats. Unique within a term.
     pub(super) round: u64,
     /// The commit index at the start of that round. A member that has matched it has caught up.
@@ -89,6 +92,8 @@ pub(super) struct AdminQueue {
     pub(super) running: Vec<AdminRequester>,
     /// The answer to this leader's request to remove itself. It waits until the handover can begin.
     pub(super) own_removal: Option<(AdminRequester, AdminOutcome)>,
+    /// Whether a further change has begun since that removal. Only one may delay the handover.
+    pub(super) has_delayed_handover: bool,
     /// The answers that wait for a quorum to reply to a round of heartbeats, ordered by that round.
     pub(super) unconfirmed: Vec<(u64, AdminRequester, AdminOutcome)>,
 }

@@ -152,7 +152,7 @@ impl Leader {
                 core.answer_admin(requester, AdminOutcome::Unknown);
             } else {
                 let refusal = AdminOutcome::Refused(AdminRefusal::TransferTimedOut);
-                self.answer_when_confirmed(requester, refusal);
+                self.answer_when_confirmed(core, requester, refusal);
             }
         }
         // Commands that were refused during the transfer can be proposed again.

@@ -33,7 +33,13 @@ impl Requests {
         {
             return;
         }
-        if let Some(last) = admin.number.take() {
+        // The answer may take two round trips. So the first copy keeps the number, and the leader ignores
+        // it if it has the request. Only a new number replaces a lost answer.
+        admin.is_copied = !admin.is_copied
+            && admin.number.is_some()
+            && admin.term == raft.term()
+            && !matches!(admin.request, AdminRequest::Transfer(_));
+        if let Some(last) = admin.number.take_if(|_| !admin.is_copied) {
             self.by_message.remove(&last);
             admin.is_uncertain = true;
         }
@@ -64,19 +70,17 @@ impl Requests {
     }
 
     fn send_admin_request(&mut self, key: RequestKey, task: Task, raft: &mut Raft, now: u64) {
-        let next = self.next_message();
+        let unused = self.next_message();
         let Some(admin) = self.pending.get_mut(&key).and_then(|pending| pending.admin_mut()) else {
             return;
         };
         if admin.first_leader.is_none() {
             (admin.first_leader, admin.first_commit) = (raft.leader(), raft.committed());
         }
-        let patience = self.limits.retry.saturating_mul(match admin.request {
-            AdminRequest::Transfer(_) => TRANSFER_RETRY_FACTOR,
-            // Only the reply to the last copy counts, and it may take two round trips.
-            AdminRequest::Change(_) | AdminRequest::Join { .. } if admin.is_uncertain => 2,
-            AdminRequest::Change(_) | AdminRequest::Join { .. } | AdminRequest::Leave => 1,
-        });
+        let next = admin.number.unwrap_or(unused);
+        let is_transfer = matches!(admin.request, AdminRequest::Transfer(_));
+        let patience =
+            self.limits.retry.saturating_mul(if is_transfer { TRANSFER_RETRY_FACTOR } else { 1 });
         if matches!(task, Task::Transfer(_)) && !admin.is_term_confirmed {
             raft.read_index(next, None);
         }

@@ -8,6 +8,7 @@
 //! - Once a command is skipped, so are all later ones. They are *held* until the lower numbers have
 //!   ended, and are then proposed again. This includes those whose skipped entries are not applied yet.
 //!   Otherwise each round would leave a new gap.
+//!   The leader then restores the order of this node's proposals (`raft/proposal_order.rs`).
 //! - A command that must wait, for example for room in a queue, holds the later ones, too.
 //!
 //! A linearizable read is answered after all earlier commands have ended or been queued for a store.

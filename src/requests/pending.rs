@@ -127,6 +127,8 @@ pub(super) struct PendingAdmin {
     pub(super) request: AdminRequest,
     /// The number of the last message to the leader, until the leader replies.
     pub(super) number: Option<u64>,
+    /// Whether that message was sent twice.
+    pub(super) is_copied: bool,
     /// The term of that message.
     pub(super) term: Term,
     /// Whether an earlier message without a reply may have taken effect.
@@ -326,6 +328,7 @@ impl PendingAdmin {
             request,
             number: None,
             term: Term::default(),
+            is_copied: false,
             is_uncertain: false,
             first_leader: None,
             first_commit: Index::ZERO,

@@ -266,6 +266,9 @@ pub(crate) enum ProposeRefusal {
 impl Message {
     /// Set in the `attempt` of a `Hello` that measures the round trip. The other bits are the time.
     pub(crate) const PROBE: u64 = 1 << 63;
+    /// Set in the `number` of an `Admin` whose sender waits two round trips for the reply. Releases
+    /// 0.1.0 and 0.1.1 do not: they ignore a reply after one election timeout.
+    pub(crate) const PATIENT: u64 = 1 << 62;
 
     /// The one list of who may send each message, and how it depends on the term.
     #[inline]
@@ -330,13 +333,16 @@ impl Message {
             Self::Removed { by, rejoins: false } => write!(f, " at {by}"),
             Self::Removed { by, rejoins: true } => write!(f, " at {by}, may join again"),
             Self::EntriesLost { acknowledged, .. } => write!(f, " {acknowledged}"),
-            Self::Admin { number, task, .. } => write!(f, " #{number} {task}"),
-            Self::AdminReply { number, outcome, .. } => match outcome {
-                AdminOutcome::Done(index) => write!(f, " #{number} done at {index}"),
-                AdminOutcome::Refused(reason) => write!(f, " #{number} refused: {reason}"),
-                AdminOutcome::Later => write!(f, " #{number} later"),
-                AdminOutcome::Unknown => write!(f, " #{number} unknown"),
-            },
+            Self::Admin { number, task, .. } => write!(f, " #{} {task}", number & !Self::PATIENT),
+            Self::AdminReply { number, outcome, .. } => {
+                let number = number & !Self::PATIENT;
+                match outcome {
+                    AdminOutcome::Done(index) => write!(f, " #{number} done at {index}"),
+                    AdminOutcome::Refused(reason) => write!(f, " #{number} refused: {reason}"),
+                    AdminOutcome::Later => write!(f, " #{number} later"),
+                    AdminOutcome::Unknown => write!(f, " #{number} unknown"),
+                }
+            }
             Self::LifeSuperseded { life } => write!(f, " by life {life}"),
             Self::Redirect { leader, .. } => write!(f, " to {leader}"),
             Self::Hello { .. }

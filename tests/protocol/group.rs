@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{
     Bootstrap, Bytes, Call, Config, Configuration, Envelope, Event, Failure, Incarnation, Input,
-    Node, NodeId, Output, Reply, RequestId, Role, Status, Stored, Ticks,
+    Node, NodeId, Output, Reply, Request, RequestId, Role, Status, Stored, Ticket, Ticks, WriteId,
 };
 
 pub(crate) struct Group {
@@ -19,7 +19,12 @@ pub(crate) struct Group {
     last_number: u64,
     /// If set, a node can only send to addresses that it has learned.
     pub(crate) addresses: Option<Addresses>,
+    /// A node whose disk confirms nothing, and its last write.
+    pub(crate) stalled: Option<(u64, Option<WriteId>)>,
 }
+
+/// A call that was made.
+pub(crate) struct Made<R>(pub(crate) RequestId, Ticket<R>);
 
 /// Returns the ticks that an envelope needs, or `None` if it is lost.
 type Link = Box<dyn FnMut(&Envelope) -> Option<u64>>;
@@ -97,6 +102,7 @@ impl Group {
             now: 0,
             last_number: 0,
             addresses: None,
+            stalled: None,
         }
     }
 
@@ -149,12 +155,28 @@ impl Group {
 
     /// Makes a call, and returns at the moment of its reply.
     pub(crate) fn call<R>(&mut self, id: u64, call: Call<R>) -> Result<R, Failure> {
-        let (request, ticket) = call.into_parts()?;
+        let made = self.make(id, call, |request| request);
+        self.result(made)
+    }
+
+    /// Makes a call with a changed request, and does not wait.
+    pub(crate) fn make<R>(
+        &mut self,
+        id: u64,
+        call: Call<R>,
+        change: fn(Request) -> Request,
+    ) -> Made<R> {
+        let (request, ticket) = call.into_parts().expect("the arguments can be encoded");
         self.last_number += 1;
-        let number = self.last_number;
-        self.step(id, [Input::Request(RequestId::new(number), request)]);
-        self.run_until(|group| group.replies.contains_key(&number));
-        ticket.redeem(self.replies.remove(&number).expect("the reply has arrived"))
+        let number = RequestId::new(self.last_number);
+        self.step(id, [Input::Request(number, change(request))]);
+        Made(number, ticket)
+    }
+
+    /// Returns at the moment of the reply, unless that has passed.
+    pub(crate) fn result<R>(&mut self, Made(id, ticket): Made<R>) -> Result<R, Failure> {
+        self.run_until(|group| group.replies.contains_key(&id.get()));
+        ticket.redeem(self.replies.remove(&id.get()).expect("the reply has arrived"))
     }
 
     pub(crate) fn run(&mut self, ticks: u64) {
@@ -209,7 +231,9 @@ impl Group {
                 Output::Remote(_) => {}
             }
         }
-        if let Some(write) = written {
+        if let Some((_, last)) = self.stalled.as_mut().filter(|(node, _)| *node == id) {
+            *last = written.or(*last);
+        } else if let Some(write) = written {
             self.step(id, [Input::Persisted(write)]);
         }
     }

@@ -530,6 +530,25 @@ fn members_leave_together_although_messages_are_lost_and_repeated() {
 }
 
 #[test]
+fn a_leader_that_leaves_does_not_wait_for_all_later_removals() {
+    let mut lobby = Lobby::new(8, 4);
+    for id in 1..=5 {
+        lobby.exit_after(id, leave().with_timeout(Ticks::new(if id == 1 { 50 } else { 80 })));
+        lobby.run(9);
+    }
+    lobby.run_until(80, |it| (0..5).all(|call| it.is_done(call)));
+    assert_eq!(lobby.voters(), [6, 7, 8]);
+}
+
+#[test]
+fn a_refusal_reaches_a_follower_although_two_round_trips_exceed_the_election_timeout() {
+    let mut lobby = Lobby::new(3, 4);
+    let call = lobby.call(2, change_members([MemberChange::Promote(NodeId::new(99))]));
+    lobby.run_until(20, |it| it.outcome(call).is_some());
+    assert!(matches!(lobby.outcome(call), Some(Outcome::NotExecuted(NotExecuted::Declined(_)))));
+}
+
+#[test]
 fn if_all_members_leave_the_last_voter_is_refused() {
     let last_voter = AdminRefusal::Change(ChangeRefusal::NoVoterLeft);
     let refusal = Outcome::NotExecuted(NotExecuted::Declined(last_voter));

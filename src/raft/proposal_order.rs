@@ -1,0 +1,69 @@
+//! Restores the order of a node's proposals at the leader, once the network has shown that it breaks it.
+//!
+//! The group skips a command that overtakes an earlier one of its node, and the node repeats it. If the
+//! network often reorders or loses messages, the repetitions overtake each other, too, and each round
+//! completes only a few commands. So after the first skipped command of a session, the leader keeps each
+//! early proposal until it has appended the lower numbers.
+//!
+//! No guarantee depends on this. For its node, a kept proposal is one that the network delays or loses,
+//! so the node repeats it after an election timeout. The command with the lowest pending number is never
+//! kept, and proposals above the limit of bytes are not either.
+
+use crate::types::{Identity, Sequence, SortedMap};
+use crate::wire::Proposal;
+
+/// The proposals of one session that have arrived too early.
+#[derive(Debug)]
+pub(super) struct EarlyProposals {
+    /// Each lower number was appended, or never runs.
+    next: Sequence,
+    kept: SortedMap<Sequence, Forwarded>,
+    bytes: u64,
+}
+
+/// A proposal of another node.
+#[derive(Debug)]
+pub(super) struct Forwarded {
+    pub(super) from: Identity,
+    pub(super) number: u64,
+    pub(super) proposal: Proposal,
+}
+
+impl EarlyProposals {
+    pub(super) fn new() -> Self {
+        Self { next: Sequence::new(0), kept: SortedMap::new(), bytes: 0 }
+    }
+
+    /// Passes this proposal to `append` unless it is early, and then those whose turn has come. `append`
+    /// returns false if the leader refuses.
+    pub(super) fn add(
+        &mut self,
+        (sequence, answered_below): (Sequence, Sequence),
+        forwarded: Forwarded,
+        max_bytes: u64,
+        append: &mut dyn FnMut(Forwarded) -> bool,
+    ) {
+        self.next = self.next.max(answered_below);
+        self.bytes += forwarded.size();
+        // The node awaits only the reply to its last copy.
+        self.bytes -= self.kept.insert(sequence, forwarded).map_or(0, |copy| copy.size());
+        while let Some(&(first, _)) = self.kept.first()
+            && (first <= self.next || self.bytes > max_bytes)
+            && let Some((_, forwarded)) = self.kept.pop_first()
+        {
+            self.bytes -= forwarded.size();
+            if first >= answered_below && append(forwarded) && first == self.next {
+                self.next = Sequence::new(first.get().saturating_add(1));
+            }
+        }
+    }
+}
+
+impl Forwarded {
+    fn size(&self) -> u64 {
+        self.proposal.command.len_u64() + OVERHEAD
+    }
+}
+
+/// The bytes that a kept proposal counts besides its command.
+const OVERHEAD: u64 = 64;
