@@ -33,7 +33,7 @@ fn open(name: &str) -> Option<Browser> {
     if !*IS_INSTALLED {
         return None;
     }
-    let run = Simulation::new(42).profile(Profile::Calm).time(SimTime::from_secs(20));
+    let run = Simulation::new(1).profile(Profile::Calm).time(SimTime::from_secs(20));
     let report = run.record_steps().run_checked(&mut Clients::new(), vec![Box::new(Objector)]);
     let html = Picture { report: &report, command: "repeat it" }.html();
     assert!(html.len() < 1_000_000, "{} bytes", html.len());
