@@ -51,15 +51,16 @@ const EXAMPLES = {
   'states': example(array(State), ['Idle', { Waiting: 300 }, { Moving: [-1, 1] }]),
   'text keys': example(cbor.map(string, u8), new Map(['🦀', '\uff5e', 'b', 'aa'].map((key) => [key, 1]))),
   'tuple keys': example(cbor.map(tuple(cbor.i32, bool), unit), new Map<[number, boolean], null>([[[10, true], null], [[-3, true], null], [[10, false], null]])),
+  'tree': example(Tree, { children: [{ children: [] }] }),
+  'player': example(Player, player),
   'sorted': example(tuple(ascending(cbor.u16), descending(cbor.bigU64), descending(cbor.i8), ascending(cbor.bigI64)), [258, 2n ** 64n - 1n, -2, -(2n ** 63n)]),
   'sorted floats': example(tuple(array(descending(cbor.f64)), ascending(cbor.f32)), [[-1.5, 0, 2, Infinity], Math.fround(0.1)]),
   'sorted keys': example(cbor.map(descending(u8), unit), new Map([[1, null], [2, null]])),
-  'tree': example(Tree, { children: [{ children: [] }] }),
-  'player': example(Player, player),
 };
 
 test('the bytes of each type equal those of Rust', () => {
-  const lines = execFileSync(nativeProgram(), ['cbor'], { encoding: 'utf8' }).trim().split('\n');
+  const print = (what: string) => execFileSync(nativeProgram(), [what], { encoding: 'utf8' });
+  const lines = (print('cbor') + print('sorted')).trim().split('\n');
   const encodings = new Map(lines.map((line) => line.split('=') as [string, string]));
   assert.deepEqual([...encodings.keys()], Object.keys(EXAMPLES));
   for (const [name, { type, value }] of Object.entries(EXAMPLES)) {

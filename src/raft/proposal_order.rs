@@ -7,7 +7,8 @@
 //!
 //! No guarantee depends on this. For its node, a kept proposal is one that the network delays or loses,
 //! so the node repeats it after an election timeout. The command with the lowest pending number is never
-//! kept, and proposals above the limit of bytes are not either.
+//! kept. Above a limit of bytes, the latest proposals are dropped: to append them would fill the log of a busy
+//! leader with commands that are skipped.
 
 use crate::types::{Identity, Sequence, SortedMap};
 use crate::wire::Proposal;
@@ -47,14 +48,18 @@ impl EarlyProposals {
         self.bytes += forwarded.size();
         // The node awaits only the reply to its last copy.
         self.bytes -= self.kept.insert(sequence, forwarded).map_or(0, |copy| copy.size());
-        while let Some(&(first, _)) = self.kept.first()
-            && (first <= self.next || self.bytes > max_bytes)
-            && let Some((_, forwarded)) = self.kept.pop_first()
+        while self.kept.first().is_some_and(|(first, _)| *first <= self.next)
+            && let Some((first, forwarded)) = self.kept.pop_first()
         {
             self.bytes -= forwarded.size();
             if first >= answered_below && append(forwarded) && first == self.next {
                 self.next = Sequence::new(first.get().saturating_add(1));
             }
+        }
+        while self.bytes > max_bytes
+            && let Some((_, dropped)) = self.kept.pop_last()
+        {
+            self.bytes -= dropped.size();
         }
     }
 }

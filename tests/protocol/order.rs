@@ -60,6 +60,21 @@ fn a_steady_stream_of_calls_survives_a_network_that_reorders_and_loses_messages(
 }
 
 #[test]
+fn a_burst_above_the_limits_of_the_leader_does_not_fill_the_log_with_skipped_commands() {
+    let mut group =
+        three(|config| (config.max_inflight_bytes, config.max_uncommitted_bytes) = (1_000, 2_000));
+    let (before, mut sent) = (group.entries(), 0);
+    group.set_link(move |it| {
+        sent += u64::from(it.kind() == "Propose");
+        Some(if it.kind() == "Propose" { 1 + sent % 3 } else { 1 })
+    });
+    (0..60).for_each(|step| drop(group.make(FOLLOWER, MOVES.push(step), Request::until_known)));
+    group.run(200);
+    assert_eq!(group.moves(), Vec::from_iter(0..60));
+    assert!(group.entries() - before < 130, "{} entries", group.entries() - before);
+}
+
+#[test]
 fn a_read_sees_the_earlier_call() {
     for delay in [Some(1), None] {
         let mut group = three(|_| {});

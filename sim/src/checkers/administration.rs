@@ -40,6 +40,8 @@ struct Asked {
     request: AdminRequest,
     /// A lower bound of its messages without a reply.
     unanswered: i64,
+    /// The number of the last one. A leader handles all copies with one number as one message.
+    last_number: Option<u64>,
     /// The leaders that its node has had since.
     leaders: Vec<NodeId>,
     /// Whether a transfer has failed since, whose target was never asked to campaign.
@@ -103,6 +105,7 @@ impl Administration {
         let asked = Asked {
             request,
             unanswered: 0,
+            last_number: None,
             leaders: Vec::from_iter(step.before.leader),
             may_be_declined: false,
             members_at: self.members.last_index(),
@@ -163,8 +166,11 @@ impl Administration {
             if *node != step.node {
                 continue;
             }
-            envelopes(step)
-                .for_each(|it| asked.unanswered += i64::from(is_alone && it.kind() == "Admin"));
+            for envelope in envelopes(step).filter(|it| is_alone && it.kind() == "Admin") {
+                let number = Some(numbered(envelope).0);
+                asked.unanswered +=
+                    i64::from(std::mem::replace(&mut asked.last_number, number) != number);
+            }
             step.received().for_each(|it| asked.unanswered -= i64::from(it.kind() == "AdminReply"));
             for event in events(step) {
                 if let Event::LeaderChanged { leader, .. } = event {

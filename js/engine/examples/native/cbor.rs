@@ -43,12 +43,6 @@ pub(crate) fn print() {
     line("states", &[State::Idle, State::Waiting(300), State::Moving(-1, 1)]);
     line("text keys", &BTreeMap::from(["🦀", "\u{ff5e}", "b", "aa"].map(|it| (it.to_owned(), 1))));
     line("tuple keys", &BTreeMap::from([((10, true), ()), ((-3, true), ()), ((10, false), ())]));
-    line(
-        "sorted",
-        &(Ascending(258_u16), Descending(u64::MAX), Descending(-2_i8), Ascending(i64::MIN)),
-    );
-    line("sorted floats", &([-1.5, 0.0, 2.0, f64::INFINITY].map(Descending), Ascending(0.1_f32)));
-    line("sorted keys", &BTreeMap::from([(Descending(1_u8), ()), (Descending(2), ())]));
     line("tree", &Tree { children: vec![Tree { children: Vec::new() }] });
     let player = Player {
         name: "ada".to_owned(),
@@ -66,4 +60,13 @@ pub(crate) fn print() {
 fn line<T: Serialize + DeserializeOwned>(name: &str, value: &T) {
     let bytes = Cbor::encode(value).expect("the value can be encoded");
     println!("{name}={}", bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+}
+
+pub(crate) fn print_sorted() {
+    line(
+        "sorted",
+        &(Ascending(258_u16), Descending(u64::MAX), Descending(-2_i8), Ascending(i64::MIN)),
+    );
+    line("sorted floats", &([-1.5, 0.0, 2.0, f64::INFINITY].map(Descending), Ascending(0.1_f32)));
+    line("sorted keys", &BTreeMap::from([(Descending(1_u8), ()), (Descending(2), ())]));
 }

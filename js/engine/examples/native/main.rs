@@ -3,7 +3,8 @@
 //! | arguments | output |
 //! |---|---|
 //! | `record RUNS` | the inputs and outputs of all nodes in simulated runs |
-//! | `cbor` | the encodings of some values |
+//! | `cbor` | the encodings of some values; a test of release 0.1.1 expects exactly these |
+//! | `sorted` | the encodings of sorted numbers |
 //! | `writes COUNT WINDOW` | the writes per second of three nodes |
 
 mod cbor;
@@ -18,7 +19,8 @@ fn main() {
     match arguments.first().map(String::as_str) {
         Some("record") => (0..number(1)).for_each(record::run),
         Some("cbor") => cbor::print(),
+        Some("sorted") => cbor::print_sorted(),
         Some("writes") => println!("{}", writes::per_second(number(1), number(2))),
-        _ => panic!("expected `record`, `cbor` or `writes`"),
+        _ => panic!("expected `record`, `cbor`, `sorted` or `writes`"),
     }
 }
