@@ -127,14 +127,18 @@ pub(super) struct Transfer {
     pub(super) requester: Option<AdminRequester>,
 }
 
-/// Detects repeated numbers from one node with a window of the 64 highest.
+/// Detects repeated numbers from one node with a window of the highest ones.
 #[derive(Debug)]
 pub(super) struct DuplicateFilter {
     life: Life,
     highest: u64,
-    /// Bit n is set if `highest - n` was received.
-    received: u64,
+    /// The numbers in the window that were received, modulo its size.
+    received: [u64; WINDOW as usize / 64],
 }
+
+/// A node may repeat all of its pending commands at once. If the network reorders them, the first one must
+/// still be in the window, since all others wait for it.
+const WINDOW: u64 = 4096;
 
 impl Follower {
     pub(super) fn new(
@@ -165,7 +169,7 @@ impl Leader {
 
 impl DuplicateFilter {
     pub(super) fn new(life: Life) -> Self {
-        Self { life, highest: 0, received: 0 }
+        Self { life, highest: 0, received: [0; WINDOW as usize / 64] }
     }
 
     /// Records a number and returns whether it is new. Numbers below the window, and those of an
@@ -176,17 +180,17 @@ impl DuplicateFilter {
             Ordering::Equal => {}
             Ordering::Greater => *self = Self::new(life),
         }
-        if number > self.highest {
-            let shift = number - self.highest;
-            self.received =
-                u32::try_from(shift).ok().and_then(|by| self.received.checked_shl(by)).unwrap_or(0);
-            self.highest = number;
+        let place = |number: u64| ((number % WINDOW / 64) as usize, 1 << (number % 64));
+        for before in self.highest.max(number.saturating_sub(WINDOW))..number {
+            let (word, bit) = place(before + 1);
+            self.received[word] &= !bit;
         }
-        let age = self.highest - number;
-        if age >= u64::BITS.into() || self.received & (1 << age) != 0 {
+        self.highest = self.highest.max(number);
+        let (word, bit) = place(number);
+        if self.highest - number >= WINDOW || self.received[word] & bit != 0 {
             return false;
         }
-        self.received |= 1 << age;
+        self.received[word] |= bit;
         true
     }
 }
@@ -198,14 +202,14 @@ mod tests {
     #[test]
     fn each_number_of_a_life_is_new_once() {
         let mut filter = DuplicateFilter::new(Life::FIRST);
-        let new = [5, 5, 3, 5, 3, 70, 6, 5, 7, 200, 199, 136, 137]
+        let new = [5, 5, 3, 5, 3, 4102, 6, 5, 7, 9000, 8198, 4904, 4905]
             .map(|number| filter.insert(Life::FIRST, number));
         assert_eq!(
             new,
             [true, false, true, false, false, true, false, false, true, true, true, false, true]
         );
         assert!(filter.insert(Life::new(2), 5), "each life has its own numbers");
-        assert!(!filter.insert(Life::FIRST, 201), "the first life has ended");
+        assert!(!filter.insert(Life::FIRST, 9001), "the first life has ended");
         assert!(!filter.insert(Life::new(2), 5));
     }
 }

@@ -75,6 +75,19 @@ fn a_burst_above_the_limits_of_the_leader_does_not_fill_the_log_with_skipped_com
 }
 
 #[test]
+fn a_burst_completes_although_the_network_always_reverses_it() {
+    let mut group = three(|_| {});
+    (0..300).for_each(|step| drop(group.begin(MOVES.push(step))));
+    for _ in 0..40 {
+        let (times, envelopes): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut group.in_transit).into_iter().unzip();
+        group.in_transit = times.into_iter().zip(envelopes.into_iter().rev()).collect();
+        group.run(1);
+    }
+    assert_eq!(group.moves(), Vec::from_iter(0..300));
+}
+
+#[test]
 fn a_read_sees_the_earlier_call() {
     for delay in [Some(1), None] {
         let mut group = three(|_| {});

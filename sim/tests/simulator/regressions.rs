@@ -108,3 +108,21 @@ fn a_publisher_may_be_stopped_before_its_time_limit() {
 fn a_leader_ends_many_leases_with_several_commands() {
     assert_passes(Profile::Swarm, 103_544, without_options);
 }
+
+/// All nodes repeated all of their commands in new sessions, which expired behind each other's entries.
+#[test]
+fn commands_without_a_timeout_complete_although_sessions_are_short() {
+    assert_passes(Profile::Swarm, 5, |_| {});
+}
+
+/// The first of many repeated commands was always outside the leader's window of message numbers.
+#[test]
+fn many_ordered_commands_complete_at_a_slow_leader() {
+    assert_passes(Profile::Swarm, 438, |_| {});
+}
+
+/// Checker AD counted the copy of a request as a message that needs a reply of its own.
+#[test]
+fn one_refusal_answers_all_copies_of_a_request() {
+    assert_passes(Profile::Swarm, 273, |_| {});
+}
