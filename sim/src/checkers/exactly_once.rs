@@ -40,6 +40,10 @@ impl ExactlyOnce {
                 let text = format!("a reply without a pending request: {reply}");
                 return Err(INVARIANT.violated(Some(step.node), text));
             }
+            // A command without a timeout waits for all earlier ones, which a busy group answers slowly.
+            let later =
+                pending.range_mut(reply.id()..).filter(|(_, (_, has_timeout))| !has_timeout);
+            later.for_each(|(_, (since, _))| *since = step.moment.at);
         }
         let load = &step.after.load;
         let reported = load.pending_requests + load.pending_remote_requests + load.pending_events;

@@ -105,6 +105,13 @@ impl Run<'_> {
         waits
     }
 
+    /// Whether the last entry of the leader only contains time.
+    fn ends_with_time(&self) -> bool {
+        let log = self.world.leader().map(|it| &self.world.nodes[&it.identity.peer.id].issued);
+        let last = log.and_then(|log| log.entries().last()?.content());
+        matches!(last, Some(hamok::EntryContent::Time(_)))
+    }
+
     fn check_liveness(&mut self) {
         if self.awaits_application() {
             return;
@@ -139,6 +146,10 @@ impl Run<'_> {
         // A write that a fault has delayed would let the leader step down in the last stage.
         let is_writing = self.world.leader().is_some_and(|it| it.load.unconfirmed_writes > 0);
         let waits = (is_busy || is_writing) && now < liveness.deadline.plus(PATIENCE);
+        // A group that has recovered still appends the time while a distant deadline is pending.
+        let may_agree_again = self.phases.settled
+            && self.ends_with_time()
+            && now < liveness.deadline.plus(2 * PATIENCE);
         let healthy = liveness.healthy.clone();
         self.phases.liveness = Some(liveness);
         self.world.client_gate = self.phases.client_gate();
@@ -146,7 +157,7 @@ impl Run<'_> {
             self.enter(Stage::Liveness, Phase::Settled);
         } else if settled && !waits {
             self.begin_last_stage(&healthy);
-        } else if overdue && !settled {
+        } else if overdue && !settled && !may_agree_again {
             self.world.stopped = Some(StopReason::Completed);
         }
     }

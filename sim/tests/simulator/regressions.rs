@@ -126,3 +126,9 @@ fn many_ordered_commands_complete_at_a_slow_leader() {
 fn one_refusal_answers_all_copies_of_a_request() {
     assert_passes(Profile::Swarm, 273, |_| {});
 }
+
+/// An entry with time was in transit when the run looked at a group that had recovered.
+#[test]
+fn a_distant_deadline_does_not_count_as_a_disagreement() {
+    assert_passes(Profile::Swarm, 1806, |_| {});
+}
