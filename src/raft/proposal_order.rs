@@ -16,7 +16,7 @@ use crate::wire::Proposal;
 /// The proposals of one session that have arrived too early.
 #[derive(Debug)]
 pub(super) struct EarlyProposals {
-    /// Each lower number was appended, or never runs.
+    /// Each lower number has an entry that is not skipped, or is below the `answered_below` of such an entry.
     next: Sequence,
     kept: SortedMap<Sequence, Forwarded>,
     bytes: u64,
@@ -35,8 +35,8 @@ impl EarlyProposals {
         Self { next: Sequence::new(0), kept: SortedMap::new(), bytes: 0 }
     }
 
-    /// Passes this proposal to `append` unless it is early, and then those whose turn has come. `append`
-    /// returns false if the leader refuses.
+    /// Passes this proposal to `append` if the group will execute it, and then those whose turn has come.
+    /// `append` returns false if the leader refuses. A copy of a command in the log is dropped.
     pub(super) fn add(
         &mut self,
         (sequence, answered_below): (Sequence, Sequence),
@@ -44,16 +44,21 @@ impl EarlyProposals {
         max_bytes: u64,
         append: &mut dyn FnMut(Forwarded) -> bool,
     ) {
-        self.next = self.next.max(answered_below);
+        if sequence < self.next {
+            return;
+        }
         self.bytes += forwarded.size();
         // The node awaits only the reply to its last copy.
         self.bytes -= self.kept.insert(sequence, forwarded).map_or(0, |copy| copy.size());
-        while self.kept.first().is_some_and(|(first, _)| *first <= self.next)
+        // Only an entry with this `answered_below` closes a gap below it. A kept one may have a lower bound.
+        let mut turn = if sequence <= answered_below { sequence } else { self.next };
+        while self.kept.first().is_some_and(|(first, _)| *first <= turn)
             && let Some((first, forwarded)) = self.kept.pop_first()
         {
             self.bytes -= forwarded.size();
-            if first >= answered_below && append(forwarded) && first == self.next {
-                self.next = Sequence::new(first.get().saturating_add(1));
+            if first == turn && append(forwarded) {
+                turn = Sequence::new(first.get().saturating_add(1));
+                self.next = turn;
             }
         }
         while self.bytes > max_bytes

@@ -88,6 +88,23 @@ fn a_burst_completes_although_the_network_always_reverses_it() {
 }
 
 #[test]
+fn a_leader_that_sorts_proposals_appends_none_that_are_skipped() {
+    let mut group = three(|_| {});
+    for round in 0..2 {
+        let before = group.entries();
+        group.delay_proposal(None);
+        let lost = group.begin(MOVES.push(0));
+        (1..=5).for_each(|step| drop(group.begin(MOVES.push(step))));
+        group.run(5);
+        group.begin(cancel(lost.0));
+        group.begin(MOVES.push(6));
+        group.run(30);
+        assert_eq!(group.entries() - before, if round == 0 { 6 + 5 } else { 6 });
+    }
+    assert_eq!(group.moves(), [1, 2, 3, 4, 5, 6].repeat(2));
+}
+
+#[test]
 fn a_read_sees_the_earlier_call() {
     for delay in [Some(1), None] {
         let mut group = three(|_| {});

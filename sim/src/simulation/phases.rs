@@ -121,6 +121,16 @@ impl Run<'_> {
         copy_served(&self.world, &mut liveness);
         match check_recovered(&self.world, &liveness.healthy) {
             Ok(()) => _ = liveness.agreed.get_or_insert(now),
+            // A group that has agreed still appends the time while a distant deadline is pending.
+            Err(_)
+                if liveness.agreed.is_some()
+                    && self.phases.settled
+                    && self.ends_with_time()
+                    && now < liveness.deadline.plus(2 * PATIENCE) =>
+            {
+                self.phases.liveness = Some(liveness);
+                return;
+            }
             Err(text) => {
                 liveness.agreed = None;
                 liveness.disagreement = text;
@@ -146,10 +156,6 @@ impl Run<'_> {
         // A write that a fault has delayed would let the leader step down in the last stage.
         let is_writing = self.world.leader().is_some_and(|it| it.load.unconfirmed_writes > 0);
         let waits = (is_busy || is_writing) && now < liveness.deadline.plus(PATIENCE);
-        // A group that has recovered still appends the time while a distant deadline is pending.
-        let may_agree_again = self.phases.settled
-            && self.ends_with_time()
-            && now < liveness.deadline.plus(2 * PATIENCE);
         let healthy = liveness.healthy.clone();
         self.phases.liveness = Some(liveness);
         self.world.client_gate = self.phases.client_gate();
@@ -157,7 +163,7 @@ impl Run<'_> {
             self.enter(Stage::Liveness, Phase::Settled);
         } else if settled && !waits {
             self.begin_last_stage(&healthy);
-        } else if overdue && !settled && !may_agree_again {
+        } else if overdue && !settled {
             self.world.stopped = Some(StopReason::Completed);
         }
     }

@@ -132,3 +132,9 @@ fn one_refusal_answers_all_copies_of_a_request() {
 fn a_distant_deadline_does_not_count_as_a_disagreement() {
     assert_passes(Profile::Swarm, 1806, |_| {});
 }
+
+/// A leader that sorted proposals appended copies, and commands that were skipped after a gap.
+#[test]
+fn an_overloaded_group_works_off_its_ordered_commands() {
+    assert_passes(Profile::Swarm, 1993, |_| {});
+}
