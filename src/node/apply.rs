@@ -120,8 +120,10 @@ impl Engine {
         }
         raft.on_applied(index);
         applied.expired.iter().for_each(|session| raft.on_session_expired(*session));
-        if let Some(Effect::Skipped { command }) = &applied.effect {
-            raft.on_command_skipped(command.session);
+        if let Some(Effect::Skipped { command }) = &applied.effect
+            && let Some(next) = machine.state().next_of(command.session)
+        {
+            raft.on_command_skipped(command.session, next);
         }
         if let Some(proposed_at) = requests.on_applied(id, &mut applied.effect) {
             raft.on_own_command(proposed_at);

@@ -31,8 +31,8 @@ pub(super) struct Forwarded {
 }
 
 impl EarlyProposals {
-    pub(super) fn new() -> Self {
-        Self { next: Sequence::new(0), kept: SortedMap::new(), bytes: 0 }
+    pub(super) fn new(next: Sequence) -> Self {
+        Self { next, kept: SortedMap::new(), bytes: 0 }
     }
 
     /// Passes this proposal to `append` if the group will execute it, and then those whose turn has come.

@@ -6,7 +6,7 @@ use super::state::{Core, Raft, Role};
 use crate::commands::Command;
 use crate::interface::DropReason;
 use crate::log::Payload;
-use crate::types::{EntryId, Identity, SessionId};
+use crate::types::{EntryId, Identity, Sequence, SessionId};
 use crate::wire::{Message, Proposal, ProposeOutcome, ProposeRefusal};
 
 /// What happened to a request that only the leader can handle.
@@ -55,10 +55,11 @@ impl Raft {
     }
 
     /// Lets a leader restore the order of the proposals in a session, after one of them was skipped.
+    /// `next` is the number that the session waits for.
     #[cold]
-    pub(crate) fn on_command_skipped(&mut self, session: SessionId) {
+    pub(crate) fn on_command_skipped(&mut self, session: SessionId, next: Sequence) {
         if let Role::Leader(leader) = &mut self.role {
-            leader.early_proposals.entry(session).or_insert_with(EarlyProposals::new);
+            leader.early_proposals.entry(session).or_insert_with(|| EarlyProposals::new(next));
         }
     }
 

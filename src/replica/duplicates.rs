@@ -12,7 +12,7 @@ use super::session::{Executed, StoredReply, StoredResult};
 use super::sessions::Sessions;
 use crate::commands::Refusal;
 use crate::interface::{CommandId, Outcome, Unknown};
-use crate::types::{Configuration, Index, Sequence};
+use crate::types::{Configuration, Index, Sequence, SessionId};
 
 /// The first format version in which the calls of a node keep their order.
 pub(crate) const ORDERED_FROM_VERSION: u8 = 4;
@@ -70,6 +70,11 @@ impl Sessions {
                 None => CommandCheck::Execute,
             },
         }
+    }
+
+    /// Returns the number that an ordered session executes next.
+    pub(super) fn next_of(&self, session: SessionId) -> Option<Sequence> {
+        self.get(session).map(Session::end)
     }
 
     /// Returns the outcome of a command, if it was executed and its session is open.

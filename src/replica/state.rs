@@ -18,7 +18,8 @@ use crate::config::{DEFAULT_LOCK_TIMEOUT, RemoteQueueLimits, SessionLimits};
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionRef, Collections, Directory, Discarded, Next, Slot};
 use crate::types::{
-    Bytes, Configuration, Digest, Element, Identity, Index, Name, Peer, SessionId, SortedSet,
+    Bytes, Configuration, Digest, Element, Identity, Index, Name, Peer, Sequence, SessionId,
+    SortedSet,
 };
 
 /// The replicated state.
@@ -186,6 +187,11 @@ impl ReplicatedState {
     /// Returns the operation that a command has queued, if the external store has not completed it.
     pub(crate) fn queued_operation_of(&self, command: CommandId) -> Option<Index> {
         self.sessions.queued_operation_of(command)
+    }
+
+    /// Returns the number that an ordered session executes next.
+    pub(crate) fn next_of(&self, session: SessionId) -> Option<Sequence> {
+        self.sessions.next_of(session)
     }
 
     /// Returns whether a session is open.

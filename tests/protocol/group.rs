@@ -14,7 +14,7 @@ pub(crate) struct Group {
     /// The envelopes in transit, by the time of their arrival and their number.
     pub(crate) in_transit: BTreeMap<(u64, u64), Envelope>,
     pub(crate) events: Vec<(u64, Event)>,
-    replies: BTreeMap<u64, Reply>,
+    pub(crate) replies: BTreeMap<u64, Reply>,
     pub(crate) now: u64,
     last_number: u64,
     /// If set, a node can only send to addresses that it has learned.

@@ -105,6 +105,23 @@ fn a_leader_that_sorts_proposals_appends_none_that_are_skipped() {
 }
 
 #[test]
+fn the_first_loss_on_a_slow_link_lets_no_call_time_out() {
+    let mut group = three(|_| {});
+    let mut proposals = 0;
+    group.set_link(move |it| {
+        proposals += u64::from(it.kind() == "Propose");
+        (it.kind() != "Propose" || proposals != 30).then_some(4)
+    });
+    for step in 0..80 {
+        group.begin(MOVES.push(step));
+        group.run(1);
+    }
+    group.run(50);
+    assert_eq!(group.moves(), Vec::from_iter(0..80));
+    assert!(group.replies.values().all(|it| matches!(it.outcome(), hamok::Outcome::Done { .. })));
+}
+
+#[test]
 fn a_read_sees_the_earlier_call() {
     for delay in [Some(1), None] {
         let mut group = three(|_| {});
