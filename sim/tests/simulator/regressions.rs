@@ -121,7 +121,7 @@ fn many_ordered_commands_complete_at_a_slow_leader() {
     assert_passes(Profile::Swarm, 438, |_| {});
 }
 
-/// Checker AD counted the copy of a request as a message that needs a reply of its own.
+/// Checker AD expected a separate reply to each copy of a request.
 #[test]
 fn one_refusal_answers_all_copies_of_a_request() {
     assert_passes(Profile::Swarm, 273, |_| {});
