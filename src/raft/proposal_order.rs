@@ -16,7 +16,10 @@ use crate::wire::Proposal;
 /// The proposals of one session that have arrived too early.
 #[derive(Debug)]
 pub(super) struct EarlyProposals {
-    /// Each lower number has an entry that is not skipped, or is below the `answered_below` of such an entry.
+    /// The first number that this leader has sorted. A lower one may be a gap from before format version 4.
+    first: Sequence,
+    /// Each number from `first` up to this one has an entry that is not skipped, or is below the
+    /// `answered_below` of such an entry.
     next: Sequence,
     kept: SortedMap<Sequence, Forwarded>,
     bytes: u64,
@@ -32,7 +35,7 @@ pub(super) struct Forwarded {
 
 impl EarlyProposals {
     pub(super) fn new(next: Sequence) -> Self {
-        Self { next, kept: SortedMap::new(), bytes: 0 }
+        Self { first: next, next, kept: SortedMap::new(), bytes: 0 }
     }
 
     /// Passes this proposal to `append` if the group will execute it, and then those whose turn has come.
@@ -44,6 +47,10 @@ impl EarlyProposals {
         max_bytes: u64,
         append: &mut dyn FnMut(Forwarded) -> bool,
     ) {
+        if sequence < self.first {
+            append(forwarded);
+            return;
+        }
         if sequence < self.next {
             return;
         }

@@ -138,3 +138,9 @@ fn a_distant_deadline_does_not_count_as_a_disagreement() {
 fn an_overloaded_group_works_off_its_ordered_commands() {
     assert_passes(Profile::Swarm, 1993, |_| {});
 }
+
+/// Before the upgrade to format version 4, a command was overtaken. The leader took its repetitions for copies.
+#[test]
+fn a_command_that_was_overtaken_before_an_upgrade_completes() {
+    assert_passes(Profile::Storm, 388, |_| {});
+}
