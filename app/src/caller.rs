@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use hamok::{Call, Failure};
+use hamok::{Call, Failure, Node, Status};
 
 use crate::retry::Persistence;
 use crate::shared::Shared;
@@ -21,6 +21,17 @@ impl Caller {
     /// As for [`AppNode::call`](crate::AppNode::call).
     pub async fn call<R>(&self, call: Call<R>) -> Result<R, Failure> {
         self.0.call(call, Persistence::Once).await
+    }
+
+    /// Calls `read` with the node, which makes no step meanwhile.
+    pub fn inspect<R>(&self, read: impl Fn(&Node) -> R) -> R {
+        self.0.inspect(read)
+    }
+
+    /// Returns the same as [`AppNode::status`](crate::AppNode::status).
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.0.host.status()
     }
 }
 

@@ -5,7 +5,8 @@
 //! needs of it.
 //!
 //! - To write a function for both, take an [`AppNode`].
-//! - To run a node in another way, implement [`Host`], and connect a [`Backend`] to the node.
+//! - To run a node with your own connections and storage, use a [`Runner`].
+//! - To control its ticks, too, implement [`Host`], and connect a [`Backend`] to the node.
 
 mod acquisitions;
 mod backend;
@@ -20,10 +21,13 @@ mod inbox;
 mod keeper;
 mod locks;
 mod node;
+mod platform;
 mod ready;
 mod retry;
+mod runner;
 mod shared;
 mod subscribers;
+mod ticker;
 mod timers;
 mod watch;
 mod workers;
@@ -35,4 +39,6 @@ pub use crate::ending::WoundDown;
 pub use crate::host::{Host, Settings};
 pub use crate::locks::LockGuard;
 pub use crate::node::AppNode;
+pub use crate::platform::Platform;
+pub use crate::runner::{NodeGuard, Runner};
 pub use crate::workers::Job;

@@ -1,0 +1,220 @@
+//! Runs a node in real time, together with the application layer.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::Waker;
+use std::time::Duration;
+use std::{fmt, mem};
+
+use hamok::{Failure, Input, Node, NodeView, Output, Status};
+
+use crate::backend::Backend;
+use crate::host::{Host, Settings};
+use crate::node::AppNode;
+use crate::platform::Platform;
+use crate::ticker::Ticker;
+use crate::watch::locked;
+
+/// Owns a node and its [`Backend`], and converts time to ticks.
+///
+/// The program that runs it provides the network and the storage, and repeats these steps:
+///
+/// 1. Read what has arrived. Then call [`tick`](Runner::tick), and [`push`](Runner::push) the inputs.
+/// 2. Call [`step`](Runner::step), and carry out the outputs.
+/// 3. Wait for the waker, another input, or the time of the [next step](Runner::next_step).
+///
+/// A step that is more than half an election timeout late is a [pause](hamok::manual::embedding). The
+/// node then receives only the ticks that are safe for its group.
+pub struct Runner {
+    host: Arc<RunnerHost>,
+    backend: Backend,
+    waker: Waker,
+    ticker: Ticker,
+    /// When the node has work. `None` once it has stopped.
+    due: Option<Duration>,
+    inputs: Vec<Input>,
+    outputs: Vec<Output>,
+}
+
+/// Exclusive access to the node of a [`Runner`]. Reads of the application wait until it is dropped.
+pub struct NodeGuard<'a>(MutexGuard<'a, Replica>);
+
+struct RunnerHost {
+    replica: Mutex<Replica>,
+    platform: Arc<dyn Platform>,
+}
+
+struct Replica {
+    node: Node,
+    /// The time until which this process can use its locks.
+    locks_until: Duration,
+    /// What the reads since the last step have seen.
+    view: Option<NodeView>,
+}
+
+impl Runner {
+    /// Returns the runner of a node, and the handle for its application. Calls wake `waker`.
+    #[must_use]
+    pub fn new(
+        node: Node,
+        settings: Settings,
+        platform: Arc<dyn Platform>,
+        waker: Waker,
+    ) -> (Self, AppNode) {
+        let replica = Mutex::new(Replica { node, locks_until: Duration::ZERO, view: None });
+        let host = Arc::new(RunnerHost { replica, platform });
+        let ticker = Ticker::new(&settings.config, settings.tick);
+        let (backend, node) = Backend::new(host.clone(), settings);
+        let (due, inputs, outputs) = (Some(Duration::ZERO), Vec::new(), Vec::new());
+        (Self { host, backend, waker, ticker, due, inputs, outputs }, node)
+    }
+
+    /// Reads the clock, adds the ticks to the inputs of the next step, and returns the time.
+    ///
+    /// Call it after the messages were read, and before they are pushed. Otherwise a pause in between
+    /// makes them seem older than they are, and locks are not safe.
+    pub fn tick(&mut self) -> Duration {
+        let now = self.host.platform.now();
+        if self.due.is_some() {
+            self.ticker.advance(now, || NodeGuard(locked(&self.host.replica)), &mut self.inputs);
+        }
+        now
+    }
+
+    /// Adds an input for the next step. The ids of requests belong to the application layer.
+    pub fn push(&mut self, input: Input) {
+        self.inputs.push(input);
+    }
+
+    /// Passes the inputs and the calls of the application to the node. Adds all outputs except the replies
+    /// to `outputs`. The streams of the application have already received the events.
+    ///
+    /// Once the node has [stopped](Runner::stop), it only runs the timers of the application.
+    pub fn step(&mut self, outputs: &mut Vec<Output>) {
+        let requests = self.backend.advance(&self.waker);
+        self.inputs.extend(requests.map(|(id, request)| Input::Request(id, request)));
+        if self.due.is_none() {
+            return self.inputs.clear();
+        }
+        let mut replica = locked(&self.host.replica);
+        if !self.inputs.is_empty() {
+            replica.view.take().inspect(|view| self.host.platform.await_readers(view));
+            replica.node.step_all(self.inputs.drain(..), &mut self.outputs);
+            replica.locks_until = self.ticker.after(replica.node.locks_confirmed_for());
+        }
+        self.due = Some(self.ticker.plan(replica.node.idle_ticks()));
+        drop(replica);
+        for output in self.outputs.drain(..) {
+            if let Output::Reply(reply) = output {
+                self.backend.on_reply(reply.id(), Some(reply));
+                continue;
+            }
+            if let Output::Event(event) = &output {
+                self.backend.on_event(event);
+            }
+            outputs.push(output);
+        }
+    }
+
+    /// Returns whether inputs wait for the next step.
+    #[must_use]
+    pub fn has_inputs(&self) -> bool {
+        !self.inputs.is_empty()
+    }
+
+    /// Returns the [time](Platform::now) of the next step, at the latest.
+    #[must_use]
+    pub fn next_step(&self) -> Duration {
+        let due = if self.has_inputs() { Some(Duration::ZERO) } else { self.due };
+        due.into_iter().chain(self.backend.next_timer()).min().unwrap_or(Duration::MAX)
+    }
+
+    /// Returns the node, for its methods other than [`step`](Node::step). Its status lacks what
+    /// [`Platform::complete_status`] adds.
+    #[must_use]
+    pub fn node(&self) -> NodeGuard<'_> {
+        NodeGuard(locked(&self.host.replica))
+    }
+
+    /// Returns the backend of the application layer.
+    #[must_use]
+    pub fn backend(&self) -> &Backend {
+        &self.backend
+    }
+
+    /// Ends all calls, guards, workers and streams. The node makes no further step, but can still be read.
+    pub fn stop(&mut self) {
+        drop(mem::take(&mut self.inputs));
+        self.due = None;
+        self.backend.stop();
+    }
+}
+
+impl Host for RunnerHost {
+    fn now(&self) -> Duration {
+        self.platform.now()
+    }
+
+    fn inspect(&self, read: &mut dyn FnMut(&Node)) {
+        read(&locked(&self.replica).node);
+    }
+
+    fn view(&self) -> NodeView {
+        let mut replica = locked(&self.replica);
+        let Replica { node, view, locks_until } = &mut *replica;
+        let (view, locks_until) = (view.get_or_insert_with(|| node.view()).clone(), *locks_until);
+        drop(replica);
+        let is_outdated = view.locks_confirmed_for().get() > 0 && locks_until <= self.now();
+        if is_outdated { view.without_locks() } else { view }
+    }
+
+    fn status(&self) -> Status {
+        let mut status = locked(&self.replica).node.status();
+        self.platform.complete_status(&mut status);
+        status
+    }
+
+    fn confirmed_for(&self) -> Duration {
+        let until = locked(&self.replica).locks_until;
+        until.saturating_sub(self.now())
+    }
+
+    fn task(&self) -> Option<u64> {
+        self.platform.task()
+    }
+
+    fn on_call(&self, failure: Option<&Failure>, duration: Duration) {
+        self.platform.on_call(failure, duration);
+    }
+
+    fn on_unused(&self) {
+        self.platform.on_unused();
+    }
+}
+
+impl Deref for NodeGuard<'_> {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.0.node
+    }
+}
+
+impl DerefMut for NodeGuard<'_> {
+    fn deref_mut(&mut self) -> &mut Node {
+        &mut self.0.node
+    }
+}
+
+/// Shows neither the seed of the hash nor the data, which may contain passwords and tokens.
+impl fmt::Debug for Runner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Runner").field("due", &self.due).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for NodeGuard<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("NodeGuard").finish_non_exhaustive()
+    }
+}
