@@ -1,0 +1,84 @@
+//! Why a server did not start, or has stopped by itself.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use hamok::{ConfigError, Problem, RestoreError};
+
+use crate::address::MAX_ADDRESS_BYTES;
+use crate::disk::DiskError;
+
+/// Why a server did not start, or has stopped by itself.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Error {
+    /// The address has more than 255 bytes.
+    AddressTooLong {
+        /// The length of the address.
+        bytes: usize,
+    },
+    /// The server [listens at a socket](crate::Settings::listens_at), but a seed or its address does not
+    /// consist of a host and a port.
+    InvalidAddress {
+        /// The address, unless it may contain a password.
+        address: String,
+    },
+    /// The server needs other [seeds](crate::Settings::seeds) than itself, since it is no voter or may be
+    /// one of several.
+    NoSeeds,
+    /// The configuration of the node is not valid.
+    Config(ConfigError),
+    /// The data folder cannot be used. No acknowledged change is lost.
+    Disk(DiskError),
+    /// The log is damaged or has lost data. See [`rejoins_if_damaged`](crate::Settings::rejoins_if_damaged).
+    Damaged {
+        /// The log.
+        path: PathBuf,
+        /// The damage.
+        error: RestoreError,
+    },
+    /// The log is intact, but this server cannot use it.
+    Restore {
+        /// The log.
+        path: PathBuf,
+        /// The reason.
+        error: RestoreError,
+    },
+    /// Another process has the address of this server, or runs from a copy of its data. Or the folder is
+    /// newly restored, and a seed has another group.
+    Conflict(Problem),
+    /// Other members have proof that the log is an older copy, or has lost data. The next start treats it as
+    /// damaged.
+    DataLost,
+    /// The server detected an error in its own state and panicked. Please report it.
+    Panicked,
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::AddressTooLong { bytes } => {
+                write!(f, "address of {bytes} bytes exceeds the limit of {MAX_ADDRESS_BYTES}")
+            }
+            Self::InvalidAddress { address } => {
+                let is_host = !address.is_empty() && !address.contains([':', '/', ',', ' ']);
+                let host = if is_host { address } else { "server1" };
+                write!(f, "invalid address {address:?}; write a host and a port: \"{host}:7401\"")
+            }
+            Self::NoSeeds => f.write_str("this server cannot found a group alone; set `seeds`"),
+            Self::Config(error) => error.fmt(f),
+            Self::Disk(DiskError::InUse { path }) => {
+                write!(f, "another process uses the data folder {}", path.display())
+            }
+            Self::Disk(DiskError::File { path, error }) => write!(f, "{}: {error}", path.display()),
+            Self::Damaged { path, error } | Self::Restore { path, error } => {
+                write!(f, "{}: {error}", path.display())
+            }
+            Self::Conflict(problem) => problem.fmt(f),
+            Self::DataLost => f.write_str("the log is an old copy or has lost data"),
+            Self::Panicked => f.write_str("the server panicked, which is a bug in hamok"),
+        }
+    }
+}
+
+impl std::error::Error for Error {}

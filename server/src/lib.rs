@@ -1,0 +1,3 @@
+//! A hamok server as one state machine without IO.
+
+pub mod disk;

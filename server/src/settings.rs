@@ -1,0 +1,97 @@
+//! How a server is configured.
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use hamok::{Config, GroupId};
+
+use crate::address::shown;
+
+/// The settings of a [`Server`](crate::Server).
+#[non_exhaustive]
+pub struct Settings {
+    /// Where the other servers reach this one, and only this one. At most 255 bytes. Only the adapter
+    /// interprets it, unless [`listens_at`](Settings::listens_at) is set.
+    pub address: String,
+    /// The addresses of the servers that found the group. Use the same list on all servers. Without other
+    /// seeds than itself, a server founds a group whenever it starts without data.
+    pub seeds: Vec<String>,
+    /// How many servers can run at a time. It is needed to found a group if a seed leads to several.
+    pub max_servers: Option<usize>,
+    /// The name of the cluster. Servers refuse connections from other clusters. Default `hamok`.
+    pub cluster: String,
+    /// Whether the adapter performs [disk jobs](crate::Output::Disk). By default, the data is only in memory.
+    pub has_disk: bool,
+    /// Whether a server with a damaged log joins again without it. By default, its start fails.
+    pub rejoins_if_damaged: bool,
+    /// Founds a new group with the stored data, if that belongs to this group. See [`hamok::Node::recover`].
+    pub recover: Option<GroupId>,
+    /// Whether a new server asks to become a voter. Default true.
+    pub is_voter: bool,
+    /// Whether the adapter performs [remote calls](crate::Output::Remote). By default, they time out.
+    pub has_remote_store: bool,
+    /// The socket at which the adapter listens, if addresses have the form `host:port`. The server then
+    /// checks all addresses, and recognises its own among the seeds under other names.
+    pub listens_at: Option<SocketAddr>,
+    /// The only socket address to which the name in [`address`](Settings::address) leads, if that is known.
+    pub resolves_to: Option<SocketAddr>,
+    /// Whether the adapter listens at another address than [`address`](Settings::address). The server then
+    /// checks that this address leads to it.
+    pub is_forwarded: bool,
+    /// The id of the process in its operating system, for messages.
+    pub pid: u32,
+    /// The unit of all durations in [`Config`]. Use the same on all servers. Default 50 ms.
+    pub tick: Duration,
+    /// How long [`Handle::shutdown`](crate::Handle::shutdown) and [`leave`](crate::Handle::leave) wait for
+    /// jobs and guards. Default 5 seconds.
+    pub shutdown_timeout: Duration,
+    /// The time without a [sign of life](crate::AppNode::keep_alive) after which the process gives up its
+    /// jobs, locks and owned entries. No limit by default.
+    pub stuck_after: Option<Duration>,
+    pub(crate) configure: Option<Box<dyn FnOnce(&mut Config) + Send>>,
+}
+
+impl Settings {
+    /// Returns the default settings for a server with this address.
+    #[must_use]
+    pub fn new(address: impl Into<String>) -> Self {
+        Self {
+            address: address.into(),
+            seeds: Vec::new(),
+            max_servers: None,
+            cluster: "hamok".into(),
+            has_disk: false,
+            rejoins_if_damaged: false,
+            recover: None,
+            is_voter: true,
+            has_remote_store: false,
+            listens_at: None,
+            resolves_to: None,
+            is_forwarded: false,
+            pid: 0,
+            tick: Duration::from_millis(50),
+            shutdown_timeout: Duration::from_secs(5),
+            stuck_after: None,
+            configure: None,
+        }
+    }
+
+    /// Sets a function that changes the configuration of the node, such as its limits.
+    ///
+    /// The server sets `id`, `incarnation`, `bootstrap` and `metadata` itself.
+    pub fn configure(&mut self, configure: impl FnOnce(&mut Config) + Send + 'static) {
+        self.configure = Some(Box::new(configure));
+    }
+}
+
+impl fmt::Debug for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seeds: Vec<_> = self.seeds.iter().map(|seed| shown(seed)).collect();
+        f.debug_struct("Settings")
+            .field("address", &shown(&self.address))
+            .field("cluster", &self.cluster)
+            .field("seeds", &seeds)
+            .finish_non_exhaustive()
+    }
+}
