@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hamok::{NodeId, RestoreError, Stored, Write, WriteId};
 
@@ -28,6 +29,16 @@ pub(crate) enum Job {
 #[derive(Debug)]
 pub struct Done(pub(crate) Outcome);
 
+impl Done {
+    /// Returns the duration of a write and the size of the log after it, if this is the result of
+    /// a write that `os::Disk` has performed.
+    #[must_use]
+    pub fn measured_write(&self) -> Option<(Duration, u64)> {
+        let Outcome::Persisted { bytes, duration, .. } = self.0 else { return None };
+        Some((duration?, bytes))
+    }
+}
+
 #[derive(Debug)]
 pub(crate) enum Outcome {
     Opened {
@@ -37,15 +48,23 @@ pub(crate) enum Outcome {
         id: Option<NodeId>,
         /// `None` if there is no log.
         log: Option<Result<Box<Stored>, RestoreError>>,
+        /// Whether the first write may be appended to the log. Otherwise, it must be an image.
+        can_append: bool,
     },
     /// The id is stored, or the log is set aside.
     Finished,
     /// This write and all earlier ones are durable.
     Persisted {
         id: WriteId,
+        /// The size of the log.
+        bytes: u64,
+        /// The time that the writes took, if the host measures it.
+        duration: Option<Duration>,
     },
     /// Something that the operator should know. The jobs continue.
     Warning(String),
+    /// A detail for the debug log.
+    Debug(String),
     /// All further jobs except `Close` are ignored.
     Failed(DiskError),
     Closed,

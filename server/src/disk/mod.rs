@@ -1,6 +1,20 @@
-//! The data folder.
+//! The data folder: its lock, the id of the node, and the log.
+//!
+//! A [`Folder`] turns the [`DiskJob`]s of a server into file [`Operation`]s, which the adapter
+//! performs. With the feature `os`, `os::Disk` performs them on a thread.
 
+mod files;
+mod folder;
 mod job;
+mod log;
+mod operation;
+mod run;
 
+#[cfg(feature = "os")]
+pub(crate) use self::files::Host;
+pub use self::folder::Folder;
 pub use self::job::{DiskError, DiskJob, Done};
 pub(crate) use self::job::{Job, Outcome};
+pub use self::operation::{File, Operation, Reply};
+#[cfg(feature = "os")]
+pub(crate) use self::run::run;

@@ -1,0 +1,78 @@
+//! The calls with which the jobs reach their host.
+
+use std::collections::VecDeque;
+use std::io;
+use std::mem;
+
+use super::job::{Job, Outcome};
+use super::operation::{File, Operation, Reply};
+
+/// Provides jobs, performs operations, and receives outcomes.
+pub(crate) trait Host {
+    /// Adds the jobs that have arrived to `jobs`. With `waits`, waits for at least one.
+    async fn receive(&mut self, jobs: &mut VecDeque<Job>, waits: bool);
+
+    async fn perform(&mut self, operation: &Operation) -> io::Result<Reply>;
+
+    fn report(&mut self, outcome: Outcome);
+}
+
+/// A host, and the jobs that wait.
+pub(super) struct Files<H> {
+    pub(super) host: H,
+    pub(super) jobs: VecDeque<Job>,
+}
+
+impl<H: Host> Files<H> {
+    pub(super) async fn perform(&mut self, operation: Operation) -> io::Result<()> {
+        self.host.perform(&operation).await.map(drop)
+    }
+
+    /// Performs an operation that only cleans up, so that its failure does no harm.
+    pub(super) async fn attempt(&mut self, operation: Operation) {
+        let _ = self.perform(operation).await;
+    }
+
+    pub(super) async fn read(
+        &mut self,
+        file: File,
+        offset: u64,
+        length: usize,
+    ) -> io::Result<Vec<u8>> {
+        match self.host.perform(&Operation::Read { file, offset, length }).await? {
+            Reply::Bytes(bytes) => Ok(bytes),
+            Reply::Done | Reply::Path(_) => Err(io::Error::other("the adapter returned no bytes")),
+        }
+    }
+
+    /// Writes `buffer`, which remains unchanged.
+    pub(super) async fn write(
+        &mut self,
+        file: File,
+        offset: u64,
+        buffer: &mut Vec<u8>,
+    ) -> io::Result<()> {
+        let operation = Operation::Write { file, offset, bytes: mem::take(buffer) };
+        let result = self.host.perform(&operation).await;
+        if let Operation::Write { bytes, .. } = operation {
+            *buffer = bytes;
+        }
+        result.map(drop)
+    }
+
+    /// Renames a file durably.
+    pub(super) async fn rename(&mut self, from: File, to: File) -> io::Result<()> {
+        self.perform(Operation::Rename { from, to }).await?;
+        self.perform(Operation::SyncFolder).await
+    }
+
+    /// Whether the server has stopped.
+    pub(super) async fn is_closing(&mut self) -> bool {
+        self.host.receive(&mut self.jobs, false).await;
+        matches!(self.jobs.back(), Some(Job::Close { .. }))
+    }
+
+    pub(super) fn warn(&mut self, text: String) {
+        self.host.report(Outcome::Warning(text));
+    }
+}

@@ -1,0 +1,310 @@
+//! The file with the state of a node.
+
+use std::io::{self, ErrorKind};
+use std::mem;
+use std::time::Duration;
+
+use hamok::backup::FileReader;
+use hamok::{RestoreError, Stored, Write};
+
+use super::files::{Files, Host};
+use super::job::{Job, Outcome};
+use super::operation::{File, Operation};
+
+/// The log in a data folder. Writes are appended, until an image replaces the file.
+#[derive(Default)]
+pub(super) struct Log {
+    state: State,
+    /// The size of the complete records in the file.
+    bytes: u64,
+    /// The frames that are appended next. Its memory is reused.
+    buffer: Vec<u8>,
+    replacement: Option<Replacement>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+enum State {
+    /// The file is missing, damaged or read-only, so the next write must be an image.
+    #[default]
+    Unusable,
+    /// An earlier process has written the file. Its end may be torn, and it may not be durable.
+    Inherited,
+    Durable,
+}
+
+/// A shorter file with the same content. It is written in parts, so that other writes need not wait
+/// until it is complete.
+struct Replacement {
+    /// The rest of the image.
+    frames: Box<dyn Iterator<Item = Vec<u8>> + Send>,
+    /// The size of the new file.
+    bytes: u64,
+    /// The offset in the old file from which on its records must be copied.
+    copied: u64,
+    /// The number of bytes that were appended since the last part was written.
+    appended: u64,
+}
+
+impl Log {
+    /// Reads the file in pieces, without changing it. Returns `None` if there is none.
+    pub(super) async fn load(
+        &mut self,
+        files: &mut Files<impl Host>,
+    ) -> io::Result<Option<Result<Box<Stored>, RestoreError>>> {
+        let state = match files.perform(Operation::Open(File::Log)).await {
+            Ok(()) => State::Inherited,
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            // Another user may have copied the file into the folder.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => State::Unusable,
+            Err(error) => return Err(error),
+        };
+        // A killed process may have left it, and it may fill the disk.
+        files.attempt(Operation::Remove(File::NewLog)).await;
+        let (mut reader, mut offset) = (FileReader::new(), 0);
+        loop {
+            let piece = files.read(File::Log, offset, PART_BYTES).await?;
+            if piece.is_empty() {
+                break;
+            }
+            if let Err(error) = reader.push(&piece) {
+                return Ok(Some(Err(error)));
+            }
+            offset += piece.len() as u64;
+        }
+        if let Err(error @ RestoreError::IncompleteSnapshot) = reader.check_end() {
+            return Ok(Some(Err(error)));
+        }
+        (self.state, self.bytes) = (state, reader.outline().valid_bytes);
+        Ok(reader.into_stored().map(|stored| Ok(Box::new(stored))))
+    }
+
+    pub(super) fn can_append(&self) -> bool {
+        self.state != State::Unusable
+    }
+
+    /// Whether [`continue_replacement`](Self::continue_replacement) has work to do.
+    pub(super) fn is_being_replaced(&self) -> bool {
+        self.replacement.is_some()
+    }
+
+    /// Performs a write and those that wait after it, and makes them durable with one sync.
+    pub(super) async fn write(
+        &mut self,
+        files: &mut Files<impl Host>,
+        mut write: Write,
+    ) -> io::Result<Outcome> {
+        let mut count = 1;
+        let id = loop {
+            let id = write.id();
+            if let Some(new) = write.to_append() {
+                new.encode_to(&mut self.buffer);
+                self.begin_replacement(files, write).await?;
+            } else if write.starts_file() {
+                // It contains everything that was written before it.
+                self.buffer.clear();
+                self.replace(files, write).await?;
+            } else {
+                write.encode_to(&mut self.buffer);
+            }
+            match files.jobs.pop_front() {
+                Some(Job::Write(next)) if count < MAX_BATCH => (write, count) = (next, count + 1),
+                other => {
+                    other.into_iter().for_each(|job| files.jobs.push_front(job));
+                    break id;
+                }
+            }
+        };
+        if !self.buffer.is_empty() {
+            self.append(files).await?;
+        }
+        self.buffer.clear();
+        self.buffer.shrink_to(PART_BYTES);
+        Ok(Outcome::Persisted { id, bytes: self.bytes, duration: None })
+    }
+
+    /// Adds the buffer to the end of the file, and makes it durable.
+    async fn append(&mut self, files: &mut Files<impl Host>) -> io::Result<()> {
+        assert!(self.can_append(), "the first write to an unusable log is an image");
+        let cut = Operation::Truncate { file: File::Log, length: self.bytes };
+        if self.state == State::Inherited {
+            // Without this sync, a power cut could leave a mix of the torn end and the new records.
+            files.perform(cut.clone()).await?;
+            files.perform(Operation::Sync(File::Log)).await?;
+            // The earlier process may have been killed right after it had renamed the file.
+            files.perform(Operation::SyncFolder).await?;
+            self.state = State::Durable;
+        }
+        if let Err(error) = files.write(File::Log, self.bytes, &mut self.buffer).await {
+            if !self.is_being_replaced() {
+                return Err(error);
+            }
+            // The new file may have taken the space.
+            warn_not_shortened(files, &error);
+            self.abandon_replacement(files).await;
+            files.perform(cut.clone()).await?;
+            files.write(File::Log, self.bytes, &mut self.buffer).await?;
+        }
+        if let Err(error) = files.perform(Operation::Sync(File::Log)).await {
+            // Linux keeps these bytes in its cache, but never writes them. The next process would
+            // read them, and append after a gap.
+            files.attempt(cut).await;
+            return Err(error);
+        }
+        self.bytes += self.buffer.len() as u64;
+        if let Some(replacement) = &mut self.replacement {
+            replacement.appended += self.buffer.len() as u64;
+        }
+        Ok(())
+    }
+
+    /// Replaces the file atomically.
+    async fn replace(&mut self, files: &mut Files<impl Host>, image: Write) -> io::Result<()> {
+        self.abandon_replacement(files).await;
+        // Nothing more is appended to the old file, and the new one may need its descriptor.
+        files.attempt(Operation::Close(File::Log)).await;
+        create_when_possible(files).await?;
+        let replacement = self.replacement.insert(Replacement::new(image, self.bytes));
+        replacement.write_part(files, u64::MAX, self.bytes).await?;
+        self.finish_replacement(files).await
+    }
+
+    /// Begins to replace the file by an image that contains the file and the buffer.
+    async fn begin_replacement(
+        &mut self,
+        files: &mut Files<impl Host>,
+        image: Write,
+    ) -> io::Result<()> {
+        if self.is_being_replaced() {
+            return Ok(());
+        }
+        let end = self.bytes + self.buffer.len() as u64;
+        match files.perform(Operation::Create(File::NewLog)).await {
+            Ok(()) => self.replacement = Some(Replacement::new(image, end)),
+            // The next image is another attempt.
+            Err(error) if is_shortage(&error) => warn_not_shortened(files, &error),
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Writes the next part of the new file. If it is complete, it replaces the old one.
+    ///
+    /// If the disk has too little space for both files, the old one remains. It is complete, and the
+    /// next image is another attempt.
+    pub(super) async fn continue_replacement(
+        &mut self,
+        files: &mut Files<impl Host>,
+    ) -> io::Result<()> {
+        let Some(replacement) = &mut self.replacement else { return Ok(()) };
+        // More than was appended meanwhile, so that the new file catches up.
+        let size = PART_BYTES as u64 + mem::take(&mut replacement.appended);
+        match replacement.write_part(files, size, self.bytes).await {
+            Ok(true) => return self.finish_replacement(files).await,
+            Ok(false) => {}
+            Err(error) => {
+                warn_not_shortened(files, &error);
+                self.abandon_replacement(files).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the new file if it is not complete.
+    pub(super) async fn abandon_replacement(&mut self, files: &mut Files<impl Host>) {
+        if self.replacement.take().is_some() {
+            files.attempt(Operation::Remove(File::NewLog)).await;
+        }
+    }
+
+    async fn finish_replacement(&mut self, files: &mut Files<impl Host>) -> io::Result<()> {
+        files.rename(File::NewLog, File::Log).await?;
+        self.bytes = self.replacement.take().expect("it has just been written").bytes;
+        self.state = State::Durable;
+        files.host.report(Outcome::Debug(format!("replaced the log; it has {} bytes", self.bytes)));
+        Ok(())
+    }
+}
+
+impl Replacement {
+    fn new(image: Write, copied: u64) -> Self {
+        // An image is as large as the replicated state, so it is encoded in parts.
+        Self { frames: Box::new(image.into_frames()), bytes: 0, copied, appended: 0 }
+    }
+
+    /// Writes and syncs about `size` bytes. Returns whether the file is complete: it contains the
+    /// image, and the records of the old file up to `end`.
+    async fn write_part(
+        &mut self,
+        files: &mut Files<impl Host>,
+        size: u64,
+        end: u64,
+    ) -> io::Result<bool> {
+        let (limit, mut is_complete) = (self.bytes.saturating_add(size), false);
+        while self.bytes < limit && !is_complete {
+            let mut piece = self.frames.next().unwrap_or_default();
+            while piece.len() < MIN_WRITE_BYTES
+                && let Some(frame) = self.frames.next()
+            {
+                piece.extend(frame);
+            }
+            if piece.is_empty() && self.copied < end {
+                let length = (end - self.copied).min(PART_BYTES as u64);
+                piece = files.read(File::Log, self.copied, length as usize).await?;
+                if piece.is_empty() {
+                    return Err(ErrorKind::UnexpectedEof.into());
+                }
+                self.copied += piece.len() as u64;
+            }
+            is_complete = piece.is_empty();
+            if !is_complete {
+                files.write(File::NewLog, self.bytes, &mut piece).await?;
+                self.bytes += piece.len() as u64;
+            }
+        }
+        // Each part is synced. The file system might otherwise write all parts with the next append.
+        files.perform(Operation::Sync(File::NewLog)).await?;
+        Ok(is_complete)
+    }
+}
+
+/// Creates a new log without which no write can continue. Waits while too many files are open.
+async fn create_when_possible(files: &mut Files<impl Host>) -> io::Result<()> {
+    let mut has_warned = false;
+    loop {
+        let Err(error) = files.perform(Operation::Create(File::NewLog)).await else {
+            return Ok(());
+        };
+        if !is_too_many_files(&error) || files.is_closing().await {
+            return Err(error);
+        }
+        if !mem::replace(&mut has_warned, true) {
+            files.warn(format!("writes wait for a file descriptor; raise `ulimit -n`: {error}"));
+        }
+        files.attempt(Operation::Wait(OPEN_RETRY)).await;
+    }
+}
+
+/// Whether a file could not be created for lack of descriptors, space or memory.
+fn is_shortage(error: &io::Error) -> bool {
+    let kinds = [ErrorKind::StorageFull, ErrorKind::QuotaExceeded, ErrorKind::OutOfMemory];
+    is_too_many_files(error) || kinds.contains(&error.kind())
+}
+
+/// `ENFILE` and `EMFILE` have no [`ErrorKind`], so adapters without these codes pass `WouldBlock`.
+fn is_too_many_files(error: &io::Error) -> bool {
+    error.kind() == ErrorKind::WouldBlock
+        || (cfg!(unix) && matches!(error.raw_os_error(), Some(23 | 24)))
+}
+
+fn warn_not_shortened(files: &mut Files<impl Host>, error: &io::Error) {
+    files.warn(format!("cannot shorten the log, which remains valid: {error}"));
+}
+
+/// The size of the parts in which a file is read or replaced. Each delays the writes after it.
+const PART_BYTES: usize = 1 << 20;
+/// Smaller frames of an image share one operation.
+const MIN_WRITE_BYTES: usize = 1 << 15;
+/// The most writes that share one sync. It bounds the time until the first one is confirmed.
+const MAX_BATCH: usize = 1024;
+/// The time between two attempts to open a file while too many are open.
+const OPEN_RETRY: Duration = Duration::from_millis(20);

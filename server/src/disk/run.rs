@@ -1,0 +1,152 @@
+//! Performs the jobs of a data folder in their order.
+
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use hamok::NodeId;
+
+use super::files::{Files, Host};
+use super::job::{DiskError, Job, Outcome};
+use super::log::Log;
+use super::operation::{File, Operation, Reply};
+
+/// Performs jobs until `Close`. `path` is the folder, for messages.
+pub(crate) async fn run(path: PathBuf, host: impl Host) {
+    let files = Files { host, jobs: VecDeque::new() };
+    let mut worker = Worker { files, path, is_locked: false, log: Log::default() };
+    let has_left = match worker.perform_jobs().await {
+        Ok(has_left) => has_left,
+        Err(error) => {
+            worker.files.host.report(Outcome::Failed(error));
+            worker.skip_jobs().await
+        }
+    };
+    worker.close(has_left).await;
+}
+
+struct Worker<H> {
+    files: Files<H>,
+    path: PathBuf,
+    is_locked: bool,
+    log: Log,
+}
+
+impl<H: Host> Worker<H> {
+    /// Returns the argument of `Close`. Between the jobs, the log is replaced in parts.
+    async fn perform_jobs(&mut self) -> Result<bool, DiskError> {
+        loop {
+            let waits = self.files.jobs.is_empty() && !self.log.is_being_replaced();
+            self.files.host.receive(&mut self.files.jobs, waits).await;
+            if let Some(job) = self.files.jobs.pop_front() {
+                let outcome = match job {
+                    Job::Open => Ok(self.open().await?),
+                    Job::StoreId(id) => {
+                        self.store_id(id).await.map_err(|error| self.error(File::Id, error))?;
+                        Ok(Outcome::Finished)
+                    }
+                    Job::SetAside => {
+                        self.move_log(File::DamagedLog).await.map(|()| Outcome::Finished)
+                    }
+                    Job::Write(write) => self.log.write(&mut self.files, write).await,
+                    Job::Close { has_left } => return Ok(has_left),
+                };
+                let outcome = outcome.map_err(|error| self.error(File::Log, error))?;
+                self.files.host.report(outcome);
+            }
+            let continued = self.log.continue_replacement(&mut self.files).await;
+            continued.map_err(|error| self.error(File::Log, error))?;
+        }
+    }
+
+    /// Ignores all jobs before `Close`, and returns its argument.
+    async fn skip_jobs(&mut self) -> bool {
+        loop {
+            match self.files.jobs.pop_front() {
+                Some(Job::Close { has_left }) => return has_left,
+                Some(Job::Open | Job::StoreId(_) | Job::SetAside | Job::Write(_)) => {}
+                None => self.files.host.receive(&mut self.files.jobs, true).await,
+            }
+        }
+    }
+
+    async fn open(&mut self) -> Result<Outcome, DiskError> {
+        let created = self.files.host.perform(&Operation::CreateFolder).await;
+        let created = created.map_err(|error| file_error(&self.path, error))?;
+        match self.files.perform(Operation::Lock).await {
+            Ok(()) => self.is_locked = true,
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                return Err(DiskError::InUse { path: self.path.clone() });
+            }
+            Err(error) => return Err(file_error(&self.path.join("lock"), error)),
+        }
+        if let Reply::Path(resolved) = created {
+            self.path = resolved;
+        }
+        let id = self.load_id().await.map_err(|error| self.error(File::Id, error))?;
+        let log = self.log.load(&mut self.files).await;
+        let log = log.map_err(|error| self.error(File::Log, error))?;
+        let (path, can_append) = (self.path.join(File::Log.name()), self.log.can_append());
+        Ok(Outcome::Opened { path, id, log, can_append })
+    }
+
+    async fn load_id(&mut self) -> io::Result<Option<NodeId>> {
+        let bytes = match self.files.read(File::Id, 0, MAX_ID_BYTES).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            read => read?,
+        };
+        let id = String::from_utf8_lossy(&bytes).trim().parse().map(NodeId::new);
+        // The file is written atomically, so this is damage. The log has the same id.
+        if let Err(error) = &id {
+            let path = self.path.join(File::Id.name());
+            self.files.warn(format!("invalid node id in {}: {error}", path.display()));
+        }
+        Ok(id.ok())
+    }
+
+    async fn store_id(&mut self, id: NodeId) -> io::Result<()> {
+        let files = &mut self.files;
+        // The id comes last, so that the next start repeats this after an interruption.
+        files.perform(Operation::SyncParents).await?;
+        files.perform(Operation::Create(File::NewId)).await?;
+        files.write(File::NewId, 0, &mut format!("{}\n", id.get()).into_bytes()).await?;
+        files.perform(Operation::Sync(File::NewId)).await?;
+        files.attempt(Operation::Close(File::NewId)).await;
+        files.rename(File::NewId, File::Id).await
+    }
+
+    /// Renames the log, so that the next start creates a new node.
+    async fn move_log(&mut self, to: File) -> io::Result<()> {
+        self.log = Log::default();
+        self.files.attempt(Operation::Close(File::Log)).await;
+        self.files.rename(File::Log, to).await
+    }
+
+    async fn close(mut self, has_left: bool) {
+        self.log.abandon_replacement(&mut self.files).await;
+        if has_left
+            && self.is_locked
+            && let Err(error) = self.move_log(File::LeftLog).await
+        {
+            let path = self.path.join(File::Log.name());
+            self.files.warn(format!(
+                "the node has left its group, but its log cannot be moved: {}: {error}",
+                path.display()
+            ));
+        }
+        self.files.attempt(Operation::Unlock).await;
+        self.files.host.report(Outcome::Closed);
+    }
+
+    fn error(&self, file: File, error: io::Error) -> DiskError {
+        file_error(&self.path.join(file.name()), error)
+    }
+}
+
+fn file_error(path: &Path, error: io::Error) -> DiskError {
+    DiskError::File { path: path.to_owned(), error: Arc::new(error) }
+}
+
+/// An id has at most 20 digits, and may be surrounded by white space.
+const MAX_ID_BYTES: usize = 4096;

@@ -1,0 +1,42 @@
+//! A clock that includes the sleep of the machine, during which the other nodes continue.
+
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+/// Returns the time since the first call of this function or of [`slept`]. It never decreases.
+///
+/// On Linux, Android and Apple's systems, it includes the sleep of the machine. Other systems use
+/// [`Instant`].
+#[must_use]
+pub fn now() -> Duration {
+    let (awake, total) = *FIRST;
+    since_boot().map_or_else(|| awake.elapsed(), |now| now.saturating_sub(total))
+}
+
+/// Returns the part of [`now`] that [`Instant`] does not count, because the machine has slept.
+#[must_use]
+pub fn slept() -> Duration {
+    now().saturating_sub(FIRST.0.elapsed())
+}
+
+/// In this order, and in the opposite one in `slept`, a delay between two readings never looks like
+/// sleep.
+static FIRST: LazyLock<(Instant, Duration)> =
+    LazyLock::new(|| (Instant::now(), since_boot().unwrap_or_default()));
+
+#[cfg(any(target_os = "linux", target_os = "android", target_vendor = "apple"))]
+fn since_boot() -> Option<Duration> {
+    use rustix::time::{ClockId, clock_gettime};
+
+    #[cfg(target_vendor = "apple")]
+    const COUNTS_SLEEP: ClockId = ClockId::Monotonic;
+    #[cfg(not(target_vendor = "apple"))]
+    const COUNTS_SLEEP: ClockId = ClockId::Boottime;
+
+    clock_gettime(COUNTS_SLEEP).try_into().ok()
+}
+
+#[cfg(not(any(target_os = "linux", target_os = "android", target_vendor = "apple")))]
+fn since_boot() -> Option<Duration> {
+    None
+}

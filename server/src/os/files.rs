@@ -1,0 +1,114 @@
+//! Performs file operations with the standard library.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::thread;
+
+use crate::disk::{File, Operation, Reply};
+
+/// The open files of a data folder.
+#[derive(Debug)]
+pub(super) struct Handles {
+    path: PathBuf,
+    files: BTreeMap<File, fs::File>,
+    /// `None` on systems that cannot sync a folder.
+    folder: Option<fs::File>,
+    /// The operating system unlocks it when the process ends, however it ends.
+    lock: Option<fs::File>,
+}
+
+impl Handles {
+    pub(super) fn new(path: PathBuf) -> Self {
+        Self { path, files: BTreeMap::new(), folder: None, lock: None }
+    }
+
+    pub(super) fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
+        let mut options = fs::File::options();
+        options.write(true);
+        match *operation {
+            Operation::CreateFolder => {
+                fs::create_dir_all(&self.path)?;
+                self.path = fs::canonicalize(&self.path)?;
+                return Ok(Reply::Path(self.path.clone()));
+            }
+            Operation::Lock => {
+                let lock = options.create(true).open(self.path.join("lock"))?;
+                lock.try_lock()?;
+                self.lock = Some(lock);
+                self.folder = cfg!(unix).then(|| fs::File::open(&self.path)).transpose()?;
+            }
+            Operation::Open(file) => self.open(file, &options)?,
+            Operation::Create(file) => self.open(file, options.create(true).truncate(true))?,
+            Operation::Read { file, offset, length } => {
+                let mut file = fs::File::open(self.path.join(file.name()))?;
+                let mut bytes = Vec::with_capacity(length);
+                file.seek(SeekFrom::Start(offset))?;
+                file.take(length as u64).read_to_end(&mut bytes)?;
+                return Ok(Reply::Bytes(bytes));
+            }
+            Operation::Write { file, offset, ref bytes } => {
+                write_all_at(&self.files[&file], bytes, offset)?;
+            }
+            Operation::Truncate { file, length } => self.files[&file].set_len(length)?,
+            Operation::Sync(file) => self.files[&file].sync_data()?,
+            Operation::Close(file) => drop(self.files.remove(&file)),
+            Operation::Rename { from, to } => {
+                self.files.remove(&to);
+                fs::rename(self.path.join(from.name()), self.path.join(to.name()))?;
+                let handle = self.files.remove(&from);
+                self.files.extend(handle.map(|handle| (to, handle)));
+            }
+            Operation::Remove(file) => {
+                self.files.remove(&file);
+                fs::remove_file(self.path.join(file.name()))?;
+            }
+            Operation::SyncFolder => self.folder.as_ref().map_or(Ok(()), fs::File::sync_all)?,
+            Operation::SyncParents => sync_parents(&self.path)?,
+            Operation::Wait(time) => thread::sleep(time),
+            Operation::Unlock => (self.files, self.folder, self.lock) = Default::default(),
+        }
+        Ok(Reply::Done)
+    }
+
+    fn open(&mut self, file: File, options: &fs::OpenOptions) -> io::Result<()> {
+        self.files.insert(file, options.open(self.path.join(file.name()))?);
+        Ok(())
+    }
+}
+
+/// Makes the entries of a folder durable: new, renamed and removed files.
+///
+/// # Errors
+/// If the folder cannot be opened or synced.
+pub fn sync_folder(folder: &Path) -> io::Result<()> {
+    if cfg!(unix) { fs::File::open(folder)?.sync_all() } else { Ok(()) }
+}
+
+/// Makes the path of a folder durable.
+///
+/// This syncs all folders above it, since an interrupted start or an operator may have created any
+/// of them. It skips those that cannot be read, or whose file system cannot sync a folder.
+///
+/// # Errors
+/// If the folder does not exist, or a disk fails.
+pub fn sync_parents(folder: &Path) -> io::Result<()> {
+    use ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
+    let impossible = [PermissionDenied, ReadOnlyFilesystem, InvalidInput, Unsupported];
+    fs::canonicalize(folder)?.ancestors().skip(1).try_for_each(|parent| {
+        sync_folder(parent)
+            .or_else(|it| if impossible.contains(&it.kind()) { Ok(()) } else { Err(it) })
+    })
+}
+
+#[cfg(unix)]
+fn write_all_at(file: &fs::File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    std::os::unix::fs::FileExt::write_all_at(file, bytes, offset)
+}
+
+#[cfg(not(unix))]
+fn write_all_at(mut file: &fs::File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    file.seek(SeekFrom::Start(offset))?;
+    io::Write::write_all(&mut file, bytes)
+}

@@ -1,0 +1,22 @@
+//! A clock, random numbers and a thread for the data folder, from the operating system.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this is an adapter")]
+
+mod clock;
+mod disk;
+mod files;
+
+use std::io;
+
+pub use self::clock::{now, slept};
+pub use self::disk::Disk;
+pub use self::files::{sync_folder, sync_parents};
+
+/// Returns random bytes for a new server.
+///
+/// # Errors
+/// If the operating system provides none.
+pub fn random() -> io::Result<[u8; 32]> {
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes).map_err(io::Error::other)?;
+    Ok(bytes)
+}
