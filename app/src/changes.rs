@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use futures_util::Stream;
+use futures_util::{FutureExt, Stream};
 use hamok::{
     Change, Codec, Collection, Emission, Emitted, Emitter, EmitterEvent, Event, Index, Jobs,
     JobsEvent, LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, MapPrefix, Queue, QueueEvent,
@@ -153,6 +153,11 @@ impl<C: Observe> Changes<C> {
         pollster::block_on(self.next())
     }
 
+    /// Like [`next`](Self::next), but returns `None` instead of waiting.
+    pub fn try_take(&mut self) -> Option<Result<C::Event, Missed>> {
+        self.next().now_or_never()?
+    }
+
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<C::Event, Missed>>> {
         let decode = |change: &Change| {
             (change.index() > self.skipped).then(|| self.collection.decode(change))?
@@ -176,6 +181,11 @@ impl<E, M, C: Codec<E>> EmittedEvents<Emitter<E, M, C>> {
         pollster::block_on(self.next())
     }
 
+    /// Like [`next`](Self::next), but returns `None` instead of waiting.
+    pub fn try_take(&mut self) -> Option<Result<Emitted<E>, Missed>> {
+        self.next().now_or_never()?
+    }
+
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<Emitted<E>, Missed>>> {
         poll(&self.feed, context, |emission| self.emitter.emitted(emission))
     }
@@ -194,6 +204,11 @@ impl Events {
     /// Like [`next`](Self::next), but blocks the thread.
     pub fn blocking_next(&mut self) -> Option<Result<Event, Missed>> {
         pollster::block_on(self.next())
+    }
+
+    /// Like [`next`](Self::next), but returns `None` instead of waiting.
+    pub fn try_take(&mut self) -> Option<Result<Event, Missed>> {
+        self.next().now_or_never()?
     }
 
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<Event, Missed>>> {

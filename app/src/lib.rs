@@ -5,6 +5,7 @@
 //! needs of it.
 //!
 //! - To write a function for both, take an [`AppNode`].
+//! - To use it without `async`, as in a game loop, wrap the futures in [`Pending`].
 //! - To run a node with your own connections and storage, use a [`Runner`].
 //! - To control its ticks, too, implement [`Host`], and connect a [`Backend`] to the node.
 
@@ -21,6 +22,7 @@ mod inbox;
 mod keeper;
 mod locks;
 mod node;
+mod pending;
 mod platform;
 mod ready;
 mod retry;
@@ -39,6 +41,7 @@ pub use crate::ending::WoundDown;
 pub use crate::host::{Host, Settings};
 pub use crate::locks::LockGuard;
 pub use crate::node::AppNode;
+pub use crate::pending::Pending;
 pub use crate::platform::Platform;
 pub use crate::runner::{NodeGuard, Runner};
 pub use crate::workers::Job;

@@ -1,8 +1,9 @@
-//! The state of a running node, for a backup.
+//! The state of a running node, for a backup or a recovery.
 
 use super::Node;
 use super::source::Source;
 use crate::backup::Image;
+use crate::log::Stored;
 use crate::types::EntryId;
 
 impl Node {
@@ -15,5 +16,18 @@ impl Node {
         let (raft, last) = (&engine.raft, engine.machine.last_applied());
         let group = raft.group().filter(|_| last != EntryId::ZERO)?;
         Some(Image::new(group, raft.identity().peer, last, engine.machine.state()))
+    }
+
+    /// Returns what a disk contains once it has performed all writes of this node. O(n) for *n* entries
+    /// in the log, whose data it shares. It is empty for a [view](Node::view).
+    ///
+    /// Pass it to [`recover`](Node::recover) to continue without a disk after the group has lost its
+    /// majority. Do not restore it while this node runs, or after its next step: it is then a copy.
+    #[must_use]
+    pub fn stored(&self) -> Stored {
+        match &self.0 {
+            Source::Engine(engine) => engine.raft.stored(),
+            Source::Captured(_) => Stored::new(),
+        }
     }
 }

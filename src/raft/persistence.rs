@@ -5,7 +5,7 @@ use super::outbox::PersistentState;
 use super::parts::Notice;
 use super::state::{Core, Raft, Role};
 use crate::interface::{DropReason, Event};
-use crate::log::Write;
+use crate::log::{Stored, Write};
 use crate::types::{Identity, Index, Life, Term, WriteId};
 use crate::wire::Message;
 
@@ -32,6 +32,15 @@ impl Raft {
             snapshot: self.core.snapshots.latest.as_deref(),
             log: &self.core.log,
         })
+    }
+
+    /// Returns the persistent state, including the changes that are not durable yet.
+    pub(crate) fn stored(&self) -> Stored {
+        let mut stored = Stored::new();
+        (stored.peer, stored.hard) = (Some(self.core.me.peer), self.core.hard);
+        stored.snapshot.clone_from(&self.core.snapshots.latest);
+        stored.entries = self.core.log.after(stored.start().index).cloned().collect();
+        stored
     }
 
     /// Handles the confirmation that a write and all writes before it are durable.

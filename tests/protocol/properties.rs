@@ -480,6 +480,7 @@ impl SingleNode {
                 inputs.push_back(Input::Tick(Ticks::ZERO));
             }
         }
+        assert_eq!(self.node.stored(), self.disk, "the node reports what its writes contain");
     }
 
     fn state(&self) -> (Index, u64) {
