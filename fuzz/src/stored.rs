@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use hamok::backup::FileReader;
 use hamok::{
-    Bootstrap, Config, EntryId, Event, Incarnation, Index, Input, Map, Node, Output, Stored, Ticks,
+    Bootstrap, Config, EntryId, Event, Incarnation, Index, Input, Map, Node, Output, RestoreError, Stored, Ticks,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -17,17 +18,29 @@ use crate::checked_node::CheckedNode;
 /// that is restored from a file violates a rule.
 pub fn run(bytes: &[u8]) {
     let Some((bytes, choice)) = bytes.split_last_chunk::<8>() else { return };
-    restore(Stored::decode(bytes).ok());
+    restore(decode(bytes, choice[3]));
     let file = File::with_valid_checksums(bytes);
-    let digests = restore(Stored::decode(&file.bytes).ok());
+    let digests = restore(decode(&file.bytes, choice[3]));
     let damaged = damaged(&file.bytes, u64::from_le_bytes(*choice));
-    let Ok(stored) = Stored::decode(&damaged) else { return };
+    let Some(stored) = decode(&damaged, choice[3]) else { return };
     file.assert_has_prefix(&damaged, &stored);
     // The same entries lead to the same state.
     let last = stored.last().index;
     for (index, digest) in restore(Some(stored)).range(..=last) {
         assert!(digests.get(index).is_none_or(|other| other == digest), "entry {index}");
     }
+}
+
+/// Decodes a file, and checks that reading it in pieces has the same result, as a server does.
+fn decode(bytes: &[u8], piece: u8) -> Option<Stored> {
+    let mut reader = FileReader::new();
+    let read = bytes.chunks(usize::from(piece) + 1).try_for_each(|piece| reader.push(piece));
+    let read = read.and_then(|()| match reader.check_end() {
+        Err(error @ RestoreError::IncompleteSnapshot) => Err(error),
+        Ok(()) | Err(_) => Ok(reader.into_stored().expect("it keeps the data")),
+    });
+    assert_eq!(read, Stored::decode(bytes));
+    read.ok()
 }
 
 /// A file, and the positions at which its frames end.

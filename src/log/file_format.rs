@@ -137,8 +137,10 @@ pub(crate) enum Frame {
         record: Record,
         end: usize,
     },
-    /// The end of the file, or an interrupted append.
+    /// The file ends before the frame does.
     End,
+    /// An interrupted append has left zeros up to the end of the file.
+    Zeros,
 }
 
 impl Frame {
@@ -148,7 +150,7 @@ impl Frame {
         let Some(header) = rest.first_chunk::<HEADER>() else { return Ok(Self::End) };
         let Some((length, body_sum)) = read_header(header) else {
             let torn = may_be_interrupted(bytes, offset, offset + HEADER);
-            return if torn { Ok(Self::End) } else { Err(damaged) };
+            return if torn { Ok(Self::Zeros) } else { Err(damaged) };
         };
         if header[0] != FILE_VERSION {
             return Err(RestoreError::Version { offset: offset as u64, found: header[0] });
@@ -159,7 +161,7 @@ impl Frame {
         let end = offset + HEADER + length + 1;
         if *last != LAST || checksum(FILE_VERSION, body) != body_sum {
             let torn = may_be_interrupted(bytes, offset, end);
-            return if torn { Ok(Self::End) } else { Err(damaged) };
+            return if torn { Ok(Self::Zeros) } else { Err(damaged) };
         }
         match postcard::take_from_bytes(body) {
             Ok((record, [])) => Ok(Self::Complete { record, end }),

@@ -21,6 +21,8 @@ pub struct FileReader {
     /// The offset of the next frame in the buffer.
     next: usize,
     records: u64,
+    /// Whether the next frame ends with zeros. Only zeros may follow, and they are not kept.
+    is_interrupted: bool,
 }
 
 /// What the file of a node contains, without the collections.
@@ -59,6 +61,10 @@ impl FileReader {
     /// # Errors
     /// If the file is damaged or of an unsupported version. The reader keeps the frames before that.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), RestoreError> {
+        if self.is_interrupted {
+            let damaged = RestoreError::Damaged { offset: self.start + self.next as u64 };
+            return if bytes.iter().all(|&byte| byte == 0) { Ok(()) } else { Err(damaged) };
+        }
         let used = self.next - self.next % SECTOR;
         self.buffer.drain(..used);
         (self.start, self.next) = (self.start + used as u64, self.next - used);
@@ -67,6 +73,10 @@ impl FileReader {
             let offset = self.start + self.next as u64;
             match Frame::read(&self.buffer, self.next) {
                 Ok(Frame::End) => return Ok(()),
+                Ok(Frame::Zeros) => {
+                    self.is_interrupted = true;
+                    return Ok(());
+                }
                 Ok(Frame::Complete { record, end }) => {
                     self.apply(&record).ok_or(RestoreError::OutOfOrder { record: self.records })?;
                     (self.next, self.records) = (end, self.records + 1);

@@ -26,6 +26,8 @@ pub struct Stored {
     incomplete: Option<IncompleteSnapshot>,
     /// The entries after the snapshot.
     pub(crate) entries: Vec<Entry>,
+    /// Whether the node must replace its file, because that may not contain this state.
+    pub(crate) needs_image: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -63,8 +65,10 @@ impl Stored {
     /// Decodes the content of a node's file.
     ///
     /// The last append is ignored if a crash cut it short: its end is missing, or consists of zeros
-    /// from a sector boundary on. The file need not be truncated, because the first write of the
-    /// restored node replaces it.
+    /// from a sector boundary on. The file need not be truncated, because the first write after
+    /// [`Node::restore`](crate::Node::restore) replaces it.
+    ///
+    /// A [`FileReader`](crate::backup::FileReader) needs less memory for a large file.
     ///
     /// # Errors
     /// If the data is damaged, incomplete or of an unsupported version. An append of which only a
@@ -178,11 +182,11 @@ impl Stored {
         let entered = group.is_some() || (term, vote) == (Term::ZERO, None);
         let known = entered && last.term <= term && (empty || founded_in == group);
         let possible = self.snapshot().is_none_or(SnapshotHead::is_possible);
-        if self.hard.lost {
-            return Err(RestoreError::DataLost);
-        }
         if self.incomplete.is_some() {
             return Err(RestoreError::IncompleteSnapshot);
+        }
+        if self.hard.lost {
+            return Err(RestoreError::DataLost);
         }
         if known && possible {
             Ok(())
@@ -219,6 +223,7 @@ impl Stored {
         self.hard.join_requested = false;
         self.hard.automatic_return = AutomaticReturn::No;
         self.rename_group(group);
+        self.needs_image = true;
         let payload = Payload::Members(Box::new(configuration));
         self.entries.push(Entry { id: EntryId::new(index, term), payload });
         Ok(self)
@@ -538,6 +543,19 @@ mod tests {
         let mut torn = bytes[..third].to_vec();
         torn.resize(third + 700, 0);
         assert_eq!(Stored::decode(&torn).unwrap().last().index.get(), 1, "only zeros");
+    }
+
+    #[test]
+    fn zeros_in_later_pieces_are_not_kept_and_other_bytes_are_damage() {
+        let (mut bytes, _, third) = file();
+        bytes[1024..].fill(0);
+        let mut reader = crate::log::FileReader::new();
+        bytes.chunks(100).for_each(|piece| reader.push(piece).unwrap());
+        let before = alloc::format!("{reader:?}");
+        assert_eq!(reader.push(&[0; 5000]), Ok(()));
+        assert_eq!(alloc::format!("{reader:?}"), before);
+        assert_eq!(reader.outline().valid_bytes, third as u64);
+        assert_eq!(reader.push(&[0, 1, 0]), Err(RestoreError::Damaged { offset: third as u64 }));
     }
 
     #[test]

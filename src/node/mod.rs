@@ -105,7 +105,28 @@ impl Node {
     /// If the configuration is invalid, or if `stored` is empty, is inconsistent or belongs to
     /// another node. A node whose disk has lost acknowledged entries cannot be restored either:
     /// create it with [`new`](Node::new), as a new incarnation.
-    pub fn restore(config: Config, stored: Stored) -> Result<Self, RestoreError> {
+    pub fn restore(config: Config, mut stored: Stored) -> Result<Self, RestoreError> {
+        stored.needs_image = true;
+        Self::resume(config, stored)
+    }
+
+    /// Restarts a node like [`restore`](Node::restore), but continues its file instead of replacing
+    /// it. So the start needs no disk space for a second file.
+    ///
+    /// Read `stored` with a [`FileReader`](crate::backup::FileReader). Before you append the first
+    /// write:
+    ///
+    /// 1. Truncate the file to its [valid bytes](crate::backup::Outline::valid_bytes), since a crash
+    ///    may have left a part of a write.
+    /// 2. Sync the file and its directory, since a killed process may not have done so.
+    ///
+    /// The first write can still [replace the file](crate::Write::starts_file), for example after
+    /// [`recover`](Node::recover).
+    ///
+    /// # Errors
+    ///
+    /// As for [`restore`](Node::restore).
+    pub fn resume(config: Config, stored: Stored) -> Result<Self, RestoreError> {
         config.validate().map_err(RestoreError::Config)?;
         let peer = stored.peer().ok_or(RestoreError::Empty)?;
         if peer.id != config.id {

@@ -141,7 +141,7 @@ impl Outbox {
         self.save_hard_state();
     }
 
-    /// Makes the next write an image, because a snapshot has replaced a part of the log.
+    /// Makes the next write an image, because that makes the file smaller.
     pub(super) fn save_snapshot(&mut self) {
         self.draft.compacts = true;
     }

@@ -1,11 +1,10 @@
 //! Starting a node: as a new incarnation, or restored from its disk.
 
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 
 use super::state::{Core, Raft, Role};
 use crate::config::{Bootstrap, Config};
-use crate::log::{AutomaticReturn, Entry, HardState, Log, Stored};
+use crate::log::{AutomaticReturn, HardState, Log, Stored};
 use crate::raft::membership::discovery::Discovery;
 use crate::types::Peer;
 use crate::wire::JoinRole;
@@ -33,10 +32,13 @@ impl Raft {
             raft.core.snapshots.installed = Some(Arc::clone(&snapshot));
             raft.core.snapshots.latest = Some(snapshot);
         }
-        let entries: Vec<Entry> =
-            raft.core.log.after(raft.core.log.start().index).cloned().collect();
-        raft.core.configurations.on_append(&entries);
-        raft.core.outbox.save_image();
+        raft.core.configurations.on_append(raft.core.log.after(raft.core.log.start().index));
+        raft.core.outbox.save_hard_state();
+        if stored.needs_image {
+            raft.core.outbox.save_image();
+        } else if life.is_multiple_of(STARTS_PER_IMAGE) {
+            raft.core.outbox.save_snapshot();
+        }
         if raft
             .core
             .configurations
@@ -90,7 +92,11 @@ impl Core {
     fn begin_bootstrap(&mut self) {
         let me = self.me.peer;
         let discovery = match &self.config.bootstrap {
-            Bootstrap::Found if self.hard.group.is_none() => return self.found_group([me]),
+            Bootstrap::Found if self.hard.group.is_none() => {
+                // So that no crash leaves the group's id on disk without the first entry.
+                self.outbox.save_image();
+                return self.found_group([me]);
+            }
             Bootstrap::Found => return,
             Bootstrap::Join { contacts, voter } => {
                 let role = if *voter { JoinRole::Voter } else { JoinRole::Learner };
@@ -104,5 +110,61 @@ impl Core {
 
     fn is_only_voter(&self) -> bool {
         self.configurations.configuration().voters().all(|peer| peer == self.me.peer)
+    }
+}
+
+/// Each start appends a record. After this many, the file is shortened, since a node that commits
+/// nothing never takes a snapshot.
+const STARTS_PER_IMAGE: u32 = 1024;
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+    use crate::log::Write;
+    use crate::types::{Incarnation, NodeId};
+
+    fn config(bootstrap: Bootstrap) -> Config {
+        Config::new(NodeId::new(1), Incarnation::new(1), bootstrap)
+    }
+
+    fn first_file(bootstrap: Bootstrap) -> Stored {
+        let write = Raft::new(config(bootstrap)).flush().expect("an image");
+        Stored::decode(&write.encode()).expect("it is valid")
+    }
+
+    fn first_write(stored: &Stored, life: u32) -> Write {
+        let peer = stored.peer.expect("it has an identity");
+        let mut raft = Raft::restore(config(Bootstrap::Found), peer, life, stored.clone());
+        assert!(raft.core.is_muted());
+        raft.flush().expect("a start stores its life")
+    }
+
+    #[test]
+    fn an_appended_start_leaves_the_same_state_as_an_image() {
+        let mut stored = first_file(Bootstrap::Found);
+        let mut replaced = stored.clone();
+        replaced.needs_image = true;
+        let (image, appended) = (first_write(&replaced, 2), first_write(&stored, 2));
+        assert!(image.starts_file() && !appended.starts_file());
+        stored.apply(&appended).expect("it continues the file");
+        assert_eq!(Stored::decode(&image.encode()), Ok(stored));
+    }
+
+    #[test]
+    fn a_start_that_recovers_or_founds_a_group_replaces_the_file() {
+        let stored = first_file(Bootstrap::Found);
+        let recovered = stored.clone().recover(stored.peer).expect("it has a group");
+        let joining = first_file(Bootstrap::Join { contacts: vec![NodeId::new(2)], voter: true });
+        for write in [first_write(&recovered, 2), first_write(&joining, 2)] {
+            assert!(write.starts_file() && write.to_append().is_none(), "{write}");
+        }
+    }
+
+    #[test]
+    fn the_records_of_many_starts_are_removed_in_the_background() {
+        let write = first_write(&first_file(Bootstrap::Found), STARTS_PER_IMAGE);
+        assert!(write.starts_file() && write.to_append().is_some());
     }
 }
