@@ -1,0 +1,201 @@
+//! The names and handles of a folder's files, and which names are durable.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::mem;
+
+use hamok_server::disk::{File, Operation, Reply};
+
+use super::contents::Contents;
+use crate::setup::Rng;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct FileSystem {
+    pub(super) faults: Faults,
+    inodes: BTreeMap<u64, Contents>,
+    names: Names,
+    durable_names: Names,
+    /// The changes of names since the folder was synced.
+    changes: Vec<Change>,
+    /// Whether the parents of the folder are synced.
+    is_durable: bool,
+    handles: Names,
+    is_locked: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Faults {
+    pub(super) free_bytes: Option<u64>,
+    pub(super) is_out_of_descriptors: bool,
+    pub(super) is_locked_by_other: bool,
+    /// Whether existing files belong to another user.
+    pub(super) is_read_only: bool,
+    /// Whether the next sync of the log fails.
+    pub(super) fails_sync: bool,
+}
+
+/// The inode of each file.
+type Names = BTreeMap<File, u64>;
+
+/// An atomic change of names.
+#[derive(Clone, Copy, Debug)]
+struct Change {
+    removed: Option<File>,
+    added: Option<(File, u64)>,
+}
+
+impl FileSystem {
+    pub(super) fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
+        match *operation {
+            Operation::Open(_) | Operation::Create(_) | Operation::Read { .. }
+                if self.faults.is_out_of_descriptors =>
+            {
+                return Err(io::Error::new(ErrorKind::WouldBlock, "too many open files"));
+            }
+            Operation::CreateFolder | Operation::Wait(_) => {}
+            Operation::Lock if self.faults.is_locked_by_other => Err(ErrorKind::WouldBlock)?,
+            Operation::Lock => self.is_locked = true,
+            Operation::Open(file) => self.open(file)?,
+            Operation::Create(file) => self.create(file),
+            Operation::Read { file, offset, length } => {
+                let bytes = self.bytes(file).ok_or(ErrorKind::NotFound)?;
+                let rest = bytes.get(offset as usize..).unwrap_or_default();
+                return Ok(Reply::Bytes(rest[..length.min(rest.len())].to_vec()));
+            }
+            Operation::Write { file, offset, ref bytes } => self.write(file, offset, bytes)?,
+            Operation::Truncate { file, length } => self.truncate(file, length as usize),
+            Operation::Sync(File::Log) if mem::take(&mut self.faults.fails_sync) => {
+                self.opened(File::Log).fail_to_sync();
+                return Err(io::Error::other("input/output error"));
+            }
+            Operation::Sync(file) => self.opened(file).sync(),
+            Operation::Close(file) => drop(self.handles.remove(&file)),
+            Operation::Rename { from, to } => self.rename(from, Some(to))?,
+            Operation::Remove(file) => self.rename(file, None)?,
+            Operation::SyncFolder => self.sync_folder(),
+            Operation::SyncParents => self.is_durable = true,
+            Operation::Unlock => self.unlock(),
+        }
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn bytes(&self, file: File) -> Option<&[u8]> {
+        Some(self.inodes[self.names.get(&file)?].bytes())
+    }
+
+    pub(super) fn contents_mut(&mut self, file: File) -> Option<&mut Contents> {
+        self.inodes.get_mut(self.names.get(&file)?)
+    }
+
+    pub(super) fn is_locked(&self) -> bool {
+        self.is_locked
+    }
+
+    pub(super) fn unlock(&mut self) {
+        self.handles.clear();
+        self.is_locked = false;
+    }
+
+    /// Loses each change that is not durable by chance, independently of the others.
+    pub(super) fn power_cut(&mut self, rng: &mut Rng) {
+        self.names.clone_from(&self.durable_names);
+        for change in self.changes.iter().filter(|_| rng.chance(500_000)) {
+            change.apply(&mut self.names);
+        }
+        if !self.is_durable && rng.chance(500_000) {
+            self.names.clear();
+        }
+        self.is_durable |= !self.names.is_empty();
+        self.sync_folder();
+        self.inodes.values_mut().for_each(|contents| contents.power_cut(rng));
+    }
+
+    pub(super) fn copy(&self) -> Self {
+        let copy = |inode: &u64| (*inode, Contents::durable(self.inodes[inode].bytes().to_vec()));
+        Self {
+            inodes: self.names.values().map(copy).collect(),
+            names: self.names.clone(),
+            durable_names: self.names.clone(),
+            is_durable: true,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn remove_durably(&mut self, file: File) {
+        self.names.remove(&file);
+        self.sync_folder();
+    }
+
+    fn open(&mut self, file: File) -> io::Result<()> {
+        let inode = *self.names.get(&file).ok_or(ErrorKind::NotFound)?;
+        if self.faults.is_read_only {
+            return Err(ErrorKind::PermissionDenied.into());
+        }
+        self.handles.insert(file, inode);
+        Ok(())
+    }
+
+    fn create(&mut self, file: File) {
+        if !self.names.contains_key(&file) {
+            let inode = self.inodes.last_key_value().map_or(0, |(last, _)| last + 1);
+            self.inodes.insert(inode, Contents::default());
+            self.change(Change { removed: None, added: Some((file, inode)) });
+        }
+        self.handles.insert(file, self.names[&file]);
+        self.truncate(file, 0);
+    }
+
+    /// A full disk takes the first bytes.
+    fn write(&mut self, file: File, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let fitting = bytes.len().min(self.faults.free_bytes.map_or(usize::MAX, |it| it as usize));
+        self.faults.free_bytes = self.faults.free_bytes.map(|free| free - fitting as u64);
+        self.opened(file).write(offset as usize, &bytes[..fitting]);
+        if fitting < bytes.len() { Err(ErrorKind::StorageFull.into()) } else { Ok(()) }
+    }
+
+    fn truncate(&mut self, file: File, length: usize) {
+        let contents = self.opened(file);
+        let removed = contents.bytes().len().saturating_sub(length);
+        contents.truncate(length);
+        self.release(removed);
+    }
+
+    /// Renames a file, or removes it.
+    fn rename(&mut self, from: File, to: Option<File>) -> io::Result<()> {
+        let inode = *self.names.get(&from).ok_or(ErrorKind::NotFound)?;
+        self.release(self.bytes(to.unwrap_or(from)).map_or(0, <[u8]>::len));
+        self.change(Change { removed: Some(from), added: to.zip(Some(inode)) });
+        let handle = self.handles.remove(&from);
+        self.handles.retain(|file, _| Some(*file) != to);
+        self.handles.extend(to.zip(handle));
+        Ok(())
+    }
+
+    fn change(&mut self, change: Change) {
+        assert!(self.is_locked, "a process changes a folder that it has not locked");
+        change.apply(&mut self.names);
+        self.changes.push(change);
+    }
+
+    fn sync_folder(&mut self) {
+        self.durable_names.clone_from(&self.names);
+        self.changes.clear();
+        self.inodes.retain(|inode, _| self.names.values().any(|named| named == inode));
+    }
+
+    fn release(&mut self, bytes: usize) {
+        self.faults.free_bytes = self.faults.free_bytes.map(|free| free + bytes as u64);
+    }
+
+    fn opened(&mut self, file: File) -> &mut Contents {
+        let inode = self.handles.get(&file).expect("a file is opened before it is used");
+        self.inodes.get_mut(inode).expect("an open file has a name")
+    }
+}
+
+impl Change {
+    fn apply(&self, names: &mut Names) {
+        names.retain(|file, _| Some(*file) != self.removed);
+        names.extend(self.added);
+    }
+}

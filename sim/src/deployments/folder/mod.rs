@@ -1,0 +1,163 @@
+//! A data folder on its own disk. It performs the operations of a real [`disk::Folder`] in
+//! simulated time.
+
+mod contents;
+mod file_system;
+
+use std::time::Duration;
+
+use hamok::{RestoreError, Stored};
+use hamok_server::disk::{self, DiskJob, Done, File, Operation};
+
+use self::file_system::FileSystem;
+use crate::setup::{Draws, Rng, Stream};
+
+/// A folder, and the part of a process that uses it.
+#[derive(Debug)]
+pub(crate) struct Folder {
+    files: FileSystem,
+    process: Option<disk::Folder>,
+    /// The operation in progress. It takes effect when it completes.
+    operation: Option<Operation>,
+    /// The time at which the operation completes, or at which new jobs begin.
+    due: Option<Duration>,
+    is_hung: bool,
+    timing: Timing,
+    rng: Rng,
+}
+
+/// The longest times that operations take.
+#[derive(Clone, Debug)]
+pub(crate) struct Timing {
+    pub(crate) operation: Duration,
+    pub(crate) sync: Duration,
+}
+
+impl Folder {
+    /// Returns a folder that does not exist yet.
+    pub(crate) fn new(seed: u64, timing: Timing) -> Self {
+        let rng = Draws::new(seed, &[]).rng(Stream::DiskLatency, 0, 0);
+        let files = FileSystem::default();
+        Self { files, process: None, operation: None, due: None, is_hung: false, timing, rng }
+    }
+
+    /// Adds a job. The first one after a process has ended belongs to a new process.
+    pub(crate) fn submit(&mut self, now: Duration, job: DiskJob) {
+        self.process.get_or_insert_with(|| disk::Folder::new("data".into())).submit(job);
+        self.due.get_or_insert(now);
+    }
+
+    /// Returns when [`advance`](Self::advance) has work to do.
+    pub(crate) fn next_time(&self) -> Option<Duration> {
+        self.due.filter(|_| !self.is_hung)
+    }
+
+    /// Performs the operations that complete until `now`.
+    pub(crate) fn advance(&mut self, now: Duration) -> Vec<Done> {
+        let mut done = Vec::new();
+        while self.next_time().is_some_and(|due| due <= now) {
+            let process = self.process.as_mut().expect("it has jobs");
+            let completed = self.operation.take();
+            if let Some(operation) = &completed {
+                process.complete(self.files.perform(operation));
+            }
+            self.operation = process.next_operation();
+            done.extend(std::iter::from_fn(|| process.next_done()));
+            self.due = self.duration().map(|duration| now + duration);
+            if completed == Some(Operation::Unlock) {
+                self.process = None;
+            }
+        }
+        done
+    }
+
+    /// Ends the process. The page cache survives, with any part of the operation in progress.
+    pub(crate) fn kill(&mut self) {
+        if let Some(mut operation) = self.operation.take().filter(|_| self.rng.chance(500_000)) {
+            if let Operation::Write { bytes, .. } = &mut operation {
+                bytes.truncate(self.rng.between(0, bytes.len() as u64) as usize);
+            }
+            // No process receives the result.
+            let _ = self.files.perform(&operation);
+        }
+        self.files.unlock();
+        (self.process, self.due) = (None, None);
+    }
+
+    /// Ends the process, and loses any part of what is not durable.
+    pub(crate) fn power_cut(&mut self) {
+        self.kill();
+        self.files.power_cut(&mut self.rng);
+    }
+
+    /// Returns a durable copy of the files, which no process uses.
+    pub(crate) fn copy(&self, seed: u64) -> Self {
+        Self { files: self.files.copy(), ..Self::new(seed, self.timing.clone()) }
+    }
+
+    /// Flips a bit of the log. Returns false if there is none.
+    pub(crate) fn damage(&mut self) -> bool {
+        self.files.contents_mut(File::Log).is_some_and(|log| log.flip_bit(&mut self.rng))
+    }
+
+    /// Ends the process, and removes the folder.
+    pub(crate) fn wipe(&mut self) {
+        self.kill();
+        self.files = FileSystem::default();
+    }
+
+    /// Ends the process, and removes the log. The id remains.
+    pub(crate) fn remove_log(&mut self) {
+        self.kill();
+        self.files.remove_durably(File::Log);
+    }
+
+    /// Limits the bytes that files can take in addition to their present ones.
+    pub(crate) fn set_free_bytes(&mut self, free: Option<u64>) {
+        self.files.faults.free_bytes = free;
+    }
+
+    /// Sets whether no operation completes.
+    pub(crate) fn set_hung(&mut self, now: Duration, is_hung: bool) {
+        self.is_hung = is_hung;
+        self.due = self.due.map(|due| due.max(now));
+    }
+
+    pub(crate) fn set_out_of_descriptors(&mut self, is_out: bool) {
+        self.files.faults.is_out_of_descriptors = is_out;
+    }
+
+    pub(crate) fn set_locked_by_other(&mut self, is_locked: bool) {
+        self.files.faults.is_locked_by_other = is_locked;
+    }
+
+    /// Whether its own process has locked it.
+    pub(crate) fn is_locked(&self) -> bool {
+        self.files.is_locked()
+    }
+
+    /// Returns what a start would read, or `None` if there is no log.
+    pub(crate) fn stored(&self) -> Option<Result<Stored, RestoreError>> {
+        self.files.bytes(File::Log).map(Stored::decode)
+    }
+
+    /// Draws the duration of the operation in progress.
+    fn duration(&mut self) -> Option<Duration> {
+        let operation = self.operation.as_ref()?;
+        if let Operation::Wait(duration) = operation {
+            return Some(*duration);
+        }
+        let syncs = matches!(
+            operation,
+            Operation::Sync(_) | Operation::SyncFolder | Operation::SyncParents
+        );
+        let longest = if syncs { self.timing.sync } else { self.timing.operation };
+        Some(Duration::from_nanos(self.rng.between(0, longest.as_nanos() as u64)))
+    }
+}
+
+impl Default for Timing {
+    fn default() -> Self {
+        Self { operation: Duration::ZERO, sync: Duration::from_millis(2) }
+    }
+}
