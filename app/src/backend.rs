@@ -30,7 +30,7 @@ use crate::watch::locked;
 /// 2. Pass all outputs of the node to [`on_event`](Backend::on_event) and [`on_reply`](Backend::on_reply).
 /// 3. Wait for the waker, the [next timer](Backend::next_timer), or another input of the node.
 pub struct Backend {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     calls: Calls,
     tasks: FuturesUnordered<BoxFuture<'static, ()>>,
     /// Exchanged with the list in the inbox, so that both keep their memory.

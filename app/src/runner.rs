@@ -136,6 +136,12 @@ impl Runner {
         NodeGuard(locked(&self.host.replica))
     }
 
+    /// Returns the settings with which it was created.
+    #[must_use]
+    pub fn settings(&self) -> &Settings {
+        &self.backend.shared.settings
+    }
+
     /// Returns the backend of the application layer.
     #[must_use]
     pub fn backend(&self) -> &Backend {

@@ -8,7 +8,7 @@ use hamok::{Event, Problem, RemoteCall, RemoteCallId, RemoteResult};
 use crate::disk::{DiskJob, Done};
 use crate::error::Error;
 use crate::handle::Handle;
-use crate::overview::MemberReport;
+use crate::members::MemberReport;
 
 /// What has happened outside of a server. Inputs for connections that it has closed are ignored.
 #[derive(Debug)]
@@ -61,7 +61,7 @@ pub enum Output {
     /// An operator has connected, and has sent this request. The server forgets the connection, so the
     /// adapter serves or closes it.
     Operator(Connection, Bytes),
-    /// Pass this job to [`disk::run`](crate::disk::run).
+    /// Pass this job to `os::Disk`, or to a [`Folder`](crate::disk::Folder).
     Disk(DiskJob),
     /// Perform a call on the external store, and pass [`Input::Remote`].
     Remote(RemoteCall),
@@ -164,7 +164,11 @@ pub enum Cause {
 impl From<io::Error> for Cause {
     fn from(error: io::Error) -> Self {
         let is_refused = error.kind() == io::ErrorKind::ConnectionRefused;
-        if is_refused { Self::Refused(error.to_string()) } else { Self::Unreachable(error.to_string()) }
+        if is_refused {
+            Self::Refused(error.to_string())
+        } else {
+            Self::Unreachable(error.to_string())
+        }
     }
 }
 

@@ -8,29 +8,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::{Config, GroupId};
+use hamok_server::Settings;
 
-use crate::listen::shown;
-use crate::network::Seeds;
+use crate::sockets::Resolver;
 use crate::stores::{AnyStore, RemoteStore};
 use crate::tls::Tls;
 
 /// Configures and starts a [`Node`](crate::Node). Created by [`Node::builder`](crate::Node::builder).
 #[must_use = "the node starts with `start`"]
 pub struct Builder {
-    pub(crate) address: String,
+    pub(crate) settings: Settings,
     pub(crate) listen: Option<String>,
-    pub(crate) seeds: Seeds,
-    pub(crate) cluster: String,
+    pub(crate) resolver: Option<Resolver>,
     pub(crate) storage: Option<Place>,
-    pub(crate) on_damage: OnDamage,
     pub(crate) remote_store: Option<AnyStore>,
     pub(crate) tls: Option<Tls>,
     pub(crate) allow_unencrypted: bool,
-    pub(crate) tick: Duration,
-    pub(crate) configure: Option<Configure>,
-    pub(crate) recover: Option<GroupId>,
-    pub(crate) shutdown_timeout: Duration,
-    pub(crate) stuck_after: Option<Duration>,
 }
 
 /// What a node does at its start if its stored data is damaged.
@@ -50,8 +43,6 @@ pub enum OnDamage {
     Rejoin,
 }
 
-type Configure = Box<dyn FnOnce(&mut Config) + Send>;
-
 pub(crate) enum Place {
     Folder(PathBuf),
     Memory,
@@ -60,20 +51,13 @@ pub(crate) enum Place {
 impl Builder {
     pub(crate) fn new(address: String) -> Self {
         Self {
-            address,
+            settings: Settings::new(address),
             listen: None,
-            seeds: Seeds::default(),
-            cluster: "hamok".into(),
+            resolver: None,
             storage: None,
-            on_damage: OnDamage::Fail,
             remote_store: None,
             tls: None,
             allow_unencrypted: false,
-            tick: Duration::from_millis(50),
-            configure: None,
-            recover: None,
-            shutdown_timeout: Duration::from_secs(5),
-            stuck_after: None,
         }
     }
 
@@ -90,7 +74,7 @@ impl Builder {
     /// A seed may also be a name that leads to any or to several nodes, such as a Kubernetes service.
     /// A new group then needs [`max_servers`](Builder::max_servers).
     pub fn seeds(mut self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        self.seeds.addresses = addresses.into_iter().map(Into::into).collect();
+        self.settings.seeds = addresses.into_iter().map(Into::into).collect();
         self
     }
 
@@ -101,7 +85,7 @@ impl Builder {
     /// second one. For three servers, and one more during updates, pass 4. The number does not limit
     /// how many servers join later. 0 counts as 1.
     pub fn max_servers(mut self, count: usize) -> Self {
-        self.seeds.max_servers = Some(count.max(1));
+        self.settings.max_servers = Some(count.max(1));
         self
     }
 
@@ -113,7 +97,7 @@ impl Builder {
         mut self,
         resolve: impl Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
     ) -> Self {
-        self.seeds.resolver = Some(Arc::new(resolve));
+        self.resolver = Some(Arc::new(resolve));
         self
     }
 
@@ -128,7 +112,7 @@ impl Builder {
     /// Prefer `hamok recover` or [`Recovery`](crate::admin::Recovery). They choose the newest folder, check
     /// that the group has stopped, and end what its processes owned.
     pub fn recover(mut self, lost: GroupId) -> Self {
-        self.recover = Some(lost);
+        self.settings.recover = Some(lost);
         self
     }
 
@@ -160,7 +144,7 @@ impl Builder {
     /// Nodes refuse connections from other clusters. The name protects from mistakes, not from
     /// attacks. Give each deployment its own name if addresses are reused, as in most clouds.
     pub fn cluster(mut self, name: impl Into<String>) -> Self {
-        self.cluster = name.into();
+        self.settings.cluster = name.into();
         self
     }
 
@@ -198,7 +182,7 @@ impl Builder {
     /// Sets what happens if the data in the [folder](Builder::data_dir) is damaged. Default
     /// [`OnDamage::Fail`].
     pub fn on_damage(mut self, on_damage: OnDamage) -> Self {
-        self.on_damage = on_damage;
+        self.settings.rejoins_if_damaged = on_damage == OnDamage::Rejoin;
         self
     }
 
@@ -208,14 +192,14 @@ impl Builder {
     /// 950 ms without a leader, and a call times out after 2.5 seconds. Use the same value on all
     /// nodes.
     pub fn tick(mut self, tick: Duration) -> Self {
-        self.tick = tick.max(Duration::from_millis(1));
+        self.settings.tick = tick.max(Duration::from_millis(1));
         self
     }
 
     /// Sets how long [`Node::shutdown`](crate::Node::shutdown) and [`Node::leave`](crate::Node::leave) wait
     /// for running jobs and for the guards of other tasks. Default 5 seconds.
     pub fn shutdown_timeout(mut self, timeout: Duration) -> Self {
-        self.shutdown_timeout = timeout;
+        self.settings.shutdown_timeout = timeout;
         self
     }
 
@@ -226,7 +210,7 @@ impl Builder {
     /// lists the signs of life. The tokio runtime that starts the node calls it regularly, as long as it
     /// runs tasks. Other programs call it themselves.
     pub fn stuck_after(mut self, limit: Duration) -> Self {
-        self.stuck_after = Some(limit.max(Duration::from_millis(10)));
+        self.settings.stuck_after = Some(limit.max(Duration::from_millis(10)));
         self
     }
 
@@ -235,18 +219,13 @@ impl Builder {
     /// The builder sets `id`, `incarnation`, `bootstrap` and `metadata` itself. [`Config::seed`] is a new
     /// random number at each start, unless this function changes it.
     pub fn configure(mut self, configure: impl FnOnce(&mut Config) + Send + 'static) -> Self {
-        self.configure = Some(Box::new(configure));
+        self.settings.configure(configure);
         self
     }
 }
 
 impl fmt::Debug for Builder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seeds: Vec<_> = self.seeds.addresses.iter().map(|seed| shown(seed)).collect();
-        f.debug_struct("Builder")
-            .field("address", &shown(&self.address))
-            .field("cluster", &self.cluster)
-            .field("seeds", &seeds)
-            .finish_non_exhaustive()
+        f.debug_struct("Builder").field("settings", &self.settings).finish_non_exhaustive()
     }
 }

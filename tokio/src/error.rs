@@ -7,6 +7,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use hamok::{ConfigError, Problem, RestoreError};
+use hamok_server::Error;
+use hamok_server::disk::DiskError;
 
 /// Why a node could not be started. Returned by [`Builder::start`](crate::Builder::start).
 #[derive(Debug)]
@@ -125,11 +127,9 @@ impl fmt::Display for StartError {
                 "refusing to listen on {address} without TLS; call `tls`, or `allow_unencrypted` if \
                  only members can reach this address"
             ),
-            Self::AddressTooLong { bytes } => {
-                write!(f, "address of {bytes} bytes exceeds the limit of {MAX_ADDRESS_BYTES}")
-            }
+            Self::AddressTooLong { bytes } => Error::AddressTooLong { bytes: *bytes }.fmt(f),
             Self::FolderInUse { path } => {
-                write!(f, "another process uses the data folder {}", path.display())
+                Error::Disk(DiskError::InUse { path: path.clone() }).fmt(f)
             }
             Self::File { path, error } => write!(f, "{}: {error}", path.display()),
             Self::Damaged { path, error } => write!(
@@ -141,9 +141,7 @@ impl fmt::Display for StartError {
             Self::Config(error) => error.fmt(f),
             Self::Random(error) => write!(f, "no random numbers: {error}"),
             Self::InvalidAddress { address } => {
-                let is_host = !address.is_empty() && !address.contains([':', '/', ',', ' ']);
-                let host = if is_host { address } else { "server1" };
-                write!(f, "invalid address {address:?}; write a host and a port: \"{host}:7401\"")
+                Error::InvalidAddress { address: address.clone() }.fmt(f)
             }
             Self::NoSeeds => f.write_str("`max_servers` is more than 1, so call `seeds` as well"),
             Self::Conflict(problem) => problem.fmt(f),
@@ -176,5 +174,34 @@ impl From<getrandom::Error> for StartError {
     }
 }
 
-/// The maximum length of an advertised address.
-pub(crate) const MAX_ADDRESS_BYTES: usize = 255;
+impl StartError {
+    /// Converts the reason for which a server has stopped before it ran.
+    pub(crate) fn of(error: Error) -> Self {
+        match error {
+            Error::AddressTooLong { bytes } => Self::AddressTooLong { bytes },
+            Error::InvalidAddress { address } => Self::InvalidAddress { address },
+            Error::NoSeeds => Self::NoSeeds,
+            Error::Config(error) => Self::Config(error),
+            Error::Disk(DiskError::InUse { path }) => Self::FolderInUse { path },
+            Error::Disk(DiskError::File { path, error }) => {
+                let copy = || io::Error::new(error.kind(), Arc::clone(&error));
+                let error = error.raw_os_error().map_or_else(copy, io::Error::from_raw_os_error);
+                Self::File { path, error }
+            }
+            Error::Damaged { path, error } => Self::Damaged { path, error },
+            Error::Restore { path, error } => Self::Restore { path, error },
+            Error::Conflict(problem) => Self::Conflict(problem),
+            Error::Disk(_) | Error::DataLost | Error::Panicked | _ => panic!("{error}"),
+        }
+    }
+}
+
+impl StopError {
+    /// Converts the reason for which a running server has stopped.
+    pub(crate) fn of(error: Error) -> Self {
+        if let Error::Disk(DiskError::File { path, error }) = error {
+            return Self::Storage { path, error };
+        }
+        if let Error::DataLost = error { Self::DataLost } else { Self::Panicked }
+    }
+}

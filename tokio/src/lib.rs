@@ -1,7 +1,7 @@
 //! Clusters of servers that share maps, queues, records and events.
 //!
-//! This crate runs a node of [`hamok`] on tokio. It provides what the core leaves to its user: the
-//! network, the disk and the time.
+//! This crate runs a [server](hamok_server) of [`hamok`] on tokio. It provides the sockets, TLS, the disk
+//! and the time.
 //!
 //! ```no_run
 //! use hamok_tokio::{Map, Node};
@@ -114,23 +114,18 @@
 pub mod admin;
 mod blocking;
 mod builder;
-mod clock;
-mod disk_wait;
 mod driver;
 mod error;
 mod health;
-mod host;
 pub mod identity;
+mod inbox;
 mod listen;
 mod measure;
-mod message;
-mod network;
 mod node;
-mod problems;
-mod replica;
+mod platform;
 mod report;
+mod sockets;
 mod start;
-mod storage;
 mod stores;
 mod threads;
 mod tls;

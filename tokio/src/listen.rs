@@ -1,18 +1,21 @@
 //! Checks the addresses that the program has set, and listens for connections.
 
 use std::io;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 
+use hamok_server::Settings;
+use hamok_server::address::{MAX_ADDRESS_BYTES, shown, split};
 use tokio::net::{TcpListener, lookup_host};
 
-use crate::error::{MAX_ADDRESS_BYTES, StartError};
+use crate::error::StartError;
 
-/// Listens at `listen`, or else at the advertised address.
+/// Listens at `listen`, or else at the advertised address. Adds the socket to the settings.
 pub(crate) async fn bind(
-    advertised: &str,
+    settings: &mut Settings,
     listen: Option<&str>,
     may_be_public: bool,
 ) -> Result<TcpListener, StartError> {
+    let advertised = settings.address.as_str();
     if advertised.len() > MAX_ADDRESS_BYTES {
         return Err(StartError::AddressTooLong { bytes: advertised.len() });
     }
@@ -36,41 +39,15 @@ pub(crate) async fn bind(
         let is_foreign = error.kind() == io::ErrorKind::AddrNotAvailable;
         if is_foreign { with_advice(error) } else { failed(error) }
     })?;
-    warn_if_unreachable(advertised, address, listener.local_addr().map_err(failed)?);
-    Ok(listener)
-}
-
-/// Fails unless an address consists of a host and a port.
-pub(crate) fn check(address: &str) -> Result<(), StartError> {
-    split(address)
-        .map(drop)
-        .ok_or_else(|| StartError::InvalidAddress { address: shown(address).into() })
-}
-
-/// Returns an address for a message. The URL of a store or a key may have been passed in its place.
-pub(crate) fn shown(address: &str) -> &str {
-    let is_secret = address.contains(['@', '=']) || address.contains("-----BEGIN");
-    if is_secret { "(not shown, since it may contain a password)" } else { address }
-}
-
-/// Whether a seed can only ever lead to this node. Another name may lead to more servers later.
-pub(crate) async fn is_own(seed: &str, advertised: &str, listener: &TcpListener) -> bool {
-    let Ok(local) = listener.local_addr() else { return seed == advertised };
-    let accepts = |target: SocketAddr| {
-        let is_covered = local.ip().is_unspecified() && target.ip().is_loopback();
-        target == local || is_covered && target.port() == local.port()
-    };
-    match (seed.parse(), split(seed)) {
-        _ if seed == advertised => true,
-        (Ok(target), _) => {
-            accepts(target) || lookup_host(advertised).await.is_ok_and(|own| own.eq([target]))
-        }
-        (Err(_), Some(("localhost", port))) => {
-            accepts((Ipv4Addr::LOCALHOST, port).into())
-                || accepts((Ipv6Addr::LOCALHOST, port).into())
-        }
-        (Err(_), _) => false,
+    let local = listener.local_addr().map_err(failed)?;
+    warn_if_unreachable(advertised, address, local);
+    let is_other_socket = |seed: &String| seed.parse().is_ok_and(|it: SocketAddr| it != local);
+    if settings.seeds.iter().any(is_other_socket) {
+        let targets: Vec<_> = lookup_host(advertised).await.into_iter().flatten().collect();
+        settings.resolves_to = if let [only] = targets[..] { Some(only) } else { None };
     }
+    (settings.listens_at, settings.is_forwarded) = (Some(local), address != advertised);
+    Ok(listener)
 }
 
 fn warn_if_unreachable(advertised: &str, listen: &str, local: SocketAddr) {
@@ -90,12 +67,4 @@ fn warn_if_unreachable(advertised: &str, listen: &str, local: SocketAddr) {
              IP address of this machine to `Node::builder`"
         );
     }
-}
-
-/// Returns the host and the port of an address.
-fn split(address: &str) -> Option<(&str, u16)> {
-    let (host, port) = address.rsplit_once(':')?;
-    let is_name = !host.is_empty() && !host.contains([':', '/', ',', ' ']);
-    let without_zone = host.split('%').next()?.trim_matches(['[', ']']);
-    (is_name || without_zone.parse::<Ipv6Addr>().is_ok()).then_some((host, port.parse().ok()?))
 }

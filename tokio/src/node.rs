@@ -2,23 +2,20 @@
 
 use std::fmt::Display;
 use std::ops::Deref;
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use hamok::{
-    Call, Codec, Emitter, EncodeAs, Failure, Jobs, Lock, MemberRole, NodeId, Role, RunningNode,
-    Status, Ticks, leave, sync, transfer_leadership,
+    Call, Codec, Emitter, EncodeAs, Failure, Jobs, Lock, MemberRole, NodeId, RunningNode, Status,
+    Ticks,
 };
 use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Observe};
+use hamok_server::Handle;
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
 use crate::admin::Admin;
 use crate::builder::Builder;
 use crate::driver::Ending;
 use crate::error::StopError;
-use crate::host::Host;
 
 /// A running member of a cluster.
 ///
@@ -57,12 +54,9 @@ use crate::host::Host;
 /// It dereferences to [`AppNode`], which has further methods, such as [`try_lock`](AppNode::try_lock).
 #[derive(Clone, Debug)]
 pub struct Node {
-    pub(crate) app: AppNode,
+    pub(crate) app: Handle,
     pub(crate) admin: Admin,
-    pub(crate) host: Arc<Host>,
-    pub(crate) stop: CancellationToken,
     pub(crate) ending: watch::Receiver<Ending>,
-    pub(crate) shutdown_timeout: Duration,
 }
 
 /// A member of the group. Returned by [`Node::members`].
@@ -190,14 +184,9 @@ impl Node {
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
         let status = self.status();
-        let addresses = self.host.context.addresses();
         let members = status.configuration.members().map(|(peer, member)| Member {
             id: peer.id,
-            address: if peer.id == status.identity.peer.id {
-                Some(self.host.context.address.clone())
-            } else {
-                addresses.get(peer.id).map(ToOwned::to_owned)
-            },
+            address: self.app.address_of(peer.id),
             role: member.role,
             is_leader: status.leader == Some(peer.id),
         });
@@ -236,12 +225,8 @@ impl Node {
     /// If the node had already stopped because of a failure, or the disk does not respond for five
     /// seconds.
     pub async fn shutdown(&self) -> Result<(), StopError> {
-        let _wound_down = self.wind_down(self.shutdown_timeout).await;
-        if self.status().role == Role::Leader {
-            // Without another voter that has caught up, the group needs an election later.
-            let _ = self.call(transfer_leadership(None)).await;
-        }
-        self.stop.cancel();
+        // The same result follows once the address is free.
+        let _ = self.app.shutdown().await;
         self.stopped().await
     }
 
@@ -256,17 +241,7 @@ impl Node {
     /// majority. It then continues to run, and may call this method again. If it had wound down,
     /// its workers continue, but its locks and owned entries are gone.
     pub async fn leave(&self) -> Result<(), Failure> {
-        // Only a member can release something, so that comes first, unless the node cannot leave.
-        let Status { configuration, identity, .. } = self.status();
-        let has_successor = configuration.voters().any(|voter| voter != identity.peer);
-        let _wound_down = if has_successor && self.call(sync()).await.is_ok() {
-            Some(self.wind_down(self.shutdown_timeout).await)
-        } else {
-            None
-        };
-        self.call(leave()).await?;
-        self.host.context.has_left.store(true, Ordering::Relaxed);
-        self.stop.cancel();
+        self.app.leave().await?;
         // A failure no longer matters to the group.
         let _ = self.stopped().await;
         Ok(())

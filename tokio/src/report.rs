@@ -4,8 +4,17 @@
 //! change. `WARN` shows what may need attention. Changes of collections are never logged.
 
 use hamok::{Event, NodeId};
+use hamok_server::{Level, Server};
 
-use crate::network::Context;
+/// Writes a line of the server to the log.
+pub(crate) fn log(level: Level, text: &dyn std::fmt::Display) {
+    match level {
+        Level::Debug => tracing::debug!("{text}"),
+        Level::Info => tracing::info!("{text}"),
+        Level::Warn => tracing::warn!("{text}"),
+        Level::Error => tracing::error!("{text}"),
+    }
+}
 
 /// Writes events to the log, without repetitions.
 #[derive(Debug)]
@@ -23,12 +32,8 @@ impl Report {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events only help to debug")]
-    pub(crate) fn on_event(&mut self, event: &Event, context: &Context) {
-        let name = |id: NodeId| match context.addresses().get(id) {
-            _ if id == context.own().id => context.address.clone(),
-            Some(address) => address.to_owned(),
-            None => id.to_string(),
-        };
+    pub(crate) fn on_event(&mut self, event: &Event, server: &Server) {
+        let name = |id: NodeId| server.address_of(id).map_or_else(|| id.to_string(), Into::into);
         match event {
             Event::LeaderChanged { leader: Some(leader), term, .. } => {
                 tracing::info!(leader = name(*leader), %term, "new leader");

@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::subscriber::NoSubscriber;
 
-use crate::clock::is_paused;
+use crate::platform::is_paused;
 
 /// A thread with a runtime. It ends when this value is dropped.
 #[derive(Debug)]

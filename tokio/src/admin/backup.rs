@@ -12,7 +12,7 @@ use tokio::task::unconstrained;
 use super::archive::{self, BLOCK_BYTES, MAGIC, Origin, Taken, read_up_to};
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{Scan, is_log, open};
-use crate::storage::sync_folder;
+use hamok_server::os::sync_folder;
 
 /// A backup whose contents are fixed, but not written yet.
 ///

@@ -14,11 +14,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::archive::Origin;
 use super::backup::{Backup, Source};
+use super::connection::Connection;
 use super::error::{AdminError, Rejection};
 use super::local::MemberAction;
 use super::protocol::{Request, Task, decode, encode};
 use crate::health::group::GroupStatus;
-use crate::network::Connection;
 use crate::threads::NodeThread;
 use crate::tls::{Tls, explain};
 
@@ -87,13 +87,13 @@ impl Client {
     async fn download(&self, origin: Origin) -> Result<Backup, AdminError> {
         let ((), mut connection) =
             self.ask(Task::Backup { is_local: origin == Origin::Server }).await?;
-        connection.allow_envelopes();
+        connection.allow_large_frames();
         let ((sender, pieces), client) = (mpsc::channel(8), self.clone());
         self.thread.runtime.spawn(async move {
             loop {
                 match within(PIECE_TIMEOUT, connection.receive()).await {
                     Ok(piece) if piece.is_empty() => return Ok(()),
-                    Ok(piece) => sender.send(Ok(piece.to_vec())).await?,
+                    Ok(piece) => sender.send(Ok(piece)).await?,
                     Err(error) => return sender.send(Err(client.failed(error))).await,
                 }
             }
@@ -107,10 +107,10 @@ impl Client {
         let exchange = self.thread.runtime.spawn(within(limit, async move {
             let stream = TcpStream::connect(&address).await?;
             let mut connection = match tls {
-                Some(tls) => Connection::new(tls.connect(&address, stream).await?),
-                None => Connection::new(stream),
+                Some(tls) => Connection::new(Box::new(tls.connect(&address, stream).await?)),
+                None => Connection::new(Box::new(stream)),
             };
-            connection.send([encode(&Request { cluster, task })]).await?;
+            connection.send(&encode(&Request { cluster, task })).await?;
             Ok((connection.receive().await?, connection))
         }));
         let result = AbortOnDropHandle::new(exchange).await.unwrap_or_else(|it| Err(it.into()));

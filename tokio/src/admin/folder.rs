@@ -11,7 +11,7 @@ use hamok::{GroupId, Incarnation, NodeId, Peer, Stored};
 
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{LOG, Scan, open};
-use crate::storage::{sync_folder, sync_parents};
+use hamok_server::os::{sync_folder, sync_parents};
 
 /// The result of a restore or a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,24 +7,20 @@ use hamok::backup::Image;
 use hamok::{Call, Failure, MemberChange, NodeId, change_members, sync, transfer_leadership};
 use hamok_app::Caller;
 use serde::{Deserialize, Serialize};
-use tokio::runtime::Handle;
 
 use super::archive::Origin;
 use super::backup::{Backup, Source};
 use super::error::Rejection;
 use crate::health::group::{GroupStatus, MemberState};
-use crate::host::Host;
-use crate::network::probe_members;
+use crate::inbox::Inbox;
 
 /// Administers a group through one of its nodes. Returned by [`Node::admin`](crate::Node::admin).
 ///
 /// It does not keep the node running. Its methods fail with the reason as a [`Rejection`].
 #[derive(Clone, Debug)]
 pub struct Admin {
-    pub(super) host: Arc<Host>,
-    pub(super) caller: Caller,
-    /// The runtime of the node's connections.
-    pub(super) runtime: Handle,
+    pub(crate) caller: Caller,
+    pub(crate) driver: Arc<Inbox>,
 }
 
 // It runs no code of the application.
@@ -49,14 +45,8 @@ pub enum MemberAction {
 impl Admin {
     /// Asks all members for their state. Needs no leader, and takes three seconds if a member hangs.
     pub async fn status(&self) -> Result<GroupStatus, Rejection> {
-        let Host { context, shared, .. } = &*self.host;
-        let cards = self.runtime.spawn(probe_members(Arc::clone(context))).await;
-        let cards = cards
-            .ok()
-            .flatten()
-            .ok_or_else(|| Rejection::Unavailable("the node has stopped".into()))?;
-        let status = shared.lock().node.status();
-        Ok(GroupStatus::new(context, &context.with_problem(status), &cards))
+        let status = self.driver.survey().await;
+        status.ok_or_else(|| Rejection::Unavailable("the node has stopped".into()))
     }
 
     /// Returns all collections at one committed index, with everything that was acknowledged before the
@@ -93,7 +83,7 @@ impl Admin {
         if !is_local {
             self.repeat(sync).await?;
         }
-        self.host.shared.lock().node.image().map(Box::new).ok_or(Rejection::NoData)
+        self.caller.inspect(hamok::Node::image).map(Box::new).ok_or(Rejection::NoData)
     }
 
     /// Repeats a call that an election may interrupt. An unknown outcome remains unknown.

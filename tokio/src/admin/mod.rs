@@ -27,6 +27,7 @@
 mod archive;
 mod backup;
 mod client;
+mod connection;
 mod error;
 mod folder;
 mod inspection;

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::local::MemberAction;
-use crate::network::FOR_OPERATORS;
+use hamok_server::FOR_OPERATORS;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Request {

@@ -4,60 +4,53 @@ use std::sync::Arc;
 use std::{io, thread};
 
 use hamok::backup::Image;
-use hamok_app::Caller;
-use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
+use tokio::task::JoinSet;
 
 use super::archive::BLOCK_BYTES;
+use super::connection::Connection;
 use super::error::Rejection;
 use super::local::Admin;
 use super::protocol::{Request, Task, decode, encode};
-use crate::host::Host;
-use crate::network::{Connection, OperatorVisit};
+use crate::sockets::OperatorVisit;
 use crate::tls::Access;
 
 /// The most requests that are served at a time.
 const MAX_REQUESTS: usize = 16;
 
-/// Serves operators until the node ends. Returns the same access for this process.
-pub(crate) fn start(
-    host: &Arc<Host>,
-    caller: Caller,
-    mut visits: mpsc::Receiver<OperatorVisit>,
-) -> Admin {
-    let local = Admin { host: Arc::clone(host), caller, runtime: Handle::current() };
-    let (admin, places) = (local.clone(), Arc::new(Semaphore::new(MAX_REQUESTS)));
-    host.context.spawn(async move {
-        while let Some(visit) = visits.recv().await {
-            let (server, place) = (admin.clone(), Arc::clone(&places).try_acquire_owned());
-            admin.host.context.spawn(async move {
-                if let Err(error) = serve(&server, visit, place.is_ok()).await {
-                    tracing::debug!(%error, "the connection of an operator ended");
-                }
-            });
-        }
-    });
-    local
+/// Serves operators, until the sender of `visits` is dropped.
+pub(crate) async fn run(admin: Admin, cluster: String, mut visits: mpsc::Receiver<OperatorVisit>) {
+    let (mut tasks, places) = (JoinSet::new(), Arc::new(Semaphore::new(MAX_REQUESTS)));
+    while let Some(visit) = visits.recv().await {
+        while tasks.try_join_next().is_some() {}
+        let (admin, cluster) = (admin.clone(), cluster.clone());
+        let place = Arc::clone(&places).try_acquire_owned();
+        tasks.spawn(async move {
+            if let Err(error) = serve(&admin, &cluster, visit, place.is_ok()).await {
+                tracing::debug!(%error, "the connection of an operator ended");
+            }
+        });
+    }
 }
 
-async fn serve(admin: &Admin, visit: OperatorVisit, has_place: bool) -> io::Result<()> {
-    let OperatorVisit { mut connection, request, access, from } = visit;
+async fn serve(admin: &Admin, own: &str, visit: OperatorVisit, has_place: bool) -> io::Result<()> {
+    let OperatorVisit { stream, request, access, from } = visit;
+    let mut connection = Connection::new(stream);
     let Some(Request { cluster, task }) = decode(&request) else {
         // A reply without a result shows that the versions differ.
-        return connection.send([encode(&())]).await;
+        return connection.send(&encode(&())).await;
     };
-    let own = &admin.host.context.cluster;
     let rejection = match access {
         Access::Unencrypted => Some(Rejection::NotLoopback),
         Access::Member => Some(Rejection::NotAnOperator),
         Access::Loopback | Access::Operator if cluster.as_ref().is_some_and(|it| it != own) => {
-            Some(Rejection::OtherCluster(own.clone()))
+            Some(Rejection::OtherCluster(own.to_owned()))
         }
         Access::Loopback | Access::Operator => (!has_place).then_some(Rejection::Busy),
     };
     if let Some(rejection) = rejection {
         tracing::debug!(%from, "refused an operator: {rejection}");
-        return connection.send([encode(&Err::<(), _>(rejection))]).await;
+        return connection.send(&encode(&Err::<(), _>(rejection))).await;
     }
     if task != Task::Status {
         tracing::info!(%from, ?task, "request of an operator");
@@ -71,7 +64,7 @@ async fn serve(admin: &Admin, visit: OperatorVisit, has_place: bool) -> io::Resu
             Err(rejection) => encode(&Err::<(), _>(rejection)),
         },
     };
-    connection.send([reply]).await
+    connection.send(&reply).await
 }
 
 /// Encodes on another thread, so that the node continues. The thread ends with the connection.
@@ -83,9 +76,9 @@ async fn send_backup(mut connection: Connection, image: Box<Image>) -> io::Resul
         }
         sender.blocking_send(Vec::new())
     })?;
-    connection.send([encode(&Ok::<_, Rejection>(()))]).await?;
+    connection.send(&encode(&Ok::<_, Rejection>(()))).await?;
     while let Some(piece) = pieces.recv().await {
-        connection.send([piece]).await?;
+        connection.send(&piece).await?;
         tokio::task::yield_now().await;
     }
     Ok(())

@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use hamok::{GroupId, Index, NodeId, Peer, Status, Term};
+use hamok_server::MemberReport;
 use serde::{Deserialize, Serialize};
-
-use crate::identity::card::{Card, Progress};
-use crate::network::Context;
 
 /// The state of a group, as one server finds it.
 // Sent to operators. Further fields must follow at the end of the frame.
@@ -80,38 +78,28 @@ pub enum Health {
 
 impl GroupStatus {
     /// Combines the status of this node with the replies of the others.
-    pub(crate) fn new(context: &Context, status: &Status, cards: &[Card]) -> Self {
-        let (me, configuration) = (context.card_with_progress(), &status.configuration);
-        let card_of = |peer: Peer| {
-            [&me].into_iter().chain(cards).find(|card| card.is_of(peer) && !card.is_foreign_to(&me))
+    pub(crate) fn new(cluster: &str, status: &Status, reports: &[MemberReport]) -> Self {
+        let configuration = &status.configuration;
+        let state = |peer: Peer| match reports.iter().find(|it| it.peer == peer) {
+            Some(report) if report.is_ready => MemberState::Ready,
+            Some(report) if report.missing_for.is_none() => MemberState::NotReady,
+            Some(_) | None => MemberState::Missing,
         };
-        let progress = |peer| -> Option<Progress> { card_of(peer)?.profile.as_ref()?.progress };
-        let state = |peer| match card_of(peer) {
-            None => MemberState::Missing,
-            Some(_) if progress(peer).is_none_or(|it| it.is_ready) => MemberState::Ready,
-            Some(_) => MemberState::NotReady,
+        let best = reports.iter().filter_map(|it| it.index).max();
+        let member = |report: &MemberReport| MemberStatus {
+            id: report.peer.id,
+            address: report.address.clone(),
+            is_voter: configuration.is_voter(report.peer),
+            state: state(report.peer),
+            lag: best.zip(report.index).map(|(best, index)| best - index),
+            missing_for: report.missing_for,
         };
-        let best = configuration.peers().filter_map(progress).map(|it| it.index).max();
-        let member = |peer: Peer| {
-            let known = context.addresses().get(peer.id).map(str::to_owned);
-            let since = context.own().missing_since.get(&peer).copied();
-            MemberStatus {
-                id: peer.id,
-                address: card_of(peer).map(|card| card.address.clone()).or(known),
-                is_voter: configuration.is_voter(peer),
-                state: state(peer),
-                lag: best.zip(progress(peer)).map(|(best, it)| best - it.index),
-                missing_for: card_of(peer)
-                    .is_none()
-                    .then(|| since.map_or(Duration::ZERO, |it| it.elapsed())),
-            }
-        };
-        let mut members: Vec<MemberStatus> = configuration.peers().map(member).collect();
+        let mut members: Vec<MemberStatus> = reports.iter().map(member).collect();
         members.sort_by(|one, other| one.address.cmp(&other.address));
         let has_leader = status.leader.is_some();
         let is_promoted = |role| matches!(role, hamok::MemberRole::Learner { promote: true, .. });
         Self {
-            cluster: context.cluster.clone(),
+            cluster: cluster.to_owned(),
             group: status.group,
             leader: status.leader,
             term: status.term,

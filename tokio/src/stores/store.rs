@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::{fmt, io};
 
 use hamok::{RemoteCall, RemoteResult};
+use hamok_server::Input;
 use tokio::runtime::{self, Handle, Runtime};
-use tokio::sync::mpsc;
 use tracing::instrument::WithSubscriber;
 
-use crate::message::Message;
+use crate::inbox::Inbox;
 
 /// An external store for the entries of [`RemoteMap`](hamok::RemoteMap)s. Pass it to
 /// [`Builder::remote_store`](crate::Builder::remote_store).
@@ -56,12 +56,7 @@ impl AnyStore {
     }
 
     /// Performs a call in the background, and sends its result to the driver.
-    pub(crate) fn perform(
-        &self,
-        call: RemoteCall,
-        runtime: &Handle,
-        driver: mpsc::Sender<Message>,
-    ) {
+    pub(crate) fn perform(&self, call: RemoteCall, runtime: &Handle, driver: Arc<Inbox>) {
         let (id, map) = (call.id(), call.map().to_owned());
         let result = runtime.spawn((self.0)(call).with_current_subscriber());
         tokio::spawn(async move {
@@ -71,7 +66,7 @@ impl AnyStore {
                 tracing::debug!(map, "the store returned: {result}");
             }
             // If the node has stopped, a later one repeats the call.
-            let _ = driver.send(Message::Remote(id, result)).await;
+            driver.push(Input::Remote(id, result));
         });
     }
 }

@@ -1,0 +1,211 @@
+//! Why a group does not work for a server, and what to do about it.
+
+use hamok::{Configuration, Peer, Problem, ProblemKind, Status};
+
+use super::card::Card;
+use super::claims::same_address;
+use super::survey::{Reason, Survey};
+
+/// Returns the problem of a server that has a group.
+pub(crate) fn of_member(
+    me: &Card,
+    status: &Status,
+    survey: &Survey,
+    claimants: &[Card],
+) -> Option<Problem> {
+    let second_group = second_group(me, survey);
+    if status.leader.is_some() {
+        return second_group.or_else(|| (!status.ready).then(|| not_caught_up(me, status)));
+    }
+    if has_leader(me, survey) {
+        return second_group.or_else(|| Some(not_contacted(me, me)));
+    }
+    let voters = &status.configuration;
+    let copies = claimants.iter().filter(|other| other.id == me.id).count();
+    let is_alone = !voters.voters().any(|peer| peer.id != me.id && is_present(peer, survey));
+    let has_data = |peer| peer == status.identity.peer || !is_lost(peer, me, voters, survey);
+    let cause = if voters.is_empty() {
+        None
+    } else if is_alone && copies * 2 >= voters.voters().count() {
+        Some("the other servers were started from copies of this server's data")
+    } else {
+        (!voters.is_quorum(has_data)).then_some("a majority of the voters has lost its data")
+    };
+    let lost = cause.map(|cause| majority_lost(cause, me));
+    lost.or(second_group).or_else(|| Some(no_leader(me, voters, survey)))
+}
+
+/// Returns why the group of `member` has not admitted this server.
+pub(crate) fn of_applicant(me: &Card, member: &Card, survey: &Survey) -> Problem {
+    let is_survivor =
+        |card: &&Card| card.is_in_group_of(member) && card.reports(|it| it.has_lost_majority);
+    match survey.cards().find(is_survivor).filter(|_| !has_leader(member, survey)) {
+        Some(survivor) => majority_lost("a majority of the voters has lost its data", survivor),
+        None => not_contacted(me, member),
+    }
+}
+
+/// Returns the problem of the first of several servers with one address. The later ones were refused.
+pub(crate) fn of_founder(me: &Card, survey: &Survey, claimants: &[Card]) -> Option<Problem> {
+    let is_shared = claimants.iter().any(|other| other.address == me.address);
+    let is_reached = survey.own.contains(&me.address) && survey.seeds.contains(&me.address);
+    (is_shared && !is_reached).then(|| same_address(me, "another one"))
+}
+
+/// Returns why a restored or recovered server must not start its new group: the deployment has another one.
+///
+/// Of two such servers, at least one detects the other, since each listens before it asks.
+pub(crate) fn of_restored(me: &Card, survey: &Survey) -> Option<Problem> {
+    let other = survey.deployment(me).find(|card| card.is_foreign_to(me))?;
+    let text = format!(
+        "this folder was restored or recovered as the new {}, but {} belongs to {}; keep the data \
+         of one group, and start all other servers with empty data folders",
+        me.group_name(),
+        other.address,
+        other.group_name(),
+    );
+    Some(Problem::new(ProblemKind::SecondGroup, text))
+}
+
+fn has_leader(member: &Card, survey: &Survey) -> bool {
+    survey.cards().any(|card| card.is_in_group_of(member) && card.reports(|it| it.has_leader))
+}
+
+fn is_present(peer: Peer, survey: &Survey) -> bool {
+    survey.cards().any(|card| card.is_of(peer))
+}
+
+/// Whether a server without the data of a voter has succeeded it. Silence alone proves nothing.
+fn is_lost(peer: Peer, me: &Card, voters: &Configuration, survey: &Survey) -> bool {
+    let is_new = |card: &Card| {
+        let is_voter = voters.old_voters().any(|voter| voter.id == card.id && voter != peer);
+        !card.is_foreign_to(me) && !is_voter
+    };
+    let Some((_, address)) = me.members.iter().find(|(id, _)| *id == peer.id) else {
+        // The group has stopped before it stored the address of this founder, which was one of the seeds.
+        let all_reply = survey.seeds.len() >= voters.voters().count()
+            && survey.silent_seeds(me).next().is_none();
+        return all_reply && !is_present(peer, survey) && survey.at_seeds(me).any(is_new);
+    };
+    let has_ended = me.reports(|it| it.disks.contains(&(peer.id, false)))
+        && (survey.reason(address) == Some(Reason::Closed) || survey.count_at(address) > 0);
+    !is_present(peer, survey)
+        && (survey.at(address).any(is_new) || has_ended && survey.cards().any(|it| !it.has_group))
+}
+
+fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
+    let mut others = survey.deployment(me).chain(survey.unreached(me));
+    let other = others.find(|card| card.is_foreign_to(me))?;
+    let is_seed = survey.at_seeds(me).any(|card| card == other);
+    let text = format!(
+        "this server belongs to {}, but the {} at {} belongs to {}, a different group with other \
+         data; to unite them, stop the servers of one group and start them with empty data folders, \
+         which discards its data; to keep both, correct `seeds`",
+        me.group_name(),
+        if is_seed { "seed" } else { "server with the same seeds" },
+        other.address,
+        other.group_name(),
+    );
+    Some(Problem::new(ProblemKind::SecondGroup, text))
+}
+
+fn majority_lost(cause: &str, survivor: &Card) -> Problem {
+    let (group, way_out) = (survivor.group_name(), recovery(survivor));
+    let text = format!("{group} has no majority and cannot elect a leader: {cause}; {way_out}");
+    Problem::new(ProblemKind::MajorityLost, text)
+}
+
+fn no_leader(me: &Card, voters: &Configuration, survey: &Survey) -> Problem {
+    let name = |peer: Peer| {
+        let member = me.members.iter().find(|(id, _)| *id == peer.id);
+        member.map_or_else(|| peer.id.to_string(), |(_, address)| address.clone())
+    };
+    let is_silent = |peer: &Peer| peer.id != me.id && !is_present(*peer, survey);
+    let silent = voters.voters().filter(is_silent).map(name).collect::<Vec<_>>().join(", ");
+    let text = if voters.is_empty() {
+        "waiting for the first data of the group; if all servers report this, start them again \
+         with empty data folders"
+            .to_owned()
+    } else if silent.is_empty() {
+        "waiting for a leader; all voters reply, so check their logs and disks".to_owned()
+    } else {
+        format!(
+            "waiting for a majority of the voters: no reply from {silent}; start them, or if their \
+             data is lost, {}",
+            recovery(me)
+        )
+    };
+    Problem::new(ProblemKind::Waiting, text)
+}
+
+fn not_caught_up(me: &Card, status: &Status) -> Problem {
+    let leader = me.members.iter().find(|(id, _)| Some(*id) == status.leader);
+    let text = format!(
+        "waiting for the data of {} from its leader{}; if this lasts, check the network between the \
+         two servers, and their disks",
+        me.group_name(),
+        leader.map_or_else(String::new, |(_, address)| format!(" at {address}")),
+    );
+    Problem::new(ProblemKind::Waiting, text)
+}
+
+fn not_contacted(me: &Card, member: &Card) -> Problem {
+    let text = format!(
+        "waiting for the leader of {}; that group needs a majority of its voters, and must admit \
+         this server and reach it at {}",
+        member.group_name(),
+        me.address
+    );
+    Problem::new(ProblemKind::Waiting, text)
+}
+
+/// Returns how to continue with the data of one server.
+fn recovery(survivor: &Card) -> String {
+    let address = &survivor.address;
+    match survivor.profile.as_ref().filter(|it| it.has_disk).and_then(|it| it.group) {
+        Some(group) => format!(
+            "stop all servers and run `hamok recover` once with all surviving folders, or restart \
+             one server that has data, such as {address}, with `recover(GroupId::new({:#018x}))`; \
+             then start the others with empty data folders",
+            group.get()
+        ),
+        None => format!(
+            "export the data on {address} or save it with `hamok backup --local`, stop all servers, \
+             and start them again"
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Cluster, NodeId};
+
+    use super::*;
+
+    fn card(id: u64, address: &str, has_group: bool) -> Card {
+        Card {
+            id: NodeId::new(id),
+            address: address.into(),
+            has_group,
+            members: Vec::new(),
+            profile: None,
+        }
+    }
+
+    #[test]
+    fn founders_without_stored_addresses_are_lost_once_all_seeds_reply_without_their_data() {
+        let mut status = Cluster::new(3).expect("it is valid").node(1).status();
+        status.leader = None;
+        let kind = |replies: &[Card]| {
+            let mut survey =
+                Survey { seeds: ["a", "b", "c"].map(String::from).into(), ..Survey::default() };
+            replies.iter().for_each(|card| survey.record(card.address.clone(), card.clone()));
+            of_member(&card(1, "a", true), &status, &survey, &[])
+                .expect("there is no leader")
+                .kind()
+        };
+        assert_eq!(kind(&[card(8, "b", false)]), ProblemKind::Waiting);
+        assert_eq!(kind(&[card(8, "b", false), card(3, "c", true)]), ProblemKind::Waiting);
+        assert_eq!(kind(&[card(8, "b", false), card(9, "c", false)]), ProblemKind::MajorityLost);
+    }
+}

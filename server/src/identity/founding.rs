@@ -1,0 +1,101 @@
+//! With which servers a server founds a group, if it finds none.
+//!
+//! Each server publishes its founders: itself, the servers at its seeds, and their founders. The core
+//! may found a group once all of them publish the same list. So servers whose seeds only overlap still
+//! found one group, and a server that no seed leads to joins later.
+
+use std::collections::BTreeSet;
+
+use hamok::{NodeId, Problem, ProblemKind};
+
+use super::card::Card;
+use super::survey::{Reason, Survey};
+
+/// Returns the founders that this server publishes, or what is missing.
+pub(crate) fn founders(
+    me: &Card,
+    survey: &Survey,
+    max_servers: Option<usize>,
+) -> Result<BTreeSet<NodeId>, Problem> {
+    require_all_seeds(me, survey)?;
+    if let Some(member) = survey.unreached(me).find(|card| card.has_group) {
+        let text = format!(
+            "waiting for {}, which has connected as a member of {}, but does not reply",
+            member.address,
+            member.group_name()
+        );
+        return Err(Problem::new(ProblemKind::Waiting, text));
+    }
+    let direct: Vec<&Card> = if max_servers.is_some() {
+        survey.deployment(me).collect()
+    } else {
+        require_one_server_per_seed(me, survey)?;
+        survey.at_seeds(me).collect()
+    };
+    let is_named = |id: &NodeId| {
+        direct.iter().any(|card| card.id == *id || card.reports(|it| it.founders.contains(id)))
+    };
+    let others = survey.cards().filter(|card| !card.has_group).map(|card| card.id).filter(is_named);
+    let founders: BTreeSet<NodeId> = others.chain([me.id]).collect();
+    let (found, needed) = (founders.len(), max_servers.map_or(2, |most| most / 2 + 1));
+    if found < needed {
+        let text = format!(
+            "waiting for more servers at {}: {found} found, and a new group needs {needed}",
+            survey.seeds.join(", ")
+        );
+        return Err(Problem::new(ProblemKind::Waiting, text));
+    }
+    Ok(founders)
+}
+
+/// Fails unless all founders have published this list.
+pub(crate) fn require_agreement(
+    founders: &BTreeSet<NodeId>,
+    survey: &Survey,
+) -> Result<(), Problem> {
+    let differs =
+        |card: &&Card| founders.contains(&card.id) && card.reports(|it| it.founders != *founders);
+    let Some(card) = survey.cards().find(differs) else { return Ok(()) };
+    let text = format!("waiting for {} to reach all servers that found the group", card.address);
+    Err(Problem::new(ProblemKind::Waiting, text))
+}
+
+/// A silent seed may have the data of a group.
+fn require_all_seeds(me: &Card, survey: &Survey) -> Result<(), Problem> {
+    let explain = |seed: &str| {
+        let reason = survey.failures.get(seed).map_or("no reply", |(_, text)| text);
+        format!("{seed} ({reason})")
+    };
+    let silent = survey.silent_seeds(me).map(explain).collect::<Vec<_>>().join(", ");
+    if silent.is_empty() {
+        return Ok(());
+    }
+    let is_foreign =
+        |seed| survey.count_at(seed) == 0 && survey.reason(seed) == Some(Reason::OtherCluster);
+    Err(if survey.other_seeds(me).all(is_foreign) {
+        let text = format!("all seeds refuse this server: {silent}; correct `seeds` or `cluster`");
+        Problem::new(ProblemKind::WrongGroup, text)
+    } else {
+        let text = format!(
+            "waiting for {silent}; a new group needs all seeds, and joining needs one that is a member"
+        );
+        Problem::new(ProblemKind::Waiting, text)
+    })
+}
+
+fn require_one_server_per_seed(me: &Card, survey: &Survey) -> Result<(), Problem> {
+    // A server whose only seed is its own address has a group as soon as it runs.
+    let is_shared = |card: &Card| card.has_seeds_of(me) && card.is_running();
+    let is_ambiguous = |seed: &&str| {
+        survey.count_at(seed) > 1
+            || survey.at_seeds(me).next().is_none()
+            || survey.seeds.len() == 1 && survey.at(seed).any(is_shared)
+    };
+    let Some(seed) = survey.other_seeds(me).find(is_ambiguous) else { return Ok(()) };
+    let text = format!(
+        "there is no group yet, and the seed {seed} may lead to any number of servers; call \
+         `max_servers` with the number of servers that can run at a time, including those of a \
+         rolling update, or list the address of each server in `seeds`"
+    );
+    Err(Problem::new(ProblemKind::UnknownSize, text))
+}

@@ -1,0 +1,75 @@
+//! Which id a new server has, and when the seat of a member is free.
+//!
+//! The leader's core gives free seats to new voters. See [`hamok::Node::set_replaceable`].
+
+use std::collections::BTreeSet;
+
+use hamok::{Admission, Config, Configuration, NodeId, Peer, Ticks};
+
+use super::card::{Card, fingerprint};
+use super::joining::group_to_join;
+use super::survey::Survey;
+
+/// Returns the id that a server without data uses in place of its random one.
+///
+/// The id of a member with a disk is avoided: that member may have moved, and return.
+pub(crate) fn inherited_id(me: &Card, survey: &Survey, admission: &Admission) -> Option<NodeId> {
+    // A program can only list ids that are predictable.
+    let listed = matches!(admission, Admission::Only(_)).then(|| fingerprint(&me.address).into());
+    let Ok(Some(member)) = group_to_join(me, survey) else { return listed };
+    let group = survey.cards().filter(|card| card.is_in_group_of(member));
+    // A leader of the first release only replaces a member by a server with the same id.
+    let needs_same_id = group.clone().any(|card| card.profile.is_none());
+    let has_ended = |id: NodeId| {
+        let is_reported = |has_disk| {
+            group.clone().any(|card| card.reports(|it| it.disks.contains(&(id, has_disk))))
+        };
+        let has_disks = group.clone().any(|card| card.reports(|it| it.has_disk));
+        !me.reports(|it| it.has_disk) && !is_reported(true) && (is_reported(false) || !has_disks)
+    };
+    let is_silent =
+        |id: NodeId| !survey.cards().any(|card| card.id == id && !card.is_foreign_to(member));
+    let mut silent = member.members.iter().filter(|(id, _)| is_silent(*id));
+    let predecessor = match silent.clone().find(|(_, address)| *address == me.address) {
+        Some((id, _)) => (needs_same_id || listed.is_some() || has_ended(*id)).then_some(*id),
+        None => silent.find(|(id, _)| needs_same_id && has_ended(*id)).map(|(id, _)| *id),
+    };
+    predecessor.or(listed.filter(|id| !member.has_member(*id)))
+}
+
+/// Determines how long the group keeps a free seat for which no server arrives.
+#[derive(Debug)]
+pub(crate) struct Vacancies {
+    /// The members whose addresses have refused a connection.
+    ended: BTreeSet<Peer>,
+    lock_timeout: Ticks,
+}
+
+/// The time that a successor has, in lock timeouts. A minute by default.
+const PATIENCE: u64 = 12;
+
+impl Vacancies {
+    pub(crate) fn new(config: &Config) -> Self {
+        Self { ended: BTreeSet::new(), lock_timeout: config.lock_timeout }
+    }
+
+    pub(crate) fn on_peer_ended(&mut self, id: NodeId, configuration: &Configuration) {
+        self.ended.retain(|peer| configuration.contains(*peer));
+        self.ended.extend(configuration.incarnations(id));
+    }
+
+    /// Returns the silence after which a replaceable member is removed.
+    ///
+    /// A rolling update that starts each server before it stops another one ends with a dead voter.
+    /// Of an even number of voters, that one raises the majority, so it is removed soon. A learner
+    /// delays nobody, and may be a page whose relay restarts.
+    pub(crate) fn expiry(&self, peer: Peer, has_disk: bool, members: &Configuration) -> Ticks {
+        if has_disk || !members.is_voter(peer) || members.voters().count() % 2 == 1 {
+            Ticks::new(self.lock_timeout.get().saturating_mul(PATIENCE))
+        } else if self.ended.contains(&peer) {
+            Ticks::ZERO
+        } else {
+            self.lock_timeout
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The state that all connections of an endpoint use.
+
+use std::time::Duration;
+
+use hamok::NodeId;
+
+use super::addresses::Addresses;
+use super::routes::Routes;
+use super::sockets::Io;
+use crate::identity::card::{Card, Profile, Progress};
+use crate::identity::own::Own;
+
+/// What the state machines of the network share.
+pub(crate) struct Context {
+    pub(crate) io: Io,
+    pub(crate) own: Own,
+    /// The address at which other servers reach this one.
+    pub(crate) address: String,
+    pub(crate) cluster: String,
+    pub(crate) addresses: Addresses,
+    pub(super) routes: Routes,
+    /// Requests the next survey early.
+    pub(crate) has_news: bool,
+    /// The number of completed handshakes of other servers. After each, failed links try again early.
+    pub(super) arrivals: u64,
+    /// When a connection without a stream was last opened, so that an outage may have ended.
+    pub(super) reconnected_at: Duration,
+}
+
+impl Context {
+    pub(crate) fn new(address: String, cluster: String, random: [u8; 32]) -> Self {
+        Self {
+            io: Io::new(random),
+            own: Own::new(NodeId::new(0), Profile::default()),
+            address,
+            cluster,
+            addresses: Addresses::default(),
+            routes: Routes::default(),
+            has_news: false,
+            arrivals: 0,
+            reconnected_at: Duration::ZERO,
+        }
+    }
+
+    /// Returns how this server describes itself.
+    pub(crate) fn card(&self) -> Card {
+        let Self { addresses, own, .. } = self;
+        let members = addresses.members().map(|(id, address)| (id, address.to_owned())).collect();
+        let disks = addresses.members().filter_map(|(id, _)| Some((id, addresses.has_disk(id)?)));
+        let contacts = own.visitors(self.io.now).map(|card| card.address.clone()).collect();
+        let profile = Profile { contacts, disks: disks.collect(), ..own.profile.clone() };
+        let (address, has_group) = (self.address.clone(), profile.group.is_some());
+        Card { id: own.id, address, has_group, members, profile: Some(profile) }
+    }
+
+    /// Returns how this server describes itself in a reply.
+    pub(crate) fn card_with(&self, progress: Progress) -> Card {
+        let mut card = self.card();
+        card.profile.iter_mut().for_each(|profile| profile.progress = Some(progress));
+        card
+    }
+
+    pub(super) fn address_of(&self, id: NodeId) -> String {
+        self.addresses.get(id).unwrap_or_default().to_owned()
+    }
+}

@@ -1,0 +1,80 @@
+//! Receives the messages of the other nodes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use hamok::{Bundle, Envelope, NodeId};
+
+use super::context::Context;
+use super::link::plain;
+use super::link::receiver::{Receiver, Stream};
+use super::sockets::MAX_STALL;
+use crate::identity::card::Card;
+use crate::io::{Cause, Level};
+
+/// The nodes that are connected.
+#[derive(Default)]
+pub(super) struct Incoming(BTreeMap<NodeId, Sender>);
+
+struct Sender {
+    address: String,
+    /// Once the connection has ended: until when a replacement may continue the stream.
+    source: Result<Source, Duration>,
+    stream: Stream,
+}
+
+/// A connection on which messages arrive.
+pub(super) enum Source {
+    Stream(Receiver),
+    Plain(plain::Receiver),
+}
+
+/// The most connections that have completed the handshake.
+const MAX_CONNECTIONS: usize = 256;
+
+impl Incoming {
+    /// Receives the messages of a node on this connection, in place of the former one.
+    pub(super) fn admit(&mut self, context: &mut Context, card: &Card, source: Source) {
+        let stream = self.0.remove(&card.id).map(|former| former.stream).unwrap_or_default();
+        if self.0.len() < MAX_CONNECTIONS {
+            let address = card.address.clone();
+            context.io.log(Level::Debug, format!("accepted a connection peer={address}"));
+            self.0.insert(card.id, Sender { address, source: Ok(source), stream });
+        }
+    }
+
+    /// Passes the messages that have arrived to `deliver`.
+    pub(super) fn poll(&mut self, context: &mut Context, deliver: &mut dyn FnMut(Envelope)) {
+        self.0.retain(|id, Sender { address, source, stream }| {
+            let mut on_message = |bytes: &[u8]| {
+                let envelopes =
+                    Bundle::decode(bytes).map_err(|it| Cause::Incompatible(it.to_string()))?;
+                // The gate has only checked this seat.
+                if envelopes.iter().any(|envelope| envelope.from().peer.id != *id) {
+                    return Err(Cause::Incompatible("a message has another sender".into()));
+                }
+                envelopes.into_iter().for_each(&mut *deliver);
+                Ok(())
+            };
+            let result = match source {
+                Ok(Source::Stream(it)) => it.poll(&mut context.io, stream, &mut on_message),
+                Ok(Source::Plain(it)) => {
+                    it.poll(&mut context.io, context.reconnected_at, &mut on_message)
+                }
+                Err(until) => return !context.io.is_due(*until),
+            };
+            let Err(cause) = result else { return true };
+            if matches!(cause, Cause::Incompatible(_)) {
+                context
+                    .io
+                    .log(Level::Warn, format!("closed a connection peer={address} error={cause}"));
+                return false;
+            }
+            context
+                .io
+                .log(Level::Debug, format!("a connection ended peer={address} error={cause}"));
+            *source = Err(context.io.now + MAX_STALL);
+            true
+        });
+    }
+}

@@ -1,0 +1,100 @@
+//! The receiving end of a stream.
+
+use std::mem;
+use std::time::Duration;
+
+use hamok::MAX_ENVELOPE_BYTES;
+
+use super::frame::{Frame, Kind, damaged};
+use super::window::MIN_BYTES;
+use crate::io::Cause;
+use crate::network::sockets::{Io, MAX_SILENCE, Socket, release_memory, timed_out};
+
+/// What has arrived of a stream. It outlasts a connection that is replaced.
+#[derive(Debug, Default)]
+pub(crate) struct Stream {
+    id: u64,
+    position: u64,
+    /// The pieces of an incomplete message.
+    pieces: Vec<u8>,
+}
+
+/// Receives a stream on one connection.
+pub(crate) struct Receiver {
+    socket: Socket,
+    id: u64,
+    /// The position of the next frame on this connection.
+    position: u64,
+    acknowledged: u64,
+    /// When the frames after `acknowledged` must be acknowledged, if there are any.
+    due: Option<Duration>,
+    /// When the last frame arrived.
+    since: Duration,
+}
+
+/// The time for which small messages wait to share an acknowledgement.
+const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(20);
+
+impl Receiver {
+    /// Returns a receiver once the sender uses this connection.
+    pub(crate) fn start(io: &mut Io, socket: &Socket) -> Result<Option<Self>, Cause> {
+        let Some(frame) = Frame::take(io.input(socket))? else { return Ok(None) };
+        let ([id, position], socket) = (frame.numbers(Kind::Start)?, socket.clone());
+        Ok(Some(Self { socket, id, position, acknowledged: position, due: None, since: io.now }))
+    }
+
+    /// Passes each message that has arrived to `deliver`.
+    pub(crate) fn poll(
+        &mut self,
+        io: &mut Io,
+        stream: &mut Stream,
+        deliver: &mut dyn FnMut(&[u8]) -> Result<(), Cause>,
+    ) -> Result<(), Cause> {
+        if stream.id != self.id {
+            *stream = Stream { id: self.id, ..Stream::default() };
+        }
+        if self.position > stream.position {
+            return Err(Cause::Unreachable("it continues a stream whose start is missing".into()));
+        }
+        let (now, input) = (io.now, io.input(&self.socket));
+        while let Some(frame) = Frame::take(input)? {
+            self.position += frame.size();
+            self.since = now;
+            self.due.get_or_insert(now + ACKNOWLEDGEMENT_DELAY);
+            // Otherwise it has arrived on the former connection.
+            if self.position > stream.position {
+                stream.position = self.position;
+                stream.add(&frame, deliver)?;
+            }
+        }
+        release_memory(input);
+        io.check(&self.socket)?;
+        // Below this, no sender waits for an acknowledgement.
+        let is_much = self.position - self.acknowledged >= MIN_BYTES as u64;
+        if self.due.take_if(|due| is_much || io.is_due(*due)).is_some() {
+            io.send(&self.socket, |output| Kind::Received.write_numbers([self.position], output));
+            self.acknowledged = self.position;
+        }
+        // The sender detects a frame that makes no progress, and replaces the connection.
+        if io.is_due(self.since + MAX_SILENCE) { Err(timed_out()) } else { Ok(()) }
+    }
+}
+
+impl Stream {
+    /// Delivers the message that a frame completes.
+    fn add(
+        &mut self,
+        Frame { kind, content }: &Frame,
+        deliver: &mut dyn FnMut(&[u8]) -> Result<(), Cause>,
+    ) -> Result<(), Cause> {
+        let fits = (self.pieces.len() + content.len()) as u64 <= MAX_ENVELOPE_BYTES;
+        match kind {
+            Kind::Whole => deliver(content),
+            Kind::Piece | Kind::LastPiece if fits => {
+                self.pieces.extend_from_slice(content);
+                if *kind == Kind::Piece { Ok(()) } else { deliver(&mem::take(&mut self.pieces)) }
+            }
+            Kind::Piece | Kind::LastPiece | Kind::Start | Kind::Received => Err(damaged()),
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! How many bytes may be on their way.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// Allows as many bytes as have arrived in the last round trip and [`DELAY`], and a few more.
+///
+/// So the window grows until the link is full. Then the buffers of the system and the network hold
+/// only what the link transfers in about `DELAY`, whatever its speed.
+#[derive(Debug)]
+pub(super) struct Window {
+    /// The shortest round trip so far.
+    round_trip: Duration,
+    arrivals: VecDeque<(Duration, usize)>,
+    /// The sum of `arrivals`.
+    arrived: usize,
+}
+
+const DELAY: Duration = Duration::from_millis(50);
+pub(super) const MIN_BYTES: usize = 16 << 10;
+pub(super) const MAX_BYTES: usize = 4 << 20;
+
+impl Window {
+    pub(super) fn new(round_trip: Duration) -> Self {
+        Self { round_trip, arrivals: VecDeque::new(), arrived: 0 }
+    }
+
+    pub(super) fn round_trip(&self) -> Duration {
+        self.round_trip
+    }
+
+    pub(super) fn on_round_trip(&mut self, time: Duration) {
+        self.round_trip = self.round_trip.min(time);
+    }
+
+    pub(super) fn on_arrived(&mut self, bytes: usize, now: Duration) {
+        self.arrivals.push_back((now, bytes));
+        self.arrived += bytes;
+    }
+
+    pub(super) fn size(&mut self, now: Duration) -> usize {
+        while let Some(&(at, bytes)) = self.arrivals.front()
+            && now - at > self.round_trip + DELAY
+        {
+            self.arrivals.pop_front();
+            self.arrived -= bytes;
+        }
+        (MIN_BYTES + self.arrived).min(MAX_BYTES)
+    }
+}

@@ -1,0 +1,42 @@
+//! Connections between servers. [The manual](hamok::manual::protocol) specifies their bytes.
+//!
+//! A server opens one connection to each node to which it sends messages, and only receives messages
+//! on the connections that others open. So messages from one node to another arrive in order,
+//! except for those that [may overtake](link) on a slow link.
+//!
+//! | file | content |
+//! |---|---|
+//! | `endpoint.rs` | all connections of one node |
+//! | `visits.rs`, `incoming.rs` | accepted connections: during the handshake, and afterwards |
+//! | `gate.rs` | whether a process that connects may use its seat |
+//! | `outgoing.rs` | keeps a connection to each receiver |
+//! | `dialing.rs`, `routes.rs`, `backoff.rs` | opens connections: how, where and when |
+//! | `handshake.rs` | the first two frames of a connection |
+//! | `link/` | keeps messages flowing on slow and failing networks |
+//! | `seeds.rs` | asks the seeds and the members who they are |
+//! | `watch.rs` | acts on the replies: founds, joins, finds moved members, reports problems |
+//! | `addresses.rs` | where the other nodes are |
+//! | `context.rs`, `sockets.rs` | what all state machines share, and how they are polled |
+
+mod addresses;
+mod backoff;
+mod context;
+mod dialing;
+mod endpoint;
+mod gate;
+mod handshake;
+mod incoming;
+mod link;
+mod outgoing;
+mod routes;
+mod seeds;
+mod sockets;
+mod visits;
+mod watch;
+
+pub(crate) use self::context::Context;
+pub(crate) use self::endpoint::Endpoint;
+pub use self::handshake::FOR_OPERATORS;
+pub(crate) use self::seeds::{Probes, Round, Seeds};
+pub(crate) use self::sockets::{Io, SLICE};
+pub(crate) use self::watch::Watch;

@@ -1,0 +1,57 @@
+//! Which targets of an address to try, and when.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The results of the latest lookups. An outage often includes the name server.
+#[derive(Debug, Default)]
+pub(super) struct Routes(BTreeMap<String, Route>);
+
+/// How to reach an address.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Route {
+    pub(super) targets: Vec<String>,
+    /// The target that was last used for messages.
+    used: Option<String>,
+    /// The round trip of that handshake.
+    round_trip: Duration,
+}
+
+const MAX_ROUTES: usize = 1024;
+/// The time before the next attempt begins, besides a round trip (RFC 8305, section 5).
+pub(super) const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
+/// A longer handshake shows a paused process or lost packets, and not a long way.
+const MAX_ROUND_TRIP: Duration = Duration::from_secs(1);
+
+impl Routes {
+    /// Stores the result of a lookup. The targets keep their order.
+    pub(super) fn on_resolved(&mut self, address: &str, targets: Vec<String>) -> Route {
+        if self.0.len() >= MAX_ROUTES {
+            self.0.clear();
+        }
+        let route = self.0.entry(address.to_owned()).or_default();
+        route.targets = targets;
+        route.clone()
+    }
+
+    /// Returns the result of the latest lookup. The target that was last used comes first.
+    pub(super) fn known(&self, address: &str) -> Route {
+        let mut route = self.0.get(address).cloned().unwrap_or_default();
+        route.targets.sort_by_key(|target| Some(target) != route.used.as_ref());
+        route
+    }
+
+    pub(super) fn on_connected(&mut self, address: &str, target: &str, round_trip: Duration) {
+        if let Some(route) = self.0.get_mut(address) {
+            (route.used, route.round_trip) = (Some(target.into()), round_trip.min(MAX_ROUND_TRIP));
+        }
+    }
+}
+
+impl Route {
+    /// Returns the time after which another attempt begins. It includes a round trip, since a server
+    /// without streams closes a connection as soon as the handshake of the next one arrives.
+    pub(super) fn attempt_delay(&self) -> Duration {
+        ATTEMPT_DELAY + self.round_trip
+    }
+}

@@ -1,0 +1,138 @@
+//! Accepted connections, until they carry messages or end.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::time::Duration;
+
+use super::context::Context;
+use super::gate::Gate;
+use super::handshake::{self, FOR_OPERATORS, HandshakeError, Purpose};
+use super::incoming::{Incoming, Source};
+use super::link::receiver::Receiver;
+use super::link::{STREAMS, plain};
+use super::sockets::{MAX_STALL, Socket, timed_out};
+use crate::identity::card::Progress;
+use crate::io::{Access, Connection, Level, Output};
+
+#[derive(Default)]
+pub(super) struct Visits {
+    /// The oldest is first.
+    open: Vec<Visit>,
+    /// When each reason to refuse a host was logged as a warning.
+    refused: BTreeMap<(String, String), Duration>,
+}
+
+struct Visit {
+    socket: Socket,
+    from: String,
+    deadline: Duration,
+    /// Set once the first frame has arrived.
+    gate: Option<Gate>,
+    is_welcome: bool,
+}
+
+/// The most connections without a completed handshake. Beyond it, the oldest one is closed.
+const MAX_VISITS: usize = 128;
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time after which the same refusal is logged as a warning again.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60 * 60);
+const MAX_WARNINGS: usize = 256;
+
+impl Visits {
+    pub(super) fn accept(&mut self, context: &mut Context, connection: Connection, from: String) {
+        if self.open.len() == MAX_VISITS {
+            self.open.remove(0);
+        }
+        let (socket, deadline) = (context.io.adopt(connection), context.io.now + HANDSHAKE_TIMEOUT);
+        self.open.push(Visit { socket, from, deadline, gate: None, is_welcome: false });
+    }
+
+    /// Advances the handshakes, and passes the connections for messages to `incoming`.
+    pub(super) fn poll(
+        &mut self,
+        context: &mut Context,
+        incoming: &mut Incoming,
+        progress: &dyn Fn() -> Progress,
+    ) {
+        self.open.retain_mut(|visit| {
+            let result = visit.poll(context, incoming, progress);
+            result.unwrap_or_else(|error| {
+                report(&mut self.refused, context, &error, &visit.from);
+                false
+            })
+        });
+    }
+}
+
+impl Visit {
+    /// Returns whether the visit continues.
+    fn poll(
+        &mut self,
+        context: &mut Context,
+        incoming: &mut Incoming,
+        progress: &dyn Fn() -> Progress,
+    ) -> Result<bool, HandshakeError> {
+        let socket = &self.socket;
+        if self.gate.is_none()
+            && let Some(frame) = context.io.take_frame(socket)?
+        {
+            if frame.starts_with(FOR_OPERATORS) {
+                context.io.check(socket)?;
+                let connection = context.io.release(socket);
+                context.io.outputs.push(Output::Operator(connection, frame.freeze()));
+                return Ok(false);
+            }
+            if context.io.access(socket) != Some(Access::Member) {
+                return Err(HandshakeError::Operator);
+            }
+            self.gate = Some(Gate::new(handshake::read_hello(context, socket, &frame)?));
+        }
+        if let Some(gate) = self.gate.as_mut().filter(|_| !self.is_welcome)
+            && let Some(verdict) = gate.poll(context)
+        {
+            handshake::welcome(context, socket, progress(), verdict.as_ref().err());
+            if gate.hello.purpose != Purpose::Messages {
+                context.arrivals += 1;
+                return Ok(false);
+            }
+            verdict?;
+            context.arrivals += 1;
+            context.io.allow_envelopes(socket);
+            (self.is_welcome, self.deadline) = (true, context.io.now + MAX_STALL);
+        }
+        if let Some(Gate { hello, .. }) = self.gate.as_ref().filter(|_| self.is_welcome) {
+            // The sender of a stream may open several connections, and uses only one.
+            let source = if hello.features & STREAMS == 0 {
+                Some(Source::Plain(plain::Receiver::new(socket.clone(), context.io.now)))
+            } else {
+                Receiver::start(&mut context.io, socket)?.map(Source::Stream)
+            };
+            if let Some(source) = source {
+                incoming.admit(context, &hello.card, source);
+                return Ok(false);
+            }
+        }
+        context.io.check(socket)?;
+        if context.io.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(true) }
+    }
+}
+
+/// Logs each reason to refuse a host once as a warning, and then only for debugging.
+fn report(
+    refused: &mut BTreeMap<(String, String), Duration>,
+    context: &mut Context,
+    error: &HandshakeError,
+    from: &str,
+) {
+    let (now, mut level) = (context.io.now, Level::Debug);
+    refused.retain(|_, logged| now - *logged < WARNING_INTERVAL);
+    let host = from.rsplit_once(':').map_or(from, |(host, _)| host);
+    if error.is_refusal()
+        && refused.len() < MAX_WARNINGS
+        && let Entry::Vacant(entry) = refused.entry((host.to_owned(), error.to_string()))
+    {
+        entry.insert(now);
+        level = Level::Warn;
+    }
+    context.io.log(level, format!("refused a connection: {error} from={from}"));
+}

@@ -1,0 +1,276 @@
+//! The state machine, and its phases from the start to the end.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::Duration;
+use std::{fmt, mem};
+
+use hamok::NodeId;
+use hamok_app::{Platform, Runner};
+
+use crate::disk::{Job, Outcome};
+use crate::error::Error;
+use crate::identity::card::Progress;
+use crate::io::{Command, Input, Level, Output};
+use crate::members::MemberReport;
+use crate::network::{Context, Endpoint, Probes, SLICE};
+use crate::overview::{Overview, Stop};
+use crate::running::Running;
+use crate::settings::Settings;
+use crate::start::{self, Claim, Contents};
+use crate::storage::Storage;
+
+/// A member of a group, without IO. [The crate's documentation](crate) explains how to run it.
+pub struct Server {
+    settings: Settings,
+    overview: Arc<Overview>,
+    endpoint: Endpoint,
+    storage: Storage,
+    phase: Phase,
+    /// It remains after the end, for the timers of the application.
+    running: Option<Running>,
+}
+
+enum Phase {
+    /// Waits for the contents of the folder.
+    Opening,
+    Claiming(Box<Claim>),
+    Running,
+    /// The node has left its group, and runs at most until this time.
+    Leaving(Duration),
+    /// Waits at most until this time for the disk.
+    Closing(Result<(), Error>, Duration),
+    Stopped,
+}
+
+/// The time in which a node that has left transfers its leadership, and its last messages arrive.
+const MAX_LEAVE_TIME: Duration = Duration::from_secs(1);
+/// A server that stops does not wait longer for a disk that does not respond.
+const MAX_CLOSE_TIME: Duration = Duration::from_secs(5);
+/// The longest time between two steps.
+const MAX_WAIT: Duration = Duration::from_secs(60 * 60);
+
+impl Server {
+    /// Returns a server that starts with its first step. Listen for its connections before that.
+    ///
+    /// `random` must differ at each start, and come from the operating system except in tests. `platform`
+    /// is the clock. The server wakes `waker` when the application has made a call; an adapter that steps
+    /// in each frame passes [`Waker::noop`].
+    ///
+    /// # Errors
+    /// If an address or the seeds are not valid. [`Output::Stopped`] reports other reasons.
+    pub fn new(
+        mut settings: Settings,
+        random: [u8; 32],
+        platform: Arc<dyn Platform>,
+        waker: Waker,
+    ) -> Result<Self, Error> {
+        start::check(&mut settings)?;
+        let mut context = Context::new(settings.address.clone(), settings.cluster.clone(), random);
+        let mut storage = Storage::new(settings.has_disk);
+        storage.submit(&mut context.io, Job::Open);
+        let (overview, endpoint) =
+            (Arc::new(Overview::new(platform, waker)), Endpoint::new(context));
+        Ok(Self { settings, overview, endpoint, storage, phase: Phase::Opening, running: None })
+    }
+
+    /// Reads the clock, takes all inputs, and adds to the outputs. Returns the time until the next step,
+    /// unless there is another input or the waker is woken before that.
+    ///
+    /// Pass everything that has arrived, so that it shares one write to the disk. No code of the
+    /// application runs within a step, except for codecs.
+    pub fn step(&mut self, inputs: &mut Vec<Input>, outputs: &mut Vec<Output>) -> Duration {
+        let now = match &mut self.running {
+            Some(running) => running.runner.tick(),
+            None => self.overview.now(),
+        };
+        self.endpoint.context.io.begin_step(now);
+        let result = catch_unwind(AssertUnwindSafe(|| {
+            inputs.drain(..).for_each(|input| self.take_input(input));
+            self.advance()
+        }));
+        if let Err(error) = result.unwrap_or(Err(Error::Panicked)) {
+            self.close(Err(error), Stop::Requested);
+        }
+        let ending = self.await_disk();
+        // The timers of the adapter may stand still while the machine sleeps.
+        let limit = self.runner().map_or(MAX_WAIT, |runner| {
+            let limit = if runner.backend().next_timer().is_some() { SLICE } else { MAX_WAIT };
+            runner.next_step().saturating_sub(now).min(limit)
+        });
+        let io = &mut self.endpoint.context.io;
+        let wait = io.end_step(limit);
+        outputs.append(&mut io.outputs);
+        outputs.extend(ending.map(Output::Stopped));
+        wait.saturating_sub(self.overview.now().saturating_sub(now))
+    }
+
+    /// Returns the runner of the node, from [`Output::Started`] on.
+    #[must_use]
+    pub fn runner(&self) -> Option<&Runner> {
+        self.running.as_ref().map(|running| &running.runner)
+    }
+
+    /// Returns the last known address of a node.
+    #[must_use]
+    pub fn address_of(&self, id: NodeId) -> Option<&str> {
+        let context = &self.endpoint.context;
+        if id == context.own.id { Some(&context.address) } else { context.addresses.get(id) }
+    }
+
+    /// Returns the state of the members at the last regular survey. That takes place every five seconds.
+    #[must_use]
+    pub fn members(&self) -> Vec<MemberReport> {
+        let context = &self.endpoint.context;
+        let members = |it: &Running| it.members(context, &self.storage, &context.own.surveyed);
+        self.running.as_ref().map_or_else(Vec::new, members)
+    }
+
+    /// Returns whether the result of a [disk job](Output::Disk) is outstanding.
+    #[must_use]
+    pub fn awaits_disk(&self) -> bool {
+        self.storage.is_busy()
+    }
+
+    /// Returns the longest wait for a write since the last call, including one that has not ended.
+    pub fn take_disk_wait(&mut self) -> Duration {
+        self.storage.take_longest_wait(self.endpoint.context.io.now)
+    }
+
+    /// Returns whether the server has stopped, and the application has dropped its handles. Until then,
+    /// steps run the timers of the application.
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        matches!(self.phase, Phase::Stopped)
+            && self.runner().is_none_or(|it| it.backend().is_unused())
+    }
+
+    fn take_input(&mut self, input: Input) {
+        let Some(input) = self.endpoint.take_input(input) else { return };
+        match (input, &mut self.running) {
+            (Input::Disk(done), _) => self.on_disk(done.0),
+            (Input::Command(Command::Stop), _) => self.close(Ok(()), Stop::Requested),
+            (Input::Command(Command::Survey), Some(running)) => {
+                if matches!(self.phase, Phase::Running) {
+                    running.probes.push_back(Probes::new(&mut self.endpoint.context));
+                }
+            }
+            (Input::Remote(id, result), Some(it)) => {
+                it.runner.push(hamok::Input::Remote(id, result))
+            }
+            (Input::Slept, Some(running)) => running.runner.push(hamok::Input::Resumed),
+            (_, None | Some(_)) => {}
+        }
+    }
+
+    fn on_disk(&mut self, outcome: Outcome) {
+        let io = &mut self.endpoint.context.io;
+        match outcome {
+            Outcome::Opened { path, id, log, .. } => {
+                (self.storage.path, self.storage.awaited) = (path, self.storage.awaited - 1);
+                if let Err(error) = self.claim(Contents { id, log }) {
+                    self.close(Err(error), Stop::Requested);
+                }
+            }
+            Outcome::Finished => self.storage.awaited = self.storage.awaited.saturating_sub(1),
+            Outcome::Persisted { id, .. } => {
+                self.storage.on_persisted(id, io.now);
+                self.running.iter_mut().for_each(|it| it.runner.push(hamok::Input::Persisted(id)));
+            }
+            Outcome::Warning(text) => io.log(Level::Warn, text),
+            Outcome::Debug(text) => io.log(Level::Debug, text),
+            Outcome::Failed(error) => self.close(Err(Error::Disk(error)), Stop::Requested),
+            Outcome::Closed => self.storage.on_closed(),
+        }
+    }
+
+    fn claim(&mut self, contents: Contents) -> Result<(), Error> {
+        if let Phase::Opening = self.phase {
+            let Self { endpoint, storage, settings, .. } = self;
+            let claim = Claim::new(&mut endpoint.context, storage, settings, contents)?;
+            self.phase = Phase::Claiming(Box::new(claim));
+        }
+        Ok(())
+    }
+
+    /// Does what the inputs and the time allow.
+    fn advance(&mut self) -> Result<(), Error> {
+        if !self.storage.has_disk {
+            self.claim(Contents::default())?;
+        }
+        if let Phase::Claiming(claim) = &mut self.phase {
+            self.endpoint.greet(&Progress::default);
+            let Some(survey) = claim.poll(&mut self.endpoint.context, &mut self.storage)? else {
+                self.endpoint.receive(&mut drop);
+                return Ok(());
+            };
+            if let Phase::Claiming(claim) = mem::replace(&mut self.phase, Phase::Running) {
+                let Self { endpoint, settings, overview, .. } = self;
+                self.running = Some(Running::start((*claim, survey), endpoint, settings, overview));
+            }
+        }
+        if let Phase::Closing(..) | Phase::Stopped = self.phase {
+            self.endpoint.close();
+            self.running.iter_mut().for_each(|running| running.runner.step(&mut Vec::new()));
+            return Ok(());
+        }
+        let Some(running) = &mut self.running else { return Ok(()) };
+        running.step(&mut self.endpoint, &mut self.storage)?;
+        let request = self.overview.state().request;
+        if let (Some(Stop::Left), Phase::Running) = (request, &self.phase) {
+            self.phase = Phase::Leaving(self.endpoint.context.io.now + MAX_LEAVE_TIME);
+        }
+        if let Phase::Leaving(until) = self.phase {
+            let is_done = !running.is_leader() && self.endpoint.is_drained();
+            if is_done || self.endpoint.context.io.is_due(until) {
+                self.close(Ok(()), Stop::Left);
+            }
+        } else if request.is_some() || running.runner.backend().is_unused() {
+            self.close(Ok(()), Stop::Requested);
+        }
+        Ok(())
+    }
+
+    /// Ends the node and its connections, and closes the folder. The first failure is the result.
+    fn close(&mut self, result: Result<(), Error>, reason: Stop) {
+        let reason = if let Phase::Leaving(_) = self.phase { Stop::Left } else { reason };
+        match &mut self.phase {
+            Phase::Stopped | Phase::Closing(Err(_), _) => return,
+            Phase::Closing(first, _) => return *first = result,
+            Phase::Opening | Phase::Claiming(_) | Phase::Running | Phase::Leaving(_) => {}
+        }
+        // This ends all guards. The next process may start as soon as this one has closed the folder.
+        self.running.iter_mut().for_each(Running::stop);
+        self.endpoint.close();
+        let io = &mut self.endpoint.context.io;
+        self.storage.submit(io, Job::Close { has_left: reason == Stop::Left });
+        self.phase = Phase::Closing(result, io.now + MAX_CLOSE_TIME);
+    }
+
+    /// Returns the result once the folder is closed. It remains locked while the disk does not respond.
+    fn await_disk(&mut self) -> Option<Result<(), Error>> {
+        let Phase::Closing(result, until) = &self.phase else { return None };
+        let closed = match self.storage.is_busy() {
+            true if !self.endpoint.context.io.is_due(*until) => return None,
+            true => Err(self.storage.timeout_error()),
+            false => Ok(()),
+        };
+        let result = result.clone().and(closed);
+        self.overview.end(result.clone());
+        self.phase = Phase::Stopped;
+        Some(result)
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.overview.end(Ok(()));
+    }
+}
+
+impl fmt::Debug for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Server").field("settings", &self.settings).finish_non_exhaustive()
+    }
+}

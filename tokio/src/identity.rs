@@ -1,0 +1,59 @@
+//! What identifies a server, and what happens when two claim the same.
+//!
+//! | term | what it is | lasts |
+//! |---|---|---|
+//! | *address* | where other servers connect: the argument of [`Node::builder`] | until the process ends; any server may have it next |
+//! | *seat* | a place in the group: a random [`NodeId`](crate::NodeId) | while the server is a member |
+//! | *data* | the log and votes of a seat: a random [`Incarnation`](hamok::Incarnation) and the id of the group | as long as the data folder, or as the process if there is none |
+//! | *process* | one run of a server: a random number | from [`start`] until the node stops |
+//!
+//! Each connection begins with all four, the cluster name and the list of seeds. A server recognises
+//! itself only by its process. It never exchanges messages with a server of another group.
+//!
+//! A server asks its seeds and the members who they are before it sends its first message. It asks
+//! again every five seconds, and every second while it has no leader.
+//!
+//! # Conflicts
+//!
+//! | claim | who wins | the other one |
+//! |---|---|---|
+//! | two processes advertise one address | the one that runs | [`start`] fails with `SameAddress` |
+//! | two processes have copies of one data folder | the one that runs; it keeps its locks | [`start`] fails with `CopiedData` |
+//! | the same, and both are starting | the data that was started more often, then the process at the stored address | the same |
+//! | the same, and the copy reached no server at its start | the one that the members still reach | keeps running, is refused by the members, and reports `CopiedData` |
+//! | a server without data has the address of a silent member | the new server replaces the member | joins again by itself if it returns with its data, at any address |
+//! | a server joins while a member without a disk is silent | the same | the same |
+//! | a server of another group has the former address of a member | neither is affected | if that address is a seed, the members report `SecondGroup` |
+//! | a server of another group has the same seeds | neither | all members of both groups report `SecondGroup` |
+//! | a restored folder starts for the first time, and a seed has another group | the other group | [`start`] fails with `SecondGroup` |
+//! | the seeds of a server without a group lead to two groups | neither | the server joins none and reports `WrongGroup` |
+//!
+//! To *report* a [`Problem`](crate::Problem) means to log one line with the way out, to repeat it at
+//! least once a minute, and to show it in [`Node::status`]. [`Node::ready`] returns it if it keeps
+//! the server from becoming ready. The node keeps running, since it may have the last copy of the
+//! data, and continues when the cause is removed.
+//!
+//! A process that nobody reaches within a second cannot be distinguished from one that has ended. A
+//! copy of its folder then counts as a move, and takes its seat. The
+//! [manual](hamok::manual::group) describes the consequences.
+//!
+//! # Founding
+//!
+//! A server without data joins the group of its seeds. It founds one only if it finds none:
+//!
+//! | seeds | founders |
+//! |---|---|
+//! | none, or only the server's own address | this server alone |
+//! | one address for each server | all of them, once they run |
+//! | a name that leads to any or to several servers | more than half of [`max_servers`]; without it, the server reports `UnknownSize` |
+//!
+//! The seeds may have lost their data while other members run. So each founder first listens for two
+//! election timeouts and 250 ms, which is 1.25 seconds by default. Running members connect within that
+//! time. All founders then publish the same list of founders. Two groups therefore need two sets of servers
+//! that do not reach each other.
+//!
+//! [`Node::builder`]: crate::Node::builder
+//! [`Node::status`]: crate::Node::status
+//! [`Node::ready`]: crate::Node::ready
+//! [`start`]: crate::Builder::start
+//! [`max_servers`]: crate::Builder::max_servers

@@ -1,0 +1,93 @@
+//! What other threads and tasks pass to the driver, and how they wake it.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Wake, Waker};
+use std::{fmt, mem};
+
+use futures_util::task::AtomicWaker;
+use hamok_server::{Command, Input};
+use tokio::sync::oneshot;
+
+use crate::health::group::GroupStatus;
+
+#[derive(Default)]
+pub(crate) struct Inbox {
+    state: Mutex<State>,
+    is_woken: AtomicBool,
+    task: AtomicWaker,
+}
+
+#[derive(Default)]
+struct State {
+    inputs: Vec<Input>,
+    /// The callers that wait for a survey, in the order of their commands.
+    surveys: VecDeque<oneshot::Sender<GroupStatus>>,
+    is_closed: bool,
+}
+
+impl Inbox {
+    pub(crate) fn push(&self, input: Input) {
+        self.state().inputs.push(input);
+        self.wake_driver();
+    }
+
+    /// Asks all members for their state. Returns `None` if the node has stopped.
+    pub(crate) async fn survey(&self) -> Option<GroupStatus> {
+        let (sender, status) = oneshot::channel();
+        Some(self.state()).filter(|state| !state.is_closed)?.surveys.push_back(sender);
+        self.push(Input::Command(Command::Survey));
+        status.await.ok()
+    }
+
+    pub(crate) fn on_surveyed(&self, status: GroupStatus) {
+        // The caller may have stopped waiting.
+        let _ = self.state().surveys.pop_front().map(|caller| caller.send(status));
+    }
+
+    /// Ends all surveys.
+    pub(crate) fn close(&self) {
+        drop(mem::replace(&mut *self.state(), State { is_closed: true, ..State::default() }));
+    }
+
+    pub(crate) fn wake_driver(&self) {
+        if !self.is_woken.swap(true, Ordering::AcqRel) {
+            self.task.wake();
+        }
+    }
+
+    pub(crate) fn is_woken(&self) -> bool {
+        self.is_woken.load(Ordering::Acquire)
+    }
+
+    /// Returns whether the driver was woken since the last call. Otherwise it wakes `task` next.
+    pub(crate) fn take_wakeup(&self, task: &Waker) -> bool {
+        self.task.register(task);
+        self.is_woken.swap(false, Ordering::AcqRel)
+    }
+
+    pub(crate) fn move_inputs(&self, to: &mut Vec<Input>) {
+        to.append(&mut self.state().inputs);
+    }
+
+    pub(crate) fn has_disk_result(&self) -> bool {
+        self.state().inputs.iter().any(|input| matches!(input, Input::Disk(_)))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Wake for Inbox {
+    fn wake(self: Arc<Self>) {
+        self.wake_driver();
+    }
+}
+
+impl fmt::Debug for Inbox {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Inbox").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,79 @@
+//! The clock of a node, and its other hooks.
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::panic::RefUnwindSafe;
+use std::sync::{Mutex, OnceLock, mpsc};
+use std::thread;
+use std::time::Duration;
+
+use hamok::{Failure, NodeView};
+use hamok_server::os;
+use tokio::runtime::Handle;
+use tokio::time::Instant;
+
+use crate::measure;
+
+#[derive(Debug, Default)]
+pub(crate) struct Platform {
+    /// The runtime of a test whose paused time the node follows, and both clocks when that began.
+    test: OnceLock<(Handle, Instant, Duration)>,
+    /// Set once the application has its handle. Its sender is dropped when the address and the folder are free.
+    pub(crate) closed: Mutex<Option<mpsc::Receiver<()>>>,
+}
+
+/// How long the drop of the last handle waits for the node.
+const MAX_DROP_TIME: Duration = Duration::from_secs(3);
+/// Most reads end within this time. To wait for them costs less than to copy what they share.
+const SHORT_READ: Duration = Duration::from_micros(20);
+
+// No code of the application runs while it is changed.
+impl RefUnwindSafe for Platform {}
+
+impl Platform {
+    /// Continues with the paused time of the current runtime.
+    pub(crate) fn follow_test(&self) {
+        self.test.get_or_init(|| (Handle::current(), Instant::now(), os::now()));
+    }
+
+    pub(crate) fn test(&self) -> Option<&Handle> {
+        self.test.get().map(|(runtime, ..)| runtime)
+    }
+}
+
+impl hamok_server::Platform for Platform {
+    fn now(&self) -> Duration {
+        let Some((runtime, begun, before)) = self.test.get() else { return os::now() };
+        let _entered = runtime.enter();
+        *before + begun.elapsed()
+    }
+
+    fn task(&self) -> Option<u64> {
+        let id = tokio::task::try_id().ok_or_else(|| thread::current().id());
+        Some(BuildHasherDefault::<DefaultHasher>::default().hash_one(id))
+    }
+
+    fn await_readers(&self, view: &NodeView) {
+        let begun = std::time::Instant::now();
+        while view.is_shared() && begun.elapsed() < SHORT_READ {
+            std::hint::spin_loop();
+        }
+    }
+
+    fn on_call(&self, failure: Option<&Failure>, duration: Duration) {
+        measure::call(failure, duration);
+    }
+
+    /// The program may start another node with the same address and folder next.
+    fn on_unused(&self) {
+        if let (None, Ok(Some(closed))) = (self.test(), self.closed.lock().as_deref()) {
+            let _ = closed.recv_timeout(MAX_DROP_TIME);
+        }
+    }
+}
+
+/// Returns whether a test has paused the time of the current runtime.
+pub(crate) fn is_paused() -> bool {
+    let (before, real) = (Instant::now(), std::time::Instant::now());
+    while real.elapsed().is_zero() {}
+    Instant::now() == before
+}

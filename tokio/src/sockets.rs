@@ -1,0 +1,288 @@
+//! The listener, the connections and the lookups of a node. The driver polls those that are ready.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker, ready};
+use std::time::Duration;
+
+use bytes::{Buf, Bytes, BytesMut};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use hamok_server::{Cause, Connection, Input, Lookup};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream, lookup_host};
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::inbox::Inbox;
+use crate::tls::{Access, Tls, explain};
+
+pub(crate) struct Sockets {
+    /// Completes with the next connection. `None` once the node has stopped.
+    acceptor: Option<(BoxFuture<'static, Accepted>, Arc<Flag>)>,
+    accepted: u64,
+    sockets: BTreeMap<Connection, Socket>,
+    tls: Option<Tls>,
+    resolver: Option<Resolver>,
+    driver: Arc<Inbox>,
+    /// The memory for all reads.
+    buffer: BytesMut,
+}
+
+/// Returns the addresses of a seed. It may block.
+pub(crate) type Resolver = Arc<dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync>;
+
+/// TCP, with or without TLS.
+pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
+
+/// A connection for administration.
+pub(crate) struct OperatorVisit {
+    pub(crate) stream: Box<dyn Duplex>,
+    pub(crate) request: Bytes,
+    /// Not checked yet.
+    pub(crate) access: Access,
+    pub(crate) from: SocketAddr,
+}
+
+type Accepted = (TcpListener, TcpStream, SocketAddr);
+type Opened = (Box<dyn Duplex>, Access);
+
+struct Socket {
+    stream: Result<Opened, BoxFuture<'static, Result<Opened, Cause>>>,
+    /// The origin of an accepted connection.
+    from: Option<SocketAddr>,
+    unsent: VecDeque<Bytes>,
+    flag: Arc<Flag>,
+    waker: Waker,
+}
+
+/// Records that a socket is ready, and wakes the driver.
+struct Flag(AtomicBool, Arc<Inbox>);
+
+/// The most bytes that are read from one connection for one step, and the least free memory for a read.
+const MAX_READ_BYTES: usize = 256 << 10;
+const READ_BYTES: usize = 32 << 10;
+/// The time before the next attempt if a connection cannot be accepted, for example because there
+/// are too many open files.
+const PAUSE: Duration = Duration::from_millis(100);
+
+impl Sockets {
+    pub(crate) fn new(
+        listener: TcpListener,
+        tls: Option<Tls>,
+        resolver: Option<Resolver>,
+        driver: Arc<Inbox>,
+    ) -> Self {
+        let acceptor = Some((accept(listener).boxed(), Flag::new(&driver)));
+        let (sockets, buffer) = Default::default();
+        Self { acceptor, accepted: 0, sockets, tls, resolver, driver, buffer }
+    }
+
+    /// Adds what has happened on the sockets that are ready.
+    pub(crate) fn poll(&mut self, inputs: &mut Vec<Input>) {
+        if let Some((acceptor, flag)) = self.acceptor.as_mut().filter(|(_, flag)| flag.take())
+            && let waker = Waker::from(Arc::clone(flag))
+            && let Poll::Ready((listener, stream, from)) =
+                acceptor.poll_unpin(&mut Context::from_waker(&waker))
+        {
+            (*acceptor, self.accepted) = (accept(listener).boxed(), self.accepted + 1);
+            waker.wake();
+            let id = Connection::accepted(self.accepted);
+            inputs.push(Input::Accepted(id, from.to_string()));
+            self.add(id, Some(from), open_accepted(stream, from, self.tls.clone()).boxed());
+        }
+        self.sockets.retain(|id, socket| {
+            let result = socket.flag.take().then(|| socket.poll(*id, &mut self.buffer, inputs));
+            let Some(Poll::Ready(Err(cause))) = result else { return true };
+            inputs.push(Input::Closed(*id, cause));
+            false
+        });
+    }
+
+    pub(crate) fn resolve(&self, lookup: Lookup, address: String) {
+        let driver = Arc::clone(&self.driver);
+        if let Ok(target) = address.parse::<SocketAddr>() {
+            return driver.push(Input::Resolved(lookup, Ok(vec![target.to_string()])));
+        }
+        let resolver = self.resolver.clone().filter(|_| lookup.is_for_seed());
+        tokio::spawn(async move {
+            let targets = match resolver {
+                Some(it) => {
+                    spawn_blocking(move || it(&address)).await.unwrap_or_else(|it| Err(it.into()))
+                }
+                None => lookup_host(address).await.map(Iterator::collect),
+            };
+            let targets = targets.map(|all| all.iter().map(ToString::to_string).collect());
+            driver.push(Input::Resolved(lookup, targets.map_err(Cause::from)));
+        });
+    }
+
+    pub(crate) fn connect(&mut self, id: Connection, address: String, target: String) {
+        self.add(id, None, connect(address, target, self.tls.clone()).boxed());
+        self.driver.wake_driver();
+    }
+
+    pub(crate) fn send(&mut self, id: Connection, bytes: Bytes, inputs: &mut Vec<Input>) {
+        let Some(socket) = self.sockets.get_mut(&id) else { return };
+        socket.unsent.push_back(bytes);
+        if let Poll::Ready(Err(_)) = socket.write(id, inputs) {
+            // The last bytes of the other side may explain it. The next write fails again.
+            socket.waker.wake_by_ref();
+        }
+    }
+
+    pub(crate) fn close(&mut self, id: Connection) {
+        self.sockets.remove(&id);
+    }
+
+    pub(crate) fn take_operator(
+        &mut self,
+        id: Connection,
+        request: Bytes,
+    ) -> Option<OperatorVisit> {
+        let Socket { stream, from, .. } = self.sockets.remove(&id)?;
+        let (stream, access) = stream.ok()?;
+        Some(OperatorVisit { stream, request, access, from: from? })
+    }
+
+    /// Frees the address, and ends all connections.
+    pub(crate) fn close_all(&mut self) {
+        (self.acceptor, self.sockets) = Default::default();
+    }
+
+    fn add(
+        &mut self,
+        id: Connection,
+        from: Option<SocketAddr>,
+        opening: BoxFuture<'static, Result<Opened, Cause>>,
+    ) {
+        let (flag, unsent) = (Flag::new(&self.driver), VecDeque::new());
+        let waker = Arc::clone(&flag).into();
+        self.sockets.insert(id, Socket { stream: Err(opening), from, unsent, flag, waker });
+    }
+}
+
+impl Socket {
+    fn poll(
+        &mut self,
+        id: Connection,
+        buffer: &mut BytesMut,
+        inputs: &mut Vec<Input>,
+    ) -> Poll<Result<(), Cause>> {
+        let context = &mut Context::from_waker(&self.waker);
+        if let Err(opening) = &mut self.stream {
+            let (stream, access) = ready!(opening.poll_unpin(context))?;
+            use hamok_server::Access::{Member, Operator};
+            inputs.push(Input::Opened(
+                id,
+                if access == Access::Operator { Operator } else { Member },
+            ));
+            self.stream = Ok((stream, access));
+        }
+        let Ok((stream, _)) = &mut self.stream else { return Poll::Pending };
+        let read = loop {
+            if buffer.len() >= MAX_READ_BYTES {
+                self.waker.wake_by_ref();
+                break Ok(());
+            }
+            buffer.reserve(READ_BYTES);
+            match pin!(stream.read_buf(buffer)).poll(context) {
+                Poll::Ready(Ok(0)) => break Err(ErrorKind::UnexpectedEof.into()),
+                Poll::Ready(Ok(_)) => {}
+                Poll::Ready(Err(error)) => break Err(error),
+                Poll::Pending => break Ok(()),
+            }
+        };
+        if !buffer.is_empty() {
+            inputs.push(Input::Received(id, buffer.split().freeze()));
+        }
+        read.map_err(cause)?;
+        self.write(id, inputs).map_err(cause)
+    }
+
+    fn write(&mut self, id: Connection, inputs: &mut Vec<Input>) -> Poll<io::Result<()>> {
+        let Ok((stream, _)) = &mut self.stream else { return Poll::Pending };
+        let context = &mut Context::from_waker(&self.waker);
+        while let Some(bytes) = self.unsent.front_mut() {
+            match ready!(Pin::new(&mut *stream).poll_write(context, bytes))? {
+                0 => return Poll::Ready(Err(ErrorKind::WriteZero.into())),
+                count => {
+                    bytes.advance(count);
+                    inputs.push(Input::Sent(id, count));
+                }
+            }
+            if bytes.is_empty() {
+                self.unsent.pop_front();
+            }
+        }
+        Pin::new(stream).poll_flush(context)
+    }
+}
+
+impl Flag {
+    fn new(driver: &Arc<Inbox>) -> Arc<Self> {
+        Arc::new(Self(AtomicBool::new(true), Arc::clone(driver)))
+    }
+
+    fn take(&self) -> bool {
+        self.0.load(Ordering::Acquire) && self.0.swap(false, Ordering::AcqRel)
+    }
+}
+
+impl Wake for Flag {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Release);
+        self.1.wake_driver();
+    }
+}
+
+async fn accept(listener: TcpListener) -> Accepted {
+    let mut has_warned = false;
+    loop {
+        match listener.accept().await {
+            Ok((stream, from)) => return (listener, stream, from),
+            Err(error) if !has_warned => tracing::warn!(%error, "cannot accept connections"),
+            Err(_) => {}
+        }
+        has_warned = true;
+        sleep(PAUSE).await;
+    }
+}
+
+async fn open_accepted(
+    stream: TcpStream,
+    from: SocketAddr,
+    tls: Option<Tls>,
+) -> Result<Opened, Cause> {
+    stream.set_nodelay(true)?;
+    let Some(tls) = tls else { return Ok((Box::new(stream), Access::without_tls(from.ip()))) };
+    let (stream, access) = tls.accept(stream).await.map_err(tls_cause)?;
+    Ok((Box::new(stream), access))
+}
+
+async fn connect(address: String, target: String, tls: Option<Tls>) -> Result<Opened, Cause> {
+    let stream = TcpStream::connect(target).await?;
+    stream.set_nodelay(true)?;
+    // The system then closes the connection if its packets are lost for five seconds. Only this detects
+    // the outage of a connection without a stream. Some sandboxes lack the option.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, 5000);
+    let Some(tls) = tls else { return Ok((Box::new(stream), Access::Member)) };
+    Ok((Box::new(tls.connect(&address, stream).await.map_err(tls_cause)?), Access::Member))
+}
+
+fn cause(error: io::Error) -> Cause {
+    // In TLS 1.3, a client reads the refusal of its certificate in place of the first frame.
+    let is_tls = error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>());
+    if is_tls { tls_cause(error) } else { error.into() }
+}
+
+fn tls_cause(error: io::Error) -> Cause {
+    Cause::Incompatible(format!("TLS: {}", explain(&error)))
+}
