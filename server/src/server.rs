@@ -167,9 +167,9 @@ impl Server {
     fn on_disk(&mut self, outcome: Outcome) {
         let io = &mut self.endpoint.context.io;
         match outcome {
-            Outcome::Opened { path, id, log, .. } => {
+            Outcome::Opened { path, id, log, can_append } => {
                 (self.storage.path, self.storage.awaited) = (path, self.storage.awaited - 1);
-                if let Err(error) = self.claim(Contents { id, log }) {
+                if let Err(error) = self.claim(Contents { id, log, can_append }) {
                     self.close(Err(error), Stop::Requested);
                 }
             }

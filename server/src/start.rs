@@ -46,6 +46,7 @@ enum Stage {
 pub(crate) struct Contents {
     pub(crate) id: Option<NodeId>,
     pub(crate) log: Option<Result<Box<Stored>, RestoreError>>,
+    pub(crate) can_append: bool,
 }
 
 /// How long a server waits until a competing process that is also starting has given up.
@@ -85,7 +86,7 @@ impl Claim {
         context: &mut Context,
         storage: &mut Storage,
         settings: &mut Settings,
-        Contents { id, log }: Contents,
+        Contents { id, log, can_append }: Contents,
     ) -> Result<Self, Error> {
         let mut folder = Folder { context, storage, settings };
         let stored = match log.transpose() {
@@ -99,7 +100,8 @@ impl Claim {
         let config = folder.config(id.or(logged));
         let is_restored =
             stored.as_ref().is_some_and(|it| it.group().is_some() && it.life().number() == 0);
-        let node = match stored.map(|stored| Node::restore(config.clone(), stored)) {
+        let restart = if can_append { Node::resume } else { Node::restore };
+        let node = match stored.map(|stored| restart(config.clone(), stored)) {
             Some(Ok(node)) => node,
             unusable => {
                 unusable.and_then(Result::err).map_or(Ok(()), |error| folder.set_aside(error))?;
