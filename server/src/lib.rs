@@ -3,6 +3,8 @@
 pub mod address;
 pub mod disk;
 mod error;
+#[doc(hidden)]
+pub mod guest;
 mod handle;
 mod identity;
 mod io;

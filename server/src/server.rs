@@ -24,12 +24,12 @@ use crate::storage::Storage;
 /// A member of a group, without IO. [The crate's documentation](crate) explains how to run it.
 pub struct Server {
     settings: Settings,
-    overview: Arc<Overview>,
-    endpoint: Endpoint,
+    pub(crate) overview: Arc<Overview>,
+    pub(crate) endpoint: Endpoint,
     storage: Storage,
     phase: Phase,
     /// It remains after the end, for the timers of the application.
-    running: Option<Running>,
+    pub(crate) running: Option<Running>,
 }
 
 enum Phase {

@@ -1,8 +1,9 @@
 //! The state that all connections of an endpoint use.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::NodeId;
+use hamok::{Envelope, NodeId};
 
 use super::addresses::Addresses;
 use super::routes::Routes;
@@ -18,6 +19,7 @@ pub(crate) struct Context {
     pub(crate) address: String,
     pub(crate) cluster: String,
     pub(crate) addresses: Addresses,
+    pub(crate) bypass: Bypass,
     pub(super) routes: Routes,
     /// Requests the next survey early.
     pub(crate) has_news: bool,
@@ -25,6 +27,17 @@ pub(crate) struct Context {
     pub(super) arrivals: u64,
     /// When a connection without a stream was last opened, so that an outage may have ended.
     pub(super) reconnected_at: Duration,
+}
+
+/// What a server with [guests](crate::guest) does not use connections for. It is empty otherwise.
+#[derive(Default)]
+pub(crate) struct Bypass {
+    /// The nodes that get their envelopes from the copies.
+    pub(crate) local: BTreeSet<NodeId>,
+    /// Receives a copy of each envelope that is sent.
+    pub(crate) copies: Option<Vec<Envelope>>,
+    /// The addresses that regular surveys omit.
+    pub(crate) unsurveyed: BTreeSet<String>,
 }
 
 impl Context {
@@ -35,6 +48,7 @@ impl Context {
             address,
             cluster,
             addresses: Addresses::default(),
+            bypass: Bypass::default(),
             routes: Routes::default(),
             has_news: false,
             arrivals: 0,

@@ -57,6 +57,7 @@ impl Endpoint {
     /// Queues an envelope that the node has sent after this uptime. It is dropped if its receiver is slow
     /// or has no known address. The node repeats what is still needed.
     pub(crate) fn send(&mut self, envelope: &Envelope, uptime: Ticks) {
+        self.context.bypass.copies.iter_mut().for_each(|copies| copies.push(envelope.clone()));
         self.connect(envelope.to());
         if let Some(link) = self.links.get_mut(&envelope.to()) {
             link.queue.add(&mut self.context.io, envelope, uptime);
@@ -65,10 +66,11 @@ impl Endpoint {
 
     /// Opens a connection to a node, if its address is known and there is none yet.
     pub(crate) fn connect(&mut self, id: NodeId) {
-        let Context { own, addresses, address, io, .. } = &self.context;
+        let Context { own, addresses, address, io, bypass, .. } = &self.context;
         // This server may have the former address of another one.
         if !self.links.contains_key(&id)
             && id != own.id
+            && !bypass.local.contains(&id)
             && addresses.get(id).is_some_and(|other| other != address)
         {
             self.links.insert(id, Link::new(id, io.now));
@@ -78,7 +80,9 @@ impl Endpoint {
     /// Writes the queued messages. Returns the nodes whose processes were found to have ended.
     pub(crate) fn flush(&mut self) -> Vec<NodeId> {
         let mut ended = Vec::new();
-        self.links.retain(|_, link| link.poll(&mut self.context, &mut ended));
+        self.links.retain(|id, link| {
+            !self.context.bypass.local.contains(id) && link.poll(&mut self.context, &mut ended)
+        });
         ended
     }
 

@@ -76,6 +76,8 @@ pub(super) enum HandshakeError {
     Io(Cause),
     /// The other side does not speak this protocol.
     NotHamok,
+    /// Its first bytes are not the length of a handshake.
+    TooLong,
     OtherVersion {
         found: u8,
     },
@@ -207,6 +209,7 @@ impl HandshakeError {
             Self::Refused(Refusal::OtherCluster { .. }) => Reason::OtherCluster,
             Self::Io(Cause::Incompatible(_))
             | Self::NotHamok
+            | Self::TooLong
             | Self::OtherVersion { .. }
             | Self::OtherNode { .. }
             | Self::OtherGroup
@@ -234,7 +237,7 @@ impl From<Cause> for HandshakeError {
 
 impl From<TooLong> for HandshakeError {
     fn from(_: TooLong) -> Self {
-        Self::NotHamok
+        Self::TooLong
     }
 }
 
@@ -242,7 +245,8 @@ impl fmt::Display for HandshakeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Io(error) => error.fmt(f),
-            Self::NotHamok => f.write_str("it does not speak this protocol, or uses TLS"),
+            Self::NotHamok => f.write_str("it does not speak this protocol"),
+            Self::TooLong => f.write_str("it speaks another protocol, or uses TLS"),
             Self::OtherVersion { found } => {
                 write!(f, "it uses version {found} of the protocol, expected {VERSION}")
             }

@@ -143,7 +143,8 @@ impl Round {
     }
 
     fn ask(&mut self, context: &mut Context, address: &String) {
-        if self.asked.len() < MAX_ADDRESSES && self.asked.insert(address.clone()) {
+        let is_asked = !context.bypass.unsurveyed.contains(address);
+        if is_asked && self.asked.len() < MAX_ADDRESSES && self.asked.insert(address.clone()) {
             let query = context.io.resolve(address, self.survey.seeds.contains(address));
             self.lookups.push((address.clone(), query));
         }
