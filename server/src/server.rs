@@ -146,6 +146,12 @@ impl Server {
             && self.runner().is_none_or(|it| it.backend().is_unused())
     }
 
+    /// Shows each envelope to `observe`, and whether it is sent or received. Only for the simulator.
+    #[doc(hidden)]
+    pub fn observe(&mut self, observe: impl FnMut(&hamok::Envelope, bool) + Send + 'static) {
+        self.endpoint.observer = Some(Box::new(observe));
+    }
+
     fn take_input(&mut self, input: Input) {
         let Some(input) = self.endpoint.take_input(input) else { return };
         match (input, &mut self.running) {

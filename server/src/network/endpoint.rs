@@ -19,12 +19,16 @@ pub(crate) struct Endpoint {
     visits: Visits,
     incoming: Incoming,
     links: BTreeMap<NodeId, Link>,
+    pub(crate) observer: Option<Observer>,
 }
+
+/// Sees each envelope, and whether it is sent or received.
+type Observer = Box<dyn FnMut(&Envelope, bool) + Send>;
 
 impl Endpoint {
     pub(crate) fn new(context: Context) -> Self {
         let (visits, incoming) = Default::default();
-        Self { context, visits, incoming, links: BTreeMap::new() }
+        Self { context, visits, incoming, links: BTreeMap::new(), observer: None }
     }
 
     /// Stores an input about the network. Returns any other input.
@@ -51,13 +55,17 @@ impl Endpoint {
 
     /// Passes the messages that have arrived to `deliver`.
     pub(crate) fn receive(&mut self, deliver: &mut dyn FnMut(Envelope)) {
-        self.incoming.poll(&mut self.context, deliver);
+        self.incoming.poll(&mut self.context, &mut |envelope| {
+            self.observer.iter_mut().for_each(|observe| observe(&envelope, false));
+            deliver(envelope);
+        });
     }
 
     /// Queues an envelope that the node has sent after this uptime. It is dropped if its receiver is slow
     /// or has no known address. The node repeats what is still needed.
     pub(crate) fn send(&mut self, envelope: &Envelope, uptime: Ticks) {
         self.context.bypass.copies.iter_mut().for_each(|copies| copies.push(envelope.clone()));
+        self.observer.iter_mut().for_each(|observe| observe(envelope, true));
         self.connect(envelope.to());
         if let Some(link) = self.links.get_mut(&envelope.to()) {
             link.queue.add(&mut self.context.io, envelope, uptime);
