@@ -4,6 +4,8 @@
 mod clock;
 mod disk;
 mod files;
+#[cfg(test)]
+mod tests;
 
 use std::io;
 

@@ -1,0 +1,248 @@
+//! The jobs of a data folder on real files. The simulator tests kills and power cuts.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::mpsc;
+use std::{fs, iter};
+
+use hamok::{
+    Bootstrap, Config, Incarnation, Index, Input, Map, Node, NodeId, Output, RequestId, Stored,
+    Ticks, Write,
+};
+use tempfile::{TempDir, tempdir};
+
+use super::Disk;
+use super::files::Handles;
+use crate::disk::{DiskError, DiskJob, File, Folder, Job, Operation, Outcome};
+
+const TEXTS: Map<u64, String> = Map::new("texts");
+
+/// A folder whose operations the test performs.
+struct Manual {
+    folder: Folder,
+    handles: Handles,
+    root: TempDir,
+}
+
+impl Manual {
+    fn open() -> Self {
+        let root = tempdir().expect("a folder");
+        let path = root.path().to_owned();
+        let mut it = Self { folder: Folder::new(path.clone()), handles: Handles::new(path), root };
+        it.perform([Job::Open], |_| None);
+        it
+    }
+
+    /// Performs jobs and all their operations, except those for which `fault` returns an error.
+    fn perform(
+        &mut self,
+        jobs: impl IntoIterator<Item = Job>,
+        mut fault: impl FnMut(&Operation) -> Option<io::Error>,
+    ) -> Vec<Outcome> {
+        jobs.into_iter().for_each(|job| self.folder.submit(DiskJob(job)));
+        while let Some(operation) = self.folder.next_operation() {
+            let result = fault(&operation).map_or_else(|| self.handles.perform(&operation), Err);
+            self.folder.complete(result);
+        }
+        iter::from_fn(|| self.folder.next_done()).map(|done| done.0).collect()
+    }
+
+    /// Performs operations until a job has an outcome. The replacement of the log remains unfinished.
+    fn perform_until_outcome(&mut self, job: Job) {
+        self.folder.submit(DiskJob(job));
+        while iter::from_fn(|| self.folder.next_done()).all(|it| matches!(it.0, Outcome::Debug(_))) {
+            let operation = self.folder.next_operation().expect("the job has an outcome");
+            self.folder.complete(self.handles.perform(&operation));
+        }
+    }
+
+    fn has(&self, file: File) -> bool {
+        self.root.path().join(file.name()).exists()
+    }
+}
+
+/// Returns the writes of a node that sets `count` values of `bytes` bytes. Its log holds 12 of them.
+fn writes(count: u64, bytes: usize) -> Vec<Write> {
+    let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+    config.max_log_bytes = 12 * bytes as u64;
+    let (mut node, text) = (Node::new(config).expect("it is valid"), "x".repeat(bytes));
+    let requests = (1..=count).map(|number| {
+        let (request, _) = TEXTS.set(number % 10, &text).into_parts().expect("a string is valid");
+        Input::Request(RequestId::new(number), request)
+    });
+    let mut writes = Vec::new();
+    for input in iter::once(Input::Tick(Ticks::new(1))).chain(requests) {
+        let mut inputs = vec![input];
+        while let Some(input) = inputs.pop() {
+            for output in node.step(input) {
+                if let Output::Persist(write) = output {
+                    inputs.push(Input::Persisted(write.id()));
+                    writes.push(write);
+                }
+            }
+        }
+    }
+    writes
+}
+
+fn stored_in(folder: &Path) -> Stored {
+    Stored::decode(&fs::read(folder.join("log")).expect("it exists")).expect("it is valid")
+}
+
+fn applied(writes: &[Write]) -> Stored {
+    let mut stored = Stored::new();
+    writes.iter().for_each(|write| stored.apply(write).expect("they are in order"));
+    stored
+}
+
+/// Performs jobs on a thread, drops it, and returns the outcomes once it has ended.
+fn on_thread(folder: &Path, jobs: impl IntoIterator<Item = Job>) -> Vec<Outcome> {
+    let (disk, outcomes) = start(folder);
+    jobs.into_iter().for_each(|job| disk.submit(DiskJob(job)));
+    drop(disk);
+    outcomes.iter().collect()
+}
+
+fn start(folder: &Path) -> (Disk, mpsc::Receiver<Outcome>) {
+    let (sender, outcomes) = mpsc::channel();
+    let disk = Disk::start(folder.to_owned(), move |done| drop(sender.send(done.0)));
+    (disk.expect("a thread"), outcomes)
+}
+
+#[test]
+fn waiting_writes_share_one_write_and_one_sync() {
+    let (mut folder, mut writes) = (Manual::open(), writes(5, 1000).into_iter().map(Job::Write));
+    folder.perform(writes.next(), |_| None);
+    let mut operations = Vec::new();
+    let outcomes = folder.perform(writes, |operation| {
+        operations.push(operation.clone());
+        None
+    });
+    assert!(matches!(operations[..], [Operation::Write { .. }, Operation::Sync(File::Log)]));
+    assert!(matches!(outcomes[..], [Outcome::Persisted { .. }]), "{outcomes:?}");
+}
+
+#[test]
+fn a_log_is_complete_at_all_times_while_it_is_replaced_in_parts() {
+    let (mut folder, writes) = (Manual::open(), writes(40, 300_000));
+    let (mut expected, mut parts) = (Stored::new(), 0);
+    for write in &writes {
+        expected.apply(write).expect("they are in order");
+        folder.perform_until_outcome(Job::Write(write.clone()));
+        assert_eq!(stored_in(folder.root.path()).last(), expected.last());
+        parts += usize::from(folder.has(File::NewLog));
+    }
+    let images = writes.iter().filter(|write| write.to_append().is_some()).count();
+    assert!(images > 1 && parts > 2 * images, "{images} images in {parts} parts");
+    assert!(stored_in(folder.root.path()).start().index > Index::ZERO, "it has a snapshot");
+}
+
+#[test]
+fn a_server_that_stops_leaves_no_incomplete_log() {
+    let (mut folder, mut writes) = (Manual::open(), writes(15, 300_000).into_iter());
+    folder.perform_until_outcome(Job::Write(writes.next().expect("the first image")));
+    while !folder.has(File::NewLog) {
+        folder.perform_until_outcome(Job::Write(writes.next().expect("one is an image")));
+    }
+    folder.perform([Job::Close { has_left: false }], |_| None);
+    assert!(!folder.has(File::NewLog));
+    assert_eq!(stored_in(folder.root.path()).start().index, Index::ZERO, "it is the old log");
+}
+
+#[test]
+fn an_append_takes_the_space_of_an_incomplete_log() {
+    let (mut folder, writes) = (Manual::open(), writes(20, 1000));
+    let mut jobs = writes.iter().cloned().map(Job::Write);
+    folder.perform(jobs.next(), |_| None);
+    let new = folder.root.path().join("log.new");
+    let outcomes = folder.perform(jobs, |operation| {
+        let is_full = matches!(operation, Operation::Write { .. }) && new.exists();
+        is_full.then(|| ErrorKind::StorageFull.into())
+    });
+    assert!(matches!(outcomes[..], [Outcome::Warning(_), Outcome::Persisted { .. }]));
+    assert_eq!(stored_in(folder.root.path()).last(), applied(&writes).last());
+}
+
+#[test]
+#[cfg(unix)]
+fn a_necessary_file_is_awaited_until_the_server_stops() {
+    let image = || Job::Write(writes(0, 1000).remove(0));
+    let run = |jobs| {
+        let mut errors = [24, 24, 23].map(io::Error::from_raw_os_error).into_iter();
+        Manual::open()
+            .perform(jobs, |it| matches!(it, Operation::Create(_)).then(|| errors.next())?)
+    };
+    let outcomes = run(vec![image()]);
+    assert!(matches!(outcomes[..], [Outcome::Warning(_), _, Outcome::Persisted { .. }]));
+    let outcomes = run(vec![image(), Job::Close { has_left: false }]);
+    assert!(matches!(outcomes[..], [Outcome::Failed(_), Outcome::Closed]), "{outcomes:?}");
+}
+
+#[test]
+fn a_dropped_thread_finishes_its_writes_and_unlocks_the_folder() {
+    let (root, writes) = (tempdir().expect("a folder"), writes(5, 1000));
+    let folder = root.path().join("not/yet");
+    let jobs = writes.iter().cloned().map(Job::Write);
+    on_thread(&folder, [Job::Open, Job::StoreId(NodeId::new(7))].into_iter().chain(jobs));
+    let outcomes = on_thread(&folder, [Job::Open, Job::Close { has_left: true }]);
+    let [Outcome::Opened { id, log: Some(Ok(stored)), can_append: true, .. }, Outcome::Closed] =
+        &outcomes[..]
+    else {
+        panic!("{outcomes:?}")
+    };
+    assert_eq!((*id, &**stored), (Some(NodeId::new(7)), &applied(&writes)));
+    assert!(folder.join("log.left").exists() && !folder.join("log").exists());
+}
+
+#[test]
+fn a_folder_that_is_in_use_is_not_changed() {
+    let root = tempdir().expect("a folder");
+    let (first, opened) = start(root.path());
+    first.submit(DiskJob(Job::Open));
+    opened.recv().expect("it is open");
+    let files = ["log", "log.new"].map(|name| root.path().join(name));
+    files.iter().for_each(|file| fs::write(file, "").expect("it is written"));
+    let outcomes =
+        on_thread(root.path(), [Job::Open, Job::SetAside, Job::Close { has_left: true }]);
+    assert!(matches!(outcomes[..], [Outcome::Failed(DiskError::InUse { .. }), Outcome::Closed]));
+    assert!(files.iter().all(|file| file.exists()));
+}
+
+#[test]
+fn opening_reports_an_invalid_id_and_only_removes_an_incomplete_log() {
+    let root = tempdir().expect("a folder");
+    let torn = [writes(0, 1000)[0].encode(), vec![1, 2, 3]].concat();
+    for (name, bytes) in [("id", &[b'7', 0xff][..]), ("log", &torn), ("log.new", &torn)] {
+        fs::write(root.path().join(name), bytes).expect("it is written");
+    }
+    let outcomes = on_thread(root.path(), [Job::Open]);
+    let [Outcome::Warning(text), Outcome::Opened { id: None, log: Some(Ok(_)), .. }, _] =
+        &outcomes[..]
+    else {
+        panic!("{outcomes:?}")
+    };
+    assert!(text.contains("invalid node id"), "{text}");
+    assert_eq!(fs::read(root.path().join("log")).expect("it exists"), torn);
+    assert!(!root.path().join("log.new").exists());
+}
+
+#[test]
+#[cfg(unix)]
+fn a_link_that_changes_later_does_not_redirect_the_writes() {
+    let root = tempdir().expect("a folder");
+    let [link, first, second] = ["current", "first", "second"].map(|it| root.path().join(it));
+    let point_to = |target| {
+        fs::create_dir(target).expect("the name is free");
+        std::os::unix::fs::symlink(target, &link).expect("the name is free");
+    };
+    point_to(&first);
+    let (disk, outcomes) = start(&link);
+    disk.submit(DiskJob(Job::Open));
+    outcomes.recv().expect("it is open");
+    fs::remove_file(&link).expect("it exists");
+    point_to(&second);
+    disk.submit(DiskJob(Job::Write(writes(0, 1000).remove(0))));
+    drop(disk);
+    outcomes.iter().for_each(drop);
+    assert!(first.join("log").exists() && !second.join("log").exists());
+}
