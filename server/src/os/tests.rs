@@ -139,7 +139,7 @@ fn a_log_is_complete_at_all_times_while_it_is_replaced_in_parts() {
 
 #[test]
 fn a_server_that_stops_leaves_no_incomplete_log() {
-    let (mut folder, mut writes) = (Manual::open(), writes(15, 300_000).into_iter());
+    let (mut folder, mut writes) = (Manual::open(), writes(20, 300_000).into_iter());
     folder.perform_until_outcome(Job::Write(writes.next().expect("the first image")));
     while !folder.has(File::NewLog) {
         folder.perform_until_outcome(Job::Write(writes.next().expect("one is an image")));

@@ -3,6 +3,8 @@
 
 mod contents;
 mod file_system;
+#[cfg(test)]
+mod tests;
 
 use std::time::Duration;
 
