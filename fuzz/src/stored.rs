@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use hamok::backup::FileReader;
 use hamok::{
-    Bootstrap, Config, EntryId, Event, Incarnation, Index, Input, Map, Node, Output, RestoreError, Stored, Ticks,
+    Bootstrap, Config, EntryId, Event, Incarnation, Index, Input, Map, Node, Output, RestoreError,
+    Stored, Ticks,
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 

@@ -67,7 +67,11 @@ impl Handles {
             Operation::SyncFolder => self.folder.as_ref().map_or(Ok(()), fs::File::sync_all)?,
             Operation::SyncParents => sync_parents(&self.path)?,
             Operation::Wait(time) => thread::sleep(time),
-            Operation::Unlock => (self.files, self.folder, self.lock) = Default::default(),
+            Operation::Unlock => {
+                (self.files, self.folder) = Default::default();
+                // Closing is not enough while another thread starts a process, which inherits it.
+                self.lock.take().map_or(Ok(()), |lock| lock.unlock())?;
+            }
         }
         Ok(Reply::Done)
     }

@@ -50,7 +50,8 @@ impl Manual {
     /// Performs operations until a job has an outcome. The replacement of the log remains unfinished.
     fn perform_until_outcome(&mut self, job: Job) {
         self.folder.submit(DiskJob(job));
-        while iter::from_fn(|| self.folder.next_done()).all(|it| matches!(it.0, Outcome::Debug(_))) {
+        while iter::from_fn(|| self.folder.next_done()).all(|it| matches!(it.0, Outcome::Debug(_)))
+        {
             let operation = self.folder.next_operation().expect("the job has an outcome");
             self.folder.complete(self.handles.perform(&operation));
         }
@@ -134,7 +135,14 @@ fn a_log_is_complete_at_all_times_while_it_is_replaced_in_parts() {
     }
     let images = writes.iter().filter(|write| write.to_append().is_some()).count();
     assert!(images > 1 && parts > 2 * images, "{images} images in {parts} parts");
-    assert!(stored_in(folder.root.path()).start().index > Index::ZERO, "it has a snapshot");
+    folder.perform([Job::Close { has_left: false }], |_| None);
+    let whole = stored_in(folder.root.path());
+    assert!(whole.start().index > Index::ZERO, "it has a snapshot");
+
+    let outcomes = on_thread(folder.root.path(), [Job::Open]);
+    let is_whole =
+        matches!(&outcomes[0], Outcome::Opened { log: Some(Ok(it)), .. } if **it == whole);
+    assert!(is_whole, "the pieces of the log have another result");
 }
 
 #[test]
