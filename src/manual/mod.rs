@@ -67,6 +67,10 @@ pub mod operation {}
 pub mod upgrades {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/protocol.md")]
+pub mod protocol {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/embedding.md")]
 pub mod embedding {}
 

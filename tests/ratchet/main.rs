@@ -67,7 +67,7 @@ fn the_simulator_imports_only_from_lower_layers() {
 
 #[test]
 fn the_application_layer_and_the_servers_have_no_circles_of_imports() {
-    for root in ["app/src/", "cli/src/", "tokio/src/"] {
+    for root in ["app/src/", "cli/src/", "server/src/", "tokio/src/"] {
         assert_eq!(cycle(&imports_in(root, &sources())), None, "{root}");
     }
 }
@@ -154,7 +154,7 @@ fn documents_name_files_that_exist() {
     for document in ["README.md", "CONTRIBUTING.md", "tests/README.md"].into_iter().chain(pages) {
         let text = fs::read_to_string(root.join(document)).expect("a document can be read");
         let named = text.split(['`', '(', ')', ' ', '\n', '#']).filter(|word| {
-            ["src/", "app/", "cli/", "tokio/", "sim/", "tests/", "examples/", "docs/"]
+            ["src/", "app/", "cli/", "server/", "tokio/", "sim/", "tests/", "examples/", "docs/"]
                 .iter()
                 .any(|folder| word.starts_with(folder))
                 && !word.contains('*')
@@ -203,7 +203,7 @@ fn a_long_function_is_seen() {
 fn sources() -> Vec<(String, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files = Vec::new();
-    for folder in ["src", "app/src", "cli/src", "sim/src", "tokio/src"] {
+    for folder in ["src", "app/src", "cli/src", "server/src", "sim/src", "tokio/src"] {
         collect(&root.join(folder), &mut files);
     }
     assert!(files.len() > 40, "the sources were not found: {}", files.len());

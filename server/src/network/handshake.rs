@@ -264,3 +264,54 @@ impl fmt::Display for HandshakeError {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hex(frame: &[u8]) -> String {
+        frame.iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    #[test]
+    fn an_introduction_has_the_bytes_in_the_manual() {
+        let (cluster, address) = ("c".to_owned(), "a:1".to_owned());
+        let hello = Introduction { cluster, id: NodeId::new(7), address, purpose: Purpose::Search };
+        let mut frame = bytes::BytesMut::new();
+        write_frame(&encode(&hello, Extension::default()), &mut frame);
+        let manual = include_str!("../../../docs/protocol.md").replace(' ', "");
+        assert!(manual.lines().any(|line| line == hex(&frame)), "{}", hex(&frame));
+        let (_, features, extension) =
+            decode::<Introduction>(&frame[4..18]).expect("0.1.0 sends it");
+        assert!(features == 0 && extension.profile.is_none());
+    }
+
+    #[test]
+    fn a_reply_keeps_its_released_bytes() {
+        let (id, address) = (NodeId::new(7), "a".to_owned());
+        let profile = Profile {
+            process: 1,
+            pid: 2,
+            is_running: true,
+            data: Some(hamok::Incarnation::new(3)),
+            starts: 4,
+            has_disk: true,
+            group: Some(hamok::GroupId::new(5)),
+            has_lost_majority: true,
+            seeds: [0x60].into(),
+            founders: [id].into(),
+            contacts: vec![address.clone()],
+            disks: vec![(id, false)],
+            rival: Some("r".into()),
+            progress: Some(Progress { index: 9, is_ready: true }),
+            ..Profile::default()
+        };
+        let members = vec![(id, address.clone())];
+        let card = Card { id, address, has_group: true, members, profile: None };
+        let frame =
+            encode(&Ok::<_, Refusal>(card), Extension { profile: Some(profile), is_probe: false });
+        let expected = "68616d6f6b 01 00 07 0161 01 01070161 03 01 01 02 01 0103 04 00 01 0105 00 01 \
+            0160 0107 010161 010700 010172 00 010901";
+        assert_eq!(hex(&frame), expected.replace(' ', ""));
+    }
+}
