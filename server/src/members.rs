@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use hamok::{Configuration, Peer};
 
-use crate::identity::card::{Card, Progress};
-use crate::network::Context;
+use crate::identity::card::Card;
+use crate::identity::own::Own;
 
 /// What a server has found out about a member of its group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,22 +23,22 @@ pub struct MemberReport {
     pub index: Option<u64>,
 }
 
-/// Combines the progress of this server with the replies of the others.
+/// Combines the card of this server with the replies of the others.
 pub(crate) fn reports(
-    context: &Context,
-    progress: Progress,
+    (me, own): (&Card, &Own),
     members: &Configuration,
     replies: &[Card],
+    now: Duration,
 ) -> Vec<MemberReport> {
-    let (me, now) = (context.card_with(progress), context.io.now);
     let report = |peer: Peer| {
-        let mut cards = [&me].into_iter().chain(replies);
-        let card = cards.find(|card| card.is_of(peer) && !card.is_foreign_to(&me));
+        let mut cards = [me].into_iter().chain(replies);
+        let card = cards.find(|card| card.is_of(peer) && !card.is_foreign_to(me));
         let progress = card.and_then(|card| card.profile.as_ref()?.progress);
-        let since = context.own.missing_since.get(&peer).copied().unwrap_or(now);
+        let since = own.missing_since.get(&peer).copied().unwrap_or(now);
+        let known = me.members.iter().find(|(id, _)| *id == peer.id).map(|(_, address)| address);
         MemberReport {
             peer,
-            address: card.map(|it| &*it.address).or(context.addresses.get(peer.id)).map(Into::into),
+            address: card.map(|card| &card.address).or(known).cloned(),
             missing_for: card.is_none().then(|| now - since),
             is_ready: card.is_some() && progress.is_none_or(|it| it.is_ready),
             index: progress.map(|it| it.index),

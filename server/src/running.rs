@@ -136,8 +136,9 @@ impl Running {
         storage: &Storage,
         replies: &[Card],
     ) -> Vec<MemberReport> {
-        let progress = self.progress(storage.is_hung(context.io.now));
-        members::reports(context, progress, &self.runner.node().status().configuration, replies)
+        let (now, members) = (context.io.now, self.runner.node().status().configuration);
+        let me = context.card_with(self.progress(storage.is_hung(now)));
+        members::reports((&me, &context.own), &members, replies, now)
     }
 
     fn progress(&self, is_disk_hung: bool) -> Progress {
