@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hamok::{Call, Failure, Node, Status};
 
+use crate::node::AppNode;
 use crate::retry::Persistence;
 use crate::shared::Shared;
 
@@ -32,6 +33,12 @@ impl Caller {
     #[must_use]
     pub fn status(&self) -> Status {
         self.0.host.status()
+    }
+}
+
+impl From<&AppNode> for Caller {
+    fn from(node: &AppNode) -> Self {
+        Self(Arc::clone(node.shared()))
     }
 }
 

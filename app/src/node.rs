@@ -63,7 +63,7 @@ impl AppNode {
         Self(Arc::new(InUse(shared)))
     }
 
-    fn shared(&self) -> &Arc<Shared> {
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
         &self.0.0
     }
 

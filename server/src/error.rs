@@ -44,6 +44,12 @@ pub enum Error {
         /// The reason.
         error: RestoreError,
     },
+    /// The folder has the data of another group than the lobby that the server [hosts](crate::Settings::host)
+    /// or [joins](crate::Settings::join).
+    OtherLobby {
+        /// The log.
+        path: PathBuf,
+    },
     /// Another process has the address of this server, or runs from a copy of its data. Or the folder is
     /// newly restored, and a seed has another group.
     Conflict(Problem),
@@ -74,6 +80,12 @@ impl fmt::Display for Error {
             Self::Damaged { path, error } | Self::Restore { path, error } => {
                 write!(f, "{}: {error}", path.display())
             }
+            Self::OtherLobby { path } => write!(
+                f,
+                "{} has the data of another lobby or group; use an empty folder, or join that lobby with \
+                 its invitation",
+                path.display()
+            ),
             Self::Conflict(problem) => problem.fmt(f),
             Self::DataLost => f.write_str("the log is an old copy or has lost data"),
             Self::Panicked => f.write_str("the server panicked, which is a bug in hamok"),

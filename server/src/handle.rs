@@ -5,10 +5,12 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_channel::oneshot;
 use hamok::{Failure, NodeId, Role, Status, leave, sync, transfer_leadership};
 use hamok_app::AppNode;
 
 use crate::error::Error;
+use crate::lobby::{Invitation, RecoverError};
 use crate::overview::{Overview, Stop};
 
 /// A running server, as its application uses it. It dereferences to [`AppNode`].
@@ -20,6 +22,8 @@ pub struct Handle {
     pub(crate) app: AppNode,
     pub(crate) overview: Arc<Overview>,
     pub(crate) shutdown_timeout: Duration,
+    /// It contains only the address of this server.
+    pub(crate) invitation: Option<Invitation>,
 }
 
 impl Handle {
@@ -29,7 +33,52 @@ impl Handle {
         self.overview.state().addresses.get(&id).cloned()
     }
 
-    /// Waits until the server has stopped.
+    /// Returns an invitation with the addresses of this server and the current members. Returns `None` if
+    /// the server is not in a [lobby](hamok::manual::embedding#lobbies).
+    #[must_use]
+    pub fn invitation(&self) -> Option<Invitation> {
+        let mut invitation = self.invitation.clone()?;
+        for address in self.overview.state().addresses.values() {
+            if !invitation.addresses.contains(address) {
+                invitation.addresses.push(address.clone());
+            }
+        }
+        Some(invitation)
+    }
+
+    /// Continues a [lobby](hamok::manual::embedding#after-a-lost-majority) that has lost its majority. Call it
+    /// on each survivor, when the players have decided to continue without the others.
+    ///
+    /// The survivor with the most recent log founds a new group. The others wait for it, discard their data
+    /// and join. **Acknowledged changes may be lost, and survivors that do not reach each other continue as
+    /// separate groups.**
+    ///
+    /// All handles, guards and streams of the former node then end. This method returns the handle of the new
+    /// node, and the server also emits it with [`Started`](crate::Output::Started). If the future is dropped
+    /// while the former node still runs, nothing changes.
+    ///
+    /// # Errors
+    /// See [`RecoverError`]. The node continues, unless it has stopped.
+    pub async fn recover(&self) -> Result<Self, RecoverError> {
+        self.invitation.as_ref().ok_or(RecoverError::NoLobby)?;
+        let (Status { group, leader, .. }, (sender, result)) = (self.status(), oneshot::channel());
+        match &mut *self.overview.state() {
+            state if state.ending.is_some() => return Err(RecoverError::Stopped),
+            _ if group.is_none() => return Err(RecoverError::NoData),
+            _ if leader.is_some() => return Err(RecoverError::HasMajority),
+            state => state.recoveries.push(sender),
+        }
+        let (app, overview) = result.await.unwrap_or(Err(RecoverError::Stopped))?;
+        Ok(Self { app, overview, ..self.clone() })
+    }
+
+    /// Returns whether a [recovery](Handle::recover) has ended this handle.
+    #[must_use]
+    pub fn is_replaced(&self) -> bool {
+        self.overview.state().is_replaced
+    }
+
+    /// Waits until the server has stopped, or a [recovery](Handle::recover) has ended this handle.
     ///
     /// # Errors
     /// If it stopped because of a failure, such as a full disk.

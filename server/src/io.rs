@@ -75,7 +75,8 @@ pub enum Output {
     MessageDropped,
     /// The result of [`Command::Survey`].
     Surveyed(Vec<MemberReport>),
-    /// The node runs. The server stops when the application has dropped all clones of the handle.
+    /// The node runs. The server stops when the application has dropped all clones of the handle. After a
+    /// [recovery](Handle::recover), it is emitted again with the new node.
     Started(Handle),
     /// The server has closed its connections and its folder, or could not start. Stop listening.
     Stopped(Result<(), Error>),

@@ -6,10 +6,12 @@ use std::task::Waker;
 use std::time::Duration;
 
 use event_listener::Event;
+use futures_channel::oneshot;
 use hamok::{Failure, NodeId, NodeView, Problem, ProblemKind, Status};
-use hamok_app::Platform;
+use hamok_app::{AppNode, Platform};
 
 use crate::error::Error;
+use crate::lobby::RecoverError;
 
 /// The platform of the node: that of the adapter, with the problems that the server has found.
 pub(crate) struct Overview {
@@ -28,8 +30,15 @@ pub(crate) struct State {
     pub(crate) addresses: BTreeMap<NodeId, String>,
     /// What a handle asks of the server.
     pub(crate) request: Option<Stop>,
+    /// The calls of `recover` that wait for a decision.
+    pub(crate) recoveries: Vec<Recovering>,
+    /// Whether a recovery has ended the node, and the server continues with another one.
+    pub(crate) is_replaced: bool,
     pub(crate) ending: Option<Result<(), Error>>,
 }
+
+/// Receives the node that continues after a recovery.
+pub(crate) type Recovering = oneshot::Sender<Result<(AppNode, Arc<Overview>), RecoverError>>;
 
 /// Why a server stops without a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +79,15 @@ impl Overview {
     /// Stores how the server has ended, unless that is known.
     pub(crate) fn end(&self, result: Result<(), Error>) {
         self.state().ending.get_or_insert(result);
+        self.state().recoveries.clear();
         self.ended.notify(usize::MAX);
+    }
+
+    /// Ends the handles of a node that a recovery replaces. Returns the overview for the next node.
+    pub(crate) fn replace(&self) -> Self {
+        self.state().is_replaced = true;
+        self.end(Ok(()));
+        Self::new(Arc::clone(&self.platform), self.waker.clone())
     }
 }
 
@@ -97,14 +114,16 @@ impl Platform for Overview {
     }
 
     fn on_unused(&self) {
-        self.platform.on_unused();
+        if !self.state().is_replaced {
+            self.platform.on_unused();
+        }
     }
 }
 
 /// Whether a problem that a survey has found is over once the node has a leader.
 fn ends_with_leader(problem: &Problem) -> bool {
-    use ProblemKind::{CopiedData, SameAddress, SecondGroup};
-    !matches!(problem.kind(), CopiedData | SameAddress | SecondGroup)
+    use ProblemKind::{CopiedData, SameAddress, SecondGroup, SlowNetwork};
+    !matches!(problem.kind(), CopiedData | SameAddress | SecondGroup | SlowNetwork)
 }
 
 /// Chooses between the problem of the core node and the one that a survey has found.

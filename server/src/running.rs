@@ -17,9 +17,10 @@ use crate::identity::card::{Card, Progress};
 use crate::identity::seats::Vacancies;
 use crate::identity::survey::Survey;
 use crate::io::Output;
+use crate::lobby::{Observer, rank_of_log};
 use crate::members::{self, MemberReport};
 use crate::network::{Context, Endpoint, Probes, Watch};
-use crate::overview::Overview;
+use crate::overview::{Overview, Recovering};
 use crate::settings::Settings;
 use crate::start::Claim;
 use crate::storage::Storage;
@@ -27,7 +28,7 @@ use crate::storage::Storage;
 pub(crate) struct Running {
     pub(crate) runner: Runner,
     overview: Arc<Overview>,
-    watch: Watch,
+    pub(crate) watch: Watch,
     /// The surveys that the program has requested.
     pub(crate) probes: VecDeque<Probes>,
     vacancies: Vacancies,
@@ -44,19 +45,22 @@ pub(crate) struct Running {
 const MAX_ROUNDS: usize = 4;
 
 impl Running {
-    /// Runs the node of a claim that has succeeded, and emits its handle.
+    /// Runs the node of a claim that has succeeded, and emits its handle. `recoveries` receive it, too.
     pub(crate) fn start(
         (claim, survey): (Claim, Survey),
         endpoint: &mut Endpoint,
         settings: &Settings,
         overview: &Arc<Overview>,
+        recoveries: Vec<Recovering>,
     ) -> Self {
         let Claim { mut node, config, seeds, begun, .. } = claim;
         node.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
         // This server may have a new address.
         node.status().configuration.peers().for_each(|peer| endpoint.connect(peer.id));
-        let ticks = u32::try_from(config.election_timeout.get()).unwrap_or(u32::MAX);
-        let watch = Watch::new(seeds, overview.clone(), settings.tick.saturating_mul(ticks), begun);
+        let [election_timeout, lock_timeout] = [config.election_timeout, config.lock_timeout]
+            .map(|ticks| settings.tick.saturating_mul(ticks.get().try_into().unwrap_or(u32::MAX)));
+        let mut watch = Watch::new(seeds, overview.clone(), election_timeout, begun);
+        watch.lobby = settings.lobby.map(|_| Observer::new(election_timeout, lock_timeout, begun));
         let (vacancies, greets_absent) = (Vacancies::new(&config), config.remove_after.is_some());
         let mut for_app = hamok_app::Settings::new(config, settings.tick);
         for_app.stuck_after = settings.stuck_after;
@@ -76,11 +80,10 @@ impl Running {
         running.on_surveyed(endpoint, contacts);
         running.publish(&mut endpoint.context);
         let (overview, shutdown_timeout) = (Arc::clone(overview), settings.shutdown_timeout);
-        endpoint.context.io.outputs.push(Output::Started(Handle {
-            app,
-            overview,
-            shutdown_timeout,
-        }));
+        recoveries.into_iter().for_each(|it| drop(it.send(Ok((app.clone(), overview.clone())))));
+        let invitation = settings.lobby.map(|lobby| lobby.invitation(&settings.address));
+        let handle = Handle { app, overview, shutdown_timeout, invitation };
+        endpoint.context.io.outputs.push(Output::Started(handle));
         running.runner.tick();
         running
     }
@@ -190,6 +193,9 @@ impl Running {
                 self.overview.on_leader();
             }
             context.own.on_leader_changed(leader.is_some());
+            if let Some(last_entry) = &mut context.own.profile.last_entry {
+                *last_entry = rank_of_log(&self.runner.node().status());
+            }
             self.update_seats(context);
         } else if let Event::MembersChanged { configuration } = &event {
             context.addresses.members_changed(configuration);

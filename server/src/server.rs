@@ -6,16 +6,17 @@ use std::task::Waker;
 use std::time::Duration;
 use std::{fmt, mem};
 
-use hamok::NodeId;
+use hamok::{Node, NodeId};
 use hamok_app::{Platform, Runner};
 
 use crate::disk::{Job, Outcome};
 use crate::error::Error;
 use crate::identity::card::Progress;
 use crate::io::{Command, Input, Level, Output};
+use crate::lobby::Recovery;
 use crate::members::MemberReport;
 use crate::network::{Context, Endpoint, Probes, SLICE};
-use crate::overview::{Overview, Stop};
+use crate::overview::{Overview, Recovering, Stop};
 use crate::running::Running;
 use crate::settings::Settings;
 use crate::start::{self, Claim, Contents};
@@ -30,12 +31,15 @@ pub struct Server {
     phase: Phase,
     /// It remains after the end, for the timers of the application.
     pub(crate) running: Option<Running>,
+    /// The nodes that a recovery has replaced, until the application has dropped their handles.
+    replaced: Vec<Runner>,
 }
 
 enum Phase {
     /// Waits for the contents of the folder.
     Opening,
-    Claiming(Box<Claim>),
+    /// With the calls of `recover` that wait for the node.
+    Claiming(Box<Claim>, Vec<Recovering>),
     Running,
     /// The node has left its group, and runs at most until this time.
     Leaving(Duration),
@@ -68,11 +72,17 @@ impl Server {
     ) -> Result<Self, Error> {
         start::check(&mut settings)?;
         let mut context = Context::new(settings.address.clone(), settings.cluster.clone(), random);
+        if let Some(lobby) = &mut settings.lobby {
+            lobby.name = if lobby.is_new { context.io.random() } else { lobby.name };
+            settings.cluster = lobby.invitation(&settings.address).name();
+            context.cluster.clone_from(&settings.cluster);
+        }
         let mut storage = Storage::new(settings.has_disk);
         storage.submit(&mut context.io, Job::Open);
         let (overview, endpoint) =
             (Arc::new(Overview::new(platform, waker)), Endpoint::new(context));
-        Ok(Self { settings, overview, endpoint, storage, phase: Phase::Opening, running: None })
+        let (phase, running, replaced) = (Phase::Opening, None, Vec::new());
+        Ok(Self { settings, overview, endpoint, storage, phase, running, replaced })
     }
 
     /// Reads the clock, takes all inputs, and adds to the outputs. Returns the time until the next step,
@@ -95,8 +105,9 @@ impl Server {
         }
         let ending = self.await_disk();
         // The timers of the adapter may stand still while the machine sleeps.
-        let limit = self.runner().map_or(MAX_WAIT, |runner| {
-            let limit = if runner.backend().next_timer().is_some() { SLICE } else { MAX_WAIT };
+        let limit = self.replaced.iter().chain(self.runner()).fold(MAX_WAIT, |limit, runner| {
+            let limit =
+                if runner.backend().next_timer().is_some() { SLICE.min(limit) } else { limit };
             runner.next_step().saturating_sub(now).min(limit)
         });
         let io = &mut self.endpoint.context.io;
@@ -110,6 +121,12 @@ impl Server {
     #[must_use]
     pub fn runner(&self) -> Option<&Runner> {
         self.running.as_ref().map(|running| &running.runner)
+    }
+
+    /// Returns the name of the cluster. That of a [host](Settings::host) is random.
+    #[must_use]
+    pub fn cluster(&self) -> &str {
+        &self.settings.cluster
     }
 
     /// Returns the last known address of a node.
@@ -143,7 +160,7 @@ impl Server {
     #[must_use]
     pub fn is_finished(&self) -> bool {
         matches!(self.phase, Phase::Stopped)
-            && self.runner().is_none_or(|it| it.backend().is_unused())
+            && self.replaced.iter().chain(self.runner()).all(|it| it.backend().is_unused())
     }
 
     /// Shows each envelope to `observe`, and whether it is sent or received. Only for the simulator.
@@ -158,7 +175,7 @@ impl Server {
             (Input::Disk(done), _) => self.on_disk(done.0),
             (Input::Command(Command::Stop), _) => self.close(Ok(()), Stop::Requested),
             (Input::Command(Command::Survey), Some(running)) => {
-                if matches!(self.phase, Phase::Running) {
+                if matches!(self.phase, Phase::Running | Phase::Claiming(..)) {
                     running.probes.push_back(Probes::new(&mut self.endpoint.context));
                 }
             }
@@ -195,7 +212,7 @@ impl Server {
         if let Phase::Opening = self.phase {
             let Self { endpoint, storage, settings, .. } = self;
             let claim = Claim::new(&mut endpoint.context, storage, settings, contents)?;
-            self.phase = Phase::Claiming(Box::new(claim));
+            self.phase = Phase::Claiming(Box::new(claim), Vec::new());
         }
         Ok(())
     }
@@ -205,15 +222,26 @@ impl Server {
         if !self.storage.has_disk {
             self.claim(Contents::default())?;
         }
-        if let Phase::Claiming(claim) = &mut self.phase {
+        self.replaced.retain_mut(|runner| {
+            runner.step(&mut Vec::new());
+            !runner.backend().is_unused()
+        });
+        if let Phase::Claiming(claim, _) = &mut self.phase {
+            self.running.iter_mut().for_each(|former| former.runner.step(&mut Vec::new()));
             self.endpoint.greet(&Progress::default);
             let Some(survey) = claim.poll(&mut self.endpoint.context, &mut self.storage)? else {
                 self.endpoint.receive(&mut drop);
                 return Ok(());
             };
-            if let Phase::Claiming(claim) = mem::replace(&mut self.phase, Phase::Running) {
+            if let Phase::Claiming(claim, calls) = mem::replace(&mut self.phase, Phase::Running) {
                 let Self { endpoint, settings, overview, .. } = self;
-                self.running = Some(Running::start((*claim, survey), endpoint, settings, overview));
+                let mut running =
+                    Running::start((*claim, survey), endpoint, settings, overview, calls);
+                if let Some(former) = self.running.take() {
+                    running.probes = former.probes;
+                    self.replaced.push(former.runner);
+                }
+                self.running = Some(running);
             }
         }
         if let Phase::Closing(..) | Phase::Stopped = self.phase {
@@ -234,7 +262,57 @@ impl Server {
             }
         } else if request.is_some() || running.runner.backend().is_unused() {
             self.close(Ok(()), Stop::Requested);
+        } else if let Some(verdict) = mem::replace(&mut running.watch.verdict, Ok(None)).transpose()
+        {
+            let mut calls = mem::take(&mut self.overview.state().recoveries);
+            calls.retain(|call| !call.is_canceled());
+            match verdict {
+                Ok(recovery) if !calls.is_empty() => self.recover(recovery, calls)?,
+                Ok(_) => {}
+                Err(error) => calls.into_iter().for_each(|call| drop(call.send(Err(error)))),
+            }
         }
+        Ok(())
+    }
+
+    /// Ends the node of a lobby, and starts another one. The first write of that one replaces the log.
+    fn recover(&mut self, recovery: Recovery, calls: Vec<Recovering>) -> Result<(), Error> {
+        let Self { running: Some(running), endpoint, storage, settings, .. } = self else {
+            return Ok(());
+        };
+        let log = (recovery == Recovery::Found).then(|| {
+            let stored = running.runner.node().stored();
+            let me = stored.peer();
+            Node::recover(stored, me)
+                .map_err(|error| Error::Restore { path: storage.path.clone(), error })
+        });
+        let log = log.transpose()?.map(|stored| Ok(Box::new(stored)));
+        let probes = mem::take(&mut running.probes);
+        running.stop();
+        running.probes = probes;
+        endpoint.close();
+        self.overview = Arc::new(self.overview.replace());
+
+        // Surveys continue to ask the former members, so that a second group is reported.
+        let context = &mut endpoint.context;
+        settings
+            .seeds
+            .extend(mem::take(&mut context.addresses).members().map(|it| it.1.to_owned()));
+        settings.seeds.extend(context.own.visitors(context.io.now).map(|it| it.address.clone()));
+        settings.seeds.sort_unstable();
+        settings.seeds.dedup();
+        settings.lobby.iter_mut().for_each(|lobby| lobby.is_new = false);
+        let config = running.runner.settings().config.clone();
+        settings.configure(move |new| *new = config);
+        let text = match recovery {
+            Recovery::Found => "founding a new group with the data of this player",
+            Recovery::Join => "discarding the data of this player, to join the recovered lobby",
+        };
+        context.io.log(Level::Warn, text.into());
+        let contents = Contents { id: Some(context.own.id), log, ..Contents::default() };
+        self.phase =
+            Phase::Claiming(Box::new(Claim::new(context, storage, settings, contents)?), calls);
+        context.io.step_again();
         Ok(())
     }
 
@@ -244,7 +322,7 @@ impl Server {
         match &mut self.phase {
             Phase::Stopped | Phase::Closing(Err(_), _) => return,
             Phase::Closing(first, _) => return *first = result,
-            Phase::Opening | Phase::Claiming(_) | Phase::Running | Phase::Leaving(_) => {}
+            Phase::Opening | Phase::Claiming(..) | Phase::Running | Phase::Leaving(_) => {}
         }
         // This ends all guards. The next process may start as soon as this one has closed the folder.
         self.running.iter_mut().for_each(Running::stop);

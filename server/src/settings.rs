@@ -7,6 +7,7 @@ use std::time::Duration;
 use hamok::{Config, GroupId};
 
 use crate::address::shown;
+use crate::lobby::{Invitation, Lobby};
 
 /// The settings of a [`Server`](crate::Server).
 #[non_exhaustive]
@@ -49,6 +50,7 @@ pub struct Settings {
     /// The time without a [sign of life](crate::AppNode::keep_alive) after which the process gives up its
     /// jobs, locks and owned entries. No limit by default.
     pub stuck_after: Option<Duration>,
+    pub(crate) lobby: Option<Lobby>,
     pub(crate) configure: Option<Box<dyn FnOnce(&mut Config) + Send>>,
 }
 
@@ -73,8 +75,26 @@ impl Settings {
             tick: Duration::from_millis(50),
             shutdown_timeout: Duration::from_secs(5),
             stuck_after: None,
+            lobby: None,
             configure: None,
         }
+    }
+
+    /// Founds a [lobby](hamok::manual::embedding#lobbies) with a new random name, which replaces the
+    /// [`cluster`](Settings::cluster). [`Handle::invitation`](crate::Handle::invitation) lets others join it.
+    ///
+    /// The start fails if the folder contains data. A host that returns calls [`join`](Settings::join).
+    pub fn host(&mut self) {
+        (self.lobby, self.seeds) = (Some(Lobby { name: 0, is_new: true }), Vec::new());
+    }
+
+    /// Joins a [lobby](hamok::manual::embedding#lobbies), or returns to it. The server never founds a group.
+    ///
+    /// The invitation replaces the [`seeds`](Settings::seeds) and the [`cluster`](Settings::cluster). The
+    /// start fails if the folder belongs to another lobby.
+    pub fn join(&mut self, invitation: Invitation) {
+        self.lobby = Some(Lobby { name: invitation.lobby, is_new: false });
+        self.seeds = invitation.addresses;
     }
 
     /// Sets a function that changes the configuration of the node, such as its limits.

@@ -16,6 +16,7 @@ use crate::identity::seats::inherited_id;
 use crate::identity::survey::Survey;
 use crate::identity::{claims, diagnosis};
 use crate::io::Level;
+use crate::lobby::{Lobby, rank_of_log};
 use crate::network::{Context, Round, Seeds};
 use crate::settings::Settings;
 use crate::storage::Storage;
@@ -58,10 +59,19 @@ pub(crate) fn check(settings: &mut Settings) -> Result<(), Error> {
     if settings.address.len() > MAX_ADDRESS_BYTES {
         return Err(Error::AddressTooLong { bytes: settings.address.len() });
     }
+    // Invitations contain the address, so it needs the port that the system has chosen.
+    if let (Some(_), Some(socket), Some((host, 0))) =
+        (settings.lobby, settings.listens_at, address::split(&settings.address))
+    {
+        settings.address = format!("{host}:{}", socket.port());
+    }
     settings.seeds.sort_unstable();
     settings.seeds.dedup();
     let is_alone = is_alone(settings);
-    let mut addresses = settings.seeds.iter().chain((!is_alone).then_some(&settings.address));
+    let mut addresses = settings
+        .seeds
+        .iter()
+        .chain((!is_alone || settings.lobby.is_some()).then_some(&settings.address));
     if let Some(invalid) = addresses.find(|it| address::split(it).is_none())
         && settings.listens_at.is_some()
     {
@@ -77,7 +87,8 @@ fn is_alone(settings: &Settings) -> bool {
     let is_own = |seed: &String| {
         seed == address || listens_at.is_some_and(|it| address::is_own(seed, it, *resolves_to))
     };
-    seeds.is_empty() || max_servers.is_none_or(|most| most <= 1) && seeds.iter().all(is_own)
+    let is_only_seed = max_servers.is_none_or(|most| most <= 1) && seeds.iter().all(is_own);
+    settings.lobby.map_or(seeds.is_empty() || is_only_seed, |lobby| lobby.is_new)
 }
 
 impl Claim {
@@ -97,6 +108,7 @@ impl Claim {
         if let (None, Some(id)) = (id, logged) {
             folder.storage.submit(&mut folder.context.io, Job::StoreId(id));
         }
+        let stored = folder.check_lobby(stored)?;
         let config = folder.config(id.or(logged));
         let is_restored =
             stored.as_ref().is_some_and(|it| it.group().is_some() && it.life().number() == 0);
@@ -194,6 +206,17 @@ impl Folder<'_> {
         Ok(recovered)
     }
 
+    /// Refuses the data of another lobby. A log without a group has no data, and is replaced.
+    fn check_lobby(&self, stored: Option<Stored>) -> Result<Option<Stored>, Error> {
+        match (self.settings.lobby, stored) {
+            (Some(lobby), Some(stored)) if !lobby.owns(&stored) => match stored.group() {
+                Some(_) => Err(Error::OtherLobby { path: self.storage.path.clone() }),
+                None => Ok(None),
+            },
+            (_, stored) => Ok(stored),
+        }
+    }
+
     /// Moves a log aside if it is damaged, and the group can replace it.
     fn set_aside(&mut self, error: RestoreError) -> Result<(), Error> {
         let (io, path) = (&mut self.context.io, self.storage.path.clone());
@@ -211,14 +234,15 @@ impl Folder<'_> {
 
     fn config(&mut self, id: Option<NodeId>) -> Config {
         let (io, settings) = (&mut self.context.io, &mut *self.settings);
-        let (id, incarnation) =
-            (id.unwrap_or(NodeId::new(io.random())), Incarnation::new(io.random()));
+        let (id, random) = (id.unwrap_or(NodeId::new(io.random())), io.random());
+        let incarnation = settings.lobby.map_or(Incarnation::new(random), |it| it.mark(random));
         // A configuration needs a contact. No node has this one; surveys provide the real ones.
         let join = Bootstrap::Join { contacts: vec![io.random().into()], voter: settings.is_voter };
         let bootstrap = if is_alone(settings) { Bootstrap::Found } else { join };
         let mut config = Config::latest(id, incarnation, bootstrap.clone());
         // With a known seed, a client could choose keys whose hashes collide.
         config.seed = io.random();
+        settings.lobby.inspect(|_| Lobby::set_timeouts(&mut config));
         if let Some(configure) = settings.configure.take() {
             configure(&mut config);
         }
@@ -231,6 +255,8 @@ impl Folder<'_> {
     fn describe(&mut self, node: &Node) {
         let (status, settings) = (node.status(), &*self.settings);
         let stored = status.configuration.member(status.identity.peer);
+        // The invitations of players differ, and servers distrust a group that lists other seeds.
+        let seeds = settings.seeds.iter().filter(|_| settings.lobby.is_none());
         let profile = Profile {
             process: self.context.io.random(),
             pid: settings.pid,
@@ -240,7 +266,8 @@ impl Folder<'_> {
                 .is_some_and(|it| *it.metadata == *settings.address.as_bytes()),
             has_disk: settings.has_disk,
             group: status.group,
-            seeds: settings.seeds.iter().map(|seed| fingerprint(seed)).collect(),
+            seeds: seeds.map(|seed| fingerprint(seed)).collect(),
+            last_entry: settings.lobby.map(|_| rank_of_log(&status)),
             ..Profile::default()
         };
         self.context.own = Own::new(status.identity.peer.id, profile);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::{Config, GroupId};
-use hamok_server::Settings;
+use hamok_server::{Invitation, Settings};
 
 use crate::sockets::Resolver;
 use crate::stores::{AnyStore, RemoteStore};
@@ -75,6 +75,23 @@ impl Builder {
     /// A new group then needs [`max_servers`](Builder::max_servers).
     pub fn seeds(mut self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.settings.seeds = addresses.into_iter().map(Into::into).collect();
+        self
+    }
+
+    /// Founds a [lobby](hamok::manual::embedding#lobbies) with a new random name, in place of `seeds` and
+    /// `cluster`. [`Node::invitation`](crate::Node::invitation) lets other players join it.
+    ///
+    /// The start fails if the folder contains data. A host that returns calls [`join`](Builder::join).
+    pub fn host(mut self) -> Self {
+        self.settings.host();
+        self
+    }
+
+    /// Joins a [lobby](hamok::manual::embedding#lobbies) or returns to it, in place of `seeds` and `cluster`.
+    ///
+    /// The node never founds a group. The start fails if the folder belongs to another lobby.
+    pub fn join(mut self, invitation: Invitation) -> Self {
+        self.settings.join(invitation);
         self
     }
 

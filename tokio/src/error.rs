@@ -82,6 +82,12 @@ pub enum StartError {
     Conflict(Problem),
     /// The operating system did not provide a thread or its runtime.
     Thread(io::Error),
+    /// The folder has the data of another group than the lobby that the node [hosts](crate::Builder::host)
+    /// or [joins](crate::Builder::join).
+    OtherLobby {
+        /// The log.
+        path: PathBuf,
+    },
 }
 
 /// Why a node ended without a request. Returned by [`Node::stopped`](crate::Node::stopped).
@@ -145,6 +151,7 @@ impl fmt::Display for StartError {
             }
             Self::NoSeeds => f.write_str("`max_servers` is more than 1, so call `seeds` as well"),
             Self::Conflict(problem) => problem.fmt(f),
+            Self::OtherLobby { path } => Error::OtherLobby { path: path.clone() }.fmt(f),
             Self::Thread(error) => write!(f, "cannot start a thread for the node: {error}"),
         }
     }
@@ -190,6 +197,7 @@ impl StartError {
             }
             Error::Damaged { path, error } => Self::Damaged { path, error },
             Error::Restore { path, error } => Self::Restore { path, error },
+            Error::OtherLobby { path } => Self::OtherLobby { path },
             Error::Conflict(problem) => Self::Conflict(problem),
             Error::Disk(_) | Error::DataLost | Error::Panicked | _ => panic!("{error}"),
         }

@@ -43,6 +43,8 @@
 //! | receive published events | [`Node::emitted`] |
 //! | observe the leader and the members | [`Node::members`], [`Node::status`], [`Node::events`] |
 //! | test the same functions with [simulated faults](hamok::manual::simulator) | [`AppNode`] |
+//! | let players form a [lobby](hamok::manual::embedding#lobbies) | [`Builder::host`], [`Node::invitation`], [`Builder::join`], [`Node::recover`] |
+//! | call from a game loop, without `async` | [`Pending`] |
 //! | stop, or leave the group | [`Node::shutdown`], [`Node::leave`] |
 //! | exit when the disk is full | [`Node::stopped`] |
 //!
@@ -140,7 +142,10 @@ pub use hamok::{
     Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent, Status, Ticks,
     Transaction, Unknown, ValueError, ViewError,
 };
-pub use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe};
+pub use hamok_app::{
+    AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,
+};
+pub use hamok_server::{Invitation, InvitationError, RecoverError};
 
 pub use crate::builder::{Builder, OnDamage};
 pub use crate::error::{StartError, StopError};

@@ -9,7 +9,7 @@ use hamok::{
     Ticks,
 };
 use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Observe};
-use hamok_server::Handle;
+use hamok_server::{Handle, Invitation, RecoverError};
 use tokio::sync::watch;
 
 use crate::admin::Admin;
@@ -199,12 +199,42 @@ impl Node {
         &self.admin
     }
 
-    /// Waits until the node has stopped.
+    /// Returns an invitation with the addresses of this node and the current members. Returns `None` if the
+    /// node is not in a [lobby](hamok::manual::embedding#lobbies).
+    #[must_use]
+    pub fn invitation(&self) -> Option<Invitation> {
+        self.app.invitation()
+    }
+
+    /// Continues a [lobby](hamok::manual::embedding#after-a-lost-majority) that has lost its majority, and
+    /// returns the node that replaces this one. Call it on each survivor, when the players have decided to
+    /// continue without the others.
+    ///
+    /// The survivor with the most recent log founds a new group. The others wait for it, discard their data
+    /// and join. **Acknowledged changes may be lost, and survivors that do not reach each other continue as
+    /// separate groups.**
+    ///
+    /// This node then stops, with all its clones, guards and streams. If the future is dropped before that,
+    /// nothing changes.
+    ///
+    /// # Errors
+    /// See [`RecoverError`]. This node continues, unless it has stopped.
+    pub async fn recover(&self) -> Result<Self, RecoverError> {
+        let app = self.app.recover().await?;
+        let admin = Admin { caller: (&*app).into(), ..self.admin.clone() };
+        Ok(Self { app, admin, ending: self.ending.clone() })
+    }
+
+    /// Waits until the node has stopped, or a [recovery](Node::recover) has replaced it.
     ///
     /// # Errors
     /// If it stopped because of a failure, such as a full disk. The process should then exit, so
     /// that its supervisor starts it again.
     pub async fn stopped(&self) -> Result<(), StopError> {
+        // Unless another node continues, the same result follows once the address is free.
+        if self.app.stopped().await.is_ok() && self.app.is_replaced() {
+            return Ok(());
+        }
         let mut ending = self.ending.clone();
         let ending = ending.wait_for(Option::is_some).await;
         // The sender is only dropped early if the runtime shuts down.

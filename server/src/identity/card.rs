@@ -52,6 +52,10 @@ pub(crate) struct Profile {
     /// In a reply. Follows at the end of the frame.
     #[serde(skip)]
     pub(crate) progress: Option<Progress>,
+    /// Only in a lobby: the term and the index of its last entry when it started, or when its leader last
+    /// changed. Follows after the progress.
+    #[serde(skip)]
+    pub(crate) last_entry: Option<(u64, u64)>,
 }
 
 /// How far a server follows its group.
@@ -111,9 +115,17 @@ impl Card {
         self.has_group && other.has_group && !self.is_foreign_to(other)
     }
 
-    /// Whether both list the same seeds, and are therefore meant to be in one group.
+    pub(crate) fn is_in_lobby(&self) -> bool {
+        self.reports(|it| it.last_entry.is_some())
+    }
+
+    /// Whether both list the same seeds, and are therefore meant to be in one group. For a lobby, its random
+    /// cluster name shows that.
     pub(crate) fn has_seeds_of(&self, other: &Self) -> bool {
-        self.reports(|ours| !ours.seeds.is_empty() && other.reports(|it| it.seeds == ours.seeds))
+        self.is_in_lobby() && other.is_in_lobby()
+            || self.reports(|ours| {
+                !ours.seeds.is_empty() && other.reports(|it| it.seeds == ours.seeds)
+            })
     }
 
     /// Returns the name of its group, for messages.

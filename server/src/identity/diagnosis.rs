@@ -14,11 +14,8 @@ pub(crate) fn of_member(
     claimants: &[Card],
 ) -> Option<Problem> {
     let second_group = second_group(me, survey);
-    if status.leader.is_some() {
-        return second_group.or_else(|| (!status.ready).then(|| not_caught_up(me, status)));
-    }
-    if has_leader(me, survey) {
-        return second_group.or_else(|| Some(not_contacted(me, me)));
+    if status.leader.is_some() || has_leader(me, survey) {
+        return second_group.or_else(|| delay(me, status, survey));
     }
     let voters = &status.configuration;
     let copies = claimants.iter().filter(|other| other.id == me.id).count();
@@ -33,6 +30,25 @@ pub(crate) fn of_member(
     };
     let lost = cause.map(|cause| majority_lost(cause, me));
     lost.or(second_group).or_else(|| Some(no_leader(me, voters, survey)))
+}
+
+/// Returns what a member waits for, if its group has a majority.
+pub(crate) fn delay(me: &Card, status: &Status, survey: &Survey) -> Option<Problem> {
+    if status.leader.is_some() {
+        return (!status.ready).then(|| not_caught_up(me, status));
+    }
+    let text = "waiting for a leader; a majority of the voters replies";
+    let election = || Problem::new(ProblemKind::Waiting, text);
+    Some(if has_leader(me, survey) { not_contacted(me, me) } else { election() })
+}
+
+/// Lists members by their addresses, as far as those are known.
+pub(crate) fn addresses(me: &Card, peers: impl Iterator<Item = Peer>) -> String {
+    let name = |peer: Peer| {
+        let member = me.members.iter().find(|(id, _)| *id == peer.id);
+        member.map_or_else(|| peer.id.to_string(), |(_, address)| address.clone())
+    };
+    peers.map(name).collect::<Vec<_>>().join(", ")
 }
 
 /// Returns why the group of `member` has not admitted this server.
@@ -67,11 +83,11 @@ pub(crate) fn of_restored(me: &Card, survey: &Survey) -> Option<Problem> {
     Some(Problem::new(ProblemKind::SecondGroup, text))
 }
 
-fn has_leader(member: &Card, survey: &Survey) -> bool {
+pub(crate) fn has_leader(member: &Card, survey: &Survey) -> bool {
     survey.cards().any(|card| card.is_in_group_of(member) && card.reports(|it| it.has_leader))
 }
 
-fn is_present(peer: Peer, survey: &Survey) -> bool {
+pub(crate) fn is_present(peer: Peer, survey: &Survey) -> bool {
     survey.cards().any(|card| card.is_of(peer))
 }
 
@@ -116,12 +132,8 @@ fn majority_lost(cause: &str, survivor: &Card) -> Problem {
 }
 
 fn no_leader(me: &Card, voters: &Configuration, survey: &Survey) -> Problem {
-    let name = |peer: Peer| {
-        let member = me.members.iter().find(|(id, _)| *id == peer.id);
-        member.map_or_else(|| peer.id.to_string(), |(_, address)| address.clone())
-    };
     let is_silent = |peer: &Peer| peer.id != me.id && !is_present(*peer, survey);
-    let silent = voters.voters().filter(is_silent).map(name).collect::<Vec<_>>().join(", ");
+    let silent = addresses(me, voters.voters().filter(is_silent));
     let text = if voters.is_empty() {
         "waiting for the first data of the group; if all servers report this, start them again \
          with empty data folders"

@@ -1,6 +1,9 @@
 //! The replies to one round of questions to the seeds and the members.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use hamok::NodeId;
 
 use super::card::Card;
 
@@ -9,6 +12,8 @@ pub(crate) struct Survey {
     pub(crate) seeds: Vec<String>,
     /// The other processes that replied, and the addresses at which each did.
     pub(crate) replies: Vec<(Card, BTreeSet<String>)>,
+    /// The duration of the handshake with each server that replied.
+    pub(crate) round_trips: BTreeMap<NodeId, Duration>,
     /// The addresses at which this process replied.
     pub(crate) own: BTreeSet<String>,
     pub(crate) failures: BTreeMap<String, (Reason, String)>,

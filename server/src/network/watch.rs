@@ -14,6 +14,7 @@ use crate::identity::card::Card;
 use crate::identity::survey::{Reason, Survey};
 use crate::identity::{claims, diagnosis, founding, joining};
 use crate::io::{Level, Output};
+use crate::lobby::{self, Observer, Verdict};
 use crate::overview::Overview;
 use crate::problems::Problems;
 
@@ -32,6 +33,9 @@ pub(crate) struct Watch {
     founders_since: Duration,
     /// Why seeds refuse this node. Each reason is logged once.
     refusals: BTreeMap<String, String>,
+    pub(crate) lobby: Option<Observer>,
+    /// How a lobby would recover after the last survey, until the server takes it.
+    pub(crate) verdict: Verdict,
 }
 
 /// What follows from a survey.
@@ -73,11 +77,16 @@ impl Watch {
             listens_until: now + election_timeout.saturating_mul(2) + REDIAL_TIME,
             founders_since: now,
             refusals: BTreeMap::new(),
+            lobby: None,
+            verdict: Ok(None),
         }
     }
 
     /// Returns the same as [`on_survey`](Self::on_survey) when a survey ends.
     pub(crate) fn poll(&mut self, context: &mut Context, runner: &Runner) -> Option<Vec<NodeId>> {
+        if let Some(lobby) = self.lobby.as_mut().filter(|_| context.own.profile.has_leader) {
+            lobby.had_majority_at = context.io.now;
+        }
         if self.round.is_none() && self.needs_survey(context, runner) {
             context.has_news = false;
             self.round = Some(Round::new(context, &self.seeds));
@@ -135,7 +144,7 @@ impl Watch {
         let (me, now, status) = (context.card(), context.io.now, runner.node().status());
         let conflict = claims::conflict(&me, survey);
         let plan = match &conflict {
-            _ if me.has_group => plan_as_member(context, &me, &status, survey),
+            _ if me.has_group => self.plan_as_member(context, &me, &status, survey),
             None => self.plan_without_group(context, &me, survey),
             Some(_) => Plan::default(),
         };
@@ -150,15 +159,46 @@ impl Watch {
         profile.has_lost_majority = me.has_group
             && problem.as_ref().is_some_and(|it| it.kind() == ProblemKind::MajorityLost);
         let is_founding = !me.has_group && contacts.is_empty();
-        self.overview.set_problem(self.problems.confirm(problem, is_founding, now));
+        // A lobby has already waited for a lock timeout.
+        let lost = problem.clone().filter(|_| self.lobby.is_some() && profile.has_lost_majority);
+        self.overview.set_problem(self.problems.confirm(problem, is_founding, now).or(lost));
         self.log_refusals(context, survey);
         self.surveyed_at = now;
         self.plan_check(context, status);
         if me.reports(|it| it.has_leader) { Vec::new() } else { contacts }
     }
 
+    fn plan_as_member(
+        &mut self,
+        context: &mut Context,
+        me: &Card,
+        status: &Status,
+        survey: &Survey,
+    ) -> Plan {
+        let cards = survey.cards().filter(|card| !card.is_foreign_to(me)).cloned().collect();
+        context.own.record_survey(cards, &status.configuration, context.io.now);
+        let problem;
+        (problem, self.verdict) = match &mut self.lobby {
+            Some(lobby) => lobby.on_survey((me, status), survey, context.io.now),
+            None => (diagnosis::of_member(me, status, survey, &context.own.claimants), Ok(None)),
+        };
+        // A founder enters the group with its first message from another one.
+        let is_invited = |card: &Card| {
+            let is_listed = |incarnation| {
+                status.configuration.contains(hamok::Peer { id: card.id, incarnation })
+            };
+            !card.has_group && card.reports(|it| it.data.is_some_and(is_listed))
+        };
+        let contacts = learn(context, survey, |card| card.is_in_group_of(me) || is_invited(card));
+        Plan { contacts, problem, ..Plan::default() }
+    }
+
     fn plan_without_group(&self, context: &mut Context, me: &Card, survey: &Survey) -> Plan {
-        let plan = joining::group_to_join(me, survey).and_then(|member| {
+        let member = match self.lobby {
+            Some(_) => lobby::group_to_join(me, survey).map(Some),
+            None => joining::group_to_join(me, survey),
+        };
+        let plan = member.and_then(|member| {
             let Some(member) = member else { return self.plan_founding(context, me, survey) };
             let mut contacts = learn(context, survey, |card| card.is_in_group_of(member));
             // The leader may not have replied in time.
@@ -209,20 +249,6 @@ impl Watch {
             }
         }
     }
-}
-
-fn plan_as_member(context: &mut Context, me: &Card, status: &Status, survey: &Survey) -> Plan {
-    let cards = survey.cards().filter(|card| !card.is_foreign_to(me)).cloned().collect();
-    context.own.record_survey(cards, &status.configuration, context.io.now);
-    let problem = diagnosis::of_member(me, status, survey, &context.own.claimants);
-    // A founder enters the group with its first message from another one.
-    let is_invited = |card: &Card| {
-        let is_listed =
-            |incarnation| status.configuration.contains(hamok::Peer { id: card.id, incarnation });
-        !card.has_group && card.reports(|it| it.data.is_some_and(is_listed))
-    };
-    let contacts = learn(context, survey, |card| card.is_in_group_of(me) || is_invited(card));
-    Plan { contacts, problem, ..Plan::default() }
 }
 
 /// Records the addresses of the selected servers, and returns their ids. If two claim a seat, the

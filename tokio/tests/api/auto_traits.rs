@@ -22,7 +22,7 @@ fn all_types_are_send_and_unpin_and_nearly_all_are_sync() {
     is_send_and_unpin::<Builder>();
     is_send_and_unpin::<hamok::Cluster>();
     are_send_sync_and_unpin! {
-        Node, Member, LockGuard, Job<String>, Tls, OnDamage,
+        Node, Member, LockGuard, Job<String>, Tls, OnDamage, Pending<u8>, Invitation, RecoverError,
         Changes<Map<String, u64>>, EmittedEvents<Emitter<String>>, Events,
         Missed, StartError, StopError, TlsError, Failure, ViewError, EncodeError, ValueError,
         Fence, JobClaim, JobReceipt, Lease, LockRequest, MemberChange, NodeId, Status, Ticks, Transaction,
@@ -58,5 +58,6 @@ fn all_futures_are_send() {
         is_send(node.stopped());
         is_send(node.shutdown());
         is_send(node.leave());
+        is_send(node.recover());
     };
 }

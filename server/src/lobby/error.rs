@@ -1,0 +1,32 @@
+//! Why a lobby was not recovered.
+
+use std::fmt;
+
+/// Why a lobby was not recovered. Returned by [`Handle::recover`](crate::Handle::recover).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RecoverError {
+    /// The server was started without `host` or `join`.
+    NoLobby,
+    /// The lobby has a leader, or a majority of its voters replies.
+    HasMajority,
+    /// The server has no data of the lobby. It joins by itself once another player has recovered it.
+    NoData,
+    /// The server has stopped, or an earlier recovery has ended this handle.
+    Stopped,
+}
+
+impl fmt::Display for RecoverError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoLobby => "only a lobby can be recovered while it runs; use `hamok recover`",
+            Self::HasMajority => "the lobby has a majority, so it needs no recovery",
+            Self::NoData => {
+                "this player has no data, and joins once another has recovered the lobby"
+            }
+            Self::Stopped => "the node has stopped",
+        })
+    }
+}
+
+impl std::error::Error for RecoverError {}
