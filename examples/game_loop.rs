@@ -1,143 +1,142 @@
-//! Three players in one game, driven by a fixed timestep on one thread.
+//! The smallest complete adapter: a server in a game loop, on TCP and files, without a runtime.
 //!
-//! Each player has a node and steps it once per frame, between reading the controls and drawing.
-//! The work of a step is bounded, so a frame stays within its time. No thread or runtime is needed.
-//!
-//! Coins appear on the map. `insert` gives each coin to the first player who reaches it.
+//! `game.rs` has the game and its controls. Start these in two terminals:
 //!
 //! ```text
-//! cargo run --bin game_loop
+//! cargo run --bin game_loop -- 127.0.0.1:7401 target/ada              # prints the invitation
+//! cargo run --bin game_loop -- 127.0.0.1:7402 target/bob INVITATION
 //! ```
+//!
+//! The connections are not encrypted, so everyone who can connect can change the game. `quic.rs` prevents that.
+
+mod game;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::error::Error;
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::mpsc::channel;
+use std::thread;
+use std::time::Duration;
 
-use hamok::{
-    Bootstrap, Config, Envelope, Incarnation, Input, Map, Node, NodeId, Output, RequestId, Ticket,
-    Ticks,
-};
+use hamok_server::{Access, Connection, Input, Level, Output, os};
 
-/// Which player has which coin.
-const COINS: Map<u32, String> = Map::new("coins");
-const PLAYERS: [&str; 3] = ["ada", "bob", "cyd"];
-const FRAMES: u32 = 600;
-/// The number of frames between two coins.
-const COIN_EVERY: u32 = 30;
+use crate::game::{Game, Result, resolve};
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let mut network = Network::default();
-    let mut games = Vec::new();
-    for (id, player) in (1..).zip(PLAYERS) {
-        games.push(Game::new(NodeId::new(id), player)?);
-    }
-    // Real games run each player in a process of its own and wait for the next frame here.
-    for frame in 0..FRAMES {
-        for game in &mut games {
-            game.frame(frame, &mut network)?;
+fn main() -> Result<()> {
+    let (mut game, mut server) = Game::new()?;
+    let listener = TcpListener::bind(&game.listen)?;
+    listener.set_nonblocking(true)?;
+    // The disk, lookups and attempts to connect block, so they run on other threads.
+    let (finish, finished) = channel();
+    let (open, opened) = channel();
+    let stored = finish.clone();
+    let disk =
+        os::Disk::start(game.folder.clone(), move |done| drop(stored.send(Input::Disk(done))))?;
+
+    let mut sockets: BTreeMap<Connection, Socket> = BTreeMap::new();
+    let mut accepted = (0..).map(Connection::accepted);
+    let (mut inputs, mut outputs) = (Vec::new(), Vec::new());
+    loop {
+        // 1. Collect everything that has happened since the last frame.
+        inputs.extend(finished.try_iter());
+        while let Ok((stream, origin)) = listener.accept() {
+            let connection = accepted.next().expect("the numbers do not end");
+            inputs.push(Input::Accepted(connection, origin.to_string()));
+            sockets.insert(connection, Socket::default());
+            open.send((connection, Ok(stream)))?;
         }
-    }
-    for game in &games {
-        println!("{} sees {}", game.player, game.score_board()?);
-    }
-    Ok(())
-}
-
-/// One player's program.
-struct Game {
-    id: NodeId,
-    player: &'static str,
-    node: Node,
-    asked: BTreeMap<RequestId, (u32, Ticket<Option<String>>)>,
-    won: u32,
-}
-
-/// The messages in transit to each node, as bytes.
-#[derive(Default)]
-struct Network {
-    queues: BTreeMap<NodeId, VecDeque<Vec<u8>>>,
-}
-
-impl Game {
-    fn new(id: NodeId, player: &'static str) -> Result<Self, Box<dyn Error>> {
-        let peers = (1..=PLAYERS.len() as u64).map(NodeId::new).collect();
-        // Nothing is stored on disk, so every start needs a new incarnation.
-        let incarnation = Incarnation::new(getrandom::u64()?);
-        let config = Config::latest(id, incarnation, Bootstrap::Discover { peers });
-        let node = Node::new(config)?;
-        Ok(Self { id, player, node, asked: BTreeMap::new(), won: 0 })
-    }
-
-    /// Runs one frame: controls, network, time.
-    fn frame(&mut self, frame: u32, network: &mut Network) -> Result<(), Box<dyn Error>> {
-        // All three players reach each coin, a few frames apart.
-        let coin = frame / COIN_EVERY;
-        let head_start = 2 * ((u64::from(coin) + self.id.get()) % 3);
-        if u64::from(frame % COIN_EVERY) == head_start {
-            self.reach_for(coin, network)?;
-        }
-        for bytes in network.receive(self.id) {
-            // Malformed messages are dropped.
-            if let Ok(envelope) = Envelope::decode(&bytes) {
-                self.step(Input::Receive(envelope), network)?;
-            }
-        }
-        // One tick per frame: at 60 frames per second, the minimum election timeout is 1/6 s.
-        self.step(Input::Tick(Ticks::new(1)), network)
-    }
-
-    /// Tries to pick up a coin. The reply arrives in a later frame.
-    fn reach_for(&mut self, coin: u32, network: &mut Network) -> Result<(), Box<dyn Error>> {
-        let (request, ticket) = COINS.insert(coin, self.player).into_parts()?;
-        let id = RequestId::new(u64::from(coin));
-        self.asked.insert(id, (coin, ticket));
-        self.step(Input::Request(id, request), network)
-    }
-
-    fn step(&mut self, input: Input, network: &mut Network) -> Result<(), Box<dyn Error>> {
-        let mut inputs = VecDeque::from([input]);
-        while let Some(input) = inputs.pop_front() {
-            for output in self.node.step(input) {
-                match output {
-                    // Nothing is stored on disk, so every write is complete.
-                    Output::Persist(write) => inputs.push_back(Input::Persisted(write.id())),
-                    Output::Send(envelope) => network.send(&envelope),
-                    Output::Reply(reply) => {
-                        let (coin, ticket) =
-                            self.asked.remove(&reply.id()).ok_or("a reply to no request")?;
-                        // `None` means that nobody had the coin. A request can also fail, for
-                        // example without a leader. The player then tries the next coin.
-                        if let Ok(None) = ticket.redeem(reply) {
-                            self.won += 1;
-                            println!("{} picks up coin {coin}", self.player);
-                        }
-                    }
-                    Output::Event(_) | Output::Remote(_) => {}
+        for (connection, stream) in opened.try_iter() {
+            // The server may have given up meanwhile.
+            let Some(socket) = sockets.get_mut(&connection) else { continue };
+            match stream.and_then(|stream| socket.open(stream)) {
+                Ok(()) => inputs.push(Input::Opened(connection, Access::Member)),
+                Err(error) => {
+                    sockets.remove(&connection);
+                    inputs.push(Input::Closed(connection, error.into()));
                 }
             }
         }
-        Ok(())
-    }
+        sockets.retain(|&connection, socket| {
+            let Err(error) = socket.read(connection, &mut inputs) else { return true };
+            inputs.push(Input::Closed(connection, error.into()));
+            false
+        });
 
-    /// Counts the coins of each player in the map of this node.
-    fn score_board(&self) -> Result<String, Box<dyn Error>> {
-        let mut coins = BTreeMap::from(PLAYERS.map(|player| (player.to_owned(), 0)));
-        for entry in self.node.map(&COINS).iter() {
-            let (_, owner) = entry?;
-            *coins.entry(owner).or_insert(0) += 1;
+        // 2. Make one step. The server reads the clock itself, so the frame rate does not matter.
+        server.step(&mut inputs, &mut outputs);
+
+        // 3. Carry out its outputs.
+        for output in outputs.drain(..) {
+            match output {
+                Output::Resolve(lookup, address) => {
+                    let finish = finish.clone();
+                    thread::spawn(move || {
+                        finish.send(Input::Resolved(lookup, resolve(&address))).ok()
+                    });
+                }
+                Output::Connect { connection, target, .. } => {
+                    sockets.insert(connection, Socket::default());
+                    let (open, target) = (open.clone(), target.parse()?);
+                    let connect =
+                        move || TcpStream::connect_timeout(&target, Duration::from_secs(5));
+                    thread::spawn(move || open.send((connection, connect())));
+                }
+                Output::Send(connection, bytes) => {
+                    sockets.entry(connection).and_modify(|socket| socket.unsent.extend(&*bytes));
+                }
+                Output::Close(connection) | Output::Operator(connection, _) => {
+                    sockets.remove(&connection).map(|mut socket| socket.write());
+                }
+                Output::Disk(job) => disk.submit(job),
+                Output::Notice(level, line) if level >= Level::Warn => eprintln!("{line}"),
+                Output::Started(node) => game.node = Some(node),
+                Output::Stopped(result) => return Ok(result?),
+                _ => {}
+            }
         }
-        assert_eq!(coins.get(self.player), Some(&self.won), "what was won is on the board");
-        let scores: Vec<String> =
-            coins.iter().map(|(player, coins)| format!("{player}: {coins}")).collect();
-        Ok(scores.join(", "))
+        for (&connection, socket) in &mut sockets {
+            inputs.extend(socket.write().map(|bytes| Input::Sent(connection, bytes)));
+        }
+
+        game.frame();
     }
 }
 
-impl Network {
-    fn send(&mut self, envelope: &Envelope) {
-        self.queues.entry(envelope.to()).or_default().push_back(envelope.encode());
+#[derive(Default)]
+struct Socket {
+    /// `None` until the connection is open.
+    stream: Option<TcpStream>,
+    unsent: VecDeque<u8>,
+}
+
+impl Socket {
+    fn open(&mut self, stream: TcpStream) -> io::Result<()> {
+        stream.set_nonblocking(true)?;
+        self.stream.insert(stream).set_nodelay(true)
     }
 
-    fn receive(&mut self, id: NodeId) -> VecDeque<Vec<u8>> {
-        self.queues.remove(&id).unwrap_or_default()
+    /// Passes on what has arrived. Fails if the connection has ended.
+    fn read(&self, connection: Connection, inputs: &mut Vec<Input>) -> io::Result<()> {
+        const LIMIT: usize = 256 << 10;
+        let Some(stream) = &self.stream else { return Ok(()) };
+        let mut bytes = Vec::new();
+        let result = stream.take(LIMIT as u64).read_to_end(&mut bytes);
+        if !bytes.is_empty() {
+            inputs.push(Input::Received(connection, bytes.into()));
+        }
+        match result {
+            Ok(LIMIT) => Ok(()),
+            Ok(_) => Err(ErrorKind::UnexpectedEof.into()),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Writes what the system takes, and returns its length. The next read detects a failed connection.
+    fn write(&mut self) -> Option<usize> {
+        let mut stream = self.stream.as_ref().filter(|_| !self.unsent.is_empty())?;
+        let bytes = stream.write(self.unsent.make_contiguous()).ok()?;
+        self.unsent.drain(..bytes);
+        Some(bytes)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok_tokio::{Emitter, Jobs, Lock, Map, MapEvent, Queue, Transaction};
+use hamok_tokio::{Emitter, Jobs, Lock, Map, MapEvent, Node, Pending, Queue, Transaction};
 use tokio::time::timeout;
 
 use crate::start_in_a_task;
@@ -12,7 +12,7 @@ type Result = std::result::Result<(), Box<dyn std::error::Error>>;
 #[test]
 fn the_manual_shows_these_programs() -> Result {
     let tested = include_str!("manual.rs").replace("\n    ", "\n");
-    for chapter in ["introduction", "failures", "maps", "jobs", "emitters", "locks"] {
+    for chapter in ["introduction", "failures", "maps", "jobs", "emitters", "locks", "embedding"] {
         let path = format!("{}/../docs/{chapter}.md", env!("CARGO_MANIFEST_DIR"));
         let text = std::fs::read_to_string(path)?;
         let program = text.split("```").find_map(|block| block.strip_prefix("rust,ignore"));
@@ -108,5 +108,31 @@ async fn locks() -> Result {
     next_round.add(ROUNDS.add(17, 1));
     node.retry(next_round.commit()).await??;
     guard.release().await?;
+    Ok(())
+}
+
+#[test]
+fn embedding() -> Result {
+    let (first_address, address) = ("127.0.0.1:0", "127.0.0.1:0");
+    let draw = |_coins| std::thread::sleep(Duration::from_millis(10));
+    const COINS: Map<u32, String> = Map::new("coins");
+
+    // One player hosts a lobby, and passes its invitation to the others as text.
+    let host = Node::builder(first_address).host().in_memory().blocking_start()?;
+    let text = host.invitation().ok_or("no lobby")?.to_string();
+    let node = Node::builder(address).join(text.parse()?).in_memory().blocking_start()?;
+
+    let (mut changes, player) = (node.changes(&COINS), node.clone());
+    let mut pick = Pending::new(async move { player.retry(COINS.insert(7, "ada")).await });
+    loop {
+        while let Some(change) = changes.try_take() {
+            println!("{change:?}");
+        }
+        if let Some(owner) = pick.try_take() {
+            assert_eq!(owner?, None); // nobody had the coin
+            break;
+        }
+        draw(node.read(|view| view.map(&COINS).len()));
+    }
     Ok(())
 }

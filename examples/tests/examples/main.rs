@@ -1,0 +1,20 @@
+//! Runs the examples and checks their output.
+
+mod games;
+mod player;
+mod proxies;
+
+use std::process::Command;
+
+#[test]
+fn quickstart_servers_read_each_others_values() {
+    let output = Command::new(env!("CARGO_BIN_EXE_quickstart")).output().expect("the example runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(
+        String::from_utf8_lossy(&output.stdout),
+        "Setting value in storage on server_1 for key-1 to 1\n\
+         Setting value in storage on server_2 for key-2 to 2\n\
+         value for key-2 by server_1: 2\n\
+         value for key-1 by server_2: 1\n"
+    );
+}
