@@ -43,6 +43,8 @@ pub(crate) struct Driver {
     pub(crate) operators: Option<mpsc::Sender<OperatorVisit>>,
     /// `None` once the node has started.
     pub(crate) start: Option<Start>,
+    /// The runtime that has started the node. It provides the signs of life.
+    pub(crate) caller: Option<Handle>,
     pub(crate) ending: watch::Sender<Ending>,
     /// Dropped once the address and the folder are free.
     pub(crate) closing: Option<std::sync::mpsc::Sender<()>>,
@@ -55,8 +57,6 @@ pub(crate) struct Start {
     pub(crate) address: String,
     pub(crate) folder: Option<PathBuf>,
     pub(crate) visits: mpsc::Receiver<OperatorVisit>,
-    /// The runtime that has started the node. It provides the signs of life.
-    pub(crate) caller: Option<Handle>,
 }
 
 #[derive(Default)]
@@ -70,6 +70,8 @@ pub(crate) struct Work {
     is_hung: bool,
 }
 
+/// The most operators that wait until their requests are served. Further ones are disconnected.
+pub(crate) const MAX_OPERATORS: usize = 128;
 /// How long the paused time of a test waits for the disk.
 const MAX_DISK_TIME: Duration = Duration::from_secs(5);
 
@@ -165,9 +167,9 @@ impl Driver {
     }
 
     fn on_started(&mut self, handle: hamok_server::Handle) {
-        let (Some(start), Some(runner)) = (self.start.take(), self.server.runner()) else { return };
+        let Some(runner) = self.server.runner() else { return };
         let (settings, backend) = (runner.settings(), runner.backend());
-        if let Some((caller, limit)) = start.caller.zip(settings.stuck_after) {
+        if let Some((caller, limit)) = self.caller.as_ref().zip(settings.stuck_after) {
             let is_alive = backend.sign_of_life();
             caller.spawn(async move {
                 while is_alive() {
@@ -175,9 +177,15 @@ impl Driver {
                 }
             });
         }
+        let admin = Admin { caller: backend.caller(), driver: Arc::clone(&self.inbox) };
+        let Some(start) = self.start.take() else {
+            // A recovery has replaced the node. Its caller has the handle.
+            let (sender, visits) = mpsc::channel(MAX_OPERATORS);
+            self.operators = Some(sender);
+            return drop(tokio::spawn(operators::run(admin, self.cluster.clone(), visits)));
+        };
         let report = Report::new(settings.config.max_snapshot_bytes);
         self.work.observers = Some((report, Monitor::new(start.address, settings, start.folder)));
-        let admin = Admin { caller: backend.caller(), driver: Arc::clone(&self.inbox) };
         tokio::spawn(operators::run(admin.clone(), self.cluster.clone(), start.visits));
         // Without a handle, the node stops.
         drop(start.started.send(Ok((handle, admin))));

@@ -12,7 +12,7 @@ use tokio::task::unconstrained;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::builder::{Builder, Place};
-use crate::driver::{Driver, Ending, Start, Started, Work};
+use crate::driver::{Driver, Ending, MAX_OPERATORS, Start, Started, Work};
 use crate::error::StartError;
 use crate::inbox::Inbox;
 use crate::node::Node;
@@ -31,9 +31,6 @@ struct Starting {
     closed: Option<std::sync::mpsc::Receiver<()>>,
     ending: watch::Receiver<Ending>,
 }
-
-/// The most operators that wait until their requests are served. Further ones are disconnected.
-const MAX_OPERATORS: usize = 128;
 
 impl Builder {
     /// Starts the node on its [thread](crate#threads). Await [`Node::ready`] before you use its data.
@@ -76,24 +73,25 @@ impl Builder {
         settings.pid = std::process::id();
 
         let (platform, inbox) = (Arc::<Platform>::default(), Arc::<Inbox>::default());
-        let (address, cluster, mut random) =
-            (settings.address.clone(), settings.cluster.clone(), [0; 32]);
+        let (address, mut random) = (settings.address.clone(), [0; 32]);
         getrandom::fill(&mut random)?;
         let server = Server::new(settings, random, platform.clone(), inbox.clone().into());
+        let server = server.map_err(StartError::of)?;
         let ((sender, started), (operators, visits)) =
             (oneshot::channel(), mpsc::channel(MAX_OPERATORS));
         let ((ended, ending), (closing, closed)) =
             (watch::channel(None), std::sync::mpsc::channel());
         let driver = Driver {
-            server: server.map_err(StartError::of)?,
+            cluster: server.cluster().to_owned(),
+            server,
             platform: Arc::clone(&platform),
             inbox: Arc::clone(&inbox),
             sockets: Sockets::new(listener, tls, resolver, Arc::clone(&inbox)),
             disk: folder.clone().map(|it| start_disk(it, Arc::clone(&inbox))).transpose()?,
             remote_store,
-            cluster,
             operators: Some(operators),
-            start: Some(Start { started: sender, address, folder, visits, caller: caller.clone() }),
+            start: Some(Start { started: sender, address, folder, visits }),
+            caller: caller.clone(),
             ending: ended,
             closing: Some(closing),
             work: Work::default(),

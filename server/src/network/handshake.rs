@@ -1,7 +1,7 @@
 //! The first frame in each direction. It identifies both nodes and their cluster.
 //!
 //! Each frame ends with the features of the transport, an [`Extension`] and the progress of the server.
-//! Servers of the first release send none of them, and ignore them.
+//! In a lobby, its last entry follows. Servers of the first release send none of them, and ignore them.
 
 use std::fmt;
 
@@ -179,7 +179,10 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     // Nodes ignore the bytes after those that they can decode.
     let progress = extension.profile.as_ref().and_then(|profile| profile.progress);
     let start = [MAGIC, &[VERSION]].concat();
-    postcard::to_extend(&(message, FEATURES, extension, progress), start).expect("it is plain data")
+    let last_entry = extension.profile.as_ref().and_then(|profile| profile.last_entry);
+    let frame = postcard::to_extend(&(message, FEATURES, extension, progress), start);
+    let frame = last_entry.iter().fold(frame, |frame, it| postcard::to_extend(it, frame?));
+    frame.expect("it is plain data")
 }
 
 fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<(T, u64, Extension), HandshakeError> {
@@ -196,7 +199,8 @@ fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<(T, u64, Extension
     let (mut extension, rest): (Extension, _) =
         postcard::take_from_bytes(rest).map_err(|_| HandshakeError::NotHamok)?;
     if let Some(profile) = &mut extension.profile {
-        profile.progress = postcard::from_bytes(rest).unwrap_or(None);
+        let (progress, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
+        (profile.progress, profile.last_entry) = (progress, postcard::from_bytes(rest).ok());
     }
     Ok((message, features, extension))
 }

@@ -47,6 +47,8 @@ pub(crate) struct Probes {
 const TIMEOUT: Duration = Duration::from_millis(1500);
 /// The time for replies without which a server cannot continue anyway.
 const LONG_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time for replies in a lobby. It allows for three round trips of an election timeout.
+const LOBBY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Many networks drop the packets that a server sends to its own public address.
 const OWN_TIMEOUT: Duration = Duration::from_millis(500);
 /// The number of further connections to an address that may lead to several servers.
@@ -92,7 +94,10 @@ impl Round {
             take_ready(&mut self.questions, |it| it.attempt.poll(context))
         {
             match result {
-                Ok(greeted) => self.on_reply(context, question, greeted.card),
+                Ok(greeted) => {
+                    self.survey.round_trips.insert(greeted.card.id, greeted.round_trip);
+                    self.on_reply(context, question, greeted.card);
+                }
                 Err(error) => self.on_failure(question.address, &error),
             }
         }
@@ -104,6 +109,9 @@ impl Round {
     }
 
     fn limit(&self) -> Duration {
+        if self.me.is_running() && self.me.is_in_lobby() {
+            return LOBBY_TIMEOUT;
+        }
         let is_blocked = self.me.is_running()
             && !self.me.reports(|it| it.has_leader)
             && self.survey.silent_seeds(&self.me).any(|seed| self.survey.reason(seed).is_none())

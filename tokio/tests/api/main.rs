@@ -3,6 +3,7 @@
 mod auto_traits;
 mod folders;
 mod futures;
+mod lobbies;
 mod manual;
 #[path = "../support/ports.rs"]
 mod ports;
