@@ -24,7 +24,7 @@
 //! | a server without data has the address of a silent member | the new server replaces the member | joins again by itself if it returns with its data, at any address |
 //! | a server joins while a member without a disk is silent | the same | the same |
 //! | a server of another group has the former address of a member | neither is affected | if that address is a seed, the members report `SecondGroup` |
-//! | a server of another group has the same seeds | neither | all members of both groups report `SecondGroup` |
+//! | a server of another group has the same seeds, or two of them as seeds or members | neither | all members of both groups report `SecondGroup` |
 //! | a restored folder starts for the first time, and a seed has another group | the other group | [`start`] fails with `SecondGroup` |
 //! | the seeds of a server without a group lead to two groups | neither | the server joins none and reports `WrongGroup` |
 //!

@@ -128,6 +128,17 @@ impl Card {
             })
     }
 
+    /// Whether it has the seeds of `other`, or is in a group that knows two of them. Seeds change over time,
+    /// but one common address may have been reused.
+    pub(crate) fn is_deployed_with(&self, other: &Self) -> bool {
+        let knows = |seed: &&u64| {
+            self.reports(|it| it.seeds.contains(seed))
+                || self.members.iter().any(|(_, address)| fingerprint(address) == **seed)
+        };
+        self.has_seeds_of(other)
+            || self.has_group && other.reports(|it| it.seeds.iter().filter(knows).count() >= 2)
+    }
+
     /// Returns the name of its group, for messages.
     pub(crate) fn group_name(&self) -> String {
         match self.profile.as_ref().and_then(|profile| profile.group) {

@@ -105,8 +105,9 @@ fn is_lost(peer: Peer, me: &Card, voters: &Configuration, survey: &Survey) -> bo
     };
     let has_ended = me.reports(|it| it.disks.contains(&(peer.id, false)))
         && (survey.reason(address) == Some(Reason::Closed) || survey.count_at(address) > 0);
+    let mut successors = survey.at(address).chain((*address == me.address).then_some(me));
     !is_present(peer, survey)
-        && (survey.at(address).any(is_new) || has_ended && survey.cards().any(|it| !it.has_group))
+        && (successors.any(is_new) || has_ended && survey.cards().any(|it| !it.has_group))
 }
 
 fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
@@ -118,7 +119,7 @@ fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
          data; to unite them, stop the servers of one group and start them with empty data folders, \
          which discards its data; to keep both, correct `seeds`",
         me.group_name(),
-        if is_seed { "seed" } else { "server with the same seeds" },
+        if is_seed { "seed" } else { "server" },
         other.address,
         other.group_name(),
     );

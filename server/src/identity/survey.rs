@@ -63,16 +63,18 @@ impl Survey {
         self.other_seeds(me).flat_map(|seed| self.at(seed))
     }
 
-    /// Returns the processes to which the seeds lead, and those with the same seeds.
+    /// Returns the processes to which the seeds lead, and the others [of this deployment](Card::is_deployed_with).
     pub(crate) fn deployment<'a>(&'a self, me: &'a Card) -> impl Iterator<Item = &'a Card> {
-        self.at_seeds(me).chain(self.cards().filter(|card| card.has_seeds_of(me)))
+        self.at_seeds(me).chain(self.cards().filter(|card| card.is_deployed_with(me)))
     }
 
-    /// Returns the visitors with the same seeds that may still run, although they have not replied.
+    /// Returns the visitors of this deployment that may still run, although they have not replied.
     pub(crate) fn unreached<'a>(&'a self, me: &'a Card) -> impl Iterator<Item = &'a Card> {
         let is_silent =
             |at: &str| self.count_at(at) == 0 && self.reason(at) != Some(Reason::Closed);
-        self.visitors.iter().filter(move |card| card.has_seeds_of(me) && is_silent(&card.address))
+        self.visitors
+            .iter()
+            .filter(move |card| card.is_deployed_with(me) && is_silent(&card.address))
     }
 
     /// Returns how many processes replied at an address, including this one.

@@ -48,8 +48,8 @@ impl Gate {
     fn check_identity(&self, context: &mut Context) -> Option<Verdict> {
         let (me, Hello { card: visitor, purpose, .. }) = (context.card(), &self.hello);
         if visitor.is_foreign_to(&me) {
-            // The deployment has two groups. Surveys then reach the other one, and report it.
-            if visitor.has_seeds_of(&me) {
+            // The deployment may have two groups. Surveys then reach the other one, and report it.
+            if me.reports(|it| !it.seeds.is_empty()) {
                 context.has_news |= context.own.record_visit(visitor, context.io.now);
             }
             return Some(Err(HandshakeError::OtherGroup));
