@@ -17,14 +17,12 @@ const EXEMPT = {
   'src/collections': `collection.ts emitter.ts jobs.ts keyed.ts leases.ts lock.ts map.ts queue.ts
     record.ts remote-map.ts remote-store.ts schedule.ts worker.ts`,
   'src/engine': 'driver.ts instance.ts lzma.ts module.ts time.ts values.ts writes.ts',
-  'src/node': `addresses.ts card.ts config.ts connection.ts endpoint.ts folder.ts handshake.ts
-    identity.ts index.ts link.ts lock.ts network.ts postcard.ts relay.ts server.ts
-    sockets.ts survey.ts watch.ts`,
+  'src/node': 'index.ts lock.ts relay.ts sockets.ts',
   test: `cbor.test.ts collections.test.ts coordination.test.ts examples.test.ts
     hamok.test.ts package.test.ts playground.test.ts remote-map.test.ts
     replay.test.ts`,
   'test/browser': 'kills.test.ts relay.test.ts support.ts tabs.test.ts',
-  'test/servers': 'ending.ts folder.test.ts group.test.ts network.test.ts rust.test.ts support.ts',
+  'test/servers': 'ending.ts folder.test.ts group.test.ts rust.test.ts support.ts',
   'test/support': 'chromium.ts group.ts native.ts needs.ts',
 };
 

@@ -1,6 +1,6 @@
 // Builds the package into `dist`, and the playground into `playground/dist`.
 //
-// With HAMOK_WASM, it takes that file instead of compiling the engine.
+// With HAMOK_WASM and HAMOK_SERVER_WASM, it takes those files instead of compiling the engines.
 
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -9,26 +9,28 @@ import { createRequire } from 'node:module';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import zlib from 'node:zlib';
 import { build } from 'esbuild';
 import { compress } from 'lzma1';
 import { notices } from './notices.mjs';
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
-const wasm = fs.readFileSync(process.env.HAMOK_WASM ?? compileEngine());
+const { HAMOK_WASM, HAMOK_SERVER_WASM } = process.env;
+const engine = pack('engine', HAMOK_WASM ?? compile('wasm'), (wasm) => compress(wasm, 7));
+const serverEngine = pack(
+  'server',
+  HAMOK_SERVER_WASM ?? compile('wasm-server', '--features=server'),
+  // An engine that is not optimized is several times as large.
+  (wasm) => brotli(wasm, wasm.length < 5e6 ? 11 : 1),
+);
 fs.mkdirSync('dist', { recursive: true });
-// To compress takes a while. The test that replays simulated runs reads the result, too.
-if (!fs.existsSync('build/engine.wasm') || !wasm.equals(fs.readFileSync('build/engine.wasm'))) {
-  fs.mkdirSync('build', { recursive: true });
-  fs.writeFileSync('build/engine.lzma', compress(wasm, 7));
-  fs.writeFileSync('build/engine.wasm', wasm);
-}
 
 // `core.js` is valid as a module and as CommonJS, so all entries share one copy of the code and the
 // engine. It leaves its exports in a global variable whose name depends on its content.
 const core = await bundle('src/index.ts', {
   format: 'iife',
   globalName: 'core',
-  define: { ENGINE: JSON.stringify(fs.readFileSync('build/engine.lzma', 'base64')) },
+  define: { ENGINE: engine },
 });
 const digest = createHash('sha256').update(core).digest('hex').slice(0, 16);
 const shared = `globalThis[Symbol.for('hamok ${digest}')]`;
@@ -46,7 +48,13 @@ write(
 const library = { path: './hamok.cjs', external: true };
 const setup = (build) => build.onResolve({ filter: /^\.\.\/(index|error)\.js$/ }, () => library);
 const plugins = [{ name: 'library', setup }];
-write('node.cjs', await bundle('src/node/index.ts', { format: 'cjs', platform: 'node', plugins }));
+const forNode = {
+  format: 'cjs',
+  platform: 'node',
+  plugins,
+  define: { SERVER_ENGINE: serverEngine },
+};
+write('node.cjs', await bundle('src/node/index.ts', forNode));
 write('node.mjs', `export * from './node.cjs';`);
 
 write('hamok.d.mts', `export * from './types/index.js';`);
@@ -60,15 +68,39 @@ write('NOTICES', notices());
 
 await import('./playground.mjs');
 
-function compileEngine() {
+/** Returns a module as a literal in Base64. To compress it takes a while, so the result is kept. */
+function pack(name, file, compress) {
+  const [wasm, copy, packed] = [
+    fs.readFileSync(file),
+    `build/${name}.wasm`,
+    `build/${name}.packed`,
+  ];
+  if (!fs.existsSync(packed) || !wasm.equals(fs.readFileSync(copy))) {
+    fs.mkdirSync('build', { recursive: true });
+    fs.rmSync(packed, { force: true });
+    // The test that replays simulated runs reads it, too.
+    fs.writeFileSync(copy, wasm);
+    fs.writeFileSync(packed, compress(wasm));
+  }
+  return JSON.stringify(fs.readFileSync(packed, 'base64'));
+}
+
+function brotli(bytes, quality) {
+  const { BROTLI_PARAM_QUALITY: QUALITY, BROTLI_PARAM_LGWIN: WINDOW } = zlib.constants;
+  return zlib.brotliCompressSync(bytes, { params: { [QUALITY]: quality, [WINDOW]: 24 } });
+}
+
+function compile(profile, ...features) {
   const target = path.resolve(process.env.CARGO_TARGET_DIR ?? '../target', 'js');
   // Messages of panics would contain the paths of this machine.
   const cargoHome = process.env.CARGO_HOME ?? path.join(os.homedir(), '.cargo');
   const flags = `--remap-path-prefix=${cargoHome}=`;
-  const options = '--locked -p hamok-js --profile wasm --target wasm32-unknown-unknown'.split(' ');
+  const options = `--locked -p hamok-js --profile ${profile} --target wasm32-unknown-unknown`.split(
+    ' ',
+  );
   const env = { CARGO_TARGET_DIR: target, CARGO_ENCODED_RUSTFLAGS: flags };
-  run('cargo', ['build', ...options], env);
-  return path.join(target, 'wasm32-unknown-unknown/wasm/hamok_js.wasm');
+  run('cargo', ['build', ...options, ...features], env);
+  return path.join(target, `wasm32-unknown-unknown/${profile}/hamok_js.wasm`);
 }
 
 function run(program, args, env = {}) {

@@ -1,4 +1,4 @@
-// Collects the licences of the crates in the engine, which must accompany its copies.
+// Collects the licences of the crates in the engines, which must accompany its copies.
 
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -9,8 +9,10 @@ const TARGET = 'wasm32-unknown-unknown';
 /** Returns each licence text after the names of its crates. Where there is a choice, it is MIT. */
 export function notices() {
   const edges = '--edges normal,no-proc-macro --prefix none';
-  const used = cargo(`tree -p hamok-js --target ${TARGET} ${edges}`).split('\n');
-  const { packages } = JSON.parse(cargo(`metadata --format-version 1 --filter-platform ${TARGET}`));
+  const used = cargo(`tree -p hamok-js --all-features --target ${TARGET} ${edges}`).split('\n');
+  const { packages } = JSON.parse(
+    cargo(`metadata --all-features --format-version 1 --filter-platform ${TARGET}`),
+  );
   const crates = new Map();
   for (const { name, version, source, manifest_path } of packages) {
     if (!source || !used.includes(`${name} v${version}`)) continue;
@@ -21,7 +23,7 @@ export function notices() {
   return [INTRODUCTION, ...parts].join('\n\n');
 }
 
-const INTRODUCTION = `The engine contains the crates below. It also contains the standard library of Rust, which is
+const INTRODUCTION = `The engines contain the crates below. They also contain the standard library of Rust, which is
 copyright The Rust Project Contributors, under the terms of LICENSE-MIT or LICENSE-APACHE.`;
 
 function licenceIn(folder) {

@@ -1,15 +1,9 @@
 import { compareBytes, isBytes } from './bytes.js';
 import { any } from './cbor/any.js';
+import type { HamokCodec } from './cbor/type.js';
 import { HamokError, messageOf, show } from './error.js';
 
-/**
- * Converts keys or values to bytes and back. The group compares them by their bytes, so equal values
- * must have the same encoding on all nodes. The types in {@link cbor} are codecs.
- */
-export interface HamokCodec<T> {
-  encode: (value: T) => Uint8Array;
-  decode: (bytes: Uint8Array) => T;
-}
+export type { HamokCodec };
 
 /** A codec of any type. The compiler cannot check that it fits. */
 export interface SomeCodec {

@@ -91,7 +91,7 @@ const NUMBERS = {
 } as const;
 
 /** @internal */
-export function settingsOf(config: HamokConfig): DriverSettings {
+export function settingsOf(config: HamokConfig, server?: Value): DriverSettings {
   const { peerId, metadata = new Uint8Array(), storage, requestTimeoutInMs = 5000 } = config;
   const tickInMs = requireInteger('tickInMs', config.tickInMs ?? 50, 1, 60_000);
   if (!isBytes(metadata)) throw invalid('metadata', 'a Uint8Array', metadata);
@@ -115,7 +115,14 @@ export function settingsOf(config: HamokConfig): DriverSettings {
     const number = config[option as keyof typeof NUMBERS];
     if (number !== undefined) fields.push(field, requireInteger(option, number, 0, max));
   }
-  const engine = [fields, tickInMs * 1000, !!storage, storage?.load(), peerId !== undefined];
+  const engine = [
+    fields,
+    tickInMs * 1000,
+    !!storage,
+    storage?.load(),
+    peerId !== undefined,
+    server,
+  ];
   const { maxEntryBytes = 1 << 20 } = config;
   return { engine, storage, tickInMs, requestTimeoutInMs, maxEntryBytes };
 }

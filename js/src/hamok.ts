@@ -77,23 +77,32 @@ export class Hamok extends EventEmitter<HamokEvents> {
   #closing: Promise<void> | undefined;
 
   /** Creates a node, or restores it from its storage. It does nothing before {@link start}. */
-  constructor(config: HamokConfig = {}) {
+  constructor(config?: HamokConfig);
+  /** @internal For a server that has started. It selects the contacts of its node. */
+  constructor(config: HamokConfig, server: Driver);
+  constructor(config: HamokConfig = {}, server?: Driver) {
     super();
-    this.#driver = new Driver(settingsOf(config), {
+    this.#driver = server instanceof Driver ? server : new Driver(settingsOf(config));
+    this.#driver.owner = {
       send: (message, to) => void this.emit('message', message, to),
       event: (name, argument) => this.#onEvent(name, argument),
       failed: (error) => {
         this.emit('error', error);
         this.close().catch(nothing);
       },
-    });
+    };
     this.#timeout = this.#driver.timeout();
     this.#isLearner = !!config.onlyFollower;
     this.#foundsAlone = !!config.found;
     const { peerId, members } = statusOf(this.#driver.ask('status'));
     this.localPeerId = peerId;
     this.#members = this.#others(members);
-    this.#useContacts();
+    if (this.#driver !== server) this.#useContacts();
+  }
+
+  /** @internal Creates the engine of a server. `hamok/node` reaches the code of this entry here. */
+  static driverOf(config: HamokConfig, server: Value, module: WebAssembly.Module): Driver {
+    return new Driver(settingsOf(config, server), module);
   }
 
   /** The role, the members and the progress of this node. */

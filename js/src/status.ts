@@ -44,6 +44,8 @@ export interface HamokStatus {
   schemaVersion: number;
   /** A hash of all collections. It is equal on nodes with the same `appliedIndex`. */
   digest: string;
+  /** What the node waits for, or what is wrong. The code is that of `onProblem`. */
+  problem?: { code: string; message: string } | undefined;
 }
 
 export function statusOf(fields: Value): HamokStatus {
@@ -51,5 +53,6 @@ export function statusOf(fields: Value): HamokStatus {
   const members = (status['members'] as [string, string, boolean, Uint8Array][]).map(
     ([peerId, incarnation, voter, metadata]) => ({ peerId, incarnation, voter, metadata }),
   );
-  return { ...status, members } as HamokStatus;
+  const [code, message] = (status['problem'] ?? []) as string[];
+  return { ...status, members, problem: code && { code, message } } as HamokStatus;
 }

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { gzipSync } from 'node:zlib';
 import { launch, serve } from './support/chromium.js';
 import { needs } from './support/needs.js';
 
@@ -75,8 +76,12 @@ before(async () => {
 after(() => fs.rmSync(project, { recursive: true }));
 
 test('the package is small, and has no dependencies', (t) => {
-  t.diagnostic(`${packed.size} bytes`);
-  assert(packed.size <= 450_000, `${packed.size} bytes`);
+  // What a browser loads, as a web server compresses it.
+  const read = (name: string) => fs.readFileSync(join(project, 'node_modules/hamok/dist', name));
+  const entry = gzipSync(Buffer.concat(['core.js', 'hamok.mjs', 'async.mjs'].map(read))).length;
+  const sizes = `${packed.size} bytes, and ${entry} for browsers`;
+  t.diagnostic(sizes);
+  assert(packed.size <= 1_200_000 && entry <= 450_000, sizes);
   const installed = fs.readdirSync(join(project, 'node_modules'));
   assert.deepEqual(
     installed.filter((name) => !name.startsWith('.')),
@@ -84,10 +89,11 @@ test('the package is small, and has no dependencies', (t) => {
   );
 });
 
-test('the package has the licences of the crates in its engine', () => {
+test('the package has the licences of the crates in its engines', () => {
   const notices = fs.readFileSync(join(project, 'node_modules/hamok/dist/NOTICES'), 'utf8');
   assert.match(notices, /^## litemap\n\nUNICODE LICENSE/m);
   assert.match(notices, /^## .*\bserde\b/m);
+  assert.match(notices, /^## .*\bbytes\b/m);
   assert.doesNotMatch(notices, /^## .*\btokio\b/m);
 });
 

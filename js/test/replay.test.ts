@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { test } from 'node:test';
+import { brotliDecompressSync } from 'node:zlib';
 import { Instance } from '../src/engine/instance.js';
 import { Lzma } from '../src/engine/lzma.js';
 import { type Value, readValues } from '../src/engine/values.js';
@@ -11,13 +12,16 @@ import { nativeProgram } from './support/native.js';
 
 const RUNS = Number(process.env['HAMOK_REPLAYS'] ?? 100);
 
-/** Returns the module that the package contains. */
-function shippedModule(): WebAssembly.Module {
-  const core = readFileSync(new URL('../dist/core.js', import.meta.url), 'utf8');
-  const lzma = new Lzma(Buffer.from(/atob\("(.*?)"\)/.exec(core)![1]!, 'base64'));
+/** Returns the modules that the package contains. */
+function shippedModules(): WebAssembly.Module[] {
+  const read = (name: string) => readFileSync(new URL(`../${name}`, import.meta.url));
+  const packedIn = (name: string) =>
+    Buffer.from(/"([\w+/=]{9999}.*?)"/.exec(`${read(name)}`)![1]!, 'base64');
+  const lzma = new Lzma(packedIn('dist/core.js'));
   lzma.decode(Infinity);
-  assert(readFileSync(new URL('../build/engine.wasm', import.meta.url)).equals(lzma.output));
-  return new WebAssembly.Module(lzma.output);
+  const server = brotliDecompressSync(packedIn('dist/node.cjs'));
+  assert(read('build/engine.wasm').equals(lzma.output) && read('build/server.wasm').equals(server));
+  return [new WebAssembly.Module(lzma.output), new WebAssembly.Module(server)];
 }
 
 /** `engine/examples/native/record.rs` has the format. */
@@ -44,8 +48,8 @@ function isEqual(a: Value, b: Value): boolean {
   return a.length === b.length && a.every((item, i) => isEqual(item, b[i]));
 }
 
-test(`${RUNS} simulated runs have the same outputs as in the native library`, async (t) => {
-  const [module, nodes] = [shippedModule(), new Map<string, Instance>()];
+test(`${RUNS} simulated runs have the same outputs in both engines as in the native library`, async (t) => {
+  const [modules, nodes] = [shippedModules(), new Map<string, Instance[]>()];
   const recorder = spawn(nativeProgram(), ['record', `${RUNS}`], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -55,14 +59,17 @@ test(`${RUNS} simulated runs have the same outputs as in the native library`, as
   for await (const run of runs(recorder.stdout)) {
     for (const record of run as [string, Value[], Value[]?][]) {
       const [id, question, expected] = record;
-      const node = nodes.get(id) ?? nodes.set(id, new Instance(module)).get(id)!;
+      const engines = nodes.get(id) ?? modules.map((module) => new Instance(module));
+      nodes.set(id, engines);
       if (record.length === 2) {
-        node.create(question);
+        for (const engine of engines) engine.create(question);
         count[question[3] ? 'restarts' : 'starts']++;
         continue;
       }
-      const outputs = node.ask(0, question);
-      if (!isEqual(outputs, expected)) assert.deepEqual(outputs, expected, `seed ${count.runs}`);
+      for (const engine of engines) {
+        const outputs = engine.ask(0, question);
+        if (!isEqual(outputs, expected)) assert.deepEqual(outputs, expected, `seed ${count.runs}`);
+      }
       count.steps++;
       count.outputs += expected?.length ?? 0;
     }

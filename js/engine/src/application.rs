@@ -19,7 +19,7 @@ use crate::value::{Arguments, Value};
 
 #[derive(Clone)]
 pub(crate) struct Application {
-    node: AppNode,
+    pub(crate) node: AppNode,
     mail: Mail,
     /// By the id of the task that owns the guard.
     guards: Rc<RefCell<BTreeMap<u64, Weak<LockGuard>>>>,

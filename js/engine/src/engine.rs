@@ -3,19 +3,19 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::mem;
 use std::sync::Arc;
-use std::task::Waker;
 use std::time::Duration;
 
 use hamok::{Bundle, Input, Node, NodeId, Output, Stored, WriteId};
-use hamok_app::{Backend, Settings};
+use hamok_app::{NodeGuard, Runner, Settings};
 
 use crate::application::Application;
+use crate::clock::Clock;
 use crate::config::config_of;
 use crate::error::Error;
 use crate::events::output_of;
 use crate::handles::Data;
-use crate::host::Host;
 use crate::list;
+use crate::machine::Machine;
 use crate::remote::RemoteCalls;
 use crate::tasks::{Signal, Tasks};
 use crate::value::{Arguments, Value};
@@ -23,17 +23,19 @@ use crate::value::{Arguments, Value};
 /// A node with retries, guards and workers. Its times are in microseconds.
 pub struct Engine {
     id: NodeId,
-    pub(crate) host: Arc<Host>,
-    backend: Backend,
-    waker: Waker,
+    pub(crate) clock: Arc<Clock>,
+    machine: Machine,
+    /// The time from the last step until the next one.
+    wait: Duration,
     tasks: Tasks,
-    pub(crate) application: Application,
+    /// `None` until a server has started.
+    application: Option<Application>,
     pub(crate) remote_calls: RemoteCalls,
     /// The writes that wait for the storage. `None` if there is no storage.
     pub(crate) writes: Option<VecDeque<WriteId>>,
     /// The collections whose changes are reported.
     watched: BTreeSet<String>,
-    inputs: Vec<Input>,
+    pub(crate) inputs: Vec<Input>,
     outputs: Vec<Output>,
 }
 
@@ -43,49 +45,56 @@ const MAX_STEPS: usize = 16;
 impl Engine {
     /// Takes the configuration, the length of a tick, whether there is a storage, and its content.
     /// A restored node has its stored id, unless the next argument requires that of the configuration.
+    /// For a server, its settings follow.
     ///
     /// # Errors
     /// If the configuration is invalid, or the content cannot be restored.
     pub fn new(mut from: Arguments) -> Result<Self, Error> {
-        let (mut config, tick) = (config_of(from.list()?)?, from.number()?.max(1));
+        let mut config = config_of(from.list()?)?;
+        let tick = Duration::from_micros(from.number()?.max(1));
         let writes = from.flag().then(VecDeque::new);
-        let node = match from.optional(Arguments::bytes)? {
-            Some(bytes) => {
-                let stored = Stored::decode(&bytes)?;
-                drop(bytes);
-                if let (false, Some(peer)) = (from.flag(), stored.peer()) {
-                    config.id = peer.id;
-                }
-                Node::restore(config.clone(), stored)?
+        let stored = from.optional(Arguments::bytes)?.map(|it| Stored::decode(&it)).transpose()?;
+        if let (false, Some(peer)) = (from.flag(), stored.as_ref().and_then(Stored::peer)) {
+            config.id = peer.id;
+        }
+        let (id, clock, tasks) = (config.id, Arc::<Clock>::default(), Tasks::default());
+        let (machine, application) = match from.optional(Arguments::list)? {
+            #[cfg(feature = "server")]
+            Some(settings) => {
+                let engine = (Arc::clone(&clock), tasks.waker(), tasks.mail.clone());
+                let server = crate::server::Served::new(settings, (config, tick), engine)?;
+                (Machine::Server(Box::new(server)), None)
             }
-            None => Node::new(config.clone())?,
+            _ => {
+                let node = match stored {
+                    Some(stored) => Node::restore(config.clone(), stored)?,
+                    None => Node::new(config.clone())?,
+                };
+                let settings = Settings::new(config, tick);
+                let (runner, node) = Runner::new(node, settings, clock.clone(), tasks.waker());
+                (Machine::Node(Box::new(runner)), Some(Application::new(node, tasks.mail.clone())))
+            }
         };
-        let (id, host) = (config.id, Arc::new(Host::new(node, &config, tick)));
-        let settings = Settings::new(config, Duration::from_micros(tick));
-        let (backend, node) = Backend::new(Arc::<Host>::clone(&host), settings);
-        let tasks = Tasks::default();
+        let (remote_calls, watched, inputs, outputs, wait) = Default::default();
         Ok(Self {
             id,
-            host,
-            backend,
-            waker: tasks.waker(),
-            application: Application::new(node, tasks.mail.clone()),
+            clock,
+            machine,
+            wait,
             tasks,
-            remote_calls: RemoteCalls::default(),
+            application,
+            remote_calls,
             writes,
-            watched: BTreeSet::new(),
-            inputs: Vec::new(),
-            outputs: Vec::new(),
+            watched,
+            inputs,
+            outputs,
         })
     }
 
     /// Executes encoded commands, and adds the encoded outputs to `to`. Returns the time until the
     /// next call.
     pub fn run(&mut self, now: u64, mut commands: &[u8], to: &mut Vec<u8>) -> u64 {
-        self.host.get().now = now;
-        // Locks are only safe if the node has the ticks before any message, and before a guard is checked.
-        self.host.get().add_ticks(&mut self.inputs);
-        self.pass_inputs();
+        self.clock.set(now);
         self.remote_calls.expire(now, &mut self.inputs);
         while let Some(command) = Value::read(&mut commands) {
             if let Err(error) = Arguments::of(command).and_then(|it| self.execute(it)) {
@@ -94,10 +103,9 @@ impl Engine {
         }
         let is_settled = (0..MAX_STEPS).any(|_| self.step());
         self.tasks.mail.move_outputs(to);
-        let timer = self.backend.next_timer().and_then(|time| time.as_micros().try_into().ok());
-        let times = [Some(self.host.get().plan()), timer, self.remote_calls.next_deadline()];
-        let next = times.into_iter().flatten().min().filter(|_| is_settled);
-        next.map_or(0, |time| time.saturating_sub(now))
+        let wait = self.wait.as_micros().try_into().unwrap_or(u64::MAX);
+        let remote = self.remote_calls.next_deadline().map_or(wait, |it| it.saturating_sub(now));
+        if is_settled { wait.min(remote) } else { 0 }
     }
 
     fn execute(&mut self, mut from: Arguments) -> Result<(), Error> {
@@ -106,6 +114,13 @@ impl Engine {
                 // The network may damage a message, as it may lose one.
                 let envelopes = Bundle::decode(&from.bytes()?).unwrap_or_default().into_iter();
                 self.inputs.extend(envelopes.filter(|it| it.to() == self.id).map(Input::Receive));
+            }
+            #[cfg(feature = "server")]
+            "server" => {
+                let Machine::Server(server) = &mut self.machine else {
+                    return Err(Error::unknown("server"));
+                };
+                server.execute(from.list()?)?;
             }
             "persisted" => {
                 let id = self.write_id(from.number()?)?;
@@ -121,13 +136,21 @@ impl Engine {
             "jobEnded" => self.tasks.mail.signal(from.number()?, Signal::JobEnded, from.value()),
             kind => {
                 let id = from.number()?;
-                match self.application.task(id, kind, &mut from) {
+                match self.application()?.task(id, kind, &mut from) {
                     Ok(task) => self.tasks.spawn(id, task),
                     Err(error) => self.tasks.mail.send(&list!["failed", id, error]),
                 }
             }
         }
         Ok(())
+    }
+
+    pub(crate) fn node(&self) -> Result<NodeGuard<'_>, Error> {
+        self.machine.runner().map(Runner::node).ok_or_else(|| Error::unknown("node"))
+    }
+
+    pub(crate) fn application(&self) -> Result<&Application, Error> {
+        self.application.as_ref().ok_or_else(|| Error::unknown("node"))
     }
 
     /// Returns the id of the write with this number.
@@ -138,22 +161,27 @@ impl Engine {
 
     /// Advances the tasks and the node. Returns whether nothing is left to do.
     fn step(&mut self) -> bool {
-        self.tasks.poll();
-        let requests = self.backend.advance(&self.waker);
-        self.inputs.extend(requests.map(|(id, request)| Input::Request(id, request)));
-        // A reply makes room for waiting calls.
-        let has_replies = self.pass_inputs();
-        !has_replies && self.inputs.is_empty() && !self.tasks.has_work()
+        // The tasks of a server that has failed end with the reason, once it has closed its folder.
+        let is_running = self.machine.runner().is_some_and(|it| it.backend().sign_of_life()());
+        if is_running {
+            self.tasks.poll();
+        }
+        self.pass_inputs();
+        self.inputs.is_empty() && !(is_running && self.tasks.has_work())
     }
 
-    /// Returns whether the node has replied to a request.
-    fn pass_inputs(&mut self) -> bool {
+    pub(crate) fn pass_inputs(&mut self) {
         let mut outputs = mem::take(&mut self.outputs);
-        self.host.get().node.step_all(self.inputs.drain(..), &mut outputs);
-        let has_replies = outputs.iter().any(|output| matches!(output, Output::Reply(_)));
+        self.wait = self.machine.step(&mut self.inputs, &mut outputs);
+        #[cfg(feature = "server")]
+        if let Machine::Server(server) = &mut self.machine
+            && let Some(node) = server.started.take()
+        {
+            self.id = node.status().identity.peer.id;
+            self.application = Some(Application::new(node, self.tasks.mail.clone()));
+        }
         outputs.drain(..).for_each(|output| self.carry_out(output));
         self.outputs = outputs;
-        has_replies
     }
 
     fn carry_out(&mut self, output: Output) {
@@ -166,13 +194,12 @@ impl Engine {
                 writes.push_back(write.id());
                 list!["write", write.id().number(), Data(write.encode()), write.starts_file()]
             }
-            Output::Reply(reply) => return self.backend.on_reply(reply.id(), Some(reply)),
+            Output::Reply(_) => return,
             Output::Event(event) => {
-                self.backend.on_event(&event);
                 let Some(output) = output_of(&event, &self.watched) else { return };
                 output
             }
-            Output::Remote(call) => self.remote_calls.begin(&call, self.host.get().now),
+            Output::Remote(call) => self.remote_calls.begin(&call, self.clock.get()),
         };
         self.tasks.mail.send(&output);
     }

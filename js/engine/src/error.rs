@@ -3,7 +3,7 @@
 use std::fmt::{Debug, Display};
 
 use hamok::{ConfigError, EncodeError, Failure, ImportError, NameTooLong, RestoreError};
-use hamok::{ValueError, ViewError};
+use hamok::{Problem, ValueError, ViewError};
 
 use crate::list;
 use crate::value::Value;
@@ -91,13 +91,32 @@ impl From<ViewError> for Error {
 
 impl From<RestoreError> for Error {
     fn from(error: RestoreError) -> Self {
-        match error {
-            RestoreError::Config(error) => error.into(),
-            RestoreError::DataLost => Self::new("DataLost", &error, NOT_EXECUTED),
-            RestoreError::WrongNode { .. } => Self::new("WrongNode", &error, NOT_EXECUTED),
-            RestoreError::Version { .. } => Self::new("Version", &error, NOT_EXECUTED),
-            _ => Self::new("Damaged", &error, NOT_EXECUTED),
+        if let RestoreError::Config(error) = error {
+            return error.into();
         }
+        Self::new(code_of(error), &error, NOT_EXECUTED)
+    }
+}
+
+#[cfg(feature = "server")]
+impl From<hamok_server::Error> for Error {
+    fn from(error: hamok_server::Error) -> Self {
+        use hamok_server::Error as ServerError;
+        use hamok_server::disk::DiskError;
+        let code = match &error {
+            ServerError::Config(error) => return (*error).into(),
+            ServerError::Conflict(problem) => &describe(problem).0,
+            ServerError::Damaged { error, .. } | ServerError::Restore { error, .. } => {
+                code_of(*error)
+            }
+            ServerError::Disk(DiskError::InUse { .. }) => "FolderInUse",
+            ServerError::Disk(_) => "StorageFailed",
+            ServerError::DataLost => "DataLost",
+            ServerError::Panicked => "Crashed",
+            _ => "InvalidConfig",
+        };
+        let outcome = if code == "StorageFailed" { UNKNOWN } else { NOT_EXECUTED };
+        Self::new(code, &translated(&error), outcome)
     }
 }
 
@@ -117,4 +136,33 @@ impl From<NameTooLong> for Error {
     fn from(error: NameTooLong) -> Self {
         Self::invalid(&error)
     }
+}
+
+fn code_of(error: RestoreError) -> &'static str {
+    match error {
+        RestoreError::Config(_) => "InvalidConfig",
+        RestoreError::DataLost => "DataLost",
+        RestoreError::WrongNode { .. } => "WrongNode",
+        RestoreError::Version { .. } => "Version",
+        _ => "Damaged",
+    }
+}
+
+/// Parts of the texts of problems, and their form with the settings of TypeScript.
+const SETTINGS: [(&str, &str); 6] = [
+    ("call `max_servers` with", "set `maxServers` to"),
+    ("recover(GroupId::new(", "recover: '"),
+    ("))`", "'`"),
+    ("pass to `Node::builder` an address", "set `address` to one"),
+    (", and to `listen` the local one", ", and `listen` to the local one"),
+    ("`join(true)`", "`join()`"),
+];
+
+fn translated(text: &dyn Display) -> String {
+    SETTINGS.iter().fold(text.to_string(), |text, (rust, ours)| text.replace(rust, ours))
+}
+
+/// Returns the code and the text of a problem.
+pub(crate) fn describe(problem: &Problem) -> (String, String) {
+    (format!("{:?}", problem.kind()), translated(problem))
 }

@@ -1,6 +1,6 @@
 //! The engine of the npm package `hamok`: a node and the application layer of `hamok-app`.
 //!
-//! It has no clock and imports no function. `js/src/engine.ts` passes it [values](Value) in a buffer,
+//! It has no clock and imports no function. `js/src/engine/instance.ts` passes it [values](Value) in a buffer,
 //! and gets one back.
 //!
 //! | file | content |
@@ -11,10 +11,11 @@
 //! | `calls.rs`, `results.rs`, `events.rs` | calls, their results and events, as values |
 //! | `tasks.rs`, `application.rs` | everything that takes time: calls, guards and workers |
 //! | `remote.rs` | calls on external stores |
-//! | `host.rs` | the node and its time |
+//! | `machine.rs`, `server/` | a bare node, or with the feature `server` also a whole server |
 
 mod application;
 mod calls;
+mod clock;
 mod config;
 mod engine;
 mod error;
@@ -22,11 +23,13 @@ mod events;
 #[cfg(target_family = "wasm")]
 mod exports;
 mod handles;
-mod host;
+mod machine;
 mod questions;
 mod reads;
 mod remote;
 mod results;
+#[cfg(feature = "server")]
+mod server;
 mod tasks;
 mod value;
 

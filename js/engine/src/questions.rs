@@ -18,18 +18,20 @@ impl Engine {
     /// # Errors
     /// If the question is invalid, or a collection has another kind or other types.
     pub fn answer(&mut self, now: u64, mut from: Arguments) -> Result<Value, Error> {
-        self.host.get().now = now;
+        self.clock.set(now);
         match from.text()?.as_str() {
-            "read" => return reads::read(&self.host.get().node, &mut from),
-            "status" => return Ok(reads::status(&self.host.get().node.status())),
-            "fence" => return Ok(self.application.fence(from.number()?).into()),
+            "read" => return reads::read(&*self.node()?, &mut from),
+            "status" => return Ok(reads::status(&self.application()?.node.status())),
+            "fence" => return Ok(self.application()?.fence(from.number()?).into()),
             "nextToken" => return self.remote_calls.next_token(&mut from),
             "step" => return self.step_node(&mut from),
-            "slept" => self.host.get().node.suspend_locks(),
-            "contacts" => {
-                self.host.get().node.set_contacts(&from.each(Arguments::node)?, from.flag())
+            "slept" => {
+                // Guards must be invalid before the program continues.
+                self.inputs.push(Input::Resumed);
+                self.pass_inputs();
             }
-            "replaceable" => self.host.get().node.set_replaceable(from.each(replaceable)?),
+            "contacts" => self.node()?.set_contacts(&from.each(Arguments::node)?, from.flag()),
+            "replaceable" => self.node()?.set_replaceable(from.each(replaceable)?),
             other => return Err(Error::unknown(other)),
         }
         Ok(Value::Nothing)
@@ -56,7 +58,7 @@ impl Engine {
                 other => return Err(Error::unknown(other)),
             });
         }
-        self.host.get().node.step_all(inputs, &mut outputs);
+        self.node()?.step_all(inputs, &mut outputs);
         for output in &outputs {
             if let Output::Persist(write) = output {
                 self.writes.get_or_insert_default().push_back(write.id());

@@ -4,7 +4,7 @@ use hamok::{
     Entry, EntryContent, Export, Membership, Node, Role, Status, Stored, ValueError, ViewError,
 };
 
-use crate::error::Error;
+use crate::error::{Error, describe};
 use crate::handles::{Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, Schedule};
 use crate::list;
 use crate::value::{Arguments, Value};
@@ -78,7 +78,7 @@ pub(crate) fn status(status: &Status) -> Value {
         let (incarnation, is_voter) = (peer.incarnation, status.configuration.is_voter(peer));
         list![peer.id, Value::id(incarnation.get()), is_voter, &member.metadata]
     });
-    let fields: [(&str, Value); 19] = [
+    let fields: [(&str, Value); 20] = [
         ("peerId", status.identity.peer.id.into()),
         ("incarnation", Value::id(status.identity.peer.incarnation.get())),
         ("starts", status.identity.life.number().into()),
@@ -98,6 +98,7 @@ pub(crate) fn status(status: &Status) -> Value {
         ("formatVersion", u32::from(status.version).into()),
         ("schemaVersion", status.schema_version.into()),
         ("digest", Value::id(status.digest)),
+        ("problem", status.problem.as_ref().map(describe).into()),
     ];
     Value::list(fields)
 }

@@ -1,5 +1,13 @@
-import type { HamokCodec } from '../codec.js';
 import { type Reader, type Writer, decodeWith, encodeWith } from './format.js';
+
+/**
+ * Converts keys or values to bytes and back. The group compares them by their bytes, so equal values
+ * must have the same encoding on all nodes. The types in {@link cbor} are codecs.
+ */
+export interface HamokCodec<T> {
+  encode: (value: T) => Uint8Array;
+  decode: (bytes: Uint8Array) => T;
+}
 
 /** A type of Rust, as a codec. Its bytes equal those of the codec `Cbor` for that type. */
 export interface Type<T> extends HamokCodec<T> {

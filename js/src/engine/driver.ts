@@ -35,27 +35,42 @@ export interface Owner {
   failed(error: HamokError): void;
 }
 
+/** The sockets and files of a server. `hamok/node` provides them. */
+export interface Adapter {
+  carryOut(output: Value[]): void;
+  /** Stops the server, and frees everything. The engine runs meanwhile. */
+  close(): Promise<void>;
+  /** The engine has crashed, so it cannot stop the server. */
+  abandon(): void;
+}
+
 export class Driver {
   readonly tickInMs: number;
   readonly requestTimeoutInMs: number;
   readonly maxEntryBytes: number;
   /** By the name of the collection. */
   readonly receivers = new Map<string, Receiver>();
-  readonly #owner: Owner;
-  readonly #instance = new Instance(engineModule());
+  owner: Owner | undefined;
+  adapter: Adapter | undefined;
+  readonly #settings: DriverSettings;
+  readonly #instance: Instance;
   readonly #commands = new ByteWriter();
-  readonly #clock = new Clock((now) => this.#instance.ask(now, ['slept']));
+  readonly #clock = new Clock((now) => {
+    this.#instance.ask(now, ['slept']);
+    this.#scheduler.soon();
+  });
   readonly #scheduler = new Scheduler(() => this.#run());
   readonly #tasks = new Map<number, Task>();
   readonly #writes: Writes | undefined;
   #lastTask = 0;
   #end: HamokError | undefined;
 
-  constructor(settings: DriverSettings, owner: Owner) {
+  constructor(settings: DriverSettings, module = engineModule()) {
     this.tickInMs = settings.tickInMs;
     this.requestTimeoutInMs = settings.requestTimeoutInMs;
     this.maxEntryBytes = settings.maxEntryBytes;
-    this.#owner = owner;
+    this.#settings = { ...settings, engine: undefined };
+    this.#instance = new Instance(module);
     try {
       this.#instance.create(settings.engine);
     } catch (error) {
@@ -70,7 +85,7 @@ export class Driver {
   }
 
   get isRunning(): boolean {
-    return this.#scheduler.isActive;
+    return this.#scheduler.isActive && !this.#end;
   }
 
   /** Throws once the node has closed or failed. */
@@ -85,7 +100,7 @@ export class Driver {
 
   /** Ends all timers and tasks. */
   stop(): void {
-    this.#scheduler.stop();
+    if (!this.#end) this.#scheduler.stop();
     const error = this.#end ?? new HamokError('Stopped', 'the node has stopped', 'unknown');
     for (const [id, task] of [...this.#tasks]) {
       if (this.#end || !task.outlastsStop) this.cancel(id, error);
@@ -94,9 +109,11 @@ export class Driver {
 
   /** Stops for good, and closes the storage. */
   async close(): Promise<void> {
-    this.#end ??= new HamokError('Closed', 'the node is closed', 'unknown');
-    this.stop();
+    this.#endWith(new HamokError('Closed', 'the node is closed', 'unknown'));
     await this.#writes?.close();
+    if (!this.adapter) return;
+    this.#scheduler.start();
+    await this.adapter.close().finally(() => this.#scheduler.stop());
   }
 
   command(command: Value): void {
@@ -109,6 +126,12 @@ export class Driver {
       throw error;
     }
     this.#scheduler.soon();
+  }
+
+  /** Passes what has happened to a server. All inputs of one turn of the event loop share a step. */
+  input(input: Value, isUrgent = true): void {
+    writeValue(this.#commands, ['server', input]);
+    if (isUrgent) this.#scheduler.afterTurn();
   }
 
   ask(...question: Value[]): Value {
@@ -166,12 +189,16 @@ export class Driver {
     try {
       result = this.#instance.run(now, this.#commands);
     } catch (error) {
+      this.adapter?.abandon();
       return this.#fail(error as HamokError);
     }
     this.#scheduler.after(now, result.wait);
     // A listener may stop the node, which must not lose a result. Promises still continue after it.
     const outputs = (result.outputs as Value[][]).filter((output) => !this.#settlesCall(output));
-    for (const output of outputs) if (!this.#end) this.#carryOut(output);
+    for (const output of outputs) {
+      if (output[0] === 'server') this.adapter?.carryOut(output[1] as Value[]);
+      else if (!this.#end) this.#carryOut(output);
+    }
   }
 
   #settlesCall([kind, id, result]: Value[]): boolean {
@@ -185,7 +212,7 @@ export class Driver {
       case 'done':
         return this.#take(first as number)?.done(second);
       case 'send':
-        return this.#owner.send(first as Uint8Array, second as string);
+        return this.owner?.send(first as Uint8Array, second as string);
       case 'event': {
         const [name, ...args] = second as [string, ...Value[]];
         return this.receivers.get(first as string)?.event(name, args);
@@ -203,12 +230,12 @@ export class Driver {
         if (receiver?.remote) return receiver.remote(first as number, third as Value[]);
         this.command(['remote', first, false]);
         const message = `this node leads, and needs the store of "${second}"; call createRemoteMap`;
-        return this.#owner.event('error', ['NoStore', message, 'unknown']);
+        return this.owner?.event('error', ['NoStore', message, 'unknown']);
       }
       case 'group':
-        return this.#owner.event(...(first as [string, Value]));
+        return this.owner?.event(...(first as [string, Value]));
       case 'fatal':
-        return this.#fail(errorOf(first));
+        return this.#fail(explained(errorOf(first), this.#settings));
     }
   }
 
@@ -220,8 +247,13 @@ export class Driver {
 
   #fail(error: HamokError): void {
     if (this.#end) return;
-    this.#end = error;
+    this.#endWith(error);
+    this.owner?.failed(error);
+  }
+
+  #endWith(error: HamokError): void {
+    this.#end ??= error;
+    this.#scheduler.stop();
     this.stop();
-    this.#owner.failed(error);
   }
 }

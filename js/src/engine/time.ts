@@ -65,13 +65,17 @@ export class Scheduler {
     else void Promise.resolve().then(this.#onMicrotask);
   }
 
+  /** Runs when the event loop has read all sockets. */
+  afterTurn(): void {
+    if (this.#isQueued || !this.#isActive) return;
+    this.#isQueued = true;
+    nextTurn(this.#onTurn);
+  }
+
   /** Runs at the latest after this time. */
   after(now: number, wait: number): void {
     if (!this.#isActive) return;
-    if (wait === 0 && !this.#isQueued) {
-      this.#isQueued = true;
-      return nextTurn(this.#onTurn);
-    }
+    if (wait === 0 && !this.#isQueued) return this.afterTurn();
     const delay = Math.min(Math.ceil(wait), MAX_WAIT);
     if (now + delay >= this.#due - 1) return;
     this.#clearTimer();
@@ -85,7 +89,8 @@ export class Scheduler {
   };
 
   readonly #onTurn = (): void => {
-    this.#clearTimer();
+    // Otherwise the timer remains, since to set one for each step is slow.
+    if (performance.now() >= this.#due) this.#clearTimer();
     this.#onMicrotask();
   };
 

@@ -1,4 +1,5 @@
-import type { HamokConfig, HamokError } from '../index.js';
+import type { Value } from '../engine/values.js';
+import { type HamokConfig, HamokError } from '../index.js';
 
 /** The settings of a server. Set either `dataDir` or `inMemory`. */
 export interface ServerConfig extends Omit<
@@ -14,10 +15,22 @@ export interface ServerConfig extends Omit<
    * other seeds than itself, a server founds a group whenever it starts without data.
    */
   seeds?: readonly string[] | undefined;
+  /** How many servers can run at a time. A new group needs it if a seed leads to several. */
+  maxServers?: number | undefined;
   /** The folder for the data of this server. It is created if it does not exist. */
   dataDir?: string | undefined;
   /** Keeps the data only in memory. If a majority of the servers stops, the group is lost. */
   inMemory?: boolean | undefined;
+  /**
+   * With `rejoin`, a server whose log is damaged renames it to `log.damaged`, and joins again without
+   * it. By default, and without other seeds than itself, `startServer` throws `Damaged`.
+   */
+  onDamage?: 'fail' | 'rejoin' | undefined;
+  /**
+   * The `status.groupId` of a group that has lost its majority for good. If the folder belongs to that
+   * group, the server founds a new one with its data. Set it on one server. Changes can be lost.
+   */
+  recover?: string | undefined;
   /** The name of the cluster. Servers refuse connections from other clusters. Default `hamok`. */
   cluster?: string | undefined;
   /** The local address for connections, such as `0.0.0.0:7401`. Default `address`. */
@@ -38,4 +51,29 @@ export interface TlsConfig {
   cert: string | Uint8Array;
   /** The private key of the certificate. */
   key: string | Uint8Array;
+}
+
+/** @internal Returns the settings in the order of `engine/src/server/mod.rs`. */
+export function settingsOf(config: ServerConfig): Value[] {
+  const { address, listen = address, seeds = [], dataDir, onDamage = 'fail' } = config;
+  const { maxServers, recover, cluster = 'hamok' } = config;
+  const require = (holds: boolean, message: string) => {
+    if (!holds) throw new HamokError('InvalidConfig', message);
+  };
+  require(Boolean(dataDir) !== Boolean(config.inMemory), 'set either `dataDir` or `inMemory`');
+  require(onDamage === 'fail' || onDamage === 'rejoin', '`onDamage` must be "fail" or "rejoin"');
+  const isCount = maxServers === undefined || (Number.isInteger(maxServers) && maxServers > 0);
+  require(isCount, '`maxServers` must be a positive integer');
+  const isId =
+    recover === undefined || (typeof recover === 'string' && /^(0x[\da-f]+|\d+)$/.test(recover));
+  require(isId, '`recover` must be a string with the `status.groupId` of the lost group');
+  if (dataDir && !/linux|darwin|bsd/.test(process.platform)) {
+    throw new HamokError('Unsupported', `cannot lock a data folder on ${process.platform}`);
+  }
+  return [
+    ...[address, seeds, maxServers, cluster, dataDir || undefined, onDamage === 'rejoin'],
+    recover && `${BigInt(recover)}`,
+    ...[!config.onlyFollower, listen !== address, process.pid],
+    crypto.getRandomValues(new Uint8Array(32)),
+  ];
 }

@@ -1,97 +1,98 @@
-import { mkdir, open, readFile, realpath, rename, type FileHandle } from 'node:fs/promises';
+// Performs the operations of `hamok_server::disk`. `engine/src/server/disk.rs` is the other side.
+
+import { type FileHandle, mkdir, open, realpath, rename, unlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { HamokError, type HamokStorage } from '../index.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Value } from '../engine/values.js';
+import type { HamokError } from '../index.js';
 import { lockFolder } from './lock.js';
 
-/** A data folder with the files of `hamok-tokio`: `lock`, `id` and `log`. */
-export class Folder implements HamokStorage {
-  /** The id of the node. It has its own file, since it must survive the loss of the log. */
-  id: string | undefined;
-  #stored: Uint8Array | undefined;
-  /** The log, from the first image on. The first write of a node always is one. */
-  #log: FileHandle | undefined;
+/** The folder itself remains open, since a rename must become durable even if nothing can be opened. */
+const ITSELF = '.';
 
-  private constructor(
-    private readonly path: string,
-    /** Remains open, since a rename must become durable even if no file can be opened. */
-    private readonly handle: FileHandle,
-    private readonly unlock: () => void,
-  ) {}
+export class Folder {
+  readonly #files = new Map<string, FileHandle>();
+  #path: string;
+  #unlock: (() => void) | undefined;
 
-  static async open(name: string, report: (problem: HamokError) => void): Promise<Folder> {
-    if (!/linux|darwin|bsd/.test(process.platform)) {
-      throw new HamokError('Unsupported', `cannot lock a data folder on ${process.platform}`);
-    }
-    let [unlock, handle] = [() => {}, undefined as FileHandle | undefined];
-    try {
-      await mkdir(resolve(name), { recursive: true });
-      // A symbolic link may later lead to a folder that this process has not locked.
-      const path = await realpath(name);
-      unlock = await lockFolder(path, report);
-      const folder = new Folder(path, (handle = await open(path)), unlock);
-      folder.#stored = await readIfExists(join(path, 'log'));
-      const id = (await readIfExists(join(path, 'id')))?.toString().trim() ?? '';
-      // The file is written atomically, so anything else is damage. The log has the same id.
-      if (/^\d+$/.test(id) && BigInt(id) < 2n ** 64n) folder.id = id;
-      return folder;
-    } catch (error) {
-      unlock();
-      await handle?.close();
-      throw failure(name, error);
-    }
+  constructor(
+    path: string,
+    private readonly report: (problem: HamokError) => void,
+  ) {
+    this.#path = resolve(path);
   }
 
-  get isEmpty(): boolean {
-    return !this.id && !this.#stored;
-  }
-
-  async storeId(id: string): Promise<void> {
-    if (id === this.id) return;
-    try {
-      // The id comes last, so that the next start repeats this after an interruption.
-      await syncParents(this.path);
-      await (await this.#replace('id', Buffer.from(`${id}\n`))).close();
-    } catch (error) {
-      throw failure(this.path, error);
-    }
-  }
-
-  load(): Uint8Array | undefined {
-    const stored = this.#stored;
-    this.#stored = undefined;
-    return stored;
-  }
-
-  async write(bytes: Uint8Array, replace: boolean): Promise<void> {
-    if (replace) {
-      await this.#log?.close();
-      this.#log = await this.#replace('log', bytes);
-    } else {
-      // This continues at the position of the file, and repeats short writes.
-      await this.#log!.writeFile(bytes);
-      await this.#log!.datasync();
+  async perform([kind, ...args]: Value[]): Promise<Value | void> {
+    const [name, offset] = args as [string, number];
+    const [file, path] = [this.#files.get(name) as FileHandle, join(this.#path, name ?? ITSELF)];
+    switch (kind) {
+      case 'createFolder':
+        await mkdir(path, { recursive: true });
+        // A symbolic link may later lead to a folder that this process has not locked.
+        return (this.#path = await realpath(path));
+      case 'lock':
+        this.#unlock = await lockFolder(path, this.report);
+        return void this.#files.set(ITSELF, await open(path));
+      case 'open':
+        await this.#close(name);
+        return void this.#files.set(name, await open(path, args[1] as string));
+      case 'read':
+        return read(path, offset, args[2] as number);
+      case 'write':
+        return write(file, offset, args[2] as Uint8Array);
+      case 'truncate':
+        return file.truncate(offset);
+      case 'sync':
+        return file.datasync();
+      case 'close':
+        return this.#close(name);
+      case 'rename':
+        await rename(path, join(this.#path, args[1] as string));
+        await this.#close(args[1] as string);
+        if (this.#files.delete(name)) this.#files.set(args[1] as string, file);
+        return;
+      case 'remove':
+        await this.#close(name);
+        return unlink(path);
+      case 'syncFolder':
+        return this.#files.get(ITSELF)?.sync();
+      case 'syncParents':
+        return syncParents(path);
+      case 'wait':
+        return sleep(offset);
+      default:
+        return this.unlock();
     }
   }
 
-  async close(): Promise<void> {
-    await Promise.allSettled([this.#log?.close(), this.handle.close()]);
-    this.unlock();
+  async unlock(): Promise<void> {
+    await Promise.all(Array.from(this.#files.keys(), (name) => this.#close(name)));
+    this.#unlock?.();
   }
 
-  /** Replaces a file atomically and durably, and returns the new one. */
-  async #replace(name: string, bytes: Uint8Array): Promise<FileHandle> {
-    const path = join(this.path, name);
-    const file = await open(`${path}.new`, 'w');
-    try {
-      await file.writeFile(bytes);
-      await file.sync();
-      await rename(`${path}.new`, path);
-      await this.handle.sync();
-      return file;
-    } catch (error) {
-      await file.close();
-      throw error;
+  async #close(name: string): Promise<void> {
+    const file = this.#files.get(name);
+    this.#files.delete(name);
+    await file?.close().catch(() => {});
+  }
+}
+
+async function read(path: string, offset: number, length: number): Promise<Uint8Array> {
+  const [file, bytes] = [await open(path), Buffer.allocUnsafe(length)];
+  try {
+    for (let done = 0; ;) {
+      const { bytesRead } = await file.read(bytes, done, length - done, offset + done);
+      done += bytesRead;
+      if (bytesRead === 0 || done === length) return bytes.subarray(0, done);
     }
+  } finally {
+    await file.close();
+  }
+}
+
+async function write(file: FileHandle, offset: number, bytes: Uint8Array): Promise<void> {
+  for (let done = 0; done < bytes.length;) {
+    done += (await file.write(bytes, done, bytes.length - done, offset + done)).bytesWritten;
   }
 }
 
@@ -107,15 +108,4 @@ async function syncParents(folder: string): Promise<void> {
       if (!impossible.test((error as NodeJS.ErrnoException).code ?? '')) throw error;
     }
   }
-}
-
-async function readIfExists(path: string): Promise<Buffer | undefined> {
-  return readFile(path).catch((error: NodeJS.ErrnoException) =>
-    error.code === 'ENOENT' ? undefined : Promise.reject(error),
-  );
-}
-
-function failure(folder: string, error: unknown): HamokError {
-  if (error instanceof HamokError) return error;
-  return new HamokError('StorageFailed', `cannot use ${folder}: ${(error as Error).message}`);
 }

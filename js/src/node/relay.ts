@@ -1,8 +1,9 @@
+import type { AddressInfo } from 'node:net';
 import { closeSocket, isPage, PROTOCOL, REFUSED, sendUnlessSlow } from '../browser/protocol.js';
 import type { PageReport, RelayGreeting, WebSocketLike } from '../browser/protocol.js';
+import type { Value } from '../engine/values.js';
 import { HamokError, type Hamok } from '../index.js';
-import type { Card } from './card.js';
-import { Endpoint, routeOf, type Occupant } from './endpoint.js';
+import { Connections } from './connections.js';
 import { servers, type Server } from './server.js';
 import { split } from './sockets.js';
 
@@ -47,8 +48,11 @@ export function createRelay(hamok: Hamok, config: RelayConfig = {}): Relay {
 
 /** The seconds without a message after which the socket of a page is closed. */
 const MAX_SILENCE = 15;
+const INVALID = 'Refused: invalid message';
 const MAX_SOCKETS = 256;
 const MAX_REPORT_LENGTH = 1024;
+
+let lastEndpoint = 0;
 
 class Pages implements Relay {
   readonly all = new Set<Page>();
@@ -61,12 +65,14 @@ class Pages implements Relay {
     readonly server: Server,
     readonly config: RelayConfig,
   ) {
-    server.network.checks.add(() => this.#check());
+    const check = () => (hamok.run ? this.#check() : hamok.closed && clearInterval(timer));
+    const timer = setInterval(check, 1000).unref();
+    server.onStop.add(() => this.all.forEach((page) => page.close()));
   }
 
   accept(socket: WebSocketLike): void {
     const page = new Page(this, socket);
-    if (this.server.network.isPaused || this.all.size > MAX_SOCKETS) page.close();
+    if (!this.hamok.run || this.all.size > MAX_SOCKETS) page.close();
     else page.greet();
   }
 
@@ -93,28 +99,28 @@ class Pages implements Relay {
     return this.hamok.status.members.filter(isPage).map((member) => member.peerId);
   }
 
+  #serves(id: string): boolean {
+    return [...this.all].some((page) => page.id === id);
+  }
+
   #check(): void {
-    const { isPaused, endpoints } = this.server.network;
-    if (isPaused) return this.all.forEach((page) => page.close());
     this.all.forEach((page) => page.check());
-    const absent = this.#members().filter((id) => !endpoints.has(id));
+    const absent = this.#members().filter((id) => !this.#serves(id));
     const [deadlines, now] = [this.#deadlines, performance.now()];
     deadlines.forEach((_, id) => absent.includes(id) || deadlines.delete(id));
     absent.forEach((id) => deadlines.has(id) || this.#postpone(id));
     const due = absent.filter((id) => (deadlines.get(id) ?? now) < now);
-    if (this.#isRemoving) return;
+    if (this.#isRemoving || due.length === 0) return;
     this.#isRemoving = true;
     void this.#remove(due).finally(() => (this.#isRemoving = false));
   }
 
   /** A mistake is safe: a page that was removed joins again. A failed removal is repeated. */
   async #remove(ids: string[]): Promise<void> {
-    const [{ network }, me] = [this.server, this.server.card()];
-    const ask = (id: string) => network.ask(me, network.addresses.get(id) ?? '', 'probe');
-    const replies = await Promise.all(ids.map((id) => ask(id).catch(() => {})));
-    for (const [position, id] of ids.entries()) {
-      if (replies[position]?.id === id || network.endpoints.has(id)) this.#postpone(id);
-      else if (!network.isPaused) await this.hamok.removeRemotePeerId(id).catch(() => {});
+    const replying = await this.server.survey();
+    for (const id of ids) {
+      if (replying.includes(id) || this.#serves(id)) this.#postpone(id);
+      else await this.hamok.removeRemotePeerId(id).catch(() => {});
     }
   }
 
@@ -124,19 +130,19 @@ class Pages implements Relay {
 }
 
 /** The socket of a page. To the other members, the page is a server without a disk. */
-class Page implements Occupant {
-  readonly #endpoint: Endpoint;
+class Page {
+  readonly #endpoint = ++lastEndpoint;
   /** Set once the page is admitted. */
-  #report: PageReport | undefined;
+  id: string | undefined;
   /** Set once servers can connect. */
-  #address: string | undefined;
+  #connections: Connections | undefined;
   #silence = 0;
 
   constructor(
     private readonly pages: Pages,
     private readonly socket: WebSocketLike,
   ) {
-    this.#endpoint = new Endpoint(pages.server.network, this);
+    pages.server.endpoints.set(this.#endpoint, this);
     pages.all.add(this);
     socket.binaryType = 'arraybuffer';
     socket.addEventListener('error', () => this.close());
@@ -144,36 +150,20 @@ class Page implements Occupant {
     socket.addEventListener('message', ({ data }) => {
       if (!pages.all.has(this)) return;
       this.#silence = 0;
-      if (data instanceof ArrayBuffer) this.#forward(Buffer.from(data));
+      if (data instanceof ArrayBuffer) this.#forward(new Uint8Array(data));
       else this.#onReport(parseReport(data));
     });
   }
 
-  get id(): string | undefined {
-    return this.#report?.peerId;
-  }
-
-  /** The page has the group of the server from the start, so it never counts as a founder. */
-  card(): Card {
-    const [server, page] = [this.pages.server.card(), this.#report!];
-    const profile = {
-      ...server.profile!,
-      // It is the same on each relay, so a page that moves is not taken for a copy.
-      process: page.incarnation,
-      data: page.incarnation,
-      ...{ starts: 1, hasDisk: false, seeds: [], founders: [], contacts: [] },
-      progress: { index: page.index, isReady: page.ready },
-    };
-    return { ...server, id: page.peerId, address: this.#address ?? '', profile };
-  }
-
-  deliver(message: Uint8Array): void {
-    sendUnlessSlow(this.socket, message);
+  carryOut(output: Value[]): void {
+    if (output[0] === 'deliver') sendUnlessSlow(this.socket, output[1] as Uint8Array);
+    else if (output[0] === 'invalid') this.close(INVALID);
+    else this.#connections?.carryOut(output);
   }
 
   /** The page replies with a report. It needs no timer for that, which a browser may delay. */
   greet(): void {
-    const contacts = this.#address ? [this.pages.hamok.localPeerId] : [];
+    const contacts = this.#connections ? [this.pages.hamok.localPeerId] : [];
     const greeting: RelayGreeting = { hamok: PROTOCOL, contacts };
     sendUnlessSlow(this.socket, JSON.stringify(greeting));
   }
@@ -181,23 +171,21 @@ class Page implements Occupant {
   check(): void {
     if (++this.#silence > MAX_SILENCE) return this.close();
     this.greet();
-    if (this.#address) this.#connectToServers();
   }
 
   close(refusal?: string): void {
     if (!this.pages.all.delete(this)) return;
-    const { endpoints } = this.pages.server.network;
-    if (this.id && endpoints.get(this.id) === this.#endpoint) endpoints.delete(this.id);
-    this.#endpoint.close();
+    this.pages.server.endpoints.delete(this.#endpoint);
+    this.#connections?.close();
+    this.#pass('close');
     closeSocket(this.socket, refusal ? REFUSED : 1000, refusal);
   }
 
   #onReport(report: PageReport | undefined): void {
     const { pages, id } = this;
-    if (!report || (id && id !== report.peerId)) return this.close('Refused: invalid message');
+    if (!report || (id && id !== report.peerId)) return this.close(INVALID);
     if (id) {
-      this.#report = report;
-      if (!report.leaves) return;
+      if (!report.leaves) return this.#pass('progress', report.index, report.ready);
       this.close();
       return pages.onLeft(id);
     }
@@ -206,44 +194,32 @@ class Page implements Occupant {
     const objection = pages.objection(report);
     if (objection) return this.close(objection);
     pages.all.forEach((page) => page.id === report.peerId && page.close());
-    this.#report = report;
-    this.#listen(report.peerId).catch((problem: HamokError) => {
+    this.id = report.peerId;
+    this.#listen(report).catch((problem: HamokError) => {
       this.close('Refused: the relay has no free port');
       pages.server.report(problem);
     });
   }
 
-  async #listen(id: string): Promise<void> {
-    const [{ network, config }, endpoint] = [this.pages.server, this.#endpoint];
+  async #listen({ peerId, incarnation, index, ready }: PageReport): Promise<void> {
+    const { sockets, driver, config } = this.pages.server;
     const { host } = split(config.listen ?? config.address);
-    const listener = await network.sockets.listen(
-      host,
-      this.pages.config.ports ?? [0, 0],
-      endpoint.accept,
-    );
-    endpoint.listener = listener;
-    if (!this.pages.all.has(this)) return endpoint.close();
-    this.#address = config.address.replace(
-      /\d+$/,
-      `${(listener.address() as { port: number }).port}`,
-    );
-    network.endpoints.set(id, endpoint);
-    network.addresses.learn(this.card());
-    this.#connectToServers();
+    const listener = await sockets.listen(host, this.pages.config.ports ?? [0, 0]);
+    if (!this.pages.all.has(this)) return void listener.close();
+    this.#connections = new Connections(driver, sockets, this.#endpoint, listener);
+    const address = config.address.replace(/\d+$/, `${(listener.address() as AddressInfo).port}`);
+    this.#pass('open', peerId, incarnation, address);
+    this.#pass('progress', index, ready);
     this.greet();
   }
 
-  /** A page publishes no address. Each server learns it from a connection, before it leads. */
-  #connectToServers(): void {
-    for (const member of this.pages.hamok.status.members) {
-      if (!isPage(member)) this.#endpoint.connect(member.peerId);
-    }
+  #forward(message: Uint8Array): void {
+    if (this.id) this.#pass('forward', this.id, message);
+    else this.close(INVALID);
   }
 
-  #forward(message: Buffer): void {
-    const route = routeOf(message);
-    if (!route || route.from !== this.id) this.close('Refused: invalid message');
-    else if (this.#address) this.#endpoint.send(message, route.to);
+  #pass(...input: Value[]): void {
+    this.pages.server.driver.input(['page', this.#endpoint, ...input]);
   }
 }
 

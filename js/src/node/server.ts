@@ -1,17 +1,13 @@
-import { randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { isPage, warn } from '../browser/protocol.js';
-import { Hamok, HamokError, type HamokConfig } from '../index.js';
-import { addressIn } from './addresses.js';
-import { fingerprint, isSameProcess, type Card, type Profile } from './card.js';
-import type { ServerConfig } from './config.js';
-import { Endpoint, type Occupant } from './endpoint.js';
+import type { AddressInfo, Server as Listener } from 'node:net';
+import { warn } from '../browser/protocol.js';
+import type { Adapter, Driver } from '../engine/driver.js';
+import type { Value } from '../engine/values.js';
+import { Hamok, HamokError } from '../index.js';
+import { type ServerConfig, settingsOf } from './config.js';
+import { Connections, join } from './connections.js';
+import { serverEngine } from './engine.js';
 import { Folder } from './folder.js';
-import { competes, conflict, inheritedId, secondGroup } from './identity.js';
-import { Network } from './network.js';
-import { split } from './sockets.js';
-import { Survey } from './survey.js';
-import { Watch } from './watch.js';
+import { Sockets, split } from './sockets.js';
 
 /**
  * Starts a server that forms one group with others in Node.js and in Rust (`hamok-tokio`).
@@ -31,11 +27,18 @@ import { Watch } from './watch.js';
  * `Unsupported`, `StorageFailed`, `Damaged`, `CopiedData`, `SameAddress` or `SecondGroup`.
  */
 export async function startServer(config: ServerConfig): Promise<Hamok> {
-  const server = new Server(config);
+  const { address, listen = address, seeds = [] } = config;
+  [address, listen, ...seeds].forEach(split);
+  const [settings, sockets] = [settingsOf(config), new Sockets(config)];
+  const [module, { host, port }] = [await serverEngine(), split(listen)];
+  const listener = await sockets.listen(host, [port, port]);
   try {
-    return await server.start();
+    const { address: ip } = listener.address() as AddressInfo;
+    const own = { ...config, peerId: undefined, storage: undefined };
+    const driver = Hamok.driverOf(own, [...settings, join(ip, port)], module);
+    return await new Server(config, driver, sockets, listener).start();
   } catch (error) {
-    await server.abandon();
+    listener.close();
     throw error;
   }
 }
@@ -43,215 +46,146 @@ export async function startServer(config: ServerConfig): Promise<Hamok> {
 /** @internal */
 export const servers = new WeakMap<Hamok, Server>();
 
-/** How long a server waits until a competing process that is also starting has given up. */
-const MAX_CONTEST = 10_000;
-/** How long others are referred to a visitor. It exceeds the time between two surveys. */
-const VISITOR_TIME = 8000;
-const MAX_VISITORS = 64;
-/** How long the group keeps a free seat for which no server arrives, in lock timeouts. */
-const PATIENCE = 12;
+/** How long a server waits before it reports what it waits for. */
+const PERSISTENCE = 2000;
 
-/** Connects a node to the network and the disk. @internal */
-export class Server implements Occupant {
-  readonly network: Network;
-  readonly endpoint: Endpoint;
+/** Carries out the outputs of `hamok_server::Server`. @internal */
+export class Server implements Adapter {
   readonly report: (problem: HamokError) => void;
-  /** A node without data is created after the first survey, which determines its id. */
-  #hamok: Hamok | undefined;
-  #watch: Watch | undefined;
+  /** Receive the outputs of the server and of its pages, by the number of their endpoint. */
+  readonly endpoints = new Map<number, { carryOut(output: Value[]): void }>();
+  /** Are called when the server stops or closes. */
+  readonly onStop = new Set<() => void>();
+  readonly #surveys: ((replying: string[]) => void)[] = [];
+  readonly #stopped: Promise<void>;
+  #onStopped!: () => void;
+  #onStarted!: (hamok: Hamok) => void;
   #folder: Folder | undefined;
-  #id = randomId();
-  readonly #process = randomId();
-  readonly #seeds: string[];
-  readonly #isAlone: boolean;
-  /** Servers that no seed may lead to. The latest is first. */
-  #visitors: { card: Card; at: number }[] = [];
+  #hamok: ServerNode | undefined;
+  #operation: Promise<void> | undefined;
 
-  constructor(readonly config: ServerConfig) {
-    const { address, seeds = [], listen = address } = config;
-    [address, listen, ...seeds].forEach(split);
-    this.#seeds = [...new Set(seeds)];
-    this.#isAlone = seeds.every((seed) => seed === address);
-    if (Boolean(config.dataDir) === Boolean(config.inMemory)) {
-      throw new HamokError('InvalidConfig', 'set either `dataDir` or `inMemory`');
-    }
-    if (this.#isAlone && config.onlyFollower) {
-      throw new HamokError('InvalidConfig', 'a server with `onlyFollower` needs other `seeds`');
-    }
-    this.report = config.onProblem ?? warn;
-    this.network = new Network(config);
-    this.endpoint = new Endpoint(this.network, this);
+  constructor(
+    readonly config: ServerConfig,
+    readonly driver: Driver,
+    readonly sockets: Sockets,
+    private readonly listener: Listener,
+  ) {
+    const { onProblem = warn, dataDir } = config;
+    // It may throw, or stop the server.
+    this.report = (problem) => queueMicrotask(() => onProblem(problem));
+    this.#folder = dataDir ? new Folder(dataDir, this.report) : undefined;
+    this.#stopped = new Promise((resolve) => (this.#onStopped = resolve));
+    this.endpoints.set(0, new Connections(driver, sockets, 0, listener));
+    driver.adapter = this;
   }
 
-  async start(): Promise<Hamok> {
-    const { address, listen = address, dataDir } = this.config;
-    const { host, port } = split(listen);
-    this.endpoint.listener = await this.network.sockets.listen(
-      host,
-      [port, port],
-      this.endpoint.accept,
-    );
-    if (dataDir) this.#folder = await Folder.open(dataDir, this.report);
-    if (this.#folder?.isEmpty === false) this.#create(this.#folder.id);
-    this.network.resume();
-    const survey = await this.#claim();
-    const hamok = this.#hamok ?? this.#create(inheritedId(survey) ?? this.#id);
-    await this.#folder?.storeId(this.#id);
-
-    this.network.endpoints.set(this.#id, this.endpoint);
-    hamok.on('message', (message, to) => this.endpoint.send(message, to));
-    hamok.on('members-changed', () => this.updateMembers(hamok));
-    hamok.on('leader-changed', () => this.updateMembers(hamok));
-    servers.set(hamok, this);
-    this.#watch = new Watch(this, hamok, survey);
-    hamok.start();
-    return hamok;
-  }
-
-  /** Frees what a failed start has taken. */
-  async abandon(): Promise<void> {
-    this.#end();
-    await (this.#hamok ?? this.#folder)?.close();
-  }
-
-  card(): Card {
-    const { address } = this.config;
-    const [status, { addresses }] = [this.#hamok?.status, this.network];
-    const members = addresses.members();
-    const stored = status?.members.find((member) => member.peerId === this.#id);
-    const recent = this.#visitors.filter(({ at }) => performance.now() - at < VISITOR_TIME);
-    const disks = members.map(([id]) => [id, addresses.hasDisk(id)]);
-    const profile: Profile = {
-      process: this.#process,
-      pid: process.pid,
-      isRunning: this.#watch !== undefined,
-      data: status?.incarnation,
-      starts: status?.starts ?? 1,
-      isAtStoredAddress: stored !== undefined && addressIn(stored.metadata) === address,
-      hasDisk: !this.config.inMemory,
-      group: status?.groupId,
-      hasLeader: status?.leaderId !== undefined,
-      seeds: this.#seeds.map(fingerprint),
-      founders: this.#watch?.founders ?? [],
-      contacts: recent.map(({ card }) => card.address),
-      disks: disks.filter((disk): disk is [string, boolean] => disk[1] !== undefined),
-      progress: status && {
-        index: Math.min(status.appliedIndex, status.durableIndex),
-        isReady: status.ready && !status.halted,
-      },
-    };
-    return { id: this.#id, address, hasGroup: profile.group !== undefined, members, profile };
-  }
-
-  deliver(message: Uint8Array): void {
-    this.#hamok?.accept(message);
-  }
-
-  onVisit(card: Card): void {
-    const others = this.#visitors.filter((visitor) => !isSameProcess(visitor.card, card));
-    if (others.length === this.#visitors.length) this.#watch?.hurry();
-    this.#visitors = [{ card, at: performance.now() }, ...others].slice(0, MAX_VISITORS);
-  }
-
-  onPeerEnded(id: string): void {
-    this.#hamok?.peerEnded(id);
-  }
-
-  survey(): Promise<Survey> {
-    const { address, listen = address } = this.config;
-    const pages = this.#hamok?.status.members.filter(isPage).map((page) => page.peerId);
-    return new Survey(this.network, this.card(), this.#seeds, pages ?? []).run(listen !== address);
-  }
-
-  /** Records the addresses, and marks the members that will not return once they are silent. */
-  updateMembers(hamok: Hamok): void {
-    const [{ members }, { addresses }] = [hamok.status, this.network];
-    addresses.membersChanged(members);
-    const known = addresses.members();
-    const isDisplaced = (id: string) =>
-      known.some(([other, address]) => other !== id && address === addresses.get(id));
-    // Of an even number of voters, a dead one raises the majority, so it is removed soon.
-    const isEven = members.filter((member) => member.voter).length % 2 === 0;
-    const replaceable = members.flatMap((member) => {
-      const { peerId, incarnation, voter } = member;
-      // Servers of the first release do not report it. All usually run the same program.
-      const hasDisk = !isPage(member) && (addresses.hasDisk(peerId) ?? !this.config.inMemory);
-      const timeouts = voter && isEven && !hasDisk ? 1 : PATIENCE;
-      const afterInMs = timeouts * (this.config.lockTimeoutInMs ?? 5000);
-      return !hasDisk || isDisplaced(peerId) ? [{ peerId, incarnation, afterInMs }] : [];
+  start(): Promise<Hamok> {
+    return new Promise((resolve, reject) => {
+      const failed = (error: HamokError) => void this.driver.close().then(() => reject(error));
+      this.#onStarted = resolve;
+      this.driver.owner = { send() {}, event() {}, failed };
+      this.driver.start();
     });
-    hamok.setReplaceable(replaceable);
   }
 
-  /** Takes the seat and the address, unless another process has precedence. */
-  async #claim(): Promise<Survey> {
-    for (const begun = performance.now(); ; await sleep(50)) {
-      const survey = await this.survey();
-      const { me, cards, deployment } = survey;
-      // Only a folder that an operator has restored has a group at its first start.
-      const isRestored = me.hasGroup && me.profile?.starts === 1;
-      const problem = conflict(survey) ?? (isRestored && secondGroup(me, deployment));
-      if (problem) throw problem;
-      // A competitor may have completed its survey before this process listened.
-      const isContested = cards.some((other) => competes(me, other));
-      if (!isContested || performance.now() - begun > MAX_CONTEST) return survey;
+  /** Returns the ids of the members that reply. */
+  survey(): Promise<string[]> {
+    this.driver.input(['survey']);
+    return new Promise((resolve) => this.#surveys.push(resolve));
+  }
+
+  carryOut([kind, ...args]: Value[]): void {
+    if (typeof kind === 'number') return this.endpoints.get(kind)?.carryOut(args);
+    switch (kind) {
+      case 'disk':
+        if (this.#folder) this.#operation = this.#perform(this.#folder, args[0] as Value[]);
+        return;
+      case 'problem':
+        return this.report(new HamokError(...(args[0] as [string, string])));
+      case 'waiting':
+        return void setTimeout(() => this.#reportWaiting(), PERSISTENCE).unref();
+      case 'surveyed':
+        return this.#surveys.shift()?.(args[0] as string[]);
+      case 'started':
+        this.#hamok = new ServerNode(this.config, this.driver, () => this.#follow());
+        servers.set(this.#hamok, this);
+        return this.#onStarted(this.#hamok);
+      case 'stopped':
+        return this.#onStopped();
     }
   }
 
-  #create(peerId: string | undefined): Hamok {
-    const metadata = Buffer.from(this.config.address);
-    const config = {
-      ...this.config,
-      peerId,
-      metadata,
-      storage: this.#folder,
-      found: this.#isAlone,
-    };
-    const hamok = new ServerNode(config, (runs) => this.#follow(runs));
-    [this.#hamok, this.#id] = [hamok, hamok.localPeerId];
-    this.network.addresses.membersChanged(hamok.status.members);
-    hamok.on('close', () => this.#end());
-    return hamok;
+  async close(): Promise<void> {
+    this.listener.close();
+    this.onStop.forEach((listener) => listener());
+    this.driver.input(['stop', this.#hamok?.hasLeft]);
+    await this.#stopped;
+    this.sockets.closeAll();
+    // The folder is still open after a crash, or if the disk does not respond.
+    const folder = this.#folder;
+    this.#folder = undefined;
+    await this.#operation;
+    await folder?.unlock();
+  }
+
+  abandon(): void {
+    this.#onStopped();
+  }
+
+  async #perform(folder: Folder, operation: Value[]): Promise<void> {
+    const result = await folder.perform(operation).then(
+      (reply) => [true, reply as Value],
+      ({ code, message }: NodeJS.ErrnoException) => [false, `${code}`, `${message}`],
+    );
+    this.driver.input(['disk', ...result]);
+  }
+
+  #reportWaiting(): void {
+    const problem = this.driver.isRunning ? this.#hamok?.status.problem : undefined;
+    if (problem?.code === 'Waiting') this.report(new HamokError(problem.code, problem.message));
   }
 
   /** Uses the network while the node runs. The address remains reserved. */
-  #follow(runs: boolean): void {
-    if (runs) {
-      this.endpoint.listener?.ref();
-      this.network.resume();
-      this.#watch?.resume();
-    } else {
-      this.endpoint.listener?.unref();
-      this.#watch?.pause();
-      this.network.pause();
-    }
-  }
-
-  #end(): void {
-    this.#follow(false);
-    this.endpoint.close();
+  #follow(): void {
+    if (this.driver.isRunning) return void this.listener.ref();
+    this.listener.unref();
+    this.onStop.forEach((listener) => listener());
+    this.sockets.closeAll();
   }
 }
 
 class ServerNode extends Hamok {
-  readonly #onRun: (runs: boolean) => void;
+  /** Whether `leave` has succeeded, and no `join` has followed. */
+  hasLeft = false;
+  readonly #driver: Driver;
+  readonly #onRun: () => void;
 
-  constructor(config: HamokConfig, onRun: (runs: boolean) => void) {
-    super(config);
-    this.#onRun = onRun;
+  constructor(config: ServerConfig, driver: Driver, onRun: () => void) {
+    super(config, driver);
+    [this.#driver, this.#onRun] = [driver, onRun];
   }
 
   override start(): void {
     super.start();
-    this.#onRun(this.run);
+    this.#onRun();
   }
 
   override stop(): void {
     super.stop();
-    this.#onRun(this.run);
+    this.#onRun();
   }
-}
 
-function randomId(): string {
-  return String(randomBytes(8).readBigUInt64LE());
+  override join(): Promise<void> {
+    this.hasLeft = false;
+    return super.join();
+  }
+
+  override async leave(): Promise<void> {
+    await super.leave();
+    this.hasLeft = true;
+  }
+
+  protected override listenersChanged(): void {
+    this.#driver.input(['copyMessages', this.listenerCount('message') > 0]);
+  }
 }

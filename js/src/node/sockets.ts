@@ -5,10 +5,9 @@ import * as net from 'node:net';
 import * as tls from 'node:tls';
 import { HamokError } from '../index.js';
 import type { ServerConfig, TlsConfig } from './config.js';
-import { Connection } from './connection.js';
-import { MAX_ADDRESS_BYTES } from './handshake.js';
 
-export const HANDSHAKE_TIMEOUT = 5000;
+const MAX_ADDRESS_BYTES = 255;
+const HANDSHAKE_TIMEOUT = 5000;
 const MAX_CONNECTIONS = 512;
 
 /** Opens and accepts connections, with or without TLS. */
@@ -24,12 +23,8 @@ export class Sockets {
   }
 
   /** Listens at the first free port of a range. */
-  async listen(
-    host: string,
-    [first, last]: [number, number],
-    accept: (connection: Connection) => void,
-  ): Promise<net.Server> {
-    const server = this.#createServer(accept);
+  async listen(host: string, [first, last]: [number, number]): Promise<net.Server> {
+    const server = this.#createServer();
     try {
       const { address } = await lookup(host);
       if (!this.#mayBePublic && !/^(127\.|::1$)/.test(address)) {
@@ -50,28 +45,30 @@ export class Sockets {
     }
   }
 
-  /** Connects to an address, or to one of the IP addresses of its host. */
-  connect(address: string, ip?: string): Connection {
-    const { host, port } = split(address);
-    const target = { host: ip ?? host, port };
-    const secureContext = this.#context;
+  /** Connects to one of the IP addresses of an address. */
+  connect(address: string, ip: string, onOpen: () => void): net.Socket {
+    const [{ host }, target, secureContext] = [split(address), split(ip), this.#context];
     const name = net.isIP(host) ? {} : { servername: host };
     const socket = secureContext
-      ? tls.connect({ ...target, ...name, secureContext, rejectUnauthorized: true })
-      : net.connect(target);
-    return new Connection(this.#track(socket));
+      ? tls.connect({ ...target, ...name, secureContext, rejectUnauthorized: true }, onOpen)
+      : net.connect(target, onOpen);
+    return this.#track(socket);
+  }
+
+  /** Passes the connections of a listener to a function, after the handshake of TLS. */
+  accept(listener: net.Server, onOpen: (socket: net.Socket) => void): void {
+    listener.on(this.#tls ? 'secureConnection' : 'connection', onOpen);
   }
 
   closeAll(): void {
     this.#open.forEach((socket) => socket.destroy());
   }
 
-  #createServer(accept: (connection: Connection) => void): net.Server {
-    const onSocket = (socket: net.Socket) => accept(new Connection(socket));
+  #createServer(): net.Server {
     const checks = { requestCert: true, rejectUnauthorized: true };
     const server: net.Server = this.#tls
-      ? tls.createServer({ ...this.#tls, ...checks, handshakeTimeout: HANDSHAKE_TIMEOUT }, onSocket)
-      : net.createServer(onSocket);
+      ? tls.createServer({ ...this.#tls, ...checks, handshakeTimeout: HANDSHAKE_TIMEOUT })
+      : net.createServer();
     server.maxConnections = MAX_CONNECTIONS;
     server.on('connection', (socket) => this.#track(socket));
     server.on('tlsClientError', (_, socket: net.Socket) => socket.destroy());

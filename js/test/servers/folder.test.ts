@@ -66,7 +66,7 @@ describe('a data folder', { concurrency: 3 }, () => {
 });
 
 scenario(
-  'a write is acknowledged after its sync, and a rename is between two',
+  'a write is acknowledged after its sync, a rename is between two, and a failure ends the server',
   [],
   async (world) => {
     const [address] = await world.addresses();
@@ -76,15 +76,20 @@ scenario(
     const handle = await open(process.execPath);
     const methods = Object.getPrototypeOf(handle) as FileHandle;
     await handle.close();
-    const [{ sync, datasync }, steps] = [methods, new Array<string>()];
+    const steps: string[] = [];
+    let gate: () => Promise<void> | void = () => {};
     world.defer(() => mock.restoreAll());
-    mock.method(methods, 'sync', async function (this: FileHandle) {
-      const files = ['id.new', 'id', 'log.new', 'log'].filter((it) =>
-        existsSync(join(dataDir, it)),
-      );
-      steps.push(`${(await this.stat()).isFile() ? 'file' : 'folder'}: ${files.join(' ')}`);
-      return sync.call(this);
-    });
+    for (const name of ['sync', 'datasync'] as const) {
+      const sync = methods[name];
+      mock.method(methods, name, async function (this: FileHandle) {
+        const files = ['id.new', 'id', 'log.new', 'log'].filter((it) =>
+          existsSync(join(dataDir, it)),
+        );
+        steps.push(`${(await this.stat()).isFile() ? 'file' : 'folder'}: ${files.join(' ')}`);
+        await gate();
+        return sync.call(this);
+      });
+    }
     const server = await world.local({ address, dataDir, requestTimeoutInMs: PATIENCE });
     await insist(server, 'set ada 7');
     const expected = [
@@ -103,15 +108,21 @@ scenario(
     let resume = () => {};
     const resumed = new Promise<void>((resolve) => (resume = resolve));
     world.defer(resume);
-    const syncs = mock.method(methods, 'datasync', async function (this: FileHandle) {
-      await resumed;
-      return datasync.call(this);
-    });
-    const reply = server.ask('set ada 8');
-    await until('the log is synced', () => syncs.mock.callCount() > 0);
+    gate = () => resumed;
+    const [before, reply] = [steps.length, server.ask('set ada 8')];
+    await until('the log is synced', () => steps.length > before);
     assert.equal(await Promise.race([reply, sleep(200, 'pending')]), 'pending');
     resume();
     await reply;
     assert.equal(await insist(server, 'get ada'), '8');
+
+    gate = () => Promise.reject(new Error('the disk has failed'));
+    const failure = { code: 'StorageFailed', outcome: 'unknown', message: /the disk has failed/ };
+    const closed = new Promise<void>((resolve) => server.hamok.on('close', resolve));
+    server.hamok.on('error', () => {});
+    await assert.rejects(server.hamok.createMap({ mapId: 'other' }).set(1, 2), failure);
+    await closed;
+    gate = () => {};
+    assert.equal(await insist(await world.local({ address, dataDir }), 'get ada'), '8');
   },
 );

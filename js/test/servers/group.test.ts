@@ -1,42 +1,26 @@
 import assert from 'node:assert/strict';
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe } from 'node:test';
 import { assertShared, insist, reports, scenario, until, type Local } from './support.js';
 
-const voters = ({ hamok }: Local) =>
-  hamok.status.members
-    .filter((member) => member.voter)
-    .map((member) => member.peerId)
-    .sort();
 const ids = (...servers: Local[]) => servers.map(({ hamok }) => hamok.localPeerId).sort();
 
 describe('servers in Node.js', { concurrency: 4 }, () => {
-  scenario('found a group only when all seeds run, and a fourth joins', [], async (world) => {
-    const [a, b, c, d] = await world.addresses();
-    const start = (address: string) => world.local({ address, seeds: [a, b, c] });
-    const [first, second] = await Promise.all([start(a), start(b)]);
-    await until('the seed is named', () => first.problems.some((it) => it.message.includes(c)));
-    assert.equal(first.hamok.status.groupId ?? second.hamok.status.groupId, undefined);
-    const all = [first, second, await start(c), await start(d)];
-    await assertShared(...all);
-    await until('all vote', () => `${voters(first)}` === `${ids(...all)}`);
-  });
-
-  scenario('found one group if their seeds only overlap', [], async (world) => {
-    const [a, b, c] = await world.addresses();
-    const all = await Promise.all([
-      world.local({ address: a, seeds: [a, b] }),
-      world.local({ address: b, seeds: [a, b, c] }),
-      world.local({ address: c, seeds: [b, c] }),
+  scenario('report what they wait for, and found a group through one name', [], async (world) => {
+    const [a, b, silent] = await world.addresses();
+    const [waiting, unknown] = await Promise.all([
+      world.local({ address: a, seeds: [a, silent] }),
+      world.local({ address: b, seeds: [b.replace('127.0.0.1', '127.1')] }),
     ]);
-    await assertShared(...all);
-  });
-
-  scenario('found no group through a seed that may lead to any server', [], async (world) => {
-    const [a, b] = await world.addresses();
-    const server = await world.local({ address: a, listen: b, seeds: [b] });
-    await reports(server, 'UnknownSize');
-    assert.equal(server.hamok.status.groupId, undefined);
+    assert.ok((await reports(waiting, 'Waiting')).message.includes(silent));
+    assert.equal(waiting.hamok.status.problem?.code, 'Waiting');
+    assert.match((await reports(unknown, 'UnknownSize')).message, /set `maxServers`/);
+    await unknown.hamok.close();
+    const seeds = [b.replace('127.0.0.1', '127.1')];
+    const founder = await world.local({ address: b, seeds, maxServers: 1 });
+    await assertShared(founder);
+    assert.equal(founder.hamok.status.problem, undefined);
   });
 
   scenario('restart from their folders, also at a new address', [], async (world) => {
@@ -51,33 +35,34 @@ describe('servers in Node.js', { concurrency: 4 }, () => {
     for (const server of after) assert.equal(await insist(server, 'get ada'), '7');
   });
 
-  for (const hasDisk of [true, false]) {
-    scenario(
-      `replace a member ${hasDisk ? 'with a lost' : 'without a'} disk`,
-      [],
-      async (world) => {
-        const [a, b, c, d] = await world.addresses();
-        const [seeds, dataDir] = [[a, b, c], hasDisk ? world.folder() : undefined];
-        const [first, second, lost] = await Promise.all([
-          world.local({ address: a, seeds }),
-          world.local({ address: b, seeds }),
-          world.local({ address: c, seeds, dataDir }),
-        ]);
-        await assertShared(first, second, lost);
-        await until('all have addresses', () =>
-          first.hamok.status.members.every((it) => it.metadata.length),
-        );
-        await lost.hamok.close();
-        if (dataDir) rmSync(dataDir, { recursive: true });
-        const successor = await world.local({ address: hasDisk ? c : d, seeds, dataDir });
-        await assertShared(first, successor);
-        await until(
-          'it has the seat',
-          () => `${voters(first)}` === `${ids(first, second, successor)}`,
-        );
-      },
-    );
-  }
+  scenario('rejoin after damage, leave, and recover a lost majority', [], async (world) => {
+    const [a, b, c] = await world.addresses();
+    const settings = (address: string) => ({ address, seeds: [a, b, c], dataDir: world.folder() });
+    const [one, two, three] = [settings(a), settings(b), settings(c)];
+    const all = await Promise.all([world.local(one), world.local(two), world.local(three)]);
+    await assertShared(...all);
+    await insist(all[0], 'set ada 7');
+
+    await all[2].hamok.close();
+    const log = join(three.dataDir, 'log');
+    writeFileSync(log, readFileSync(log).fill(255, 40, 44));
+    const third = await world.local({ ...three, onDamage: 'rejoin' });
+    assert.match((await reports(third, 'Warning')).message, /damaged/);
+    assert.equal(await insist(third, 'get ada'), '7');
+    await until('it has left', () => third.hamok.leave().then(() => true));
+    await third.hamok.close();
+    assert.deepEqual(readdirSync(three.dataDir).sort(), ['id', 'lock', 'log.damaged', 'log.left']);
+
+    await all[1].hamok.close();
+    rmSync(two.dataDir, { recursive: true });
+    await Promise.all([world.local(two), world.local(three)]);
+    const lost = all[0].hamok.status.groupId;
+    const [, recover] = /`recover: '(.*?)'`/.exec((await reports(all[0], 'MajorityLost')).message)!;
+    await all[0].hamok.close();
+    const survivor = await world.local({ ...one, recover });
+    assert.equal(await insist(survivor, 'get ada'), '7');
+    assert.notEqual(survivor.hamok.status.groupId, lost);
+  });
 
   scenario('refuse a copied folder, and an address that is in use', [], async (world) => {
     const [a, b] = await world.addresses();
@@ -95,25 +80,18 @@ describe('servers in Node.js', { concurrency: 4 }, () => {
     assert.equal(await insist(await world.local({ address: b, dataDir: copy }), 'get ada'), '7');
   });
 
-  scenario('keep apart from other groups and clusters', [], async (world) => {
-    const [a, b, c, d] = await world.addresses();
-    const dataDir = world.folder();
-    const [one, alone] = [
-      await world.local({ address: a }),
-      await world.local({ address: b, dataDir }),
-    ];
-    await Promise.all([insist(one, 'set ada 1'), insist(alone, 'set ada 2')]);
-    await alone.hamok.close();
-    const other = await world.local({ address: b, dataDir, seeds: [a, b] });
-    const undecided = await world.local({ address: c, seeds: [a, b] });
-    const stranger = await world.local({ address: d, seeds: [a], cluster: 'other' });
-    await reports(other, 'SecondGroup');
-    await reports(undecided, 'WrongGroup');
-    await until('the cluster is named', () =>
-      stranger.problems.some((it) => it.message.includes('the cluster is "hamok", not "other"')),
-    );
-    assert.equal(undecided.hamok.status.groupId ?? stranger.hamok.status.groupId, undefined);
-    assert.deepEqual([await insist(one, 'get ada'), await insist(other, 'get ada')], ['1', '2']);
+  scenario('send large values, and show their messages to listeners', [], async (world) => {
+    const [a, b] = await world.addresses();
+    const start = (address: string) => world.local({ address, seeds: [a, b] });
+    const [one, other] = await Promise.all([start(a), start(b)]);
+    await assertShared(one, other);
+    const [name, sizes] = ['x'.repeat(400_000), new Array<number>()];
+    one.hamok.on('message', (message, to) => {
+      if (to === other.hamok.localPeerId) sizes.push(message.length);
+    });
+    await insist(one, `set ${name} 7`);
+    assert.equal(await insist(other, `get ${name}`), '7');
+    assert.ok(Math.max(...sizes) > name.length);
   });
 
   scenario('continue after stop() and start()', [], async (world) => {
@@ -125,6 +103,10 @@ describe('servers in Node.js', { concurrency: 4 }, () => {
     await until('there is no leader', () => one.hamok.status.leaderId === undefined);
     other.hamok.start();
     await assertShared(one, other);
+    // It also frees its address if it is stopped.
+    other.hamok.stop();
+    await other.hamok.close();
+    await start(b);
   });
 
   for (const ending of ['stop', 'close']) {
@@ -147,6 +129,10 @@ describe('servers in Node.js', { concurrency: 4 }, () => {
       { address, inMemory: false },
       { address, inMemory: true, dataDir: world.folder() },
       { address, onlyFollower: true },
+      { address, maxServers: 0 },
+      { address, maxServers: 3 },
+      { address, recover: 'group 7' },
+      { address, heartbeatInMs: 9000 },
       { address, tls: { ca: '', cert: '', key: '' } },
     ];
     for (const config of invalid)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe } from 'node:test';
 import { inspect, promisify } from 'node:util';
@@ -115,18 +115,32 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
     await assertShared(founder, node, world.rust([c, world.folder(), b]));
   });
 
-  scenario('Rust refuses the copy of a folder of Node.js', ['with_typescript'], async (world) => {
-    const [a, b] = await world.addresses();
-    const [dataDir, copy] = [world.folder(), world.folder()];
-    const before = await world.local({ address: a, dataDir });
-    await insist(before, 'set ada 7');
-    await before.hamok.close();
-    cpSync(dataDir, copy, { recursive: true });
-    await world.local({ address: a, dataDir });
-    const rust = world.rust([b, copy, a]);
-    // On a busy machine, the reply comes too late for the start, and a later survey reports it.
-    await until('it is refused', () => /is a copy/.test(rust.errors));
-  });
+  scenario(
+    'Node.js of release 0.1.1 founds a group, and is upgraded on its folder',
+    ['with_typescript', 'HAMOK_RELEASED_NODEJS'],
+    async (world) => {
+      const [a, b, c] = await world.addresses();
+      const [seeds, dataDir] = [[a, b, c], world.folder()];
+      const script = [program('HAMOK_RELEASED_NODEJS'), a, dataDir, ...seeds];
+      const released = new Program(world, process.execPath, script, {});
+      const rust = world.rust([b, world.folder(), ...seeds]);
+      const node = await world.local({ address: c, seeds });
+      for (const leader of [released, rust, node]) {
+        const id = await insist(leader, 'id');
+        await until('it leads', async () => {
+          return (await leader.ask('lead')) && node.hamok.status.leaderId === id;
+        });
+        await assertShared(released, rust, node);
+      }
+
+      const id = await insist(released, 'id');
+      await released.kill();
+      const upgraded = await world.local({ address: a, seeds, dataDir });
+      assert.equal(upgraded.hamok.localPeerId, id);
+      await assertShared(upgraded, rust, node);
+      await upgraded.hamok.close();
+    },
+  );
 
   for (const [release, format] of [
     ['0.1.0', 1],

@@ -9,6 +9,7 @@ const target =
 const ELSEWHERE: Record<string, string> = {
   with_typescript: process.env.HAMOK_RUST_SERVER ?? join(target, 'debug/examples/with_typescript'),
   HAMOK_RELEASED_SERVER: process.env.HAMOK_RELEASED_SERVER ?? '',
+  HAMOK_RELEASED_NODEJS: process.env.HAMOK_RELEASED_NODEJS ?? '',
 };
 
 /** Returns the path of a program, or throws. */

@@ -1,0 +1,183 @@
+//! Runs a `hamok_server::Server` for `js/src/node/server.ts`. Only the engine of `hamok/node` has it.
+
+mod disk;
+mod network;
+
+use std::mem;
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::Duration;
+
+use hamok::{Bundle, Config, GroupId, Incarnation, Peer};
+use hamok_app::{AppNode, Runner};
+use hamok_server::disk::Folder;
+use hamok_server::guest::{GuestOutput, Relay};
+use hamok_server::{Command, Input, Level, Output, Server, Settings};
+
+use crate::clock::Clock;
+use crate::error::{Error, describe};
+use crate::handles::Data;
+use crate::list;
+use crate::tasks::Mail;
+use crate::value::{Arguments, Value};
+
+/// A server, its data folder and the pages of its relay.
+pub(crate) struct Served {
+    relay: Relay,
+    folder: Folder,
+    mail: Mail,
+    inputs: Vec<Input>,
+    outputs: Vec<Output>,
+    for_guests: Vec<GuestOutput>,
+    /// The handle of the application, from the start until the engine takes it.
+    pub(crate) started: Option<AppNode>,
+}
+
+/// The number of the server's own endpoint. Pages have the others.
+const OWN: u64 = 0;
+
+impl Served {
+    /// Takes the settings in the order of `js/src/node/config.ts`, and the socket of the listener.
+    pub(crate) fn new(
+        mut from: Arguments,
+        (config, tick): (Config, Duration),
+        (clock, waker, mail): (Arc<Clock>, Waker, Mail),
+    ) -> Result<Self, Error> {
+        let mut settings = Settings::new(from.text()?);
+        settings.seeds = from.each(Arguments::text)?;
+        settings.max_servers = from.optional(Arguments::small)?;
+        settings.cluster = from.text()?;
+        let path = from.optional(Arguments::text)?;
+        (settings.has_disk, settings.rejoins_if_damaged) = (path.is_some(), from.flag());
+        settings.recover = from.optional(Arguments::number)?.map(GroupId::new);
+        (settings.is_voter, settings.is_forwarded) = (from.flag(), from.flag());
+        settings.pid = from.small()?;
+        let random = from.bytes()?.try_into().map_err(|_| Error::expected("32 bytes"))?;
+        settings.listens_at = from.text()?.parse().ok();
+        (settings.tick, settings.has_remote_store) = (tick, true);
+        settings.configure(move |own| *own = config);
+        let relay = Relay::new(Server::new(settings, random, clock, waker)?);
+        let folder = Folder::new(path.unwrap_or_default().into());
+        let (inputs, outputs, for_guests) = Default::default();
+        Ok(Self { relay, folder, mail, inputs, outputs, for_guests, started: None })
+    }
+
+    pub(crate) fn runner(&self) -> Option<&Runner> {
+        self.relay.server.runner()
+    }
+
+    pub(crate) fn execute(&mut self, mut from: Arguments) -> Result<(), Error> {
+        match from.text()?.as_str() {
+            "network" => match from.number()? {
+                OWN => self.inputs.push(network::input(&mut from)?),
+                page => self.relay.push(page, network::input(&mut from)?),
+            },
+            "disk" => {
+                self.folder.complete(disk::result(&mut from)?);
+                self.take_results();
+            }
+            "page" => self.execute_for_page(from.number()?, &mut from)?,
+            "survey" => self.inputs.push(Input::Command(Command::Survey)),
+            "copyMessages" => self.relay.copies_envelopes = from.flag(),
+            "stop" if from.flag() => self.relay.stop_after_leaving(),
+            "stop" => self.inputs.push(Input::Command(Command::Stop)),
+            other => return Err(Error::unknown(other)),
+        }
+        Ok(())
+    }
+
+    fn execute_for_page(&mut self, page: u64, from: &mut Arguments) -> Result<(), Error> {
+        match from.text()?.as_str() {
+            "forward" => {
+                let id = from.node()?;
+                match Bundle::decode(&from.bytes()?) {
+                    Ok(all) if all.iter().all(|envelope| envelope.from().peer.id == id) => {
+                        all.into_iter().for_each(|envelope| self.relay.forward(page, envelope));
+                    }
+                    _ => self.send(list![page, "invalid"]),
+                }
+            }
+            "open" => {
+                let peer = Peer { id: from.node()?, incarnation: Incarnation::new(from.number()?) };
+                self.relay.open(page, peer, from.text()?);
+            }
+            "progress" => self.relay.set_progress(page, from.number()?, from.flag()),
+            _ => self.relay.close(page),
+        }
+        Ok(())
+    }
+
+    /// Makes a step. Adds the events and remote calls of the node to `of_node`, and returns the time
+    /// until the next step.
+    pub(crate) fn step(
+        &mut self,
+        for_node: &mut Vec<hamok::Input>,
+        of_node: &mut Vec<hamok::Output>,
+    ) -> Duration {
+        for_node.drain(..).for_each(|input| self.relay.push_to_node(input));
+        let mut outputs = mem::take(&mut self.outputs);
+        let wait = self.relay.step(&mut self.inputs, &mut outputs, &mut self.for_guests);
+        for output in outputs.drain(..) {
+            match network::carry_out(OWN, output, &self.mail) {
+                Some(Output::Event(event)) => of_node.push(hamok::Output::Event(event)),
+                Some(Output::Remote(call)) => of_node.push(hamok::Output::Remote(call)),
+                Some(other) => self.carry_out(other),
+                None => {}
+            }
+        }
+        self.outputs = outputs;
+        for output in mem::take(&mut self.for_guests) {
+            match output {
+                GuestOutput::Network(page, it) => drop(network::carry_out(page, it, &self.mail)),
+                GuestOutput::Deliver(page, it) => {
+                    self.send(list![page, "deliver", Data(it.encode())])
+                }
+                GuestOutput::Copy(envelope) => of_node.push(hamok::Output::Send(envelope)),
+            }
+        }
+        // After all jobs of the step, so that they share a sync.
+        if let Some(operation) = self.folder.next_operation() {
+            self.send(list!["disk", disk::describe(operation)]);
+        }
+        self.take_results();
+        if self.inputs.is_empty() { wait } else { Duration::ZERO }
+    }
+
+    fn carry_out(&mut self, output: Output) {
+        let output = match output {
+            Output::Disk(job) => return self.folder.submit(job),
+            Output::Started(handle) => {
+                self.started = Some(AppNode::clone(&handle));
+                list!["started"]
+            }
+            Output::Stopped(result) => {
+                result.err().inspect(|it| self.mail.send(&list!["fatal", Error::from(it.clone())]));
+                list!["stopped"]
+            }
+            Output::Problem(Level::Info, _) => list!["waiting"],
+            Output::Problem(_, problem) => list!["problem", describe(&problem)],
+            // Without a group, the problem `Waiting` names the connections that fail.
+            Output::Notice(level, text) if level >= Level::Warn && !self.looks_for_group() => {
+                list!["problem", ("Warning", text)]
+            }
+            Output::Surveyed(members) => {
+                let replying = members.iter().filter(|member| member.missing_for.is_none());
+                list!["surveyed", Value::list(replying.map(|member| member.peer.id))]
+            }
+            _ => return,
+        };
+        self.send(output);
+    }
+
+    fn looks_for_group(&self) -> bool {
+        self.runner().is_some_and(|it| it.node().status().group.is_none())
+    }
+
+    fn take_results(&mut self) {
+        self.inputs.extend(std::iter::from_fn(|| self.folder.next_done()).map(Input::Disk));
+    }
+
+    fn send(&self, output: Value) {
+        self.mail.send(&list!["server", output]);
+    }
+}
