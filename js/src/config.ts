@@ -10,7 +10,10 @@ export interface HamokConfig {
   metadata?: Uint8Array | undefined;
   /** Where the node keeps its log. Without it, the node is a new member at each start. */
   storage?: HamokStorage | undefined;
-  /** Lets `start` found a group of one if the node has no group and no known peer. */
+  /**
+   * Lets `start` found a group of one if the node has no group and no known peer. Set it only for a
+   * new group: at a restart, a node that has lost its storage would found a second one.
+   */
   found?: boolean | undefined;
   /** Joins as a learner, which receives all data and can make all calls, but never votes or leads. */
   onlyFollower?: boolean | undefined;
