@@ -1,7 +1,7 @@
 //! The game that `game_loop.rs` and `quic.rs` run. The first player who picks a coin gets it.
 //!
 //! The arguments are this player's address, a data folder, and the invitation unless the player is the host.
-//! The controls are lines on the standard input: `pick COIN`, `recover` and `leave`.
+//! The controls are lines on the standard input: `pick COIN`, `recover`, `leave` and `quit`.
 //!
 //! | variable | meaning |
 //! |---|---|
@@ -56,7 +56,8 @@ impl Game {
             Server::new(settings, os::random()?, Arc::new(os::now), Waker::noop().clone())?;
 
         let listen = env::var("LISTEN").unwrap_or_else(|_| player.clone());
-        let frame = Duration::from_secs(1) / env::var("FPS").map_or(Ok(60), |fps| fps.parse())?;
+        let frame =
+            Duration::from_secs(1) / env::var("FPS").map_or(Ok(60), |fps| fps.parse())?.max(1);
         let (lines, controls) = channel();
         let typed = || io::stdin().lines().map_while(io::Result::ok).chain(["quit".into()]);
         thread::spawn(move || typed().try_for_each(|line| lines.send(line)));
@@ -94,7 +95,7 @@ async fn act(node: Handle, player: String, line: String) -> Result<String> {
         ("recover", _) => drop(node.recover().await?),
         ("leave", _) => node.leave().await?,
         ("quit", _) => node.shutdown().await?,
-        _ => return Err("expected `pick COIN`, `recover` or `leave`".into()),
+        _ => return Err("expected `pick COIN`, `recover`, `leave` or `quit`".into()),
     }
     Ok("done".into())
 }

@@ -21,6 +21,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use hamok_server::{Access, Cause, Connection, Input, Level, Output, os};
+use quinn_proto::ConnectionError::{ConnectionClosed, TransportError};
 use quinn_proto::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn_proto::rustls::pki_types::pem::PemObject;
 use quinn_proto::rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -142,7 +143,10 @@ impl Quic {
                 } else if let Event::ConnectionLost { reason } = event {
                     self.peers.retain(|_, latest| *latest != handle);
                     let lost = self.streams.iter().filter(|(_, stream)| stream.session == handle);
-                    ended.extend(lost.map(|(connection, _)| (*connection, reason.to_string())));
+                    // UDP does not show that a process has ended, so the cause is never `Refused`.
+                    let is_rejected = matches!(reason, TransportError(_) | ConnectionClosed(_));
+                    let cause = if is_rejected { Cause::Incompatible } else { Cause::Unreachable };
+                    ended.extend(lost.map(|(id, _)| (*id, cause(reason.to_string()))));
                 }
             }
             // The peer has only proved that it has the key once the handshake is complete.
@@ -163,13 +167,12 @@ impl Quic {
                 && !session.is_closed()
                 && let Err(error) = stream.read(session, connection, inputs)
             {
-                ended.push((connection, error.to_string()));
+                ended.push((connection, Cause::Unreachable(error.to_string())));
             }
         }
-        for (connection, reason) in ended {
+        for (connection, cause) in ended {
             self.close(connection);
-            // UDP does not show that a process has ended, so the cause is never `Refused`.
-            inputs.push(Input::Closed(connection, Cause::Unreachable(reason)));
+            inputs.push(Input::Closed(connection, cause));
         }
         self.sessions.retain(|_, session| !session.is_drained());
     }

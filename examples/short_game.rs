@@ -6,7 +6,7 @@
 //! cargo run --features tokio --bin short_game -- 127.0.0.1:7402 INVITATION
 //! ```
 //!
-//! The controls are lines on the standard input: `pick COIN`, `recover` and `leave`. To play with other
+//! The controls are lines on the standard input: `pick COIN`, `recover`, `leave` and `quit`. To play with other
 //! machines, add `Builder::tls`.
 
 use std::error::Error;
@@ -48,7 +48,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                     Err(failure) => println!("failed: {failure}"),
                 },
                 ("quit", _) => return Ok(node.blocking_shutdown()?),
-                _ => println!("expected `pick COIN`, `recover` or `leave`"),
+                _ => println!("expected `pick COIN`, `recover`, `leave` or `quit`"),
             }
         }
         picks.retain_mut(|pick| {

@@ -86,6 +86,16 @@ mod quic {
     }
 
     #[test]
+    fn a_player_with_another_key_is_refused() {
+        let ([ours, theirs], [ada, eve]) =
+            ([(); 2].map(|()| folder_with_key()), [(); 2].map(|()| new_address()));
+        let mut host = Player::start(&mut command(&ours, &ada, &ada));
+        let invitation = host.sees("1 players");
+        Player::start(command(&theirs, &eve, &eve).arg(invitation))
+            .logs("invalid peer certificate");
+    }
+
+    #[test]
     fn a_late_joiner_gets_1_mb_at_200_ms_and_5_percent_loss() {
         let round_trip = Duration::from_millis(200);
         join_late(Link { round_trip, loss_percent: 5, bytes_per_second: 10_000_000 });

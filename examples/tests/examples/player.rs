@@ -15,6 +15,7 @@ pub(crate) struct Player {
     screen: String,
     /// The results of controls that the test has not taken yet.
     results: Vec<String>,
+    log: String,
 }
 
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -23,13 +24,14 @@ impl Player {
     pub(crate) fn start(command: &mut Command) -> Self {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = command.spawn().expect("the example runs");
-        let (id, (sender, lines)) = (process.id(), channel());
-        // The test harness shows these lines only if the test fails.
+        let (sender, lines) = channel();
         let log = BufReader::new(process.stderr.take().expect("it is piped")).lines();
-        thread::spawn(move || log.map_while(Result::ok).for_each(|it| eprintln!("{id}: {it}")));
+        let mut log = log.map_while(Result::ok).map(|line| format!("log: {line}"));
+        let logged = sender.clone();
+        thread::spawn(move || log.try_for_each(|line| logged.send(line)));
         let output = BufReader::new(process.stdout.take().expect("it is piped")).lines();
         thread::spawn(move || output.map_while(Result::ok).try_for_each(|it| sender.send(it)));
-        Self { process, lines, screen: String::new(), results: Vec::new() }
+        Self { process, lines, screen: String::new(), results: Vec::new(), log: String::new() }
     }
 
     pub(crate) fn enter(&mut self, control: &str) {
@@ -48,6 +50,11 @@ impl Player {
     pub(crate) fn wins(&mut self, picks: usize) -> usize {
         assert!(self.wait(|it| it.results.len() >= picks), "the player has ended");
         self.results.drain(..).filter(|result| result == "won").count()
+    }
+
+    #[cfg(feature = "quic")]
+    pub(crate) fn logs(&mut self, text: &str) {
+        assert!(self.wait(|it| it.log.contains(text)), "the player has ended");
     }
 
     #[track_caller]
@@ -72,8 +79,11 @@ impl Player {
             if line == "won" || line.starts_with("lost to") {
                 self.results.push(line);
             } else if line != "done" {
+                // The test harness shows this only if the test fails.
                 eprintln!("{}: {line}", self.process.id());
-                self.screen = line;
+                let place =
+                    if line.starts_with("log: ") { &mut self.log } else { &mut self.screen };
+                *place = line;
             }
         }
         true
