@@ -87,11 +87,28 @@ impl Endpoint {
 
     /// Writes the queued messages. Returns the nodes whose processes were found to have ended.
     pub(crate) fn flush(&mut self) -> Vec<NodeId> {
+        self.hold_displaced();
         let mut ended = Vec::new();
         self.links.retain(|id, link| {
             !self.context.bypass.local.contains(id) && link.poll(&mut self.context, &mut ended)
         });
         ended
+    }
+
+    /// Keeps refused links from dialing an address that another link uses, as when a server has replaced a
+    /// member. A server without streams would close the connection of that link at each handshake.
+    fn hold_displaced(&mut self) {
+        if !self.links.values().any(Link::is_refused) {
+            return;
+        }
+        let Context { addresses, io, .. } = &self.context;
+        let used = self.links.iter().filter(|(_, link)| link.is_in_use(io.now));
+        let used: Vec<_> = used.map(|(id, _)| addresses.get(*id)).collect();
+        for (id, link) in &mut self.links {
+            if link.is_refused() && used.contains(&addresses.get(*id)) {
+                link.hold(io.now);
+            }
+        }
     }
 
     /// Returns the arguments for [`hamok::Node::report_backlog`].

@@ -80,6 +80,23 @@ impl Link {
             }
     }
 
+    /// Whether the server at its address has refused it since its last connection.
+    pub(super) fn is_refused(&self) -> bool {
+        !self.refusal.is_empty()
+    }
+
+    /// Whether it has reached its node, and has recent messages that would reveal another process.
+    pub(super) fn is_in_use(&self, now: Duration) -> bool {
+        let is_recent = now - self.queue.used_at < SHORT_CONNECTION;
+        self.connected_at.is_some() && !self.is_refused() && is_recent
+    }
+
+    /// Ends its attempts to connect for a moment, and drops its messages.
+    pub(super) fn hold(&mut self, now: Duration) {
+        self.state = State::Paused(now + ATTEMPT_DELAY);
+        self.queue.drop_older_than(now);
+    }
+
     /// Sends what the connection allows. Adds the node to `ended` if its process has ended. Returns whether
     /// the link is still needed.
     pub(super) fn poll(&mut self, context: &mut Context, ended: &mut Vec<NodeId>) -> bool {
