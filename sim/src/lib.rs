@@ -65,6 +65,7 @@
 //! | `checkers/` | the invariants |
 //! | `exploration/` | all orders of a few events |
 //! | `simulation/` | runs, swarms and saved schedules |
+//! | `deployments/` | whole servers on simulated connections and folders |
 //! | `reports/` | results as text and JSON |
 //! | `check/` | tests of applications |
 //! | `command/` | the command line |
@@ -73,6 +74,9 @@ mod check;
 pub mod checkers;
 pub mod collections;
 mod coverage;
+#[cfg(feature = "command")]
+#[doc(hidden)]
+pub mod deployments;
 mod exploration;
 mod faults;
 pub mod history;

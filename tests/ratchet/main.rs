@@ -48,7 +48,7 @@ const SIMULATOR: &[&[&str]] = &[
     &["checkers"],
     &["exploration"],
     &["simulation"],
-    &["reports"],
+    &["deployments", "reports"],
     &["check"],
     &["command"],
     &["lib"],

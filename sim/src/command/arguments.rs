@@ -314,6 +314,8 @@ enum ProfileArgument {
     Radioactive,
     Swarm,
     Hostile,
+    /// Whole servers, with connections, names and data folders. It has no other settings
+    Deployments,
 }
 
 /// A fault that does not occur, or an invariant that is not checked.
@@ -349,7 +351,7 @@ impl SettingsArguments {
             ProfileArgument::Calm => Profile::Calm,
             ProfileArgument::Storm => Profile::Storm,
             ProfileArgument::Radioactive => Profile::Radioactive,
-            ProfileArgument::Swarm => Profile::Swarm,
+            ProfileArgument::Swarm | ProfileArgument::Deployments => Profile::Swarm,
             ProfileArgument::Hostile => Profile::Hostile,
         };
         settings.nodes = self.nodes;
@@ -366,6 +368,10 @@ impl SettingsArguments {
             }
         }
         settings
+    }
+
+    pub(super) fn is_deployments(&self) -> bool {
+        matches!(self.profile, ProfileArgument::Deployments)
     }
 
     /// Returns the names of the faults and invariants that are switched off.

@@ -2,6 +2,7 @@
 //! error.
 
 mod arguments;
+mod deployments;
 mod explorations;
 mod failures;
 mod output;
@@ -31,6 +32,8 @@ use self::output::{Exit, print};
 pub(crate) fn main() -> ExitCode {
     let Arguments { command } = Arguments::parse();
     let result = match command {
+        Command::Run(it) if it.settings.is_deployments() => deployments::run(&it),
+        Command::Swarm(it) if it.settings.is_deployments() => deployments::swarm(&it),
         Command::Run(arguments) => runs::run(&arguments),
         Command::Swarm(arguments) => swarms::swarm(&arguments),
         Command::Replay(arguments) => replay(&arguments),

@@ -98,6 +98,10 @@ impl Error {
         Self { text: format!("{what}: {reason}"), code: 70 }
     }
 
+    pub(super) fn usage(text: &str) -> Self {
+        Self { text: text.to_owned(), code: 2 }
+    }
+
     pub(super) fn interrupted() -> Self {
         Self { text: "interrupted".to_owned(), code: 130 }
     }

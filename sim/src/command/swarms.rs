@@ -12,28 +12,14 @@ use super::output::{Error, Exit, RealTime, coloured, print};
 use super::{failures, usage};
 
 pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
-    let swarm = Swarm {
-        settings: arguments.settings.settings(),
-        seeds: arguments.seeds.clone(),
-        shard: arguments.shard,
-        fail_fast: arguments.fail_fast,
-    };
-    let threads = rayon::ThreadPoolBuilder::new().num_threads(arguments.jobs.unwrap_or(0));
-    let threads = threads.build().map_err(|error| Error::internal(&"threads", &error))?;
-    let time = RealTime::start();
-    let bar = progress_bar((arguments.seeds.end - arguments.seeds.start) / arguments.shard.1);
-    let limit = arguments.limit.map_or(u64::MAX, micros);
-    let go_on = || time.micros() < limit;
-    let report = threads.install(|| {
-        swarm.run(&time, &go_on, &|report| {
+    let (swarm, report, wall) = run_in_threads(arguments, |swarm, time, go_on, bar| {
+        swarm.run(time, go_on, &|report| {
             if let RunVerdict::Violated(violation) = &report.verdict {
                 bar.println(format!("seed {}: {violation}", report.seed));
             }
             bar.inc(1);
         })
-    });
-    bar.finish_and_clear();
-    let wall = time.micros();
+    })?;
     let (files, shrunk) = save_failures(&swarm, &report, arguments)?;
     let (files, shrunk, requires_coverage) =
         (&files[..], shrunk.as_ref(), arguments.require_coverage);
@@ -49,6 +35,27 @@ pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
     let is_covered =
         gaps.is_empty() && (!requires_coverage || report.coverage.missing().next().is_none());
     Ok(if exit == Exit::Pass && !is_covered { Exit::NotReached } else { exit })
+}
+
+/// Calls `run` with the threads, the time limit and the progress bar. Also returns the real time.
+pub(super) fn run_in_threads(
+    arguments: &SwarmArguments,
+    run: fn(&Swarm, &RealTime, &(dyn Fn() -> bool + Sync), &ProgressBar) -> SwarmReport,
+) -> Result<(Swarm, SwarmReport, u64), Error> {
+    let swarm = Swarm {
+        settings: arguments.settings.settings(),
+        seeds: arguments.seeds.clone(),
+        shard: arguments.shard,
+        fail_fast: arguments.fail_fast,
+    };
+    let threads = rayon::ThreadPoolBuilder::new().num_threads(arguments.jobs.unwrap_or(0));
+    let threads = threads.build().map_err(|error| Error::internal(&"threads", &error))?;
+    let time = RealTime::start();
+    let bar = progress_bar((arguments.seeds.end - arguments.seeds.start) / arguments.shard.1);
+    let limit = arguments.limit.map_or(u64::MAX, micros);
+    let report = threads.install(|| run(&swarm, &time, &|| time.micros() < limit, &bar));
+    bar.finish_and_clear();
+    Ok((swarm, report, time.micros()))
 }
 
 /// Repeats the first failing seeds to save their schedules and histories. Returns the files, and a

@@ -263,6 +263,12 @@ impl Rng {
         finish(self.state)
     }
 
+    /// Returns an independent generator.
+    #[cfg(feature = "command")]
+    pub(crate) fn fork(&mut self) -> Self {
+        Self { state: self.raw() }
+    }
+
     pub(crate) fn chance(&mut self, ppm: u32) -> bool {
         self.raw() % MILLION < u64::from(ppm)
     }

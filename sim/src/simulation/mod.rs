@@ -22,4 +22,6 @@ pub use report::{Report, RunVerdict};
 pub use runner::Simulation;
 pub use schedule::{Expected, Schedule, ScheduleError};
 pub use shrink::{RunSize, SHRINK_STEPS, Shrunk, shrink};
+#[cfg(feature = "command")]
+pub(crate) use swarm::is_repeated;
 pub use swarm::{SeedResult, Stopwatch, Swarm, SwarmReport};

@@ -92,17 +92,28 @@ impl Swarm {
         go_on: &(dyn Fn() -> bool + Sync),
         done: &(dyn Fn(&Report) + Sync),
     ) -> SwarmReport {
+        self.run_each(go_on, &|seed| {
+            let (report, summary) = self.run_seed(seed, stopwatch);
+            done(&report);
+            summary
+        })
+    }
+
+    pub(crate) fn run_each(
+        &self,
+        go_on: &(dyn Fn() -> bool + Sync),
+        run_seed: &(dyn Fn(u64) -> SwarmReport + Sync),
+    ) -> SwarmReport {
         let stop = AtomicBool::new(false);
         let (shard, shards) = self.shard;
         let run = |seed| {
             if seed % shards != shard || stop.load(Ordering::Relaxed) || !go_on() {
                 return SwarmReport::default();
             }
-            let (report, summary) = self.run_seed(seed, stopwatch);
+            let summary = run_seed(seed);
             if self.fail_fast && !summary.passed() {
                 stop.store(true, Ordering::Relaxed);
             }
-            done(&report);
             summary
         };
         let merge = |mut all: SwarmReport, one| {
@@ -143,7 +154,7 @@ impl Swarm {
             }
             RunVerdict::Unknown(reason) => summary.unknown.push(result(reason.clone())),
         }
-        if Draws::new(seed, &[]).raw(Stream::Phases, 9, 0).is_multiple_of(REPEATED) {
+        if is_repeated(seed) {
             summary.repeated = 1;
             let (second, _) = simulation.run_clients();
             if let Err(violation) = same_trace(report.trace_hash, second.trace_hash) {
@@ -196,6 +207,10 @@ impl SwarmReport {
             results.sort_by_key(|result| result.seed);
         }
     }
+}
+
+pub(crate) fn is_repeated(seed: u64) -> bool {
+    Draws::new(seed, &[]).raw(Stream::Phases, 9, 0).is_multiple_of(REPEATED)
 }
 
 /// One in this many seeds is run twice.

@@ -3,6 +3,8 @@
 mod check;
 #[cfg(feature = "command")]
 mod command;
+#[cfg(feature = "command")]
+mod deployments;
 mod false_claims;
 mod fixed_seeds;
 mod group_loss;

@@ -1,6 +1,6 @@
 //! Networks of namespaces. They have no names, so they end with this process.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, AsRawFd};
 use std::process::{self, Command, Stdio};
@@ -12,7 +12,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 /// Three hosts and a router. Host *n* has the address `10.0.n.2`, and is at the router's device
 /// `host`*n*.
 pub(crate) struct Network {
-    pub(crate) router: Namespace,
+    router: Namespace,
     pub(crate) hosts: Vec<Namespace>,
 }
 
@@ -21,11 +21,7 @@ pub(crate) struct Namespace(File);
 /// Returns whether this process can use namespaces. If not, prints one line.
 pub(crate) fn are_available() -> bool {
     static PROBE: LazyLock<io::Result<()>> = LazyLock::new(|| {
-        let result = Network::new().and_then(|network| {
-            network.filter("numgen random mod 2 0 meta l4proto tcp reject with tcp reset")?;
-            network.limit_rate(1_000)?;
-            network.router.run("unshare --mount mount --bind /etc/hosts /etc/hosts")
-        });
+        let result = Network::new().and_then(|network| network.filter("drop"));
         result.inspect_err(|_| {
             let line = "skipped: tests in network namespaces; install nftables and iproute2, \
                 and run them as root";
@@ -65,24 +61,10 @@ impl Network {
             rules.lines().map(|it| format!("add rule ip test faults {it}")).collect();
         self.router.run(&format!("nft 'flush chain ip test faults; {}'", rules.join("; ")))
     }
-
-    /// Limits the bytes per second to each host. The router buffers packets for seconds.
-    pub(crate) fn limit_rate(&self, bytes: u64) -> io::Result<()> {
-        let limit = format!("root tbf rate {bytes}bps burst 8k latency 5s");
-        self.router.run(&format!("for n in 0 1 2; do tc qdisc add dev host$n {limit}; done"))
-    }
-
-    /// Returns how many bytes all hosts have sent.
-    pub(crate) fn sent_bytes(&self) -> usize {
-        let devices = self.router.enter(|| fs::read_to_string("/proc/thread-self/net/dev"));
-        let devices = devices.expect("the router has devices");
-        let bytes = |line: &str| line.split_whitespace().nth(1)?.parse::<usize>().ok();
-        devices.lines().filter_map(bytes).sum()
-    }
 }
 
 impl Namespace {
-    pub(crate) fn new() -> io::Result<Self> {
+    fn new() -> io::Result<Self> {
         let mut command = Command::new("unshare");
         command.args(["--net", "sh", "-c", "echo; read line"]).stderr(Stdio::null());
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
@@ -105,13 +87,9 @@ impl Namespace {
         thread::scope(|scope| scope.spawn(entered).join().expect("it does not panic"))
     }
 
-    pub(crate) fn run(&self, script: &str) -> io::Result<()> {
-        self.run_command(Command::new("sh").args(["-ec", script]))
-    }
-
-    pub(crate) fn run_command(&self, command: &mut Command) -> io::Result<()> {
-        let output = self.enter(|| command.output())?;
-        let failed = || io::Error::other(format!("{command:?}: {output:?}"));
+    fn run(&self, script: &str) -> io::Result<()> {
+        let output = self.enter(|| Command::new("sh").args(["-ec", script]).output())?;
+        let failed = || io::Error::other(format!("{script}: {output:?}"));
         output.status.success().then_some(()).ok_or_else(failed)
     }
 }

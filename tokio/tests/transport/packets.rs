@@ -1,10 +1,10 @@
-//! Packets that are lost, refused or slow.
+//! Packets that are lost. This checks the simulator's model of TCP against the system.
 
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use hamok_tokio::hamok::{Role, Ticks};
-use hamok_tokio::{Builder, Node};
+use hamok_tokio::Node;
+use hamok_tokio::hamok::Role;
 use tokio::time::sleep;
 
 use crate::namespaces::{self, Network};
@@ -15,9 +15,6 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Rules of the router. `HOST` stands for the device of one node.
 const ALL_CUT_OFF: &str = "drop";
 const ONE_CUT_OFF: &str = "iifname HOST drop\noifname HOST drop";
-const ONE_RECEIVES_NOTHING: &str = "oifname HOST drop";
-const ONE_SENDS_NOTHING: &str = "iifname HOST drop";
-const ALL_RESET: &str = "meta l4proto tcp reject with tcp reset";
 
 #[test]
 fn all_nodes_write_soon_after_an_outage() {
@@ -29,7 +26,7 @@ fn all_nodes_write_soon_after_an_outage() {
     }
     // TCP alone would be silent for almost 6 s more. The limit leaves time for a busy machine, and
     // the better of two runs counts, since an election may need several attempts.
-    let faults = [ALL_CUT_OFF, ONE_CUT_OFF, ONE_RECEIVES_NOTHING, ONE_SENDS_NOTHING, ALL_RESET];
+    let faults = [ALL_CUT_OFF, ONE_CUT_OFF];
     let times = outages(2 * faults.len(), |run| (faults[run / 2], SECOND.mul_f64(7.5)));
     for (fault, times) in faults.iter().zip(times.chunks(2)) {
         assert!(times[0].min(times[1]) < 4 * SECOND, "{fault}: {times:?}");
@@ -55,7 +52,7 @@ fn measure_outages(count: usize) {
 /// Runs outages in parallel. Returns the time from the end of each until a write through each node has
 /// succeeded. Half of them hit the leader, and half of the groups have clients during the outage.
 fn outages(count: usize, plan: impl Fn(usize) -> (&'static str, Duration) + Sync) -> Vec<Duration> {
-    let groups = in_parallel(count, |_| Group::start(|builder| builder));
+    let groups = in_parallel(count, |_| Group::start());
     in_parallel(count, |run| {
         let (group, (fault, duration)) = (&groups[run], plan(run));
         if run % 4 < 2 {
@@ -73,54 +70,17 @@ fn outages(count: usize, plan: impl Fn(usize) -> (&'static str, Duration) + Sync
     })
 }
 
-#[test]
-fn large_values_arrive_although_packets_are_lost() {
-    if !namespaces::are_available() {
-        return;
-    }
-    let group = Group::start(patient);
-    group.network.filter("numgen random mod 100 < 5 drop").expect("valid rules");
-    group.servers.iter().for_each(|server| server.write(300_000));
-}
-
-#[test]
-fn a_large_value_crosses_slow_links_once_and_causes_no_election() {
-    const BYTES: usize = 900_000;
-    if !namespaces::are_available() {
-        return;
-    }
-    let group = Group::start(patient);
-    // A value needs longer than the longest election timeout.
-    group.network.limit_rate(350_000).expect("a valid rate");
-    let follower = &group.servers[(group.leader() + 1) % 3];
-    let (term, before) = (follower.node.status().term, group.network.sent_bytes());
-    follower.write(BYTES);
-    // These wait behind all copies.
-    group.servers.iter().for_each(|server| server.write(1));
-    assert_eq!(follower.node.status().term, term);
-    // To the leader, and from there to two followers.
-    assert_eq!((group.network.sent_bytes() - before) / BYTES, 3);
-}
-
-/// Leaves time for a busy machine, and for slow calls.
-fn patient(builder: Builder) -> Builder {
-    builder.configure(|config| {
-        config.election_timeout = Ticks::new(24);
-        config.request_timeout = Ticks::new(1_000);
-    })
-}
-
 struct Group {
     servers: Vec<Server>,
     network: Network,
 }
 
 impl Group {
-    fn start(configure: fn(Builder) -> Builder) -> Self {
+    fn start() -> Self {
         let network = Network::new().expect("namespaces are available");
         let seeds = [0, 1, 2].map(|n| format!("10.0.{n}.2:7401"));
         let servers = in_parallel(3, |n| {
-            let builder = configure(Node::builder(&seeds[n]).seeds(&seeds).allow_unencrypted());
+            let builder = Node::builder(&seeds[n]).seeds(&seeds).allow_unencrypted();
             let server = network.hosts[n].enter(|| Ok(Server::start(builder))).expect("it starts");
             server.wait_until_ready();
             server.write(1);

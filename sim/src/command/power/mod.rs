@@ -37,6 +37,9 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
         (Some(count), Some(key)) => {
             sample::choose(folder, &mutants, arguments.seeds, (count, key))?
         }
+        _ if arguments.bugs.is_empty() && arguments.settings.is_deployments() => {
+            mutants.iter().filter(|it| it.needs_deployments()).collect()
+        }
         _ => mutant::select(folder, &mutants, &arguments.bugs)?,
     };
     let sources = copy::planted_sources(&root, &mutants)?;
@@ -112,7 +115,7 @@ fn try_all(
     jobs: Option<usize>,
     done: &(dyn Fn(&Mutant, &Measurement) -> Result<(), Error> + Sync),
 ) -> Result<Result<Results, BrokenControl>, Error> {
-    if let Some(broken) = trials.first_control()? {
+    if let Some(broken) = trials.first_control(mutants)? {
         return Ok(Err(broken));
     }
     let threads = rayon::ThreadPoolBuilder::new().num_threads(jobs.unwrap_or(0)).build();

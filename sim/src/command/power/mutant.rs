@@ -37,7 +37,15 @@ pub(super) struct Edit {
     pub(super) buggy: String,
 }
 
+const SOURCES: [&str; 3] = ["src/", "app/src/", "server/src/"];
+
 impl Mutant {
+    /// Whether it changes code that only the profile `deployments` runs.
+    pub(super) fn needs_deployments(&self) -> bool {
+        let files = ["server/", "app/src/runner.rs", "app/src/ticker.rs"];
+        self.edits.iter().any(|edit| files.iter().any(|it| edit.file.starts_with(it)))
+    }
+
     /// Reads all planted bugs in a folder, ordered by id.
     pub(super) fn read_all(folder: &Path) -> Result<Vec<Self>, Error> {
         let failed = |error| Error::file(folder, &error);
@@ -140,8 +148,7 @@ fn parse_edits(diff: &str) -> Result<Vec<Edit>, String> {
             return Err(format!("cannot read the line {line:?}"));
         }
     }
-    let outside =
-        edits.iter().find(|edit| !edit.file.trim_start_matches("app/").starts_with("src/"));
+    let outside = edits.iter().find(|edit| !SOURCES.iter().any(|it| edit.file.starts_with(it)));
     match outside {
         Some(edit) => Err(format!("{} is not a source file of the library", edit.file)),
         None => Ok(edits),

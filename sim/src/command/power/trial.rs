@@ -1,5 +1,6 @@
 //! Runs seeds with one planted bug until the checkers have detected it often enough.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use std::process::Command;
@@ -44,11 +45,22 @@ struct Failure {
 }
 
 impl Trials<'_> {
-    /// Runs the first seeds of each profile without a bug. Returns the first violation.
-    pub(super) fn first_control(&self) -> Result<Option<BrokenControl>, Error> {
+    /// Runs the first seeds of each profile that these bugs need, without a bug. Returns the first violation.
+    pub(super) fn first_control(
+        &self,
+        mutants: &[&Mutant],
+    ) -> Result<Option<BrokenControl>, Error> {
         let seeds = self.seeds.start..self.seeds.end.min(self.seeds.start.saturating_add(CONTROLS));
-        let control = |settings: &String| self.control(settings, seeds.clone()).transpose();
-        self.settings.iter().find_map(control).transpose()
+        let control = |settings| self.control(settings, seeds.clone()).transpose();
+        let all: BTreeSet<&str> = mutants.iter().flat_map(|it| self.settings_for(it)).collect();
+        all.into_iter().find_map(control).transpose()
+    }
+
+    fn settings_for(&self, mutant: &Mutant) -> Vec<&str> {
+        match mutant.needs_deployments() {
+            true => vec!["--profile deployments"],
+            false => self.settings.iter().map(String::as_str).collect(),
+        }
     }
 
     fn control(&self, settings: &str, seeds: Range<u64>) -> Result<Option<BrokenControl>, Error> {
@@ -64,7 +76,7 @@ impl Trials<'_> {
     ) -> Result<Result<Measurement, BrokenControl>, Error> {
         let (mut run, mut smallest, mut left) = (0, None, self.limit.0);
         let mut detections = Vec::new();
-        for settings in self.settings {
+        for settings in self.settings_for(mutant) {
             let mut seeds = self.seeds.clone();
             while !seeds.is_empty() && (detections.len() as u64) < self.detections && left > 0 {
                 let shrink_steps = if detections.is_empty() { self.shrink_steps } else { 0 };

@@ -27,7 +27,6 @@ pub(super) struct FileSystem {
 pub(super) struct Faults {
     pub(super) free_bytes: Option<u64>,
     pub(super) is_out_of_descriptors: bool,
-    pub(super) is_locked_by_other: bool,
     /// Whether existing files belong to another user.
     pub(super) is_read_only: bool,
     /// Whether the next sync of the log fails.
@@ -53,7 +52,6 @@ impl FileSystem {
                 return Err(io::Error::new(ErrorKind::WouldBlock, "too many open files"));
             }
             Operation::CreateFolder | Operation::Wait(_) => {}
-            Operation::Lock if self.faults.is_locked_by_other => Err(ErrorKind::WouldBlock)?,
             Operation::Lock => self.is_locked = true,
             Operation::Open(file) => self.open(file)?,
             Operation::Create(file) => self.create(file),
@@ -85,10 +83,6 @@ impl FileSystem {
 
     pub(super) fn contents_mut(&mut self, file: File) -> Option<&mut Contents> {
         self.inodes.get_mut(self.names.get(&file)?)
-    }
-
-    pub(super) fn is_locked(&self) -> bool {
-        self.is_locked
     }
 
     pub(super) fn unlock(&mut self) {

@@ -8,7 +8,6 @@ mod tests;
 
 use std::time::Duration;
 
-use hamok::{RestoreError, Stored};
 use hamok_server::disk::{self, DiskJob, Done, File, Operation};
 
 use self::file_system::FileSystem;
@@ -129,18 +128,10 @@ impl Folder {
         self.files.faults.is_out_of_descriptors = is_out;
     }
 
-    pub(crate) fn set_locked_by_other(&mut self, is_locked: bool) {
-        self.files.faults.is_locked_by_other = is_locked;
-    }
-
-    /// Whether its own process has locked it.
-    pub(crate) fn is_locked(&self) -> bool {
-        self.files.is_locked()
-    }
-
     /// Returns what a start would read, or `None` if there is no log.
-    pub(crate) fn stored(&self) -> Option<Result<Stored, RestoreError>> {
-        self.files.bytes(File::Log).map(Stored::decode)
+    #[cfg(test)]
+    pub(crate) fn stored(&self) -> Option<Result<hamok::Stored, hamok::RestoreError>> {
+        self.files.bytes(File::Log).map(hamok::Stored::decode)
     }
 
     /// Draws the duration of the operation in progress.

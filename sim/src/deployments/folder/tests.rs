@@ -135,7 +135,7 @@ impl Machine {
         true
     }
 
-    fn stored(&self) -> Stored {
+    fn stored(&self) -> hamok::Stored {
         self.folder.stored().expect("it has a log").expect("the log is valid")
     }
 

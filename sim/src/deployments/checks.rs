@@ -1,0 +1,136 @@
+//! The rules of a deployment, and the checks of those that hold after every step.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use hamok_server::{Handle, Server};
+
+use super::process::Process;
+use super::streams::Streams;
+use super::workload::Load;
+use crate::observation::{Invariant, Violation};
+
+pub(super) const ONE_GROUP: Invariant =
+    Invariant::new("OG", "a deployment has one group, or its members report a problem");
+pub(super) const DURABLE: Invariant = Invariant::new("AK", "acknowledged writes are never lost");
+pub(super) const READY: Invariant =
+    Invariant::new("LV", "after the faults, every server is ready or reports why it cannot be");
+pub(super) const STOPS: Invariant = Invariant::new("SP", "a server only stops for a true reason");
+pub(super) const COPIES: Invariant =
+    Invariant::new("CP", "a copy takes no seat while its original is reachable");
+const GUARDS: Invariant = Invariant::new("MX", "at most one guard of a lock is valid");
+const STREAMS: Invariant = Invariant::new("SO", "messages arrive at most once, and in order");
+const LIMITS: Invariant = Invariant::new("BM", "buffers, connections and steps are bounded");
+
+#[derive(Debug, Default)]
+pub(super) struct Checks {
+    pub(super) workload: Option<Load>,
+    /// Whether a copy has started while its original was unreachable, so that a member exists twice.
+    pub(super) is_forked: bool,
+    streams: Arc<Mutex<Streams>>,
+    usage: BTreeMap<usize, Usage>,
+}
+
+/// What a process has used in one second.
+#[derive(Debug, Default)]
+struct Usage {
+    second: u64,
+    steps: usize,
+    /// The steps without an input or a call.
+    idle_steps: usize,
+    connects: usize,
+    /// The most bytes that waited for the system on one connection.
+    unsent: usize,
+}
+
+impl Checks {
+    pub(super) fn observe(&self, pid: usize, server: &mut Server) {
+        let streams = Arc::clone(&self.streams);
+        server.observe(move |envelope, is_sent| {
+            let mut streams = streams.lock().expect("a panic ends the run");
+            if is_sent { streams.on_sent(envelope) } else { streams.on_received(pid, envelope) }
+        });
+    }
+
+    pub(super) fn on_started(&mut self, pid: usize, process: &mut Process, handle: Handle) {
+        if let Some(workload) = &mut self.workload {
+            workload.start(pid, process, &handle);
+        }
+        process.handle = Some(handle);
+    }
+
+    /// Returns a process that has a guard.
+    pub(super) fn holder(&self) -> Option<usize> {
+        self.workload.as_ref()?.ledger.borrow().guards.keys().next().copied()
+    }
+
+    pub(super) fn on_connect(&mut self, pid: usize) {
+        self.usage.entry(pid).or_default().connects += 1;
+    }
+
+    pub(super) fn on_unsent(&mut self, pid: usize, bytes: usize) {
+        let usage = self.usage.entry(pid).or_default();
+        usage.unsent = usage.unsent.max(bytes);
+    }
+
+    pub(super) fn on_end(&mut self, pid: usize) {
+        self.usage.remove(&pid);
+        self.workload.as_ref().and_then(|it| it.ledger.borrow_mut().guards.remove(&pid));
+    }
+
+    pub(super) fn check_limits(
+        &mut self,
+        now: Duration,
+        pid: usize,
+        is_idle: bool,
+        process: &Process,
+    ) -> Result<(), Violation> {
+        let usage = self.usage.entry(pid).or_default();
+        if usage.second != now.as_secs() {
+            *usage = Usage { second: now.as_secs(), ..Usage::default() };
+        }
+        usage.steps += 1;
+        usage.idle_steps += usize::from(is_idle);
+        for (what, count, limit) in [
+            ("steps in a second", usage.steps, 5_000),
+            ("steps without a cause in a second", usage.idle_steps, 300),
+            ("new connections in a second", usage.connects, 1_000),
+            ("open connections", process.sockets.len(), 300),
+            ("unsent bytes on a connection", usage.unsent, 20 << 20),
+        ] {
+            if count > limit {
+                return Err(LIMITS.violated(None, format!("process {pid} has {count} {what}")));
+            }
+        }
+        Ok(())
+    }
+
+    /// If a proxy has swallowed frames, both ends of a stream count differently, and the next connection repeats
+    /// messages. A member that exists twice mixes two streams.
+    pub(super) fn check_streams(&self, has_swallowed: bool) -> Result<(), Violation> {
+        let error = self.streams.lock().expect("a panic ends the run").error.take();
+        let error = error.filter(|_| !has_swallowed && !self.is_forked);
+        error.map_or(Ok(()), |text| Err(STREAMS.violated(None, text)))
+    }
+
+    /// A guard can only become valid in a step. Those of paused processes count, since other threads may run.
+    pub(super) fn check_guards(&self, processes: &[Process]) -> Result<(), Violation> {
+        let Some(workload) = &self.workload else { return Ok(()) };
+        let guards = &workload.ledger.borrow().guards;
+        if guards.len() < 2 || self.is_forked {
+            return Ok(());
+        }
+        let mut holders = BTreeMap::new();
+        for (pid, (group, guard)) in guards {
+            if processes[*pid].sleep.is_none()
+                && guard.fence().is_some()
+                && let Some(other) = holders.insert(group, pid)
+            {
+                let text = format!("processes {other} and {pid} both have a valid guard");
+                return Err(GUARDS.violated(None, text));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,90 @@
+//! One end of a connection, with the buffers and timers of TCP.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use hamok_server::{Bytes, Connection, Input};
+
+use super::proxy::Proxy;
+
+/// Identifies an end. The ends of a connection are 2*n*, which has opened it, and 2*n* + 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct EndId(pub(super) usize);
+
+#[derive(Debug, Default)]
+pub(super) struct End {
+    pub(super) host: usize,
+    /// The process and its name for the connection, while it has this end open.
+    pub(super) owner: Option<(usize, Connection)>,
+    /// What the process has not read.
+    pub(super) inbox: VecDeque<Input>,
+    /// What the process has sent, and its system has not taken.
+    pub(super) unsent: VecDeque<Bytes>,
+    /// The bytes that the system has taken, and the other process has not read.
+    pub(super) buffered: usize,
+    /// What is on its way to the other end, and when it arrives at the earliest.
+    pub(super) segments: VecDeque<(Duration, Segment)>,
+    /// While packets are lost: since when, and the time until the next attempt.
+    pub(super) stall: Option<(Duration, Duration)>,
+    /// Whether the last segment has arrived, but its acknowledgement was lost.
+    pub(super) is_unacknowledged: bool,
+    /// The bytes after which the connection is silent.
+    pub(super) lasts: Option<usize>,
+    pub(super) proxy: Proxy,
+}
+
+#[derive(Debug)]
+pub(super) enum Segment {
+    Open,
+    Accept,
+    Refuse,
+    Data(Bytes),
+    Close,
+    Reset,
+}
+
+/// The size of the buffers of both systems together.
+pub(super) const BUFFER: usize = 512 << 10;
+/// The most bytes that a process reads of a connection for one step.
+const MAX_READ: usize = 256 << 10;
+/// The first timeouts of Linux, for the first packet and for later ones.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+const DATA_TIMEOUT: Duration = Duration::from_millis(200);
+/// The time after which a system gives up a connection that it has opened, as `hamok-tokio` sets it.
+pub(super) const MAX_STALL: Duration = Duration::from_secs(5);
+
+impl EndId {
+    pub(super) fn other(self) -> Self {
+        Self(self.0 ^ 1)
+    }
+
+    pub(super) fn has_opened(self) -> bool {
+        self.0 & 1 == 0
+    }
+}
+
+impl End {
+    /// Records that the first segment was lost, and returns when it is repeated.
+    pub(super) fn on_lost(&mut self, now: Duration, round_trip: Duration) -> Duration {
+        let is_opening =
+            matches!(self.segments.front(), Some((_, Segment::Open | Segment::Accept)));
+        let first = if is_opening { OPEN_TIMEOUT } else { DATA_TIMEOUT + round_trip };
+        let (since, wait) = self.stall.map_or((now, first), |(since, wait)| (since, 2 * wait));
+        self.stall = Some((since, wait));
+        now + wait
+    }
+
+    /// Moves what one step may read to `inputs`, and returns the number of received bytes.
+    pub(super) fn read(&mut self, inputs: &mut Vec<Input>) -> usize {
+        let mut total = 0;
+        while let Some(input) = self.inbox.front() {
+            let size = if let Input::Received(_, bytes) = input { bytes.len() } else { 0 };
+            if total + size > MAX_READ {
+                break;
+            }
+            total += size;
+            inputs.extend(self.inbox.pop_front());
+        }
+        total
+    }
+}

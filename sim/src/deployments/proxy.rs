@@ -1,0 +1,86 @@
+//! Changes the frames of a connection, to imitate older servers and faulty proxies.
+
+use hamok::Envelope;
+use hamok_server::Bytes;
+
+/// Which parts of the protocol a server seems to have.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Dialect {
+    #[default]
+    Current,
+    /// Its handshakes name no features, as those of Node.js in release 0.1.1.
+    WithoutStreams,
+    /// Its handshakes have neither features nor a profile.
+    FirstRelease,
+}
+
+/// Handles one direction of a connection.
+#[derive(Debug, Default)]
+pub(super) struct Proxy {
+    pub(super) dialect: Dialect,
+    /// Whether the first frame has passed.
+    is_open: bool,
+    incomplete: Vec<u8>,
+}
+
+type Hello<'a> = (&'a str, u64, &'a str, u8);
+type Welcome<'a> = Result<(u64, &'a str, bool, Vec<(u64, &'a str)>), (u8, &'a str, &'a str)>;
+
+/// The length, `hamok` and the version.
+const HANDSHAKE_HEADER: usize = 10;
+
+impl Proxy {
+    /// Returns the complete frames that continue. After the handshake, it swallows this number of bytes,
+    /// and flips this bit of one frame.
+    pub(super) fn pass(
+        &mut self,
+        bytes: &[u8],
+        has_opened: bool,
+        (swallows, flips): (&mut usize, &mut Option<usize>),
+    ) -> Bytes {
+        self.incomplete.extend_from_slice(bytes);
+        let (mut passed, mut rest) = (Vec::with_capacity(bytes.len()), &self.incomplete[..]);
+        while let Some(length) = rest.first_chunk().map(|it| u32::from_be_bytes(*it) as usize)
+            && let Some((frame, after)) = rest.split_at_checked(4 + length)
+        {
+            if !self.is_open {
+                passed.extend(translate(frame, self.dialect, has_opened));
+            } else if has_opened && *swallows > 0 {
+                *swallows = swallows.saturating_sub(frame.len());
+            } else {
+                let is_single = || Envelope::decode(&frame[4..]).is_ok();
+                assert!(
+                    self.dialect == Dialect::Current || is_single(),
+                    "it cannot decode a frame"
+                );
+                let start = passed.len();
+                passed.extend_from_slice(frame);
+                if let Some(bit) = flips.take() {
+                    passed[start + bit / 8 % frame.len()] ^= 1 << (bit % 8);
+                }
+            }
+            (self.is_open, rest) = (true, after);
+        }
+        self.incomplete = rest.to_vec();
+        passed.into()
+    }
+}
+
+fn translate(frame: &[u8], dialect: Dialect, is_hello: bool) -> Vec<u8> {
+    let body = &frame[HANDSHAKE_HEADER..];
+    let trailing = if is_hello {
+        postcard::take_from_bytes::<Hello<'_>>(body).map(|it| it.1)
+    } else {
+        postcard::take_from_bytes::<Welcome<'_>>(body).map(|it| it.1)
+    };
+    let features = frame.len() - trailing.expect("the first release can decode it").len();
+    let mut frame = frame.to_vec();
+    match dialect {
+        Dialect::Current => {}
+        Dialect::WithoutStreams => frame[features] = 0,
+        Dialect::FirstRelease => frame.truncate(features),
+    }
+    let length = u32::try_from(frame.len() - 4).expect("a handshake is small");
+    frame[..4].copy_from_slice(&length.to_be_bytes());
+    frame
+}

@@ -1,0 +1,105 @@
+//! A random run: servers found a group and are then changed twice, each time during faults.
+
+use std::collections::BTreeMap;
+use std::hash::Hasher;
+use std::mem::take;
+use std::time::Duration;
+
+use super::deployment::{Deployment, Seeds};
+use super::world::World;
+use crate::checkers::same_trace;
+use crate::observation::{Invariant, Violation};
+use crate::setup::{Draws, Stream};
+use crate::simulation::{SeedResult, Stopwatch, Swarm, SwarmReport, is_repeated};
+use crate::world::catch_panic;
+
+/// The result of a random run.
+#[derive(Debug)]
+pub struct Run {
+    pub violation: Option<Violation>,
+    /// The notices of all servers, the faults, and the actions of the operator.
+    pub trace: String,
+    pub hash: u64,
+    pub ended: Duration,
+}
+
+/// Runs a seed. With `is_verbose`, the trace also contains the events of all nodes and each notice.
+#[must_use]
+pub fn run(seed: u64, is_verbose: bool) -> Run {
+    let mut world = World::new(seed);
+    world.is_verbose = is_verbose;
+    let rng = Draws::new(seed, &[]).rng(Stream::Plan, 0, 0);
+    let panic = catch_panic(|| Deployment::new(&mut world, rng).run()).err();
+    let panic = panic.map(|text| Invariant::NO_PANIC.violated(None, text));
+    let (violation, trace) = (world.violation.take().or(panic), take(&mut world.trace));
+    Run { violation, trace, hash: world.hash.finish(), ended: world.now() }
+}
+
+/// Runs the seeds of a swarm, whose settings do not matter. See [`Swarm::run`].
+pub fn swarm(
+    swarm: &Swarm,
+    stopwatch: &dyn Stopwatch,
+    go_on: &(dyn Fn() -> bool + Sync),
+    done: &(dyn Fn() + Sync),
+) -> SwarmReport {
+    swarm.run_each(go_on, &|seed| {
+        let began = stopwatch.micros();
+        let Run { violation, hash, ended, .. } = run(seed, false);
+        let (wall, code) =
+            (stopwatch.micros() - began, violation.as_ref().map(|it| it.invariant.code));
+        let command = format!("hamok-sim run --seed {seed} --profile deployments --trace");
+        let result = |text| SeedResult { seed, wall, code, text, command: command.clone() };
+        let difference = is_repeated(seed).then(|| same_trace(hash, run(seed, false).hash).err());
+        done();
+        SwarmReport {
+            seeds: 1,
+            repeated: difference.is_some().into(),
+            simulated: ended.as_micros() as u64,
+            traces: BTreeMap::from([(seed, hash)]),
+            failures: Vec::from_iter(violation.map(|it| result(format!("{it} (at {ended:.3?})")))),
+            nondeterministic: Vec::from_iter(difference.flatten().map(|it| result(it.to_string()))),
+            slowest: vec![result(String::new())],
+            ..SwarmReport::default()
+        }
+    })
+}
+
+impl Deployment<'_> {
+    fn run(mut self) {
+        for round in 0..3 {
+            if round > 0 && self.rng.chance(200_000) {
+                self.start_copy();
+                self.heal();
+                self.check_recovery();
+            }
+            self.choose_faults();
+            if round > 0 {
+                self.operate();
+            }
+            self.suffer();
+            self.check_recovery();
+        }
+        if self.plan.seeds == Seeds::Invitation && self.rng.chance(600_000) {
+            self.lose_players();
+            self.check_recovery();
+        } else if self.plan.seeds == Seeds::FirstThree || self.rng.chance(300_000) {
+            self.choose_faults();
+            self.faults *= u64::from(self.rng.chance(300_000));
+            let excuses_second_group = self.make_mistake();
+            self.suffer();
+            self.check_reports(excuses_second_group);
+        }
+    }
+
+    /// Few kinds of faults reach other situations than all kinds together.
+    fn choose_faults(&mut self) {
+        let [one, other] = [self.rng.raw(), self.rng.raw()];
+        self.faults = *self.rng.pick(&[one & other, one, one, u64::MAX]);
+    }
+
+    fn suffer(&mut self) {
+        let time = self.time(2_000, 10_000);
+        self.pass(time, true);
+        self.heal();
+    }
+}

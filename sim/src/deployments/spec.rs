@@ -1,0 +1,74 @@
+//! How a simulated server is started.
+
+use std::time::Duration;
+
+use hamok::Config;
+use hamok_server::Settings;
+
+use super::proxy::Dialect;
+
+/// The settings of a server, and the properties of its process.
+#[derive(Debug)]
+pub struct Spec {
+    pub(super) settings: Settings,
+    pub(super) listen: String,
+    pub(super) folder: Option<FolderId>,
+    pub(super) frame: Option<Duration>,
+    /// The speed of its clock, in thousandths.
+    pub(super) speed: u32,
+    pub(super) dialect: Dialect,
+}
+
+/// Identifies a data folder of a world.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FolderId(pub(super) usize);
+
+impl Spec {
+    /// Describes a server without a disk.
+    #[must_use]
+    pub fn new(address: &str, seeds: &[String]) -> Self {
+        let mut settings = Settings::new(address);
+        (settings.seeds, settings.listens_at) = (seeds.to_vec(), address.parse().ok());
+        let (listen, dialect) = (address.to_owned(), Dialect::Current);
+        Self { settings, listen, folder: None, frame: None, speed: 1_000, dialect }
+    }
+
+    #[must_use]
+    pub fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
+        change(&mut self.settings);
+        self
+    }
+
+    #[must_use]
+    pub fn configure(self, configure: impl FnOnce(&mut Config) + Send + 'static) -> Self {
+        self.with(|it| it.configure(configure))
+    }
+
+    #[must_use]
+    pub fn max_servers(self, count: usize) -> Self {
+        self.with(|it| it.max_servers = Some(count))
+    }
+
+    #[must_use]
+    pub fn folder(self, folder: FolderId) -> Self {
+        Self { folder: Some(folder), ..self.with(|it| it.has_disk = true) }
+    }
+
+    /// Lets it listen at another address than it advertises.
+    #[must_use]
+    pub fn listen(self, target: &str) -> Self {
+        let spec = self.with(|it| (it.listens_at, it.is_forwarded) = (target.parse().ok(), true));
+        Self { listen: target.to_owned(), ..spec }
+    }
+
+    /// Lets it step at a fixed rate, as a game does. Otherwise it steps whenever it has work.
+    #[must_use]
+    pub fn steps_per_second(self, rate: u32) -> Self {
+        Self { frame: Some(Duration::from_secs(1) / rate), ..self }
+    }
+
+    #[must_use]
+    pub fn dialect(self, dialect: Dialect) -> Self {
+        Self { dialect, ..self }
+    }
+}

@@ -1,0 +1,68 @@
+//! The application of each server: it writes keys, and takes turns at a lock.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use hamok::{GroupId, Lock, Map};
+use hamok_app::LockGuard;
+use hamok_server::Handle;
+
+use super::process::Process;
+use crate::setup::Rng;
+
+pub(super) const KEYS: Map<u64, ()> = Map::new("keys");
+pub(super) const VALUES: Map<u64, String> = Map::new("values");
+const TURN: Lock<()> = Lock::new("turn");
+
+/// What the applications have been promised.
+#[derive(Debug, Default)]
+pub(super) struct Ledger {
+    /// The keys whose writes were acknowledged.
+    pub(super) keys: Vec<u64>,
+    /// The guard that each process has.
+    pub(super) guards: BTreeMap<usize, (Option<GroupId>, LockGuard)>,
+}
+
+#[derive(Debug)]
+pub(super) struct Load {
+    pub(super) ledger: Rc<RefCell<Ledger>>,
+    rng: Rng,
+}
+
+impl Load {
+    pub(super) fn new(rng: Rng) -> Self {
+        Self { ledger: Rc::default(), rng }
+    }
+
+    pub(super) fn start(&mut self, pid: usize, process: &mut Process, node: &Handle) {
+        process.spawn(write(node.clone(), pid as u64, Rc::clone(&self.ledger), self.rng.fork()));
+        process.spawn(lock(node.clone(), pid, Rc::clone(&self.ledger), self.rng.fork()));
+    }
+}
+
+async fn write(node: Handle, pid: u64, ledger: Rc<RefCell<Ledger>>, mut rng: Rng) {
+    for key in ((pid + 1) << 32..).take_while(|_| !node.is_replaced()) {
+        if rng.chance(20_000) {
+            let value = "x".repeat(rng.magnitude(2_000, 100_000) as usize);
+            // The value only causes traffic, so its outcome does not matter.
+            let _ = node.call(VALUES.set(key % 3, value)).await;
+        }
+        if node.call(KEYS.set(key, ())).await.is_ok() {
+            ledger.borrow_mut().keys.push(key);
+        }
+        node.sleep(Duration::from_millis(rng.magnitude(20, 3_000))).await;
+    }
+}
+
+async fn lock(node: Handle, pid: usize, ledger: Rc<RefCell<Ledger>>, mut rng: Rng) {
+    while !node.is_replaced() {
+        if let Ok(guard) = node.lock(&TURN, ()).await {
+            ledger.borrow_mut().guards.insert(pid, (node.status().group, guard));
+            node.sleep(Duration::from_millis(rng.magnitude(500, 16_000))).await;
+            ledger.borrow_mut().guards.remove(&pid);
+        }
+        node.sleep(Duration::from_millis(rng.magnitude(20, 500))).await;
+    }
+}
