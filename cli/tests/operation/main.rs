@@ -7,7 +7,7 @@
 
 mod drills;
 mod files;
-#[path = "../../../tokio/tests/deployment/log.rs"]
+#[path = "../../../tokio/tests/support/log.rs"]
 mod log;
 mod members;
 mod monitoring;

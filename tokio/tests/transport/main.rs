@@ -8,7 +8,7 @@
 //! measures 20 outages of each length and kind, in about five minutes.
 
 mod certificates;
-#[path = "../deployment/log.rs"]
+#[path = "../support/log.rs"]
 mod log;
 #[cfg(target_os = "linux")]
 mod namespaces;

@@ -1,6 +1,6 @@
 //! No error, log line or `Debug` form contains the password in the URL of a store.
 
-#[path = "../../deployment/log.rs"]
+#[path = "../../support/log.rs"]
 mod log;
 
 use std::error::Error;
