@@ -54,8 +54,9 @@ impl Handle {
     /// separate groups.**
     ///
     /// All handles, guards and streams of the former node then end. This method returns the handle of the new
-    /// node, and the server also emits it with [`Started`](crate::Output::Started). If the future is dropped
-    /// while the former node still runs, nothing changes.
+    /// node, and the server also emits it with [`Started`](crate::Output::Started). Await
+    /// [`ready`](AppNode::ready) before you use its data. If the future is dropped while the former node still
+    /// runs, nothing changes.
     ///
     /// # Errors
     /// See [`RecoverError`]. The node continues, unless it has stopped.

@@ -215,7 +215,7 @@ impl Node {
     /// separate groups.**
     ///
     /// This node then stops, with all its clones, guards and streams. If the future is dropped before that,
-    /// nothing changes.
+    /// nothing changes. Await [`ready`](Node::ready) on the new node before you use its data.
     ///
     /// # Errors
     /// See [`RecoverError`]. This node continues, unless it has stopped.

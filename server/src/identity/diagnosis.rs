@@ -87,7 +87,7 @@ pub(crate) fn has_leader(member: &Card, survey: &Survey) -> bool {
     survey.cards().any(|card| card.is_in_group_of(member) && card.reports(|it| it.has_leader))
 }
 
-pub(crate) fn is_present(peer: Peer, survey: &Survey) -> bool {
+fn is_present(peer: Peer, survey: &Survey) -> bool {
     survey.cards().any(|card| card.is_of(peer))
 }
 

@@ -44,7 +44,9 @@ impl Observer {
         survey: &Survey,
         now: Duration,
     ) -> (Option<Problem>, Verdict) {
-        let is_present = |peer| peer == status.identity.peer || diagnosis::is_present(peer, survey);
+        // A voter that has recovered keeps its incarnation, but votes in the new group.
+        let group = survey.cards().filter(|card| !card.is_foreign_to(me)).chain([me]);
+        let is_present = |peer| group.clone().any(|card| card.is_of(peer));
         let voters = &status.configuration;
         let successor = survey.cards().find(|card| card.is_foreign_to(me) && has_leader(card));
         if status.leader.is_some()

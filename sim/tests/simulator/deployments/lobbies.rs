@@ -1,70 +1,296 @@
-//! Groups of players.
+//! Players who host, join, leave and recover.
 
-use hamok::ProblemKind;
-use hamok_sim::deployments::{Cut, Pid, Spec, World};
+use hamok::{Failure, Lock, Map, ProblemKind, Unknown};
+use hamok_server::{Error, Invitation, Pending, RecoverError, Settings};
+use hamok_sim::deployments::{Cut, FolderId, Pid, Spec, World};
 
-use super::{MS, SECOND, newcomer};
+use super::{MS, SECOND};
 
-/// Starts a lobby in which each player has the invitation of the one before.
-fn lobby(world: &mut World, players: usize) -> Vec<Pid> {
-    world.set_links(|link| link.round_trip = 60 * MS);
-    let host = newcomer(world, &[]).with(|it| it.host()).steps_per_second(60);
-    let mut all = vec![world.start_ready(host)];
-    for before in 0..players - 1 {
-        let invitation = world.node(all[before]).invitation().expect("it is in a lobby");
-        let guest = newcomer(world, &[]).with(|it| it.join(invitation)).steps_per_second(60);
-        all.push(world.start_ready(guest));
+const TURN: Lock<u8> = Lock::new("turn");
+const ONLINE: Map<u8, ()> = Map::new("online").owned();
+
+/// A lobby whose players have disks, and step at different frame rates.
+struct Lobby {
+    world: World,
+    addresses: Vec<String>,
+    folders: Vec<FolderId>,
+    players: Vec<Pid>,
+    /// The first one, which contains only the address of the host.
+    invitation: Invitation,
+}
+
+impl Lobby {
+    /// Each player joins with the invitation of the one before. All then have key 0.
+    fn new(seed: u64, size: usize) -> Self {
+        let mut world = World::new(seed);
+        world.set_links(|link| link.round_trip = 100 * MS);
+        let addresses: Vec<_> = (0..size).map(|_| world.address()).collect();
+        let folders: Vec<_> = (0..size).map(|_| world.folder()).collect();
+        let host = world.start_ready(host(&addresses[0]).folder(folders[0]));
+        let invitation = world.node(host).invitation().expect("it is a lobby");
+        let mut lobby = Self { world, addresses, folders, players: vec![host], invitation };
+        for n in 1..size {
+            let spec = guest(&lobby.addresses[n], &lobby.invitation_of(n - 1));
+            let spec = spec.folder(lobby.folders[n]).steps_per_second([30, 60, 144][n % 3]);
+            lobby.players.push(lobby.world.start_ready(spec));
+        }
+        lobby.world.write(host, 0);
+        lobby.world.run_for(SECOND);
+        lobby
     }
-    world.write(all[players - 1], 0);
-    world.run_for(SECOND);
-    all
-}
 
-#[test]
-fn two_players_without_a_connection_report_it_and_neither_continues_alone() {
-    let world = &mut World::new(1);
-    let players = lobby(world, 2);
-    let group = world.status(players[0]).group;
-    world.cut(players[0], Cut::Host, 30 * SECOND);
-    players.iter().for_each(|it| _ = world.report(*it, ProblemKind::MajorityLost));
-    world.run_for(30 * SECOND);
-    for player in players {
-        world.write(player, 1);
-        assert_eq!(world.status(player).group, group);
+    fn invitation_of(&self, n: usize) -> Invitation {
+        self.world.node(self.players[n]).invitation().expect("it is a lobby")
+    }
+
+    fn kill(&mut self, players: &[usize]) {
+        players.iter().for_each(|n| self.world.kill(self.players[*n]));
+    }
+
+    fn restart(&mut self, n: usize) {
+        let spec = guest(&self.addresses[n], &self.invitation).folder(self.folders[n]);
+        self.players[n] = self.world.start(spec);
+    }
+
+    fn begin_recovery(&mut self, n: usize) {
+        self.world.spawn(self.players[n], async |node| drop(node.recover().await.expect("it can")));
+    }
+
+    /// Lets these players recover at once, and checks that they form one group with this number of keys.
+    fn recover(&mut self, players: &[usize], keys: u64) {
+        players
+            .iter()
+            .for_each(|n| drop(self.world.report(self.players[*n], ProblemKind::MajorityLost)));
+        players.iter().for_each(|n| self.begin_recovery(*n));
+        self.expect_group(players, keys);
+    }
+
+    fn expect_group(&mut self, players: &[usize], keys: u64) {
+        let pids: Vec<Pid> = players.iter().map(|n| self.players[*n]).collect();
+        self.world.wait_until("the players form one group", |world| {
+            pids.iter().all(|pid| {
+                let status = world.status(*pid);
+                (status.ready, status.problem, world.voters(*pid)) == (true, None, pids.len())
+                    && status.group == world.status(pids[0]).group
+                    && status.leader.is_some()
+            })
+        });
+        for pid in pids {
+            self.world.ready(pid);
+            assert_eq!(self.world.keys(pid), keys);
+        }
     }
 }
 
-#[test]
-fn one_call_continues_alone_after_the_other_player_was_killed() {
-    let world = &mut World::new(1);
-    let players = lobby(world, 2);
-    world.kill(players[0]);
-    assert!(world.report(players[1], ProblemKind::MajorityLost).contains("`recover`"));
-    world.call(players[1], async |node| node.recover().await).expect("it has data");
-    world.write(players[1], 1);
-    assert_eq!((world.keys(players[1]), world.members(players[1])), (2, 1));
+fn host(address: &str) -> Spec {
+    Spec::new(address, &[]).with(Settings::host)
+}
+
+fn guest(address: &str, invitation: &Invitation) -> Spec {
+    Spec::new(address, &[]).with(|it| it.join(invitation.clone()))
 }
 
 #[test]
-fn a_host_that_returns_without_data_founds_no_second_group() {
-    let world = &mut World::new(1);
-    let players = lobby(world, 3);
-    let invitation = world.node(players[0]).invitation().expect("it is in a lobby");
-    let address = invitation.addresses()[0].clone();
-    world.kill(players[0]);
-    world.cut(players[0], Cut::Host, 10 * SECOND);
-    let returned = world.start_ready(Spec::new(&address, &[]).with(|it| it.join(invitation)));
-    assert_eq!(
-        (world.status(returned).group, world.keys(returned)),
-        (world.status(players[1]).group, 1)
+fn players_with_different_invitations_join_after_the_host_and_a_majority_have_left() {
+    let mut lobby = Lobby::new(1, 5);
+    let old = lobby.invitation_of(3);
+    for n in 0..3 {
+        lobby.world.spawn(lobby.players[n], async |node| node.leave().await.expect("it leaves"));
+    }
+    lobby.expect_group(&[3, 4], 1);
+    let newcomer = guest(&lobby.world.address(), &old);
+    lobby.players.push(lobby.world.start(newcomer));
+    lobby.expect_group(&[3, 4, 5], 1);
+}
+
+#[test]
+fn a_host_without_its_data_founds_no_second_group_under_the_same_name() {
+    let mut lobby = Lobby::new(2, 3);
+    lobby.kill(&[0]);
+    let other = lobby.world.start_ready(host(&lobby.addresses[0]));
+    assert_ne!(lobby.world.node(other).invitation(), Some(lobby.invitation.clone()));
+    let stranger = guest(&lobby.world.address(), &lobby.invitation);
+    let stranger = lobby.world.start(stranger);
+    assert!(lobby.world.refusal(stranger, ProblemKind::WrongGroup).contains("ask for a new one"));
+    lobby.world.kill(stranger);
+    lobby.world.kill(other);
+
+    // Its invitation leads only to itself, and the others cannot reach it at first.
+    lobby.folders[0] = lobby.world.folder();
+    lobby.world.cut(other, Cut::Host, 20 * SECOND);
+    lobby.restart(0);
+    lobby.world.run_for(19 * SECOND);
+    assert_eq!(lobby.world.status(lobby.players[0]).group, None);
+    let result = lobby.world.call(lobby.players[0], async |node| node.recover().await.err());
+    assert_eq!(result, Some(RecoverError::NoData));
+    lobby.expect_group(&[0, 1, 2], 1);
+}
+
+#[test]
+fn a_folder_is_refused_by_a_host_and_in_another_lobby() {
+    let mut lobby = Lobby::new(3, 1);
+    lobby.kill(&[0]);
+    let (address, folder) = (lobby.addresses[0].clone(), lobby.folders[0]);
+    let other: Invitation = "hamok:10.0.0.99:7401/5f0c83a1d4e6b792".parse().expect("it is valid");
+    for spec in [host(&address), guest(&address, &other)] {
+        let result = lobby.world.try_start(spec.folder(folder));
+        assert!(matches!(result, Err(Error::OtherLobby { .. })), "{result:?}");
+    }
+    lobby.restart(0);
+    lobby.expect_group(&[0], 1);
+
+    // A player who has never reached a lobby has no data.
+    let (address, folder) = (lobby.world.address(), lobby.world.folder());
+    let mistaken = lobby.world.start(guest(&address, &other).folder(folder));
+    lobby.world.run_for(SECOND);
+    lobby.world.stop(mistaken);
+    lobby.world.start_ready(guest(&address, &lobby.invitation).folder(folder));
+}
+
+#[test]
+fn two_players_whose_cable_is_cut_report_it_and_do_not_both_continue() {
+    let mut lobby = Lobby::new(4, 2);
+    let (ada, bob, world) = (lobby.players[0], lobby.players[1], &mut lobby.world);
+    let group = world.status(ada).group;
+    let result = world.call(bob, async |node| node.recover().await.err());
+    assert_eq!(result, Some(RecoverError::HasMajority));
+    world.cut(ada, Cut::From(bob), 40 * SECOND);
+    world.run_for(6 * SECOND);
+    assert_ne!(world.status(ada).problem.map(|it| it.kind()), Some(ProblemKind::MajorityLost));
+    world.run_for(6 * SECOND);
+    // A call that is dropped has no effect.
+    drop(Pending::new({
+        let node = world.node(ada).clone();
+        async move { node.recover().await }
+    }));
+    for (player, other) in [(ada, 1), (bob, 0)] {
+        let problem = world.status(player).problem.expect("a lock timeout has passed");
+        assert_eq!(problem.kind(), ProblemKind::MajorityLost);
+        assert!(problem.to_string().contains(&format!("no reply from {}", lobby.addresses[other])));
+    }
+    lobby.expect_group(&[0, 1], 1);
+    assert_eq!(lobby.world.status(ada).group, group);
+}
+
+#[test]
+fn one_of_two_players_continues_alone_with_one_call() {
+    let mut lobby = Lobby::new(5, 2);
+    let (ada, bob) = (lobby.players[0], lobby.players[1]);
+    lobby.world.call(ada, async |node| {
+        node.retry(ONLINE.set(0, ())).await.expect("it is a member");
+        node.retry(TURN.acquire(0)).await.expect("it is a member");
+    });
+    lobby.world.run_for(SECOND);
+    lobby.kill(&[0]);
+    let former = lobby.world.node(bob).clone();
+    let mut pending = Pending::new({
+        let node = former.clone();
+        async move { (node.retry(ONLINE.set(1, ())).await, node.sleep(20 * SECOND).await) }
+    });
+    lobby.recover(&[1], 1);
+
+    // The former node has ended, but its timers run. What the killed player owned ends.
+    assert_eq!(pending.try_take(), None);
+    lobby.world.run_for(21 * SECOND);
+    assert_eq!(pending.try_take(), Some((Err(Failure::Unknown(Unknown::Stopped)), ())));
+    assert!(
+        former.is_replaced() && lobby.world.node(bob).read(|view| view.map(&ONLINE).is_empty())
     );
+    lobby.world.call(bob, async |node| drop(node.lock(&TURN, 1).await.expect("it is free")));
+
+    // The new group is durable. The killed player returns with the data of the former one.
+    lobby.world.write(bob, 1);
+    lobby.world.cut_power(bob, SECOND);
+    lobby.restart(1);
+    lobby.restart(0);
+    let text = lobby.world.report(lobby.players[0], ProblemKind::MajorityLost);
+    assert!(text.contains("has continued without this player"), "{text}");
+    assert_eq!(lobby.world.status(lobby.players[1]).problem, None);
+    lobby.begin_recovery(0);
+    lobby.expect_group(&[0, 1], 2);
+}
+
+/// Returns a lobby of seven. Of the survivors 4, 5 and 6, only `newest` has key 1, and it has restarted.
+fn with_three_survivors(seed: u64, newest: usize) -> Lobby {
+    let mut lobby = Lobby::new(seed, 7);
+    for n in (4..7).filter(|n| *n != newest) {
+        lobby.world.cut(lobby.players[n], Cut::Host, 2 * SECOND);
+    }
+    lobby.world.write(lobby.players[newest], 1);
+    lobby.world.run_for(200 * MS);
+    // The system of a killed process would still deliver the entry.
+    for n in [0, 1, 2, 3, newest] {
+        lobby.world.cut_power(lobby.players[n], if n == newest { MS } else { 500 * SECOND });
+    }
+    lobby.restart(newest);
+    lobby
+}
+
+#[test]
+fn survivors_who_recover_at_once_form_one_group_with_the_most_recent_log() {
+    for newest in 4..7 {
+        with_three_survivors(newest as u64, newest).recover(&[4, 5, 6], 2);
+    }
+}
+
+#[test]
+fn survivors_keep_their_data_until_the_one_with_the_most_recent_log_recovers_or_ends() {
+    let mut lobby = with_three_survivors(8, 4);
+    let group = lobby.world.status(lobby.players[5]).group;
+    let newcomer = guest(&lobby.world.address(), &lobby.invitation_of(5));
+    lobby.players.push(lobby.world.start(newcomer));
+    lobby.world.refusal(lobby.players[7], ProblemKind::MajorityLost);
+    for n in [5, 6] {
+        let text = lobby.world.report(lobby.players[n], ProblemKind::MajorityLost);
+        assert!(text.ends_with(&format!("the data of {}", lobby.addresses[4])), "{text}");
+        lobby.begin_recovery(n);
+    }
+    // Each restart makes it miss at most one survey.
+    for _ in 0..3 {
+        lobby.kill(&[4]);
+        lobby.world.run_for(2_500 * MS);
+        lobby.restart(4);
+        lobby.world.run_for(5 * SECOND);
+    }
+    assert!([5, 6].iter().all(|n| lobby.world.status(lobby.players[*n]).group == group));
+    lobby.kill(&[4]);
+    lobby.expect_group(&[5, 6, 7], 1);
+}
+
+#[test]
+fn survivors_who_have_recovered_separately_both_report_it() {
+    let mut lobby = Lobby::new(9, 2);
+    lobby.world.cut(lobby.players[0], Cut::Host, 45 * SECOND);
+    (0..2).for_each(|n| lobby.recover(&[n], 1));
+    for player in lobby.players.clone() {
+        assert!(lobby.world.report(player, ProblemKind::SecondGroup).contains("has split"));
+    }
+}
+
+#[test]
+fn a_long_round_trip_is_reported_and_does_not_extend_a_lock() {
+    let mut lobby = Lobby::new(10, 3);
+    let (ada, bob, world) = (lobby.players[0], lobby.players[1], &mut lobby.world);
+    world.set_links(|link| link.round_trip = 400 * MS);
+    world.run_for(15 * SECOND);
+    assert!(!world.is_logged("SlowNetwork"));
+    world.set_links(|link| link.round_trip = 650 * MS);
+    assert!(world.report(bob, ProblemKind::SlowNetwork).contains("raise `election_timeout`"));
+
+    let guard = world.call(bob, async |node| node.lock(&TURN, 1).await.expect("it is free"));
+    world.cut(bob, Cut::Host, 20 * SECOND);
+    assert!(guard.fence().is_some());
+    world.call(ada, async |node| drop(node.lock(&TURN, 0).await.expect("it is passed on")));
+    assert_eq!(guard.fence(), None);
+
+    world.set_links(|link| link.round_trip = 100 * MS);
+    lobby.expect_group(&[0, 1, 2], 1);
 }
 
 #[test]
 fn all_players_but_one_leave_together() {
     for stays in 0..5 {
-        let world = &mut World::new(stays as u64);
-        let mut players = lobby(world, 5);
+        let Lobby { mut world, mut players, .. } = Lobby::new(stays as u64, 5);
         let (last, begun) = (players.remove(stays), world.now());
         for player in &players {
             world.spawn(*player, async |node| node.leave().await.expect("it has a majority"));
