@@ -129,3 +129,52 @@ impl Queue {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId};
+
+    use super::*;
+
+    /// Returns the first envelope of a new node.
+    fn envelope() -> Envelope {
+        let bootstrap = Bootstrap::Discover { peers: vec![NodeId::new(2)] };
+        let config = Config::new(NodeId::new(1), Incarnation::new(1), bootstrap);
+        let (mut node, mut inputs) = (Node::new(config).expect("it is valid"), Vec::new());
+        loop {
+            for output in node.step(inputs.pop().unwrap_or(Input::Tick(Ticks::new(1)))) {
+                if let hamok::Output::Persist(write) = output {
+                    inputs.push(Input::Persisted(write.id()));
+                } else if let hamok::Output::Send(envelope) = output {
+                    return envelope;
+                }
+            }
+        }
+    }
+
+    /// Queues messages, each of which finds a spare buffer of this size.
+    fn queue(messages: usize, capacity: usize) -> Queue {
+        let (mut queue, mut io, envelope) = (Queue::new(Duration::ZERO), Io::new([0; 32]), envelope());
+        for _ in 0..messages {
+            queue.spare.push(Vec::with_capacity(capacity));
+            queue.add(&mut io, &envelope, Ticks::ZERO);
+            queue.end_bundle(&mut io);
+        }
+        queue
+    }
+
+    #[test]
+    fn a_few_small_buffers_are_reused() {
+        for (capacity, kept) in [(5_000, MAX_SPARE), (100_000, 0)] {
+            let mut queue = queue(MAX_SPARE + 1, capacity);
+            queue.drop_older_than(Duration::MAX);
+            assert!(queue.spare.iter().map(Vec::capacity).eq(vec![capacity; kept]));
+        }
+    }
+
+    #[test]
+    fn small_messages_that_wait_do_not_keep_large_buffers() {
+        let queue = queue(1_000, 60_000);
+        assert!(queue.waiting.iter().map(|it| it.bytes.capacity()).sum::<usize>() < 2 << 20);
+    }
+}
