@@ -105,10 +105,11 @@ impl Deployment<'_> {
             Fault::FailedLookups => world.names().fails_until = until,
             Fault::StaleLookups => world.names().is_stale_until = until,
             Fault::FlippedBit => {
-                world.host(&host).flips = Some(self.rng.magnitude(1, 50_000) as usize)
+                world.host(&host).damage.flips[self.rng.between(0, 1) as usize] =
+                    Some(self.rng.magnitude(16, 50_000) as usize)
             }
             Fault::SwallowedFrames => {
-                world.host(&host).swallows = self.rng.magnitude(1, 20_000) as usize
+                world.host(&host).damage.swallows = self.rng.magnitude(1, 20_000) as usize
             }
             Fault::SlowLink => {
                 world.host(&host).link.bytes_per_second =
@@ -133,7 +134,8 @@ impl Deployment<'_> {
         if matches!(fault, Fault::FlippedBit | Fault::SwallowedFrames | Fault::SlowLink) {
             let repair = move |world: &mut World| {
                 let host = world.host(&host);
-                (host.flips, host.swallows, host.link.bytes_per_second) = (None, 0, None);
+                (host.damage.flips, host.damage.swallows, host.link.bytes_per_second) =
+                    Default::default();
             };
             self.repairs.push((until, Box::new(repair)));
         }

@@ -68,7 +68,7 @@ pub(super) struct Machine {
     pub(super) has_bad_disk: bool,
     /// Whether the operator has damaged its log. Any other damage stops its start.
     pub(super) is_damaged: bool,
-    dialect: Dialect,
+    pub(super) dialect: Dialect,
 }
 
 const NAME: &str = "servers.test:7401";

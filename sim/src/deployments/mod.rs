@@ -32,7 +32,7 @@ mod world;
 pub use self::faults::Cut;
 pub use self::names::Names;
 pub use self::network::{Host, Link};
-pub use self::proxy::Dialect;
+pub use self::proxy::{Damage, Dialect};
 pub use self::run::{Run, run, swarm};
 pub use self::spec::{FolderId, Spec};
 pub use self::world::{Pid, World};

@@ -8,7 +8,7 @@ use hamok_server::{Access, Bytes, Cause, Connection, Input};
 
 use super::names::Names;
 use super::pipe::{BUFFER, End, EndId, MAX_STALL, Segment};
-use super::proxy::Dialect;
+use super::proxy::{Damage, Dialect};
 use crate::setup::Rng;
 
 #[derive(Debug)]
@@ -32,10 +32,7 @@ pub(super) struct Network {
 #[derive(Debug, Default)]
 pub struct Host {
     pub link: Link,
-    /// The bytes of whole frames that a proxy swallows on the next connections to this host.
-    pub swallows: usize,
-    /// The bit that flips in the next data for this host after a handshake.
-    pub flips: Option<usize>,
+    pub damage: Damage,
     /// Each new connection of this host becomes silent after this number of bytes.
     pub connections_last: Option<usize>,
     /// Whether it accepts connections without a server, and never replies.
@@ -44,7 +41,6 @@ pub struct Host {
     pub sent: usize,
     /// What all names lead to on this host, in place of their usual targets.
     pub resolves_to: Option<Vec<String>>,
-    pub(super) has_swallowed: bool,
     pub(super) target: String,
     pub(super) listener: Option<usize>,
     pub(super) dialect: Dialect,
@@ -263,10 +259,7 @@ impl Network {
                 end.unsent.push_front(rest);
             }
             end.inbox.push_back(Input::Sent(connection, taken.len()));
-            let (appetite, receiver) = (self.hosts[to].swallows, &mut self.hosts[to]);
-            let faults = (&mut receiver.swallows, &mut receiver.flips);
-            let mut bytes = end.proxy.pass(&taken, id.has_opened(), faults);
-            receiver.has_swallowed |= receiver.swallows < appetite;
+            let mut bytes = end.proxy.pass(&taken, id.has_opened(), &mut self.hosts[to].damage);
             end.buffered += bytes.len();
             let link = self.hosts[end.host].link;
             let is_poor = link.bytes_per_second.is_some() || link.loss > 0;

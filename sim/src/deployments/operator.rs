@@ -85,7 +85,10 @@ impl Deployment<'_> {
         }
         let (folder, next) = (self.machines[n].folder, (n + 1) % self.machines.len());
         match operation {
-            Nothing | Restart | Move => {}
+            Nothing | Move => {}
+            Restart => {
+                self.machines[n].dialect = *self.rng.pick(&[Dialect::Current, self.plan.dialect])
+            }
             Add | AddLearner => {
                 let n = self.add(None);
                 self.machines[n].is_voter = operation == Add;
@@ -157,14 +160,15 @@ impl Deployment<'_> {
         cut.inspect(|cut| self.world.cut(copy, *cut, Duration::from_secs(2)));
         let end = self.world.now() + Duration::from_secs(5);
         while self.world.now() < end && self.world.processes[copy.0].server.is_some() {
-            let (time, pause) = (self.time(1, 400), self.time(1_000, 2_500));
-            self.world.run_for(time);
             let paused =
                 if cut.is_none() || others.is_empty() { copy } else { *self.rng.pick(&others) };
-            if self.rng.chance(400_000) {
-                self.world.pause(paused, pause);
-                self.calm_at = self.calm_at.max(self.world.now() + pause);
-            }
+            let pause = self.rng.chance(400_000).then(|| self.time(1_100, 2_500));
+            self.world.processes[paused.0].pauses_on_connect = pause;
+            self.world.run_for(Duration::from_millis(400));
+        }
+        for process in &mut self.world.processes {
+            process.pauses_on_connect = None;
+            self.calm_at = self.calm_at.max(process.paused_until);
         }
         let is_refused = match &self.world.processes[copy.0].stopped {
             Some(result) => matches!(result, Err(Error::Conflict(_))),

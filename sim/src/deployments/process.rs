@@ -28,6 +28,8 @@ pub(super) struct Process {
     /// The results of lookups, and when they arrive.
     pub(super) lookups: Vec<(Duration, Input)>,
     pub(super) paused_until: Duration,
+    /// A pause that begins after the next step in which it opens a connection.
+    pub(super) pauses_on_connect: Option<Duration>,
     /// A sleep of the machine that its clock does not include.
     pub(super) sleep: Option<Duration>,
     /// The time between its steps until some time, as in a hidden window.
@@ -74,6 +76,7 @@ impl Process {
             inputs: Vec::new(),
             lookups: Vec::new(),
             paused_until: now,
+            pauses_on_connect: None,
             sleep: None,
             rare_steps: Default::default(),
             due: now,

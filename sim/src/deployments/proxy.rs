@@ -14,6 +14,16 @@ pub enum Dialect {
     FirstRelease,
 }
 
+/// What happens to the next frames for a host.
+#[derive(Debug, Default)]
+pub struct Damage {
+    /// The bytes of whole frames that are swallowed after a handshake.
+    pub swallows: usize,
+    /// The bit that flips in the next handshake, and in the next other frame.
+    pub flips: [Option<usize>; 2],
+    pub(super) has_swallowed: bool,
+}
+
 /// Handles one direction of a connection.
 #[derive(Debug, Default)]
 pub(super) struct Proxy {
@@ -30,34 +40,30 @@ type Welcome<'a> = Result<(u64, &'a str, bool, Vec<(u64, &'a str)>), (u8, &'a st
 const HANDSHAKE_HEADER: usize = 10;
 
 impl Proxy {
-    /// Returns the complete frames that continue. After the handshake, it swallows this number of bytes,
-    /// and flips this bit of one frame.
-    pub(super) fn pass(
-        &mut self,
-        bytes: &[u8],
-        has_opened: bool,
-        (swallows, flips): (&mut usize, &mut Option<usize>),
-    ) -> Bytes {
+    /// Returns the complete frames that continue.
+    pub(super) fn pass(&mut self, bytes: &[u8], has_opened: bool, damage: &mut Damage) -> Bytes {
         self.incomplete.extend_from_slice(bytes);
         let (mut passed, mut rest) = (Vec::with_capacity(bytes.len()), &self.incomplete[..]);
         while let Some(length) = rest.first_chunk().map(|it| u32::from_be_bytes(*it) as usize)
             && let Some((frame, after)) = rest.split_at_checked(4 + length)
         {
+            let (start, flips) = (passed.len(), &mut damage.flips[usize::from(self.is_open)]);
             if !self.is_open {
                 passed.extend(translate(frame, self.dialect, has_opened));
-            } else if has_opened && *swallows > 0 {
-                *swallows = swallows.saturating_sub(frame.len());
+            } else if has_opened && damage.swallows > 0 {
+                damage.swallows = damage.swallows.saturating_sub(frame.len());
+                damage.has_swallowed = true;
             } else {
                 let is_single = || Envelope::decode(&frame[4..]).is_ok();
                 assert!(
                     self.dialect == Dialect::Current || is_single(),
                     "it cannot decode a frame"
                 );
-                let start = passed.len();
                 passed.extend_from_slice(frame);
-                if let Some(bit) = flips.take() {
-                    passed[start + bit / 8 % frame.len()] ^= 1 << (bit % 8);
-                }
+            }
+            let frame = &mut passed[start..];
+            if let Some(bit) = flips.take_if(|_| !frame.is_empty()) {
+                frame[bit / 8 % frame.len()] ^= 1 << (bit % 8);
             }
             (self.is_open, rest) = (true, after);
         }
@@ -73,8 +79,10 @@ fn translate(frame: &[u8], dialect: Dialect, is_hello: bool) -> Vec<u8> {
     } else {
         postcard::take_from_bytes::<Welcome<'_>>(body).map(|it| it.1)
     };
-    let features = frame.len() - trailing.expect("the first release can decode it").len();
     let mut frame = frame.to_vec();
+    // The reply to an unknown version has another form.
+    let Some(trailing) = trailing.ok().filter(|it| !it.is_empty()) else { return frame };
+    let features = frame.len() - trailing.len();
     match dialect {
         Dialect::Current => {}
         Dialect::WithoutStreams => frame[features] = 0,

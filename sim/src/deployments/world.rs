@@ -153,7 +153,7 @@ impl World {
         self.outputs = outputs;
         self.processes[pid.0].run_tasks(now);
         let limits = self.checks.check_limits(now, pid.0, is_idle, &self.processes[pid.0]);
-        let has_swallowed = self.network.hosts[self.processes[pid.0].host].has_swallowed;
+        let has_swallowed = self.network.hosts[self.processes[pid.0].host].damage.has_swallowed;
         let streams = self.checks.check_streams(has_swallowed);
         if let Err(violation) = limits.and(streams).and(self.checks.check_guards(&self.processes)) {
             self.fail(violation);
@@ -181,6 +181,9 @@ impl World {
                 let end = self.network.connect((pid.0, connection), process.host, &target);
                 process.sockets.insert(connection, end);
                 self.checks.on_connect(pid.0);
+                if let Some(time) = process.pauses_on_connect.take() {
+                    self.pause(pid, time);
+                }
             }
             Output::Send(connection, bytes) => {
                 self.hash.write(&bytes);

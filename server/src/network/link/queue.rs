@@ -154,7 +154,8 @@ mod tests {
 
     /// Queues messages, each of which finds a spare buffer of this size.
     fn queue(messages: usize, capacity: usize) -> Queue {
-        let (mut queue, mut io, envelope) = (Queue::new(Duration::ZERO), Io::new([0; 32]), envelope());
+        let (mut queue, mut io, envelope) =
+            (Queue::new(Duration::ZERO), Io::new([0; 32]), envelope());
         for _ in 0..messages {
             queue.spare.push(Vec::with_capacity(capacity));
             queue.add(&mut io, &envelope, Ticks::ZERO);

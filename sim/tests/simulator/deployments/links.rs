@@ -170,10 +170,10 @@ fn a_link_is_back_within_seconds_after_a_flipped_bit() {
         }
         // The length, and what follows it.
         for bit in (0..32).chain([32, 50, 100]) {
-            world.host(&seeds[1]).flips = Some(bit);
+            world.host(&seeds[1]).damage.flips[1] = Some(bit);
             let begun = world.now();
             nodes.iter().for_each(|node| world.write(*node, 1));
-            assert_eq!(world.host(&seeds[1]).flips, None);
+            assert_eq!(world.host(&seeds[1]).damage.flips[1], None);
             assert!(
                 world.now() - begun < 7 * SECOND,
                 "{dialect:?}, {bit}: {:?}",
@@ -189,10 +189,10 @@ fn a_link_is_replaced_if_a_proxy_swallows_whole_frames() {
         let world = &mut World::new(1);
         let (all, nodes) = pair(world, Current);
         world.write_bytes(nodes[0], 0, 300_000);
-        world.host(&all[1]).swallows = bytes;
+        world.host(&all[1]).damage.swallows = bytes;
         world.write_bytes(nodes[0], 1, 300_000);
         let time = catch_up(world, nodes, |_| {});
-        assert!(world.host(&all[1]).swallows == 0 && time < 8 * SECOND, "{bytes}: {time:?}");
+        assert!(world.host(&all[1]).damage.swallows == 0 && time < 8 * SECOND, "{bytes}: {time:?}");
     }
 }
 
