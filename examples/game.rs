@@ -12,13 +12,13 @@ use std::error::Error;
 use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::task::Waker;
 use std::time::Duration;
 use std::{env, io, thread};
 
 use hamok::{Map, Membership};
-use hamok_server::{Cause, Handle, Pending, Server, Settings, os};
+use hamok_server::{Cause, Handle, Input, Lookup, Pending, Server, Settings, os};
 
 /// The owner of each coin.
 const COINS: Map<String, String> = Map::new("coins");
@@ -113,7 +113,10 @@ fn draw(node: &Handle) -> String {
     format!("{players} players, {coins} coins, invitation {invitation}")
 }
 
-/// Looks up the socket addresses of a name. It blocks.
-pub(crate) fn resolve(address: &str) -> std::result::Result<Vec<String>, Cause> {
-    Ok(address.to_socket_addrs()?.map(|target| target.to_string()).collect())
+/// Looks up the socket addresses of a name on another thread, since that blocks.
+pub(crate) fn resolve(lookup: Lookup, address: String, finish: Sender<Input>) {
+    thread::spawn(move || {
+        let targets = address.to_socket_addrs().map(|all| all.map(|it| it.to_string()).collect());
+        drop(finish.send(Input::Resolved(lookup, targets.map_err(Cause::from))));
+    });
 }

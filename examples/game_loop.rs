@@ -14,7 +14,7 @@ mod game;
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::Duration;
 
@@ -22,6 +22,7 @@ use hamok_server::{Access, Connection, Input, Level, Output, os};
 
 use crate::game::{Game, Result, resolve};
 
+#[expect(clippy::wildcard_enum_match_arm, reason = "an adapter ignores the other outputs")]
 fn main() -> Result<()> {
     let (mut game, mut server) = Game::new()?;
     let listener = TcpListener::bind(&game.listen)?;
@@ -45,22 +46,7 @@ fn main() -> Result<()> {
             sockets.insert(connection, Socket::default());
             open.send((connection, Ok(stream)))?;
         }
-        for (connection, stream) in opened.try_iter() {
-            // The server may have given up meanwhile.
-            let Some(socket) = sockets.get_mut(&connection) else { continue };
-            match stream.and_then(|stream| socket.open(stream)) {
-                Ok(()) => inputs.push(Input::Opened(connection, Access::Member)),
-                Err(error) => {
-                    sockets.remove(&connection);
-                    inputs.push(Input::Closed(connection, error.into()));
-                }
-            }
-        }
-        sockets.retain(|&connection, socket| {
-            let Err(error) = socket.read(connection, &mut inputs) else { return true };
-            inputs.push(Input::Closed(connection, error.into()));
-            false
-        });
+        read_sockets(&mut sockets, &opened, &mut inputs);
 
         // 2. Make one step. The server reads the clock itself, so the frame rate does not matter.
         server.step(&mut inputs, &mut outputs);
@@ -68,12 +54,7 @@ fn main() -> Result<()> {
         // 3. Carry out its outputs.
         for output in outputs.drain(..) {
             match output {
-                Output::Resolve(lookup, address) => {
-                    let finish = finish.clone();
-                    thread::spawn(move || {
-                        finish.send(Input::Resolved(lookup, resolve(&address))).ok()
-                    });
-                }
+                Output::Resolve(lookup, address) => resolve(lookup, address, finish.clone()),
                 Output::Connect { connection, target, .. } => {
                     sockets.insert(connection, Socket::default());
                     let (open, target) = (open.clone(), target.parse()?);
@@ -100,6 +81,29 @@ fn main() -> Result<()> {
 
         game.frame();
     }
+}
+
+fn read_sockets(
+    sockets: &mut BTreeMap<Connection, Socket>,
+    opened: &Receiver<(Connection, io::Result<TcpStream>)>,
+    inputs: &mut Vec<Input>,
+) {
+    for (connection, stream) in opened.try_iter() {
+        // The server may have given up meanwhile.
+        let Some(socket) = sockets.get_mut(&connection) else { continue };
+        match stream.and_then(|stream| socket.open(stream)) {
+            Ok(()) => inputs.push(Input::Opened(connection, Access::Member)),
+            Err(error) => {
+                sockets.remove(&connection);
+                inputs.push(Input::Closed(connection, error.into()));
+            }
+        }
+    }
+    sockets.retain(|&connection, socket| {
+        let Err(error) = socket.read(connection, inputs) else { return true };
+        inputs.push(Input::Closed(connection, error.into()));
+        false
+    });
 }
 
 #[derive(Default)]

@@ -14,11 +14,11 @@
 mod game;
 
 use std::collections::{BTreeMap, VecDeque};
+use std::env;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
-use std::{env, thread};
 
 use hamok_server::{Access, Cause, Connection, Input, Level, Output, os};
 use quinn_proto::ConnectionError::{ConnectionClosed, TransportError};
@@ -33,6 +33,7 @@ use quinn_proto::{
 
 use crate::game::{Game, Result, resolve};
 
+#[expect(clippy::wildcard_enum_match_arm, reason = "an adapter ignores the other outputs")]
 fn main() -> Result<()> {
     let (mut game, mut server) = Game::new()?;
     let key = env::var("KEY").map_err(|_| "set KEY to the file with the key of the lobby")?;
@@ -51,12 +52,7 @@ fn main() -> Result<()> {
         let mut stopped = None;
         for output in outputs.drain(..) {
             match output {
-                Output::Resolve(lookup, address) => {
-                    let finish = finish.clone();
-                    thread::spawn(move || {
-                        finish.send(Input::Resolved(lookup, resolve(&address))).ok()
-                    });
-                }
+                Output::Resolve(lookup, address) => resolve(lookup, address, finish.clone()),
                 Output::Connect { connection, target, .. } => {
                     if let Err(error) = quic.connect(connection, &target) {
                         inputs

@@ -51,8 +51,10 @@ pub struct Settings {
     /// jobs, locks and owned entries. No limit by default.
     pub stuck_after: Option<Duration>,
     pub(crate) lobby: Option<Lobby>,
-    pub(crate) configure: Option<Box<dyn FnOnce(&mut Config) + Send>>,
+    pub(crate) configure: Option<Configure>,
 }
+
+type Configure = Box<dyn FnOnce(&mut Config) + Send>;
 
 impl Settings {
     /// Returns the default settings for a server with this address.

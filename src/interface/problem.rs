@@ -43,10 +43,12 @@ pub enum ProblemKind {
     /// The node has a group, but a seed belongs to another one, or another one has the id of this
     /// node as a member. Both groups may accept changes.
     SecondGroup,
-    /// The voters that still have their data are not a majority.
+    /// The voters that still have their data are not a majority. Or a
+    /// [lobby](crate::manual::embedding#after-a-lost-majority) has had no majority for a lock timeout.
     MajorityLost,
     /// A round trip to a majority of the voters takes at least
-    /// [`Config::election_timeout`](crate::Config::election_timeout), so elections fail.
+    /// [`Config::election_timeout`](crate::Config::election_timeout), so elections fail. A lobby
+    /// reports it from half of that time on.
     SlowNetwork,
     /// All copies of one large message to a node are lost, although heartbeats arrive. The message
     /// is probably too large for the link.
