@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connectToRelay, Hamok, joinTabs, type HamokError } from 'hamok';
 import { createRelay, type RelayConfig } from 'hamok/node';
 import { WebSocket, WebSocketServer } from 'ws';
@@ -109,6 +110,27 @@ describe('a relay', { concurrency: 4 }, () => {
       await assertShared(other, moving);
     },
   );
+
+  scenario('serves pages although its server cannot reach its own address', [], async (world) => {
+    const [listen, web] = await world.addresses();
+    const server = await world.local({ address: listen.replace('.1:', '.2:'), listen });
+    await serve(world, server, web);
+    await assertShared(server, open(world, web), open(world, web));
+  });
+
+  scenario('keeps a page whose port has closed, also with two voters', [], async (world) => {
+    const [a, b, web, nowhere] = await world.addresses();
+    const start = (address: string) => world.local({ address, seeds: [a, b], ...PATIENT });
+    const [leader, server] = await Promise.all([start(a), start(b)]);
+    await serve(world, server, web, { removeAfterInMs: 1e9 });
+    const page = open(world, web);
+    await insist(leader, 'lead');
+    await assertShared(leader, page);
+    page.route.to = nowhere;
+    page.route.socket?.terminate();
+    await sleep(2000);
+    assert.ok(lists(leader, page), 'the page was removed');
+  });
 
   scenario('refuses a page of another group', [], async (world) => {
     const [address, web] = await world.addresses();
