@@ -110,6 +110,6 @@ function endingOf(code = ''): string {
   return /_(SSL|TLS)_|CERT|SIGNATURE|PURPOSE/.test(code) ? 'incompatible' : 'closed';
 }
 
-export function join(ip: string, port: number): string {
+function join(ip: string, port: number): string {
   return `${isIPv6(ip) ? `[${ip}]` : ip}:${port}`;
 }

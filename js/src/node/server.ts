@@ -1,10 +1,10 @@
-import type { AddressInfo, Server as Listener } from 'node:net';
+import type { Server as Listener } from 'node:net';
 import { warn } from '../browser/protocol.js';
 import type { Adapter, Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { Hamok, HamokError } from '../index.js';
 import { type ServerConfig, settingsOf } from './config.js';
-import { Connections, join } from './connections.js';
+import { Connections } from './connections.js';
 import { serverEngine } from './engine.js';
 import { Folder } from './folder.js';
 import { Sockets, split } from './sockets.js';
@@ -33,9 +33,8 @@ export async function startServer(config: ServerConfig): Promise<Hamok> {
   const [module, { host, port }] = [await serverEngine(), split(listen)];
   const listener = await sockets.listen(host, [port, port]);
   try {
-    const { address: ip } = listener.address() as AddressInfo;
     const own = { ...config, peerId: undefined, storage: undefined };
-    const driver = Hamok.driverOf(own, [...settings, join(ip, port)], module);
+    const driver = Hamok.driverOf(own, settings, module);
     return await new Server(config, driver, sockets, listener).start();
   } catch (error) {
     listener.close();

@@ -8,17 +8,16 @@ const ids = (...servers: Local[]) => servers.map(({ hamok }) => hamok.localPeerI
 
 describe('servers in Node.js', { concurrency: 4 }, () => {
   scenario('report what they wait for, and found a group through one name', [], async (world) => {
-    const [a, b, silent] = await world.addresses();
+    const [a, b, own, silent] = await world.addresses();
     const [waiting, unknown] = await Promise.all([
       world.local({ address: a, seeds: [a, silent] }),
-      world.local({ address: b, seeds: [b.replace('127.0.0.1', '127.1')] }),
+      world.local({ address: own, listen: b, seeds: [b] }),
     ]);
     assert.ok((await reports(waiting, 'Waiting')).message.includes(silent));
     assert.equal(waiting.hamok.status.problem?.code, 'Waiting');
     assert.match((await reports(unknown, 'UnknownSize')).message, /set `maxServers`/);
     await unknown.hamok.close();
-    const seeds = [b.replace('127.0.0.1', '127.1')];
-    const founder = await world.local({ address: b, seeds, maxServers: 1 });
+    const founder = await world.local({ address: own, listen: b, seeds: [b], maxServers: 1 });
     await assertShared(founder);
     assert.equal(founder.hamok.status.problem, undefined);
   });

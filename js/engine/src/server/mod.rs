@@ -37,7 +37,7 @@ pub(crate) struct Served {
 const OWN: u64 = 0;
 
 impl Served {
-    /// Takes the settings in the order of `js/src/node/config.ts`, and the socket of the listener.
+    /// Takes the settings in the order of `js/src/node/config.ts`.
     pub(crate) fn new(
         mut from: Arguments,
         (config, tick): (Config, Duration),
@@ -53,7 +53,7 @@ impl Served {
         (settings.is_voter, settings.is_forwarded) = (from.flag(), from.flag());
         settings.pid = from.small()?;
         let random = from.bytes()?.try_into().map_err(|_| Error::expected("32 bytes"))?;
-        settings.listens_at = from.text()?.parse().ok();
+        // `listens_at` remains unset: TypeScript checks the addresses, and only `address` is an own seed.
         (settings.tick, settings.has_remote_store) = (tick, true);
         settings.configure(move |own| *own = config);
         let relay = Relay::new(Server::new(settings, random, clock, waker)?);
