@@ -43,7 +43,9 @@ impl Inbox {
 
     pub(crate) fn on_surveyed(&self, status: GroupStatus) {
         // The caller may have stopped waiting.
-        let _ = self.state().surveys.pop_front().map(|caller| caller.send(status));
+        if let Some(caller) = self.state().surveys.pop_front() {
+            drop(caller.send(status));
+        }
     }
 
     /// Ends all surveys.
