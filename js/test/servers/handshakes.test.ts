@@ -1,0 +1,125 @@
+// The servers of the simulator only send valid handshakes. These tests send others.
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect, createServer, type Socket } from 'node:net';
+import { describe } from 'node:test';
+import { assertShared, insist, PATIENCE, portOf, reports, scenario, until } from './support.js';
+import type { World } from './support.js';
+
+/** Accepts connections at an address until the test ends. */
+async function serve(world: World, address: string, accept: (socket: Socket) => void) {
+  const server = createServer((socket) => {
+    world.defer(() => socket.destroy());
+    accept(socket.on('error', () => {}));
+  });
+  world.defer(() => server.close());
+  await once(server.listen(portOf(address), '127.0.0.1'), 'listening');
+}
+
+function frame(...parts: (string | number[])[]): Buffer {
+  const bytes = Buffer.concat([[0, 0, 0, 0], ...parts].map((part) => Buffer.from(part)));
+  bytes.writeUInt32BE(bytes.length - 4);
+  return bytes;
+}
+
+/** Sends bytes, and returns all that arrive until the server closes the connection. */
+async function exchange(address: string, bytes: Buffer, ends = false): Promise<Buffer> {
+  const [socket, chunks] = [connect(portOf(address), '127.0.0.1'), new Array<Buffer>()];
+  socket.on('error', () => {}).on('data', (chunk) => chunks.push(chunk));
+  socket[ends ? 'end' : 'write'](bytes);
+  await new Promise((resolve, reject) => {
+    socket.on('close', resolve).setTimeout(PATIENCE, () => reject(new Error('it remains open')));
+  });
+  return Buffer.concat(chunks);
+}
+
+describe('connections', { concurrency: 8 }, () => {
+  scenario('with invalid frames are closed, and the server continues', [], async (world) => {
+    const [address, own] = await world.addresses();
+    const server = await world.local({ address });
+    await insist(server, 'set ada 7');
+    // As a server of the first release with the id 9 sends it.
+    const hello = frame('hamok\x01\x05hamok\x09', [own.length], own, [0]);
+    const welcome = await until('it replies', async () => {
+      const reply = await exchange(address, Buffer.concat([hello, frame('no envelope')]));
+      return reply.length > 0 ? reply : undefined;
+    });
+    assert.ok(welcome.includes(address));
+    const invalid = [
+      Buffer.from('GET / HTTP/1.1\r\n\r\n'),
+      frame(),
+      frame('hamok\x01', Array<number>(40).fill(255)),
+      Buffer.concat([hello, Buffer.of(255, 255, 255, 255)]),
+      // These two never become complete.
+      hello.subarray(0, 9),
+      Buffer.concat([hello, Buffer.of(0, 1, 0, 0, 1)]),
+    ];
+    await Promise.all(invalid.map((bytes) => exchange(address, bytes)));
+    for (let length = 4; length < hello.length; length++) {
+      await exchange(address, frame([...hello.subarray(4, length)]), true);
+    }
+    await until('it names its version', async () =>
+      (await exchange(address, frame('hamok\x07'))).includes('hamok\x01'),
+    );
+    assert.equal(await insist(server, 'get ada'), '7');
+  });
+
+  scenario('of a second process in the seat of a member are refused', [], async (world) => {
+    const [a, b, own] = await world.addresses();
+    const start = (address: string) => world.local({ address, seeds: [a, b] });
+    const [one, other] = await Promise.all([start(a), start(b)]);
+    await assertShared(one, other);
+    const id = BigInt(other.hamok.localPeerId);
+    const digits = Array.from({ length: 10 }, (_, place) =>
+      Number((id >> BigInt(7 * place)) & 127n),
+    );
+    const varint = digits.map((digit, place) => (place < 9 ? digit | 128 : digit));
+    const reply = await exchange(a, frame('hamok\x01\x05hamok', varint, [own.length], own, [0]));
+    assert.ok(reply.includes(`process ${process.pid} at ${b}`));
+  });
+
+  scenario('for messages of another group are refused', [], async (world) => {
+    const [a, b, recorder] = await world.addresses();
+    const dataDir = world.folder();
+    const [server, other] = [
+      await world.local({ address: a }),
+      await world.local({ address: b, dataDir }),
+    ];
+    await Promise.all([insist(server, 'set ada 1'), insist(other, 'set ada 2')]);
+    await other.hamok.close();
+    let recorded: Buffer | undefined;
+    await serve(world, recorder, (socket) =>
+      socket.on('data', (it) => (recorded = it) && socket.end()),
+    );
+    await world.local({ address: b, dataDir, seeds: [recorder] });
+    const hello = await until('it has asked its seed', () => recorded);
+    // The purpose follows the address.
+    hello[hello.indexOf(b) + b.length] = 0;
+    assert.ok((await exchange(a, hello)).includes(a));
+  });
+
+  scenario('to a seed with invalid replies are reported', [], async (world) => {
+    const [address, ...seeds] = await world.addresses();
+    const replies = new Map([
+      [frame('hamok\x09'), 'it uses version 9 of the protocol'],
+      [frame('hamok\x01', [0, 1, 0, 1, 255, 255, 255, 255, 15]), 'it does not speak this protocol'],
+      [Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'), 'it speaks another protocol'],
+    ]);
+    for (const [number, reply] of [...replies.keys()].entries()) {
+      await serve(world, seeds[number]!, (socket) => socket.resume().write(reply));
+    }
+    const { problems } = await world.local({ address, seeds: seeds.slice(0, replies.size) });
+    await until('all reasons are named', () =>
+      [...replies.values()].every((text) => problems.some((it) => it.message.includes(text))),
+    );
+  });
+
+  scenario('to another cluster are reported', [], async (world) => {
+    const [a, b] = await world.addresses();
+    await world.local({ address: a });
+    const stranger = await world.local({ address: b, seeds: [a], cluster: 'other' });
+    const { message } = await reports(stranger, 'WrongGroup');
+    assert.match(message, /the cluster is "hamok", not "other"/);
+  });
+});
