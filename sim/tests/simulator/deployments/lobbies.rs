@@ -301,3 +301,16 @@ fn all_players_but_one_leave_together() {
         assert!(world.now() - begun < 5 * SECOND, "{stays}: {:?}", world.now() - begun);
     }
 }
+
+/// The leader may count the killed player as running, and remove the other one. The group then needs the killed one.
+#[test]
+fn a_player_continues_after_one_is_killed_and_another_leaves_at_once() {
+    for (killed, leaving, last) in [(2, 1, 0), (1, 0, 2), (0, 1, 2)] {
+        let mut lobby = Lobby::new(9, 3);
+        lobby.kill(&[killed]);
+        lobby.world.spawn(lobby.players[leaving], async |node| drop(node.leave().await));
+        lobby.world.run_for(2 * SECOND);
+        lobby.kill(&[leaving]);
+        lobby.recover(&[last], 1);
+    }
+}
