@@ -56,7 +56,7 @@ impl Handle {
     /// All handles, guards and streams of the former node then end. This method returns the handle of the new
     /// node, and the server also emits it with [`Started`](crate::Output::Started). Await
     /// [`ready`](AppNode::ready) before you use its data. If the future is dropped while the former node still
-    /// runs, nothing changes.
+    /// runs, nothing changes. If it is dropped later, the next call returns the new handle.
     ///
     /// # Errors
     /// See [`RecoverError`]. The node continues, unless it has stopped.
@@ -64,12 +64,17 @@ impl Handle {
         self.invitation.as_ref().ok_or(RecoverError::NoLobby)?;
         let (Status { group, leader, .. }, (sender, result)) = (self.status(), oneshot::channel());
         match &mut *self.overview.state() {
-            state if state.ending.is_some() => return Err(RecoverError::Stopped),
+            state if state.successor.is_some() || state.ending.is_some() => drop(sender),
             _ if group.is_none() => return Err(RecoverError::NoData),
             _ if leader.is_some() => return Err(RecoverError::HasMajority),
-            state => state.recoveries.push(sender),
+            state => {
+                state.recoveries.retain(|call| !call.is_canceled());
+                state.recoveries.push(sender);
+            }
         }
-        let (app, overview) = result.await.unwrap_or(Err(RecoverError::Stopped))?;
+        let _replaced = result.await.ok().transpose()?;
+        let successor = self.overview.state().successor.take();
+        let (app, overview) = successor.ok_or(RecoverError::Stopped)?;
         Ok(Self { app, overview, ..self.clone() })
     }
 

@@ -34,11 +34,22 @@ pub(crate) struct State {
     pub(crate) recoveries: Vec<Recovering>,
     /// Whether a recovery has ended the node, and the server continues with another one.
     pub(crate) is_replaced: bool,
+    /// That node, once it runs, until a call of `recover` takes it.
+    pub(crate) successor: Option<(AppNode, Arc<Overview>)>,
     pub(crate) ending: Option<Result<(), Error>>,
 }
 
-/// Receives the node that continues after a recovery.
-pub(crate) type Recovering = oneshot::Sender<Result<(AppNode, Arc<Overview>), RecoverError>>;
+/// A call of `recover`.
+pub(crate) type Recovering = oneshot::Sender<Result<Arc<Replaced>, RecoverError>>;
+
+/// Ends the handles of a replaced node when it is dropped. So `stopped` never returns before `recover`.
+pub(crate) struct Replaced(Arc<Overview>);
+
+impl Drop for Replaced {
+    fn drop(&mut self) {
+        self.0.end(Ok(()));
+    }
+}
 
 /// Why a server stops without a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,11 +94,18 @@ impl Overview {
         self.ended.notify(usize::MAX);
     }
 
-    /// Ends the handles of a node that a recovery replaces. Returns the overview for the next node.
+    /// Records that a recovery replaces the node. Returns the overview for the next node.
     pub(crate) fn replace(&self) -> Self {
         self.state().is_replaced = true;
-        self.end(Ok(()));
         Self::new(Arc::clone(&self.platform), self.waker.clone())
+    }
+
+    /// Offers the node that has replaced this one to the calls of `recover`.
+    pub(crate) fn pass_on(self: Arc<Self>, successor: (AppNode, Arc<Self>)) {
+        self.state().successor = Some(successor);
+        let calls = std::mem::take(&mut self.state().recoveries);
+        let replaced = Arc::new(Replaced(self));
+        calls.into_iter().for_each(|call| drop(call.send(Ok(Arc::clone(&replaced)))));
     }
 }
 

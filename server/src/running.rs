@@ -20,7 +20,7 @@ use crate::io::Output;
 use crate::lobby::{Observer, rank_of_log};
 use crate::members::{self, MemberReport};
 use crate::network::{Context, Endpoint, Probes, Watch};
-use crate::overview::{Overview, Recovering};
+use crate::overview::Overview;
 use crate::settings::Settings;
 use crate::start::Claim;
 use crate::storage::Storage;
@@ -45,13 +45,14 @@ pub(crate) struct Running {
 const MAX_ROUNDS: usize = 4;
 
 impl Running {
-    /// Runs the node of a claim that has succeeded, and emits its handle. `recoveries` receive it, too.
+    /// Runs the node of a claim that has succeeded, and emits its handle. After a recovery, the
+    /// handles of the `former` node receive it, too.
     pub(crate) fn start(
         (claim, survey): (Claim, Survey),
         endpoint: &mut Endpoint,
         settings: &Settings,
         overview: &Arc<Overview>,
-        recoveries: Vec<Recovering>,
+        former: Option<Arc<Overview>>,
     ) -> Self {
         let Claim { mut node, config, seeds, begun, .. } = claim;
         node.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
@@ -80,7 +81,7 @@ impl Running {
         running.on_surveyed(endpoint, contacts);
         running.publish(&mut endpoint.context);
         let (overview, shutdown_timeout) = (Arc::clone(overview), settings.shutdown_timeout);
-        recoveries.into_iter().for_each(|it| drop(it.send(Ok((app.clone(), overview.clone())))));
+        former.into_iter().for_each(|it| it.pass_on((app.clone(), overview.clone())));
         let invitation = settings.lobby.map(|lobby| lobby.invitation(&settings.address));
         let handle = Handle { app, overview, shutdown_timeout, invitation };
         endpoint.context.io.outputs.push(Output::Started(handle));
@@ -166,7 +167,9 @@ impl Running {
                     durable.into_iter().for_each(|input| self.runner.push(input));
                 }
                 hamok::Output::Send(envelope) => {
-                    if envelope.receiver().is_some() || !self.replaced.contains(&envelope.to()) {
+                    let is_greeted =
+                        envelope.receiver().is_some() || !self.replaced.contains(&envelope.to());
+                    if is_greeted && !self.watch.lobby.as_ref().is_some_and(|it| it.is_superseded) {
                         endpoint.send(&envelope, uptime);
                     }
                 }
@@ -192,6 +195,7 @@ impl Running {
             if leader.is_some() || context.own.profile.has_leader {
                 self.overview.on_leader();
             }
+            self.watch.lobby.iter_mut().filter(|_| leader.is_some()).for_each(Observer::on_leader);
             context.own.on_leader_changed(leader.is_some());
             if let Some(last_entry) = &mut context.own.profile.last_entry {
                 *last_entry = rank_of_log(&self.runner.node().status());

@@ -1,6 +1,6 @@
 //! The state machine, and its phases from the start to the end.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::io::{Command, Input, Level, Output};
 use crate::lobby::Recovery;
 use crate::members::MemberReport;
 use crate::network::{Context, Endpoint, Probes, SLICE};
-use crate::overview::{Overview, Recovering, Stop};
+use crate::overview::{Overview, Stop};
 use crate::running::Running;
 use crate::settings::Settings;
 use crate::start::{self, Claim, Contents};
@@ -33,13 +33,14 @@ pub struct Server {
     pub(crate) running: Option<Running>,
     /// The nodes that a recovery has replaced, until the application has dropped their handles.
     replaced: Vec<Runner>,
+    /// During a recovery: the overview of the former node, whose handles wait for the next one.
+    former: Option<Arc<Overview>>,
 }
 
 enum Phase {
     /// Waits for the contents of the folder.
     Opening,
-    /// With the calls of `recover` that wait for the node.
-    Claiming(Box<Claim>, Vec<Recovering>),
+    Claiming(Box<Claim>),
     Running,
     /// The node has left its group, and runs at most until this time.
     Leaving(Duration),
@@ -82,14 +83,14 @@ impl Server {
         let (overview, endpoint) =
             (Arc::new(Overview::new(platform, waker)), Endpoint::new(context));
         let (phase, running, replaced) = (Phase::Opening, None, Vec::new());
-        Ok(Self { settings, overview, endpoint, storage, phase, running, replaced })
+        Ok(Self { settings, overview, endpoint, storage, phase, running, replaced, former: None })
     }
 
     /// Reads the clock, takes all inputs, and adds to the outputs. Returns the time until the next step,
     /// unless there is another input or the waker is woken before that.
     ///
     /// Pass everything that has arrived, so that it shares one write to the disk. No code of the
-    /// application runs within a step, except for codecs.
+    /// application runs within a step, except for codecs and [`Settings::configure`].
     pub fn step(&mut self, inputs: &mut Vec<Input>, outputs: &mut Vec<Output>) -> Duration {
         let now = match &mut self.running {
             Some(running) => running.runner.tick(),
@@ -100,16 +101,21 @@ impl Server {
             inputs.drain(..).for_each(|input| self.take_input(input));
             self.advance()
         }));
-        if let Err(error) = result.unwrap_or(Err(Error::Panicked)) {
+        // Before the start, the panic may be that of the function that configures the node.
+        let on_panic =
+            |panic| self.runner().map_or_else(|| resume_unwind(panic), |_| Err(Error::Panicked));
+        if let Err(error) = result.unwrap_or_else(on_panic) {
             self.close(Err(error), Stop::Requested);
         }
         let ending = self.await_disk();
         // The timers of the adapter may stand still while the machine sleeps.
-        let limit = self.replaced.iter().chain(self.runner()).fold(MAX_WAIT, |limit, runner| {
-            let limit =
-                if runner.backend().next_timer().is_some() { SLICE.min(limit) } else { limit };
-            runner.next_step().saturating_sub(now).min(limit)
-        });
+        let runners = self.replaced.iter().chain(self.runner());
+        let limit =
+            runners.filter(|it| !it.backend().is_unused()).fold(MAX_WAIT, |limit, runner| {
+                let limit =
+                    if runner.backend().next_timer().is_some() { SLICE.min(limit) } else { limit };
+                runner.next_step().saturating_sub(now).min(limit)
+            });
         let io = &mut self.endpoint.context.io;
         let wait = io.end_step(limit);
         outputs.append(&mut io.outputs);
@@ -212,7 +218,7 @@ impl Server {
         if let Phase::Opening = self.phase {
             let Self { endpoint, storage, settings, .. } = self;
             let claim = Claim::new(&mut endpoint.context, storage, settings, contents)?;
-            self.phase = Phase::Claiming(Box::new(claim), Vec::new());
+            self.phase = Phase::Claiming(Box::new(claim));
         }
         Ok(())
     }
@@ -226,17 +232,22 @@ impl Server {
             runner.step(&mut Vec::new());
             !runner.backend().is_unused()
         });
-        if let Phase::Claiming(claim, _) = &mut self.phase {
+        if let Phase::Claiming(claim) = &mut self.phase {
             self.running.iter_mut().for_each(|former| former.runner.step(&mut Vec::new()));
             self.endpoint.greet(&Progress::default);
             let Some(survey) = claim.poll(&mut self.endpoint.context, &mut self.storage)? else {
                 self.endpoint.receive(&mut drop);
                 return Ok(());
             };
-            if let Phase::Claiming(claim, calls) = mem::replace(&mut self.phase, Phase::Running) {
+            if let Phase::Claiming(claim) = mem::replace(&mut self.phase, Phase::Running) {
                 let Self { endpoint, settings, overview, .. } = self;
-                let mut running =
-                    Running::start((*claim, survey), endpoint, settings, overview, calls);
+                let mut running = Running::start(
+                    (*claim, survey),
+                    endpoint,
+                    settings,
+                    overview,
+                    self.former.take(),
+                );
                 if let Some(former) = self.running.take() {
                     running.probes = former.probes;
                     self.replaced.push(former.runner);
@@ -264,19 +275,22 @@ impl Server {
             self.close(Ok(()), Stop::Requested);
         } else if let Some(verdict) = mem::replace(&mut running.watch.verdict, Ok(None)).transpose()
         {
-            let mut calls = mem::take(&mut self.overview.state().recoveries);
-            calls.retain(|call| !call.is_canceled());
+            let mut state = self.overview.state();
+            state.recoveries.retain(|call| !call.is_canceled());
             match verdict {
-                Ok(recovery) if !calls.is_empty() => self.recover(recovery, calls)?,
+                Ok(recovery) if !state.recoveries.is_empty() => {
+                    drop(state);
+                    self.recover(recovery)?;
+                }
                 Ok(_) => {}
-                Err(error) => calls.into_iter().for_each(|call| drop(call.send(Err(error)))),
+                Err(error) => state.recoveries.drain(..).for_each(|it| drop(it.send(Err(error)))),
             }
         }
         Ok(())
     }
 
     /// Ends the node of a lobby, and starts another one. The first write of that one replaces the log.
-    fn recover(&mut self, recovery: Recovery, calls: Vec<Recovering>) -> Result<(), Error> {
+    fn recover(&mut self, recovery: Recovery) -> Result<(), Error> {
         let Self { running: Some(running), endpoint, storage, settings, .. } = self else {
             return Ok(());
         };
@@ -291,7 +305,8 @@ impl Server {
         running.stop();
         running.probes = probes;
         endpoint.close();
-        self.overview = Arc::new(self.overview.replace());
+        let next = Arc::new(self.overview.replace());
+        self.former = Some(mem::replace(&mut self.overview, next));
 
         // Surveys continue to ask the former members, so that a second group is reported.
         let context = &mut endpoint.context;
@@ -310,8 +325,7 @@ impl Server {
         };
         context.io.log(Level::Warn, text.into());
         let contents = Contents { id: Some(context.own.id), log, ..Contents::default() };
-        self.phase =
-            Phase::Claiming(Box::new(Claim::new(context, storage, settings, contents)?), calls);
+        self.phase = Phase::Claiming(Box::new(Claim::new(context, storage, settings, contents)?));
         context.io.step_again();
         Ok(())
     }
@@ -341,7 +355,7 @@ impl Server {
             false => Ok(()),
         };
         let result = result.clone().and(closed);
-        self.overview.end(result.clone());
+        self.former.iter().chain([&self.overview]).for_each(|it| it.end(result.clone()));
         self.phase = Phase::Stopped;
         Some(result)
     }
@@ -349,7 +363,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.overview.end(Ok(()));
+        self.former.iter().chain([&self.overview]).for_each(|it| it.end(Ok(())));
     }
 }
 

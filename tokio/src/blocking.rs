@@ -14,7 +14,8 @@ use crate::node::Node;
 impl Builder {
     /// Like [`start`](Self::start), but blocks the thread.
     pub fn blocking_start(self) -> Result<Node, StartError> {
-        block_on(self.start())
+        // The runtime of the caller cannot run the node meanwhile, even if its time is paused.
+        block_on(self.start_in_runtime(false))
     }
 }
 

@@ -1,6 +1,7 @@
 //! The task that runs the [`Server`] of a node: it passes what has arrived, and carries out the outputs.
 
 use std::future::poll_fn;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ use crate::stores::AnyStore;
 
 /// How a node has ended, or `None` while it runs.
 pub(crate) type Ending = Option<Result<(), StopError>>;
-pub(crate) type Started = Result<(hamok_server::Handle, Admin), Error>;
+pub(crate) type Started = thread::Result<Result<(hamok_server::Handle, Admin), Error>>;
 
 pub(crate) struct Driver {
     pub(crate) server: Server,
@@ -82,7 +83,11 @@ impl Driver {
         loop {
             self.sockets.poll(&mut self.work.inputs);
             self.inbox.move_inputs(&mut self.work.inputs);
-            let mut wait = self.server.step(&mut self.work.inputs, &mut outputs);
+            let step = AssertUnwindSafe(|| self.server.step(&mut self.work.inputs, &mut outputs));
+            let mut wait = match catch_unwind(step) {
+                Ok(wait) => wait,
+                Err(panic) => return drop(self.start.map(|start| start.started.send(Err(panic)))),
+            };
             outputs.drain(..).for_each(|output| self.carry_out(output));
             if self.server.is_finished() {
                 return;
@@ -188,7 +193,7 @@ impl Driver {
         self.work.observers = Some((report, Monitor::new(start.address, settings, start.folder)));
         tokio::spawn(operators::run(admin.clone(), self.cluster.clone(), start.visits));
         // Without a handle, the node stops.
-        drop(start.started.send(Ok((handle, admin))));
+        drop(start.started.send(Ok(Ok((handle, admin)))));
     }
 
     fn on_stopped(&mut self, result: Result<(), Error>) {
@@ -196,7 +201,7 @@ impl Driver {
         self.inbox.close();
         (self.operators, self.remote_store, self.disk, self.work.observers) = Default::default();
         match (self.start.take(), result) {
-            (Some(start), Err(error)) => drop(start.started.send(Err(error))),
+            (Some(start), Err(error)) => drop(start.started.send(Ok(Err(error)))),
             (_, result) => {
                 let result = result.map_err(StopError::of);
                 if let Err(error) = &result {

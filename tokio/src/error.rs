@@ -113,6 +113,8 @@ pub enum StopError {
     DataLost,
     /// The node detected an error in its own state and panicked. Please report it.
     Panicked,
+    /// A [recovery](crate::Node::recover) could not start the new node, for this reason.
+    Recovery(String),
 }
 
 impl fmt::Display for StartError {
@@ -167,6 +169,7 @@ impl fmt::Display for StopError {
                 "the log is an old copy or has lost data; start again with \
                  `on_damage(OnDamage::Rejoin)`",
             ),
+            Self::Recovery(reason) => write!(f, "the recovery has failed: {reason}"),
             Self::Panicked => f.write_str("the node panicked, which is a bug in hamok"),
         }
     }
@@ -206,10 +209,13 @@ impl StartError {
 
 impl StopError {
     /// Converts the reason for which a running server has stopped.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only a start has the other reasons")]
     pub(crate) fn of(error: Error) -> Self {
-        if let Error::Disk(DiskError::File { path, error }) = error {
-            return Self::Storage { path, error };
+        match error {
+            Error::Disk(DiskError::File { path, error }) => Self::Storage { path, error },
+            Error::DataLost => Self::DataLost,
+            Error::Panicked => Self::Panicked,
+            other => Self::Recovery(other.to_string()),
         }
-        if let Error::DataLost = error { Self::DataLost } else { Self::Panicked }
     }
 }

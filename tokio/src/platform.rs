@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::panic::RefUnwindSafe;
 use std::sync::{Mutex, OnceLock, mpsc};
-use std::thread;
+use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use hamok::{Failure, NodeView};
@@ -13,12 +13,14 @@ use tokio::time::Instant;
 
 use crate::measure;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Platform {
     /// The runtime of a test whose paused time the node follows, and both clocks when that began.
     test: OnceLock<(Handle, Instant, Duration)>,
-    /// Set once the application has its handle. Its sender is dropped when the address and the folder are free.
-    pub(crate) closed: Mutex<Option<mpsc::Receiver<()>>>,
+    /// The thread of the driver.
+    thread: ThreadId,
+    /// Its sender is dropped when the address and the folder are free.
+    closed: Mutex<mpsc::Receiver<()>>,
 }
 
 /// How long the drop of the last handle waits for the node.
@@ -30,6 +32,11 @@ const SHORT_READ: Duration = Duration::from_micros(20);
 impl RefUnwindSafe for Platform {}
 
 impl Platform {
+    /// Returns the platform of a driver that runs on this thread.
+    pub(crate) fn new(closed: mpsc::Receiver<()>) -> Self {
+        Self { test: OnceLock::new(), thread: thread::current().id(), closed: closed.into() }
+    }
+
     /// Continues with the paused time of the current runtime.
     pub(crate) fn follow_test(&self) {
         self.test.get_or_init(|| (Handle::current(), Instant::now(), os::now()));
@@ -65,7 +72,10 @@ impl hamok_server::Platform for Platform {
 
     /// The program may start another node with the same address and folder next.
     fn on_unused(&self) {
-        if let (None, Ok(Some(closed))) = (self.test(), self.closed.lock().as_deref()) {
+        if self.test().is_none()
+            && thread::current().id() != self.thread
+            && let Ok(closed) = self.closed.lock()
+        {
             let _ = closed.recv_timeout(MAX_DROP_TIME);
         }
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use hamok_server::os::Disk;
-use hamok_server::{Command, Input, Server};
+use hamok_server::{Command, Input, Platform as _, Server};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::unconstrained;
@@ -28,7 +28,6 @@ struct Starting {
     /// `None` once it runs.
     inbox: Option<Arc<Inbox>>,
     platform: Arc<Platform>,
-    closed: Option<std::sync::mpsc::Receiver<()>>,
     ending: watch::Receiver<Ending>,
 }
 
@@ -40,13 +39,18 @@ impl Builder {
     ///
     /// # Errors
     /// See [`StartError`].
-    pub async fn start(mut self) -> Result<Node, StartError> {
+    pub async fn start(self) -> Result<Node, StartError> {
+        self.start_in_runtime(is_paused()).await
+    }
+
+    /// Starts the node in the runtime of the caller, or else on its thread.
+    pub(crate) async fn start_in_runtime(mut self, is_here: bool) -> Result<Node, StartError> {
         let folder = match self.storage.take().ok_or(StartError::NoStorage)? {
             Place::Folder(path) => Some(absolute(path)?),
             Place::Memory => None,
         };
         let caller = Handle::try_current().ok();
-        let starting = if is_paused() {
+        let starting = if is_here {
             self.start_here(folder, None, caller).await?
         } else {
             let thread = NodeThread::start().await.map_err(StartError::Thread)?;
@@ -72,15 +76,15 @@ impl Builder {
         (settings.has_disk, settings.has_remote_store) = (folder.is_some(), remote_store.is_some());
         settings.pid = std::process::id();
 
-        let (platform, inbox) = (Arc::<Platform>::default(), Arc::<Inbox>::default());
+        let ((ended, ending), (closing, closed)) =
+            (watch::channel(None), std::sync::mpsc::channel());
+        let (platform, inbox) = (Arc::new(Platform::new(closed)), Arc::<Inbox>::default());
         let (address, mut random) = (settings.address.clone(), [0; 32]);
         getrandom::fill(&mut random)?;
         let server = Server::new(settings, random, platform.clone(), inbox.clone().into());
         let server = server.map_err(StartError::of)?;
         let ((sender, started), (operators, visits)) =
             (oneshot::channel(), mpsc::channel(MAX_OPERATORS));
-        let ((ended, ending), (closing, closed)) =
-            (watch::channel(None), std::sync::mpsc::channel());
         let driver = Driver {
             cluster: server.cluster().to_owned(),
             server,
@@ -97,24 +101,26 @@ impl Builder {
             work: Work::default(),
         };
         run(driver, thread, caller.as_ref());
-        Ok(Starting { started, inbox: Some(inbox), platform, closed: Some(closed), ending })
+        Ok(Starting { started, inbox: Some(inbox), platform, ending })
     }
 }
 
 impl Starting {
     async fn complete(mut self) -> Result<Node, StartError> {
         let started = (&mut self.started).await.expect("the driver reports how the start ends");
+        let started = started.unwrap_or_else(|panic| resume_unwind(panic));
         let (app, admin) = started.map_err(StartError::of)?;
-        if let Ok(mut closed) = self.platform.closed.lock() {
-            (*closed, self.inbox) = (self.closed.take(), None);
-        }
+        self.inbox = None;
         Ok(Node { app, admin, ending: self.ending.clone() })
     }
 }
 
 impl Drop for Starting {
     fn drop(&mut self) {
-        self.inbox.take().inspect(|inbox| inbox.push(Input::Command(Command::Stop)));
+        if let Some(inbox) = &self.inbox {
+            inbox.push(Input::Command(Command::Stop));
+            self.platform.on_unused();
+        }
     }
 }
 

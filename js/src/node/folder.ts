@@ -1,6 +1,6 @@
 // Performs the operations of `hamok_server::disk`. `engine/src/server/disk.rs` is the other side.
 
-import { type FileHandle, mkdir, open, realpath, rename, unlink } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, realpath, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Value } from '../engine/values.js';
@@ -35,6 +35,9 @@ export class Folder {
         return void this.#files.set(ITSELF, await open(path));
       case 'open':
         await this.#close(name);
+        if (args[1] === 'r+' && (await stat(path)).nlink > 1) {
+          throw Object.assign(new Error('the file has another hard link'), { code: 'EPERM' });
+        }
         return void this.#files.set(name, await open(path, args[1] as string));
       case 'read':
         return read(path, offset, args[2] as number);

@@ -54,7 +54,7 @@ impl Log {
         let state = match files.perform(Operation::Open(File::Log)).await {
             Ok(()) => State::Inherited,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            // Another user may have copied the file into the folder.
+            // Another user may have copied the file into the folder, or a backup is a link to it.
             Err(error) if error.kind() == ErrorKind::PermissionDenied => State::Unusable,
             Err(error) => return Err(error),
         };

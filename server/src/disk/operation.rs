@@ -48,7 +48,8 @@ pub enum Operation {
     /// Lock the folder until [`Unlock`](Self::Unlock), or until the process ends. Open the folder
     /// now, since [`SyncFolder`](Self::SyncFolder) must also work while too many files are open.
     Lock,
-    /// Open an existing file for writing.
+    /// Open an existing file for writing. Fail with `PermissionDenied` if it has another hard link, since
+    /// that copy must not change.
     Open(File),
     /// Create a file or empty it, and open it for writing.
     Create(File),

@@ -18,6 +18,11 @@ pub(crate) struct Observer {
     pub(crate) had_majority_at: Duration,
     /// Whether it had the most recent log in the survey before.
     was_first: bool,
+    /// Whether the node has had a leader since its start.
+    had_leader: bool,
+    /// Whether the player has returned to a lobby that was recovered without it. Its node then sends nothing,
+    /// so that a majority of such players does not revive the former group.
+    pub(crate) is_superseded: bool,
 }
 
 /// How a survivor continues.
@@ -34,7 +39,19 @@ pub(crate) type Verdict = Result<Option<Recovery>, RecoverError>;
 
 impl Observer {
     pub(crate) fn new(election_timeout: Duration, lock_timeout: Duration, now: Duration) -> Self {
-        Self { election_timeout, lock_timeout, had_majority_at: now, was_first: false }
+        let (was_first, had_leader, is_superseded) = Default::default();
+        Self {
+            election_timeout,
+            lock_timeout,
+            had_majority_at: now,
+            was_first,
+            had_leader,
+            is_superseded,
+        }
+    }
+
+    pub(crate) fn on_leader(&mut self) {
+        (self.had_leader, self.is_superseded) = (true, false);
     }
 
     /// Returns the problem of a server that has a group, and how it would recover.
@@ -49,10 +66,9 @@ impl Observer {
         let is_present = |peer| group.clone().any(|card| card.is_of(peer));
         let voters = &status.configuration;
         let successor = survey.cards().find(|card| card.is_foreign_to(me) && has_leader(card));
-        if status.leader.is_some()
-            || diagnosis::has_leader(me, survey)
-            || !voters.is_empty() && voters.is_quorum(is_present)
-        {
+        let is_led = status.leader.is_some() || diagnosis::has_leader(me, survey);
+        self.is_superseded = successor.is_some() && !is_led && !self.had_leader;
+        if is_led || !self.is_superseded && !voters.is_empty() && voters.is_quorum(is_present) {
             (self.had_majority_at, self.was_first) = (now, false);
             let problem = successor.map(second_group).or_else(|| self.slow_network(status, survey));
             let problem = problem.or_else(|| diagnosis::delay(me, status, survey));

@@ -61,7 +61,8 @@ pub(super) struct Redial {
     last: (Duration, u64),
     backoff: Backoff,
     lookup: Option<(String, Query)>,
-    looked_up_at: Option<Duration>,
+    /// The address of the last lookup, and when that began.
+    looked_up: Option<(String, Duration)>,
 }
 
 pub(super) type Dialed = Result<Greeted, HandshakeError>;
@@ -182,15 +183,7 @@ impl Redial {
     pub(super) fn new(context: &Context, id: NodeId) -> Self {
         let (now, backoff) = (context.io.now, Backoff::new(REDIAL_PAUSE));
         let last = (now, context.arrivals);
-        Self {
-            id,
-            dials: Vec::new(),
-            next_at: now,
-            last,
-            backoff,
-            lookup: None,
-            looked_up_at: None,
-        }
+        Self { id, dials: Vec::new(), next_at: now, last, backoff, lookup: None, looked_up: None }
     }
 
     /// Begins with a lookup, so that a new connection follows a name that has changed.
@@ -222,10 +215,9 @@ impl Redial {
         let route = context.routes.known(&address);
         (self.next_at, self.last) = (now + route.attempt_delay(), (now, context.arrivals));
         let pause = if self.lookup.is_some() { CONNECT_TIMEOUT } else { REDIAL_PAUSE };
-        let is_new = route.targets.is_empty() && self.lookup.is_none();
-        if is_new || self.looked_up_at.is_none_or(|at| now >= at + pause) {
+        if self.looked_up.as_ref().is_none_or(|(last, at)| *last != address || now >= *at + pause) {
             self.lookup = Some((address.clone(), context.io.resolve(&address, false)));
-            self.looked_up_at = Some(now);
+            self.looked_up = Some((address.clone(), now));
         }
         if !route.targets.is_empty() {
             let mut dial = Dial::new(address, Some(self.id), now + REDIAL_TIMEOUT);

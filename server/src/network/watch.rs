@@ -221,7 +221,9 @@ impl Watch {
         let (founders, now) =
             (founding::founders(me, survey, self.seeds.max_servers)?, context.io.now);
         if now < self.listens_until {
-            return Ok(Plan::default());
+            let text =
+                "waiting for two election timeouts, in case members of a former group connect";
+            return Err(Problem::new(ProblemKind::Waiting, text));
         }
         let agreement = founding::require_agreement(&founders, survey);
         let is_complete = self.seeds.max_servers.is_none_or(|most| founders.len() >= most);

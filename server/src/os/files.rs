@@ -39,7 +39,15 @@ impl Handles {
                 self.lock = Some(lock);
                 self.folder = cfg!(unix).then(|| fs::File::open(&self.path)).transpose()?;
             }
-            Operation::Open(file) => self.open(file, &options)?,
+            Operation::Open(file) => {
+                #[cfg(unix)]
+                if std::os::unix::fs::MetadataExt::nlink(&self.path.join(file.name()).metadata()?)
+                    > 1
+                {
+                    return Err(ErrorKind::PermissionDenied.into());
+                }
+                self.open(file, &options)?;
+            }
             Operation::Create(file) => self.open(file, options.create(true).truncate(true))?,
             Operation::Read { file, offset, length } => {
                 let mut file = fs::File::open(self.path.join(file.name()))?;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::{env, fs};
 
 use hamok_tokio::Map;
+use hamok_tokio::Node;
 use tempfile::TempDir;
 
 use crate::alone;
@@ -56,4 +57,41 @@ async fn keeps_its_folder(
     node.ready().await?;
     assert_eq!(node.retry(TEXTS.read(1)).await?.as_deref(), Some("39"));
     Ok(node.shutdown().await?)
+}
+
+#[cfg(unix)]
+#[tokio::test]
+async fn a_hard_link_to_the_log_of_a_stopped_server_is_a_copy() -> Result<(), Box<dyn Error>> {
+    let root = TempDir::new()?;
+    let (log, copy) = (root.path().join("log"), root.path().join("copy"));
+    for key in 0..2 {
+        let node = Node::builder("127.0.0.1:0").data_dir(root.path()).start().await?;
+        node.retry(hamok_tokio::Map::<u8, ()>::new("keys").set(key, ())).await?;
+        node.shutdown().await?;
+        if key == 0 {
+            fs::hard_link(&log, &copy)?;
+        }
+    }
+    assert_ne!(fs::read(log)?, fs::read(copy)?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_cancelled_start_frees_the_folder_at_once() -> Result<(), Box<dyn Error>> {
+    let (root, silent) = (TempDir::new()?, std::net::TcpListener::bind("127.0.0.1:0")?);
+    let builder = || Node::builder("127.0.0.1:0").data_dir(root.path());
+    for _ in 0..10 {
+        let start = builder().seeds([silent.local_addr()?.to_string()]).start();
+        let result = tokio::time::timeout(std::time::Duration::from_millis(100), start).await;
+        assert!(result.is_err(), "{result:?}");
+        fs::File::create(root.path().join("lock"))?.try_lock()?;
+    }
+    Ok(())
+}
+
+#[test]
+#[should_panic = "a mistake of the program"]
+fn a_panic_while_a_node_is_configured_reaches_the_caller() {
+    let builder = Node::builder("127.0.0.1:0").configure(|_| panic!("a mistake of the program"));
+    drop(builder.in_memory().blocking_start());
 }

@@ -36,3 +36,10 @@ async fn if_the_time_is_paused_after_the_start() {
     pause();
     follows_the_clock(node).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn if_the_start_blocks_the_runtime() {
+    let node = Node::builder("127.0.0.1:0").in_memory().blocking_start().expect("it starts");
+    sleep(SECOND).await;
+    follows_the_clock(node).await;
+}

@@ -314,3 +314,38 @@ fn a_player_continues_after_one_is_killed_and_another_leaves_at_once() {
         lobby.recover(&[last], 1);
     }
 }
+
+#[test]
+fn a_majority_that_returns_after_a_recovery_does_not_revive_its_group() {
+    let mut lobby = Lobby::new(10, 3);
+    lobby.kill(&[1, 2]);
+    lobby.recover(&[0], 1);
+    lobby.world.write(lobby.players[0], 1);
+    lobby.restart(1);
+    lobby.restart(2);
+    lobby.world.run_for(10 * SECOND);
+    for n in [1, 2] {
+        lobby.world.report(lobby.players[n], ProblemKind::MajorityLost);
+        lobby.begin_recovery(n);
+    }
+    lobby.expect_group(&[0, 1, 2], 2);
+}
+
+#[test]
+fn a_recovery_that_was_cancelled_too_late_is_returned_by_the_next_call() {
+    let mut lobby = Lobby::new(11, 2);
+    lobby.world.cut(lobby.players[1], Cut::Host, 100 * SECOND);
+    lobby.kill(&[1]);
+    lobby.world.report(lobby.players[0], ProblemKind::MajorityLost);
+    let former = lobby.world.node(lobby.players[0]).clone();
+    let (clone, other) = (former.clone(), former.clone());
+    let call = Pending::new(async move { clone.recover().await });
+    let mut stopped = Pending::new(async move { other.stopped().await });
+    lobby.world.wait_until("the node is replaced", |_| former.is_replaced());
+    assert!(stopped.try_take().is_none(), "a `select!` on both would drop the new node");
+    drop(call);
+    lobby.expect_group(&[0], 1);
+    assert!(matches!(stopped.try_take(), Some(Ok(()))));
+    let node = Pending::new(async move { former.recover().await }).try_take();
+    assert!(node.expect("it is complete").expect("it has recovered").status().ready);
+}
