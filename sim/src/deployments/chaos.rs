@@ -78,6 +78,17 @@ impl Deployment<'_> {
         self.supervise(1_000_000);
     }
 
+    /// Starts the servers while names lead each half only to that half, for longer than founders wait.
+    pub(super) fn split_names(&mut self) {
+        self.world.note("each half of the servers only finds itself");
+        for half in self.machines.chunks(self.machines.len().div_ceil(2)) {
+            let targets: Vec<String> = half.iter().map(|it| it.address.clone()).collect();
+            targets.iter().for_each(|it| self.world.host(it).resolves_to = Some(targets.clone()));
+        }
+        self.pass(Duration::from_secs(7), true);
+        self.machines.iter().for_each(|it| self.world.host(&it.address).resolves_to = None);
+    }
+
     fn repair(&mut self) {
         let now = self.world.now();
         self.repairs.extract_if(.., |it| it.0 <= now).for_each(|(_, repair)| repair(self.world));

@@ -105,10 +105,6 @@ impl Network {
         let target = self.names.forward(to, |it| runs(it).is_some());
         let (id, to) = (EndId(self.ends.len()), self.host_id(target.as_deref().unwrap_or(to)));
         self.ends.extend([from, to].map(|host| End { host, ..End::default() }));
-        // An older server recognises its own handshake.
-        let dialects = [from, to].map(|it| self.hosts[it].dialect).into_iter();
-        let dialect = dialects.max().filter(|_| from != to).unwrap_or_default();
-        self.ends[id.0..].iter_mut().for_each(|end| end.proxy.dialect = dialect);
         self.ends[id.0].owner = Some(owner);
         self.ends[id.0].lasts = self.hosts[from].connections_last;
         match target {
@@ -230,6 +226,11 @@ impl Network {
         let (process, connection) = (listener?, Connection::accepted(id.0 as u64));
         let origin = self.hosts[self.ends[id.other().0].host].target.clone();
         self.ends[id.0].owner = Some((process, connection));
+        // An older server recognises its own handshake.
+        let hosts = [id, id.other()].map(|it| self.ends[it.0].host);
+        let dialect = hosts.map(|it| self.hosts[it].dialect).into_iter().max();
+        let dialect = dialect.filter(|_| hosts[0] != hosts[1]).unwrap_or_default();
+        [id, id.other()].iter().for_each(|it| self.ends[it.0].proxy.dialect = dialect);
         self.notify(id, Input::Accepted(connection, origin));
         self.notify(id, Input::Opened(connection, Access::Member));
         Some((process, connection, id))
@@ -250,6 +251,7 @@ impl Network {
     /// Lets the system take as many bytes as fit into the buffers.
     fn flush(&mut self, id: EndId) {
         let to = self.ends[id.other().0].host;
+        self.ends[id.0].proxy.is_misled |= self.ends[id.other().0].proxy.is_misled;
         while let end = &mut self.ends[id.0]
             && let (Some((_, connection)), true) = (end.owner, end.buffered < BUFFER)
             && let Some(mut rest) = end.unsent.pop_front()

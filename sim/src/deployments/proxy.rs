@@ -28,6 +28,8 @@ pub struct Damage {
 #[derive(Debug, Default)]
 pub(super) struct Proxy {
     pub(super) dialect: Dialect,
+    /// Whether a handshake was damaged. It has no checksum, so the sender may assume other features.
+    pub(super) is_misled: bool,
     /// Whether the first frame has passed.
     is_open: bool,
     incomplete: Vec<u8>,
@@ -56,7 +58,7 @@ impl Proxy {
             } else {
                 let is_single = || Envelope::decode(&frame[4..]).is_ok();
                 assert!(
-                    self.dialect == Dialect::Current || is_single(),
+                    self.dialect == Dialect::Current || self.is_misled || is_single(),
                     "it cannot decode a frame"
                 );
                 passed.extend_from_slice(frame);
@@ -64,6 +66,7 @@ impl Proxy {
             let frame = &mut passed[start..];
             if let Some(bit) = flips.take_if(|_| !frame.is_empty()) {
                 frame[bit / 8 % frame.len()] ^= 1 << (bit % 8);
+                self.is_misled |= !self.is_open;
             }
             (self.is_open, rest) = (true, after);
         }

@@ -66,6 +66,9 @@ pub fn swarm(
 
 impl Deployment<'_> {
     fn run(mut self) {
+        if self.plan.seeds == Seeds::Name && self.plan.size.is_multiple_of(2) {
+            self.split_names();
+        }
         for round in 0..3 {
             if round > 0 && self.rng.chance(200_000) {
                 self.start_copy();

@@ -37,6 +37,14 @@ fn a_passed_run_ends_with_the_command_that_repeats_it() {
 }
 
 #[test]
+fn deployments_have_a_trace_and_no_settings() {
+    let (code, out, _) = output("run --seed 3 --profile deployments --trace");
+    assert!(code == Some(0) && out.contains("the faults have ended"), "{out}");
+    assert_eq!(output("swarm --seeds 2 --profile deployments").0, Some(0));
+    assert_eq!(output("swarm --profile deployments --nodes 3").0, Some(2));
+}
+
+#[test]
 fn json_is_one_object_on_one_line() {
     for arguments in
         [format!("run {SHORT} --format json"), format!("swarm --seeds 2 {SHORT} --format json")]
