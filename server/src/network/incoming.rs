@@ -1,6 +1,6 @@
 //! Receives the messages of the other nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use hamok::{Bundle, Envelope, NodeId};
@@ -14,7 +14,12 @@ use crate::io::{Cause, Level};
 
 /// The nodes that are connected.
 #[derive(Default)]
-pub(super) struct Incoming(BTreeMap<NodeId, Sender>);
+pub(super) struct Incoming {
+    senders: BTreeMap<NodeId, Sender>,
+    /// The ids of the latest streams whose positions are forgotten. A sender that has received no
+    /// acknowledgement would continue one from its start, and repeat its messages.
+    ended: VecDeque<u64>,
+}
 
 struct Sender {
     address: String,
@@ -35,17 +40,20 @@ const MAX_CONNECTIONS: usize = 256;
 impl Incoming {
     /// Receives the messages of a node on this connection, in place of the former one.
     pub(super) fn admit(&mut self, context: &mut Context, card: &Card, source: Source) {
-        let stream = self.0.remove(&card.id).map(|former| former.stream).unwrap_or_default();
-        if self.0.len() < MAX_CONNECTIONS {
+        if matches!(&source, Source::Stream(it) if self.ended.contains(&it.id)) {
+            return;
+        }
+        let stream = self.senders.remove(&card.id).map(|former| former.stream).unwrap_or_default();
+        if self.senders.len() < MAX_CONNECTIONS {
             let address = card.address.clone();
             context.io.log(Level::Debug, format!("accepted a connection peer={address}"));
-            self.0.insert(card.id, Sender { address, source: Ok(source), stream });
+            self.senders.insert(card.id, Sender { address, source: Ok(source), stream });
         }
     }
 
     /// Passes the messages that have arrived to `deliver`.
     pub(super) fn poll(&mut self, context: &mut Context, deliver: &mut dyn FnMut(Envelope)) {
-        self.0.retain(|id, Sender { address, source, stream }| {
+        self.senders.retain(|id, Sender { address, source, stream }| {
             let mut on_message = |bytes: &[u8]| {
                 let envelopes =
                     Bundle::decode(bytes).map_err(|it| Cause::Incompatible(it.to_string()))?;
@@ -56,19 +64,24 @@ impl Incoming {
                 envelopes.into_iter().for_each(&mut *deliver);
                 Ok(())
             };
+            let mut end = |stream: &Stream| {
+                self.ended.truncate(MAX_CONNECTIONS);
+                self.ended.push_front(stream.id);
+                false
+            };
             let result = match source {
                 Ok(Source::Stream(it)) => it.poll(&mut context.io, stream, &mut on_message),
                 Ok(Source::Plain(it)) => {
                     it.poll(&mut context.io, context.reconnected_at, &mut on_message)
                 }
-                Err(until) => return !context.io.is_due(*until),
+                Err(until) => return !context.io.is_due(*until) || end(stream),
             };
             let Err(cause) = result else { return true };
             if matches!(cause, Cause::Incompatible(_)) {
                 context
                     .io
                     .log(Level::Warn, format!("closed a connection peer={address} error={cause}"));
-                return false;
+                return end(stream);
             }
             context
                 .io

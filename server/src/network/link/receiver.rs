@@ -13,7 +13,7 @@ use crate::network::sockets::{Io, MAX_SILENCE, Socket, release_memory, timed_out
 /// What has arrived of a stream. It outlasts a connection that is replaced.
 #[derive(Debug, Default)]
 pub(crate) struct Stream {
-    id: u64,
+    pub(crate) id: u64,
     position: u64,
     /// The pieces of an incomplete message.
     pieces: Vec<u8>,
@@ -22,7 +22,7 @@ pub(crate) struct Stream {
 /// Receives a stream on one connection.
 pub(crate) struct Receiver {
     socket: Socket,
-    id: u64,
+    pub(crate) id: u64,
     /// The position of the next frame on this connection.
     position: u64,
     acknowledged: u64,

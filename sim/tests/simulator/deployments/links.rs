@@ -136,6 +136,24 @@ fn a_stream_continues_on_the_next_connection_without_loss_or_repetition() {
     assert!(world.status(nodes[1]).counters.envelopes_received + 5 >= sent);
 }
 
+/// In some of these runs, the first acknowledgement of a stream is lost, and the receiver ends the stream
+/// while the sender sleeps. The world checks that nothing arrives twice.
+#[test]
+fn a_stream_that_its_receiver_has_ended_does_not_start_again() {
+    for start in (1_000..2_500).step_by(50) {
+        let world = &mut World::new(1);
+        world.set_links(|link| link.round_trip = 200 * MS);
+        let [host, guest] = world.addresses();
+        let first = world.start_ready(Spec::new(&host, &[]));
+        let second = world.launch(Spec::new(&guest, &[host]));
+        world.run_for(start * MS);
+        world.cut(first, Cut::AllRejected, 3 * SECOND);
+        world.run_for(2 * SECOND);
+        world.sleep(first, 8 * SECOND);
+        world.ready(second);
+    }
+}
+
 #[test]
 fn a_link_that_is_so_slow_that_it_seems_silent_delivers() {
     for (dialect, speed, bytes) in [(Current, 5_000, 10_000), (WithoutStreams, 20_000, 200_000)] {
