@@ -124,6 +124,7 @@ mod lobby;
 mod members;
 mod network;
 #[cfg(feature = "os")]
+#[clippy::msrv = "1.89"]
 pub mod os;
 mod overview;
 mod problems;

@@ -13,7 +13,7 @@ use crate::disk::{Job, Outcome};
 use crate::error::Error;
 use crate::identity::card::Progress;
 use crate::io::{Command, Input, Level, Output};
-use crate::lobby::Recovery;
+use crate::lobby::{RecoverError, Recovery};
 use crate::members::MemberReport;
 use crate::network::{Context, Endpoint, Probes, SLICE};
 use crate::overview::{Overview, Stop};
@@ -275,16 +275,22 @@ impl Server {
             self.close(Ok(()), Stop::Requested);
         } else if let Some(verdict) = mem::replace(&mut running.watch.verdict, Ok(None)).transpose()
         {
-            let mut state = self.overview.state();
-            state.recoveries.retain(|call| !call.is_canceled());
-            match verdict {
-                Ok(recovery) if !state.recoveries.is_empty() => {
-                    drop(state);
-                    self.recover(recovery)?;
-                }
-                Ok(_) => {}
-                Err(error) => state.recoveries.drain(..).for_each(|it| drop(it.send(Err(error)))),
+            self.answer_recoveries(verdict)?;
+        }
+        Ok(())
+    }
+
+    /// Carries out or refuses the calls of `recover`, if there are any.
+    fn answer_recoveries(&mut self, verdict: Result<Recovery, RecoverError>) -> Result<(), Error> {
+        let mut state = self.overview.state();
+        state.recoveries.retain(|call| !call.is_canceled());
+        match verdict {
+            Ok(recovery) if !state.recoveries.is_empty() => {
+                drop(state);
+                self.recover(recovery)?;
             }
+            Ok(_) => {}
+            Err(error) => state.recoveries.drain(..).for_each(|it| drop(it.send(Err(error)))),
         }
         Ok(())
     }
