@@ -1,6 +1,6 @@
 //! What the simulator cannot test of connections: TLS, listening, and the timers of real TCP.
 //!
-//! Proxies keep TCP healthy, so the test of outages drops packets in network namespaces of its own.
+//! Proxies keep TCP healthy, so the test of outages creates network namespaces and drops packets there.
 //! It needs root, `nftables` and `iproute2`. Otherwise it is skipped, or fails with
 //! `HAMOK_REQUIRE_ALL=1`.
 //!
