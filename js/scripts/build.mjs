@@ -16,12 +16,15 @@ import { notices } from './notices.mjs';
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const { HAMOK_WASM, HAMOK_SERVER_WASM } = process.env;
-const engine = pack('engine', HAMOK_WASM ?? compile('wasm'), (wasm) => compress(wasm, 7));
+// An engine that is not optimized is several times as large, and is only used during development.
+const effort = (wasm, highest) => (wasm.length < 5e6 ? highest : 1);
+const engine = pack('engine', HAMOK_WASM ?? compile('wasm'), (wasm) =>
+  compress(wasm, effort(wasm, 7)),
+);
 const serverEngine = pack(
   'server',
   HAMOK_SERVER_WASM ?? compile('wasm-server', '--features=server'),
-  // An engine that is not optimized is several times as large.
-  (wasm) => brotli(wasm, wasm.length < 5e6 ? 11 : 1),
+  (wasm) => brotli(wasm, effort(wasm, 11)),
 );
 fs.mkdirSync('dist', { recursive: true });
 
