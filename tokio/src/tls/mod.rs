@@ -1,5 +1,7 @@
 //! Encrypted connections between nodes that authenticate each other.
 
+mod certificate;
+
 use std::fmt;
 use std::io;
 use std::net::IpAddr;
@@ -17,6 +19,9 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use self::certificate::Fields;
+pub(crate) use self::certificate::{Role, Validity};
 
 /// The certificates of a node. Pass them to [`Builder::tls`](crate::Builder::tls).
 ///
@@ -41,6 +46,7 @@ struct Endpoints {
     roots: Arc<RootCertStore>,
     /// Distinguish members from operators, in this order. Empty if only members are accepted.
     verifiers: Vec<(Access, Arc<dyn ClientCertVerifier>)>,
+    validities: Arc<[Validity]>,
 }
 
 /// What is known about the other side of an accepted connection.
@@ -98,13 +104,18 @@ impl Tls {
         key: impl AsRef<[u8]>,
     ) -> Result<Self, TlsError> {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates_in(authority.as_ref(), "certificate of the authority")? {
-            roots.add(certificate).map_err(TlsError::Certificate)?;
+        let authorities = certificates_in(authority.as_ref(), "certificate of the authority")?;
+        for certificate in &authorities {
+            roots.add(certificate.clone()).map_err(TlsError::Certificate)?;
         }
         let roots = Arc::new(roots);
         let chain = certificates_in(certificates.as_ref(), "certificate of the node")?;
         let key = PrivateKeyDer::from_pem_slice(key.as_ref())
             .map_err(|error| pem_error(key.as_ref(), "private key", &error))?;
+        let validities = validities(&chain[..1], Role::Own)
+            .chain(validities(&chain[1..], Role::Intermediate))
+            .chain(validities(&authorities, Role::Authority))
+            .collect();
 
         let provider = provider();
         let servers =
@@ -129,6 +140,7 @@ impl Tls {
             acceptor,
             roots,
             verifiers: Vec::new(),
+            validities,
         }))))
     }
 
@@ -143,9 +155,12 @@ impl Tls {
     pub fn with_operators(self, authority: impl AsRef<[u8]>) -> Result<Self, TlsError> {
         let mut endpoints = self.endpoints();
         let (members, mut operators) = ((*endpoints.roots).clone(), RootCertStore::empty());
-        for certificate in certificates_in(authority.as_ref(), "authority of the operators")? {
-            operators.add(certificate).map_err(TlsError::Certificate)?;
+        let authorities = certificates_in(authority.as_ref(), "authority of the operators")?;
+        for certificate in &authorities {
+            operators.add(certificate.clone()).map_err(TlsError::Certificate)?;
         }
+        let kept = endpoints.validities.iter().filter(|it| it.role != Role::Operators).cloned();
+        endpoints.validities = kept.chain(validities(&authorities, Role::Operators)).collect();
         if operators.roots.iter().any(|root| members.roots.contains(root)) {
             return Err(TlsError::SameAuthority);
         }
@@ -173,6 +188,12 @@ impl Tls {
     pub fn replace(&self, new: &Self) {
         let new = new.endpoints();
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = new;
+    }
+
+    /// Returns the validity of each certificate that new connections use, the node's own first.
+    #[allow(dead_code, reason = "for the health of a server")]
+    pub(crate) fn validities(&self) -> Arc<[Validity]> {
+        self.endpoints().validities
     }
 
     fn endpoints(&self) -> Endpoints {
@@ -292,6 +313,10 @@ fn provider() -> Arc<CryptoProvider> {
     installed.cloned().unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))
 }
 
+fn validities(certificates: &[CertificateDer<'_>], role: Role) -> impl Iterator<Item = Validity> {
+    certificates.iter().filter_map(move |certificate| Some(Fields::of(certificate)?.validity(role)))
+}
+
 fn certificates_in(
     text: &[u8],
     expected: &'static str,
@@ -350,6 +375,8 @@ impl std::error::Error for TlsError {}
 
 #[cfg(test)]
 mod tests {
+    use rcgen::{CertificateParams, DnType, KeyPair, date_time_ymd};
+
     use super::*;
 
     #[test]
@@ -357,5 +384,36 @@ mod tests {
         assert_eq!(host("lobby-1.example.com:7401"), "lobby-1.example.com");
         assert_eq!(host("10.0.0.1:7401"), "10.0.0.1");
         assert_eq!(host("[::1]:7401"), "::1");
+    }
+
+    /// Years up to 2049 have two digits in a certificate, and later ones have four.
+    #[test]
+    fn validities_are_those_of_the_certificates_in_use() {
+        let issue = |name: &str, year| {
+            let (key, mut fields) = (KeyPair::generate().unwrap(), CertificateParams::default());
+            fields.distinguished_name.push(DnType::CommonName, name);
+            fields.not_before = date_time_ymd(2001, 1, 1);
+            fields.not_after = date_time_ymd(year, 1, 1);
+            (fields.self_signed(&key).unwrap().pem(), key.serialize_pem())
+        };
+        let [(own, key), (authority, _), (operators, _)] =
+            [issue("own", 2030), issue("äuthority", 2050), issue("operators", 2031)];
+        let tls = Tls::from_pem(&own, &own, &key).unwrap();
+        let new = Tls::from_pem(&authority, own + &authority, key).unwrap();
+        tls.replace(&new.with_operators(operators).unwrap());
+        let at = |seconds| std::time::UNIX_EPOCH + Duration::from_secs(seconds);
+        let expected = [
+            (Role::Own, "CN=own", 1_893_456_000),
+            (Role::Intermediate, "CN=äuthority", 2_524_608_000),
+            (Role::Authority, "CN=äuthority", 2_524_608_000),
+            (Role::Operators, "CN=operators", 1_924_992_000),
+        ]
+        .map(|(role, subject, end)| Validity {
+            role,
+            subject: subject.to_owned(),
+            start: at(978_307_200),
+            end: at(end),
+        });
+        assert_eq!(*tls.validities(), expected);
     }
 }
