@@ -5,20 +5,13 @@
 import { ByteWriter } from '../bytes.js';
 import { type DriverSettings, explained } from '../config.js';
 import { failureOf, HamokError, invalid } from '../error.js';
+import { Backlog } from './backlog.js';
 import { Instance, errorOf } from './instance.js';
 import { engineModule } from './module.js';
+import type { Task } from './task.js';
 import { Clock, Scheduler } from './time.js';
 import { type Value, writeValue } from './values.js';
 import { Writes } from './writes.js';
-
-/** Something that the engine does for a while, such as a call. */
-export interface Task {
-  done(result: Value): void;
-  failed(error: HamokError): void;
-  progress?(report: Value[]): void;
-  /** Whether it may wait for `start`, instead of failing while the node is stopped. */
-  outlastsStop?: boolean;
-}
 
 /** What a collection receives. */
 export interface Receiver {
@@ -60,9 +53,13 @@ export class Driver {
     this.#scheduler.soon();
   });
   readonly #scheduler = new Scheduler(() => this.#run());
+  /** Has the calls that fail when the node stops. `#tasks` has all other tasks. */
+  readonly #backlog: Backlog;
   readonly #tasks = new Map<number, Task>();
   readonly #writes: Writes | undefined;
   #lastTask = 0;
+  /** Until the first `start` or `stop`, tasks wait instead of failing. */
+  #isNew = true;
   #end: HamokError | undefined;
 
   constructor(settings: DriverSettings, module = engineModule()) {
@@ -71,6 +68,7 @@ export class Driver {
     this.maxEntryBytes = settings.maxEntryBytes;
     this.#settings = { ...settings, engine: undefined };
     this.#instance = new Instance(module);
+    this.#backlog = new Backlog(this.#commands, this.tickInMs, () => this.#scheduler.soon());
     try {
       this.#instance.create(settings.engine);
     } catch (error) {
@@ -95,21 +93,34 @@ export class Driver {
 
   start(): void {
     this.requireOpen();
+    this.#isNew = false;
     this.#scheduler.start();
+    this.#backlog.start();
   }
 
   /** Ends all timers and tasks. */
   stop(): void {
     if (!this.#end) this.#scheduler.stop();
     const error = this.#end ?? new HamokError('Stopped', 'the node has stopped', 'unknown');
+    this.#isNew = false;
+    for (const id of this.#backlog.stop(error)) this.command(['cancel', id]);
     for (const [id, task] of [...this.#tasks]) {
       if (this.#end || !task.outlastsStop) this.cancel(id, error);
     }
   }
 
+  /**
+   * Waits until no call is pending, or the node stops. It gives up when the calls that were made so
+   * far have got no response for this time.
+   */
+  finishCalls(patienceInMs: number): Promise<void> {
+    return this.#backlog.finish(this.#lastTask, patienceInMs);
+  }
+
   /** Stops for good, and closes the storage. */
   async close(): Promise<void> {
     this.#endWith(new HamokError('Closed', 'the node is closed', 'unknown'));
+    await this.#backlog.rejected();
     await this.#writes?.close();
     if (!this.adapter) return;
     this.#scheduler.start();
@@ -147,12 +158,16 @@ export class Driver {
   /** Returns the id of the task. */
   begin(kind: string, args: Value[], task: Task): number {
     this.requireOpen();
-    if (!this.isRunning && !task.outlastsStop) {
+    if (!this.isRunning && !task.outlastsStop && (!this.#isNew || kind === 'windDown')) {
       throw new HamokError('Stopped', 'the node is not running; call start() first');
     }
     const id = ++this.#lastTask;
-    this.command([kind, id, ...args]);
-    this.#tasks.set(id, task);
+    if (kind === 'call' && !task.outlastsStop) {
+      this.#backlog.add(id, args[0] as number | undefined, args[1] as Value[], task);
+    } else {
+      this.command([kind, id, ...args]);
+      this.#tasks.set(id, task);
+    }
     return id;
   }
 
@@ -186,6 +201,7 @@ export class Driver {
   #run(): void {
     const now = this.#clock.now();
     let result;
+    this.#backlog.onRun();
     try {
       result = this.#instance.run(now, this.#commands);
     } catch (error) {
@@ -221,8 +237,10 @@ export class Driver {
         const [number, bytes] = [first as number, second as Uint8Array];
         return this.#writes?.add({ number, bytes, replaces: third as boolean });
       }
-      case 'failed':
-        return this.#take(first as number)?.failed(errorOf(second));
+      case 'failed': {
+        const error = errorOf(second);
+        return this.#take(first as number, error)?.failed(error);
+      }
       case 'progress':
         return this.#tasks.get(first as number)?.progress?.(second as Value[]);
       case 'remote': {
@@ -239,8 +257,9 @@ export class Driver {
     }
   }
 
-  #take(id: number): Task | undefined {
+  #take(id: number, error?: HamokError): Task | undefined {
     const task = this.#tasks.get(id);
+    if (!task) return this.#backlog.end(id, error);
     this.#tasks.delete(id);
     return task;
   }

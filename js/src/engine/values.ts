@@ -36,6 +36,14 @@ export function writeValue(to: ByteWriter, value: Value): void {
   }
 }
 
+/** Writes the command for a call, up to its request. */
+export function writeCallHead(to: ByteWriter, id: number, timeout: number | undefined): void {
+  begin(to, LIST, 4);
+  writeValue(to, 'call');
+  writeValue(to, id);
+  writeValue(to, timeout);
+}
+
 function begin(to: ByteWriter, tag: number, length: number): void {
   const at = to.reserve(5);
   to.bytes[at] = tag;

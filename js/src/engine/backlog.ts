@@ -1,0 +1,338 @@
+// Passes calls to the engine in order, and in portions that do not block the thread.
+//
+// The engine would queue them, too. But it needs several times the memory, which it never releases.
+
+import { ByteWriter } from '../bytes.js';
+import { HamokError } from '../error.js';
+import type { Task } from './task.js';
+import { nextTurn } from './time.js';
+import { type Value, writeCallHead, writeValue } from './values.js';
+
+/** What the engine gets at once. The next portion follows in a later turn of the event loop. */
+const PORTION = { calls: 256, bytes: 1 << 20 };
+/** What the engine has of one lane: `max_pending_requests` and `max_pending_bytes`. */
+const WINDOW = { calls: 1024, bytes: 8 << 20 };
+const MAX_WAITING_BYTES = 256 << 20;
+/** What a waiting call counts in addition to its request. */
+const OVERHEAD = 128;
+/** Waiting requests share buffers of about this size. */
+const CHUNK_BYTES = 1 << 16;
+/** The unit of the time that calls have waited. It does not pass while the thread is blocked. */
+const CHECK_INTERVAL = 100;
+/** After any other failure, the group has responded. */
+const NO_RESPONSE = /^(TimedOut|NoLeader|NoGroup|Busy)$/;
+
+interface Call {
+  readonly id: number;
+  readonly task: Task;
+  readonly lane: Lane;
+  /** In ticks. */
+  readonly timeout: number | undefined;
+  readonly since: number;
+  /** While the call waits, its request is in this buffer. */
+  chunk: ByteWriter | undefined;
+  readonly start: number;
+  readonly bytes: number;
+  next: Call | undefined;
+}
+
+class Queue {
+  first: Call | undefined;
+  #last: Call | undefined;
+
+  push(call: Call): void {
+    if (this.first) this.#last!.next = call;
+    else this.first = call;
+    this.#last = call;
+  }
+
+  shift(): Call | undefined {
+    const call = this.first;
+    if (call) [this.first, call.next] = [call.next, undefined];
+    if (!this.first) this.#last = undefined;
+    return call;
+  }
+}
+
+/** The calls that wait for the same party, as in `app/src/calls.rs`. They delay no other lane. */
+class Lane {
+  waiting = new Queue();
+  /** Where the next waiting call stores its request. */
+  chunk = new ByteWriter();
+  /** The number and the size of the calls that the engine has. */
+  calls = 0;
+  bytes = 0;
+  /** When the last response has arrived. The timeout of a waiting call begins again then. */
+  progress = 0;
+}
+
+export class Backlog {
+  readonly #commands: ByteWriter;
+  readonly #tickInMs: number;
+  readonly #onCommand: () => void;
+  readonly #lanes = [new Lane(), new Lane(), new Lane()] as const;
+  readonly #sent = new Map<number, Call>();
+  /** The outcome of each `after` so far. */
+  readonly #gates = new WeakMap<Promise<void>, HamokError | boolean>();
+  /** Calls whose promises are rejected in the next turns. */
+  readonly #failing: { calls: Queue; error: HamokError }[] = [];
+  readonly #portion = { calls: 0, bytes: 0 };
+  #waitingBytes = 0;
+  #isRunning = false;
+  #hasTurn = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #now = 0;
+  /** At most the shortest timeout of a waiting call, in ticks. */
+  #shortest = Infinity;
+  #finishing: { last: number; patience: number; progress: number; end(): void } | undefined;
+  readonly #onRejected: (() => void)[] = [];
+
+  constructor(commands: ByteWriter, tickInMs: number, onCommand: () => void) {
+    this.#commands = commands;
+    this.#tickInMs = tickInMs;
+    this.#onCommand = onCommand;
+  }
+
+  add(id: number, timeout: number | undefined, request: Value[], task: Task): void {
+    const lane = this.#lanes[laneOf(request)];
+    const waits = lane.waiting.first || task.after || !this.#hasPortion() || !this.#hasRoom(lane);
+    if (waits && lane.chunk.length > CHUNK_BYTES) lane.chunk = new ByteWriter();
+    const to = waits ? lane.chunk : this.#commands;
+    const start = to.length;
+    try {
+      if (!waits) writeCallHead(to, id, timeout);
+      writeValue(to, request);
+      if (waits && this.#waitingBytes + to.length - start > MAX_WAITING_BYTES) throw busy();
+    } catch (error) {
+      to.length = start;
+      throw error;
+    }
+    const [chunk, bytes, since] = [waits ? to : undefined, to.length - start, this.#now];
+    const call = { id, task, lane, timeout, since, chunk, start, bytes, next: undefined };
+    if (waits) this.#wait(call);
+    else this.#count(call);
+  }
+
+  /** Returns the task of a call that the engine has ended. */
+  end(id: number, error?: HamokError): Task | undefined {
+    const call = this.#sent.get(id);
+    if (!call) return undefined;
+    this.#sent.delete(id);
+    const { lane } = call;
+    lane.calls--;
+    lane.bytes -= call.bytes;
+    if (!error || !NO_RESPONSE.test(error.code)) {
+      lane.progress = this.#now;
+      if (this.#finishing && id <= this.#finishing.last) this.#finishing.progress = this.#now;
+    }
+    if (lane.waiting.first || this.#finishing) this.#requestTurn();
+    return call.task;
+  }
+
+  /** The engine has taken its commands. */
+  onRun(): void {
+    this.#portion.calls = this.#portion.bytes = 0;
+  }
+
+  start(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    for (const lane of this.#lanes) lane.progress = this.#now;
+    this.#refill();
+  }
+
+  /** Ends all calls. Returns the ids of those that the engine has. */
+  stop(error: HamokError): number[] {
+    this.#isRunning = false;
+    const sent = [...this.#sent.keys()];
+    for (const id of sent) this.end(id, error)?.failed(error);
+    for (const lane of this.#lanes) {
+      this.#fail(lane.waiting, new HamokError(error.code, error.message));
+      lane.waiting = new Queue();
+    }
+    this.#release(this.#waitingBytes);
+    this.#finishing?.end();
+    this.#reject();
+    return sent;
+  }
+
+  /** Resolves once the promises of all calls that {@link stop} has ended are rejected. */
+  async rejected(): Promise<void> {
+    if (this.#failing.length > 0) await new Promise<void>((it) => this.#onRejected.push(it));
+  }
+
+  /** Waits until no call is pending, or until none up to `last` has got a response for a while. */
+  async finish(last: number, patience: number): Promise<void> {
+    if (!this.#isRunning || this.#isIdle()) return;
+    await new Promise<void>((resolve) => {
+      const earlier = this.#finishing;
+      const end = () => {
+        earlier?.end();
+        this.#finishing = undefined;
+        this.#updateTimer();
+        resolve();
+      };
+      this.#finishing = { last, patience, progress: this.#now, end };
+      this.#updateTimer();
+    });
+  }
+
+  #isIdle(): boolean {
+    return this.#sent.size === 0 && this.#waitingBytes === 0;
+  }
+
+  #hasPortion(): boolean {
+    return this.#portion.calls < PORTION.calls && this.#portion.bytes < PORTION.bytes;
+  }
+
+  #hasRoom(lane: Lane): boolean {
+    return this.#isRunning && lane.calls < WINDOW.calls && lane.bytes < WINDOW.bytes;
+  }
+
+  #count(call: Call): void {
+    this.#sent.set(call.id, call);
+    call.lane.calls++;
+    call.lane.bytes += call.bytes;
+    this.#portion.calls++;
+    this.#portion.bytes += call.bytes;
+    this.#onCommand();
+  }
+
+  #wait(call: Call): void {
+    call.lane.waiting.push(call);
+    this.#waitingBytes += call.bytes + OVERHEAD;
+    this.#shortest = Math.min(this.#shortest, call.timeout ?? Infinity);
+    this.#updateTimer();
+    this.#requestTurn();
+    const { after } = call.task;
+    if (!after || this.#gates.has(after)) return;
+    const settle = (outcome: HamokError | true) => {
+      this.#gates.set(after, outcome);
+      this.#refill();
+    };
+    this.#gates.set(after, false);
+    after.then(() => settle(true), settle);
+  }
+
+  /** Passes the first call of a lane to the engine if that is possible. */
+  #admit(lane: Lane): boolean {
+    const call = lane.waiting.first;
+    const gate = call?.task.after ? this.#gates.get(call.task.after) : true;
+    if (!call || !gate || (gate === true && !this.#hasRoom(lane))) return false;
+    lane.waiting.shift();
+    if (gate === true) {
+      const left = call.timeout && Math.max(1, call.timeout - this.#waited(call));
+      writeCallHead(this.#commands, call.id, left);
+      this.#commands.append(call.chunk!.bytes.subarray(call.start, call.start + call.bytes));
+      call.chunk = undefined;
+      this.#count(call);
+    } else {
+      this.#portion.calls++;
+      this.#onCommand();
+      call.task.failed(gate);
+    }
+    this.#release(call.bytes + OVERHEAD);
+    return true;
+  }
+
+  #release(bytes: number): void {
+    this.#waitingBytes -= bytes;
+    if (this.#waitingBytes > 0) return;
+    this.#shortest = Infinity;
+    for (const lane of this.#lanes) lane.chunk.clear();
+    this.#updateTimer();
+  }
+
+  /** Returns the ticks that count towards the timeout of a waiting call. */
+  #waited({ since, lane }: Call): number {
+    // The first interval may have begun before the call.
+    const time = this.#now - Math.max(since, lane.progress) - CHECK_INTERVAL;
+    return Math.max(0, Math.floor(time / this.#tickInMs));
+  }
+
+  #refill(): void {
+    for (let goesOn = true; goesOn;) {
+      if (!this.#hasPortion()) return this.#requestTurn();
+      goesOn = false;
+      for (const lane of this.#lanes) goesOn = this.#admit(lane) || goesOn;
+    }
+  }
+
+  #requestTurn(): void {
+    if (this.#hasTurn) return;
+    this.#hasTurn = true;
+    nextTurn(this.#onTurn);
+  }
+
+  readonly #onTurn = (): void => {
+    this.#hasTurn = false;
+    this.onRun();
+    this.#reject();
+    this.#refill();
+    if (this.#isIdle()) this.#finishing?.end();
+  };
+
+  #updateTimer(): void {
+    if (this.#shortest < Infinity || this.#finishing) {
+      this.#timer ??= setTimeout(this.#onTimer, CHECK_INTERVAL);
+    } else if (this.#timer !== undefined) {
+      clearTimeout(this.#timer);
+      this.#timer = undefined;
+    }
+  }
+
+  readonly #onTimer = (): void => {
+    this.#timer = undefined;
+    this.#now += CHECK_INTERVAL;
+    for (const lane of this.#lanes) {
+      if (this.#now - lane.progress > this.#shortest * this.#tickInMs) this.#endLate(lane);
+    }
+    const finishing = this.#finishing;
+    if (finishing && this.#now - finishing.progress >= finishing.patience) finishing.end();
+    this.#updateTimer();
+  };
+
+  #endLate(lane: Lane): void {
+    const [all, late] = [lane.waiting, new Queue()];
+    lane.waiting = new Queue();
+    for (let call; (call = all.shift());) {
+      // The call that opens a gate has its own timeout, and a more exact reason.
+      const isGated = call.task.after && this.#gates.get(call.task.after) !== true;
+      if (isGated || this.#waited(call) < (call.timeout ?? Infinity)) lane.waiting.push(call);
+      else {
+        late.push(call);
+        this.#release(call.bytes + OVERHEAD);
+      }
+    }
+    const reason = this.#isRunning ? 'behind earlier calls' : 'before start() was called';
+    if (late.first)
+      this.#fail(late, new HamokError('TimedOut', `not executed: timed out ${reason}`));
+  }
+
+  #fail(calls: Queue, error: HamokError): void {
+    if (!calls.first) return;
+    this.#failing.push({ calls, error });
+    this.#requestTurn();
+  }
+
+  #reject(): void {
+    for (let count = 0; this.#failing[0]; count++) {
+      if (count === PORTION.calls) return this.#requestTurn();
+      const { calls, error } = this.#failing[0];
+      const call = calls.shift()!;
+      if (!calls.first) this.#failing.shift();
+      call.task.failed(error);
+    }
+    for (const resolve of this.#onRejected.splice(0)) resolve();
+  }
+}
+
+function laneOf([kind, , method]: Value[]): 0 | 1 | 2 {
+  if (kind === 'remoteMap') return 1;
+  return kind === 'emitter' && (method === 'publish' || method === 'notify') ? 2 : 0;
+}
+
+function busy(): HamokError {
+  const limit = `calls of ${MAX_WAITING_BYTES >> 20} MiB already wait for their turn`;
+  return new HamokError('Busy', `not executed: ${limit}; await some before you make more`);
+}
