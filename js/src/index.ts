@@ -19,5 +19,6 @@ export { type ErrorCode, HamokError, type Outcome } from './error.js';
 export { type Fence, checkFence } from './fence.js';
 export { Hamok, type HamokEvents } from './hamok.js';
 export { type LogEntry, inspectLog } from './log.js';
+export { type HamokLogLevel, setHamokLogLevel } from './logging.js';
 export type { HamokMember, HamokState, HamokStatus } from './status.js';
 export type { Call, Condition, Transaction, TransactionResult } from './transaction.js';
