@@ -4,6 +4,7 @@
 
 import { ByteWriter } from '../bytes.js';
 import { HamokError } from '../error.js';
+import { Queue, Table } from './linked.js';
 import type { Task } from './task.js';
 import { nextTurn } from './time.js';
 import { type Value, writeCallHead, writeValue } from './values.js';
@@ -36,27 +37,9 @@ interface Call {
   next: Call | undefined;
 }
 
-class Queue {
-  first: Call | undefined;
-  #last: Call | undefined;
-
-  push(call: Call): void {
-    if (this.first) this.#last!.next = call;
-    else this.first = call;
-    this.#last = call;
-  }
-
-  shift(): Call | undefined {
-    const call = this.first;
-    if (call) [this.first, call.next] = [call.next, undefined];
-    if (!this.first) this.#last = undefined;
-    return call;
-  }
-}
-
 /** The calls that wait for the same party, as in `app/src/calls.rs`. They delay no other lane. */
 class Lane {
-  waiting = new Queue();
+  waiting = new Queue<Call>();
   /** Where the next waiting call stores its request. */
   chunk = new ByteWriter();
   /** The number and the size of the calls that the engine has. */
@@ -71,11 +54,11 @@ export class Backlog {
   readonly #tickInMs: number;
   readonly #onCommand: () => void;
   readonly #lanes = [new Lane(), new Lane(), new Lane()] as const;
-  readonly #sent = new Map<number, Call>();
+  readonly #sent = new Table<Call>();
   /** The outcome of each `after` so far. */
   readonly #gates = new WeakMap<Promise<void>, HamokError | boolean>();
   /** Calls whose promises are rejected in the next turns. */
-  readonly #failing: { calls: Queue; error: HamokError }[] = [];
+  readonly #failing: { calls: Queue<Call>; error: HamokError }[] = [];
   readonly #portion = { calls: 0, bytes: 0 };
   #waitingBytes = 0;
   #isRunning = false;
@@ -107,7 +90,9 @@ export class Backlog {
       to.length = start;
       throw error;
     }
-    const [chunk, bytes, since] = [waits ? to : undefined, to.length - start, this.#now];
+    const chunk = waits ? to : undefined;
+    const bytes = to.length - start;
+    const since = this.#now;
     const call = { id, task, lane, timeout, since, chunk, start, bytes, next: undefined };
     if (waits) this.#wait(call);
     else this.#count(call);
@@ -115,9 +100,8 @@ export class Backlog {
 
   /** Returns the task of a call that the engine has ended. */
   end(id: number, error?: HamokError): Task | undefined {
-    const call = this.#sent.get(id);
+    const call = this.#sent.take(id);
     if (!call) return undefined;
-    this.#sent.delete(id);
     const { lane } = call;
     lane.calls--;
     lane.bytes -= call.bytes;
@@ -144,11 +128,11 @@ export class Backlog {
   /** Ends all calls. Returns the ids of those that the engine has. */
   stop(error: HamokError): number[] {
     this.#isRunning = false;
-    const sent = [...this.#sent.keys()];
+    const sent = this.#sent.ids();
     for (const id of sent) this.end(id, error)?.failed(error);
     for (const lane of this.#lanes) {
       this.#fail(lane.waiting, new HamokError(error.code, error.message));
-      lane.waiting = new Queue();
+      lane.waiting = new Queue<Call>();
     }
     this.#release(this.#waitingBytes);
     this.#finishing?.end();
@@ -190,7 +174,7 @@ export class Backlog {
   }
 
   #count(call: Call): void {
-    this.#sent.set(call.id, call);
+    this.#sent.add(call);
     call.lane.calls++;
     call.lane.bytes += call.bytes;
     this.#portion.calls++;
@@ -293,8 +277,8 @@ export class Backlog {
   };
 
   #endLate(lane: Lane): void {
-    const [all, late] = [lane.waiting, new Queue()];
-    lane.waiting = new Queue();
+    const [all, late] = [lane.waiting, new Queue<Call>()];
+    lane.waiting = new Queue<Call>();
     for (let call; (call = all.shift());) {
       // The call that opens a gate has its own timeout, and a more exact reason.
       const isGated = call.task.after && this.#gates.get(call.task.after) !== true;
@@ -309,7 +293,7 @@ export class Backlog {
       this.#fail(late, new HamokError('TimedOut', `not executed: timed out ${reason}`));
   }
 
-  #fail(calls: Queue, error: HamokError): void {
+  #fail(calls: Queue<Call>, error: HamokError): void {
     if (!calls.first) return;
     this.#failing.push({ calls, error });
     this.#requestTurn();
@@ -327,9 +311,10 @@ export class Backlog {
   }
 }
 
-function laneOf([kind, , method]: Value[]): 0 | 1 | 2 {
-  if (kind === 'remoteMap') return 1;
-  return kind === 'emitter' && (method === 'publish' || method === 'notify') ? 2 : 0;
+/** A request begins with the kind of a collection, its name and a method. */
+function laneOf(request: Value[]): 0 | 1 | 2 {
+  if (request[0] === 'remoteMap') return 1;
+  return request[0] === 'emitter' && (request[2] === 'publish' || request[2] === 'notify') ? 2 : 0;
 }
 
 function busy(): HamokError {

@@ -210,20 +210,23 @@ export class Driver {
     }
     this.#scheduler.after(now, result.wait);
     // A listener may stop the node, which must not lose a result. Promises still continue after it.
-    const outputs = (result.outputs as Value[][]).filter((output) => !this.#settlesCall(output));
-    for (const output of outputs) {
+    const outputs = result.outputs as Value[][];
+    let kept = 0;
+    for (const output of outputs) if (!this.#settlesCall(output)) outputs[kept++] = output;
+    for (let i = 0; i < kept; i++) {
+      const output = outputs[i]!;
       if (output[0] === 'server') this.adapter?.carryOut(output[1] as Value[]);
-      else if (!this.#end) this.#carryOut(output);
+      else if (!this.#end) this.#carryOut(output[0], output[1], output[2], output[3]);
     }
   }
 
-  #settlesCall([kind, id, result]: Value[]): boolean {
-    if (kind !== 'done' || this.#tasks.get(id as number)?.progress) return false;
-    this.#take(id as number)?.done(result);
+  #settlesCall(output: Value[]): boolean {
+    if (output[0] !== 'done' || this.#tasks.get(output[1] as number)?.progress) return false;
+    this.#take(output[1] as number)?.done(output[2]);
     return true;
   }
 
-  #carryOut([kind, first, second, third]: Value[]): void {
+  #carryOut(kind: Value, first: Value, second: Value, third: Value): void {
     switch (kind) {
       case 'done':
         return this.#take(first as number)?.done(second);

@@ -13,8 +13,12 @@ const BYTES = 4;
 const TEXT = 5;
 const LIST = 6;
 
+/** A word is a text in ASCII of at most this length, such as a command or the id of a node. */
+const MAX_WORD = 32;
+
 export function writeValue(to: ByteWriter, value: Value): void {
   if (typeof value === 'string') {
+    if (writeWord(to, value)) return;
     const bytes = utf8(value);
     begin(to, TEXT, (bytes ?? value).length);
     if (bytes) to.append(bytes);
@@ -27,7 +31,7 @@ export function writeValue(to: ByteWriter, value: Value): void {
     to.byte(value === undefined ? NOTHING : value ? TRUE : FALSE);
   } else if (Array.isArray(value)) {
     begin(to, LIST, value.length);
-    for (const item of value) writeValue(to, item);
+    for (let i = 0; i < value.length; i++) writeValue(to, value[i]);
   } else if (isBytes(value)) {
     begin(to, BYTES, value.length);
     to.append(value);
@@ -50,22 +54,56 @@ function begin(to: ByteWriter, tag: number, length: number): void {
   to.view.setUint32(at + 1, length, true);
 }
 
+/** Writes a short text in one pass. Returns false, and writes nothing, unless it is a word. */
+function writeWord(to: ByteWriter, text: string): boolean {
+  if (text.length > MAX_WORD) return false;
+  const at = to.reserve(5 + text.length);
+  const { bytes } = to;
+  let all = 0;
+  for (let i = 0; i < text.length; i++) all |= bytes[at + 5 + i] = text.charCodeAt(i);
+  bytes[at] = TEXT;
+  to.view.setUint32(at + 1, text.length, true);
+  if (all > 127) to.length = at;
+  return all <= 127;
+}
+
 /** Reads the values between two positions. They share no memory with `bytes`. */
 export function readValues(bytes: Uint8Array, view: DataView, at: number, end: number): Value[] {
-  const read = (): Value => {
-    const tag = bytes[at++];
-    if (tag === NOTHING) return undefined;
-    if (tag === FALSE || tag === TRUE) return tag === TRUE;
-    if (tag === NUMBER) return view.getFloat64((at += 8) - 8, true);
-    const length = view.getUint32(at, true);
-    at += 4;
-    if (tag === BYTES) return bytes.slice(at, (at += length));
-    if (tag === TEXT) return textOf(bytes, at, (at += length));
-    const items = [];
-    for (let i = 0; i < length; i++) items.push(read());
-    return items;
-  };
   const values = [];
-  while (at < end) values.push(read());
+  for (position = at; position < end;) values.push(readValue(bytes, view));
   return values;
+}
+
+/** Where {@link readValue} continues. */
+let position = 0;
+
+function readValue(bytes: Uint8Array, view: DataView): Value {
+  const tag = bytes[position++];
+  if (tag === NOTHING) return undefined;
+  if (tag === FALSE || tag === TRUE) return tag === TRUE;
+  if (tag === NUMBER) return view.getFloat64((position += 8) - 8, true);
+  const length = view.getUint32(position, true);
+  const start = (position += 4);
+  if (tag === BYTES) return bytes.slice(start, (position += length));
+  if (tag === TEXT) return readText(bytes, start, (position += length));
+  const items = new Array<Value>(length);
+  for (let i = 0; i < length; i++) items[i] = readValue(bytes, view);
+  return items;
+}
+
+/** The latest words, by a hash. To build them anew, and then to compare them, is slow. */
+const words = new Array<string>(256).fill('');
+
+function readText(bytes: Uint8Array, start: number, end: number): string {
+  if (end - start > MAX_WORD) return textOf(bytes, start, end);
+  let hash = 0;
+  for (let i = start; i < end; i++) hash = (hash * 31 + bytes[i]!) & 0xff;
+  const word = words[hash]!;
+  let isEqual = word.length === end - start;
+  for (let i = 0; isEqual && i < word.length; i++)
+    isEqual = word.charCodeAt(i) === bytes[start + i];
+  if (isEqual) return word;
+  const text = textOf(bytes, start, end);
+  // Only ASCII has as many characters as bytes. As the key of a property, a text compares fastest.
+  return text.length === end - start ? (words[hash] = Object.keys({ [text]: 0 })[0]!) : text;
 }
