@@ -3,16 +3,14 @@
 // With HAMOK_WASM and HAMOK_SERVER_WASM, it takes those files instead of compiling the engines.
 
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import fs from 'node:fs';
-import { createRequire } from 'node:module';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import zlib from 'node:zlib';
-import { build } from 'esbuild';
 import { compress } from 'lzma1';
 import { notices } from './notices.mjs';
+import { write, writeCode } from './parts.mjs';
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const { HAMOK_WASM, HAMOK_SERVER_WASM } = process.env;
@@ -28,37 +26,7 @@ const serverEngine = pack(
 );
 fs.mkdirSync('dist', { recursive: true });
 
-// `core.js` is valid as a module and as CommonJS, so all entries share one copy of the code and the
-// engine. It leaves its exports in a global variable whose name depends on its content.
-const core = await bundle('src/index.ts', {
-  format: 'iife',
-  globalName: 'core',
-  define: { ENGINE: engine },
-});
-const digest = createHash('sha256').update(core).digest('hex').slice(0, 16);
-const shared = `globalThis[Symbol.for('hamok ${digest}')]`;
-write('core.js', `'use strict';\n${shared} ??= (() => {\n${core}return core;\n})();`);
-// So Node.js and TypeScript take `.js` and `.d.ts` for CommonJS, which both formats can load.
-write('package.json', '{ "type": "commonjs" }');
-write('hamok.cjs', `require('./core.js');\nmodule.exports = ${shared};`);
-const names = Object.keys(createRequire(import.meta.url)('../dist/hamok.cjs')).join(', ');
-write('hamok.mjs', `import './core.js';\nexport const { ${names} } = ${shared};`);
-write(
-  'async.mjs',
-  `import { load } from './hamok.mjs';\nawait load();\nexport * from './hamok.mjs';`,
-);
-
-const library = { path: './hamok.cjs', external: true };
-const setup = (build) => build.onResolve({ filter: /^\.\.\/(index|error)\.js$/ }, () => library);
-const plugins = [{ name: 'library', setup }];
-const forNode = {
-  format: 'cjs',
-  platform: 'node',
-  plugins,
-  define: { SERVER_ENGINE: serverEngine },
-};
-write('node.cjs', await bundle('src/node/index.ts', forNode));
-write('node.mjs', `export * from './node.cjs';`);
+await writeCode(engine, serverEngine);
 
 write('hamok.d.mts', `export * from './types/index.js';`);
 write('node.d.mts', `export * from './types/node/index.js';`);
@@ -71,7 +39,7 @@ write('NOTICES', notices());
 
 await import('./playground.mjs');
 
-/** Returns a module as a literal in Base64. To compress it takes a while, so the result is kept. */
+/** Returns a compressed module. That takes a while, so the result is kept. */
 function pack(name, file, compress) {
   const [wasm, copy, packed] = [
     fs.readFileSync(file),
@@ -85,7 +53,7 @@ function pack(name, file, compress) {
     fs.writeFileSync(copy, wasm);
     fs.writeFileSync(packed, compress(wasm));
   }
-  return JSON.stringify(fs.readFileSync(packed, 'base64'));
+  return fs.readFileSync(packed);
 }
 
 function brotli(bytes, quality) {
@@ -108,24 +76,6 @@ function compile(profile, ...features) {
 
 function run(program, args, env = {}) {
   execFileSync(program, args, { stdio: 'inherit', env: { ...process.env, ...env } });
-}
-
-function write(name, text) {
-  fs.writeFileSync(`dist/${name}`, `${text}\n`);
-}
-
-async function bundle(entry, options) {
-  const { outputFiles } = await build({
-    entryPoints: [entry],
-    bundle: true,
-    write: false,
-    target: 'es2022',
-    // Names stay, for stack traces.
-    minifySyntax: true,
-    minifyWhitespace: true,
-    ...options,
-  });
-  return outputFiles[0].text;
 }
 
 /** Removes the declarations that no entry imports. */

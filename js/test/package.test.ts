@@ -9,6 +9,7 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
+import { type BuildOptions, build } from 'esbuild';
 import { launch, serve } from './support/chromium.js';
 import { needs } from './support/needs.js';
 
@@ -78,7 +79,8 @@ after(() => fs.rmSync(project, { recursive: true }));
 test('the package is small, and has no dependencies', (t) => {
   // What a browser loads, as a web server compresses it.
   const read = (name: string) => fs.readFileSync(join(project, 'node_modules/hamok/dist', name));
-  const entry = gzipSync(Buffer.concat(['core.js', 'hamok.mjs', 'async.mjs'].map(read))).length;
+  const files = ['core.js', 'engine.js', 'hamok.mjs', 'async.mjs'];
+  const entry = gzipSync(Buffer.concat(files.map(read))).length;
   const sizes = `${packed.size} bytes, and ${entry} for browsers`;
   t.diagnostic(sizes);
   assert(packed.size <= 1_200_000 && entry <= 450_000, sizes);
@@ -114,6 +116,77 @@ test('all entries have the same classes, and the asynchronous one does not block
     console.log(await startServer({}).catch((error) => error instanceof HamokError));`;
   write('entries.mjs', program);
   assert.equal(await run(process.execPath, 'entries.mjs'), 'true\ntrue');
+});
+
+test('Node.js gets the engine that is optimized for speed', async () => {
+  const program = `
+    WebAssembly.Module = new Proxy(WebAssembly.Module, {
+      construct: (Module, [bytes]) => (console.log(bytes.length), new Module(bytes)),
+    });
+    new (require('hamok').Hamok)();`;
+  const { size } = fs.statSync(join(root, 'build/server.wasm'));
+  assert.equal(await run(process.execPath, '-e', program), `${size}`);
+});
+
+test('an uncaught error prints a short stack, which source maps translate', async () => {
+  write('uncaught.mjs', `import { Hamok } from 'hamok';\nnew Hamok({ tickInMs: 0 });`);
+  for (const [flags, frame] of [
+    [[], /at requireInteger .*core\.js:\d+/],
+    [['--enable-source-maps'], /at requireInteger .*src.error\.ts:\d+/],
+  ] as const) {
+    const { stderr } = await run(process.execPath, ...flags, 'uncaught.mjs').catch((it) => it);
+    assert(stderr.length < 4000, `${stderr.length} characters`);
+    assert.match(stderr, /^HamokError: tickInMs must be/m);
+    assert.match(stderr, frame);
+  }
+});
+
+/** Returns a program that writes to a map, with `hamok` from this source code. */
+const writing = (hamok: string) => `
+  (async () => {
+    const hamok = ${hamok};
+    const map = hamok.createMap({ mapId: 'größe' });
+    const all = Array.from({ length: 300 }, () => map.set('€', '\\ufeff' + '🎲'.repeat(40)));
+    hamok.start();
+    await Promise.all(all);
+    console.log([...map.keys()] + map.get('€').length);
+    await hamok.close();
+  })();`;
+const WRITTEN = '€81';
+
+/** Bundles a program, runs it, and returns its output. */
+async function bundled(contents: string, options: BuildOptions): Promise<string> {
+  const outfile = join(project, `bundle.${options.format === 'esm' ? 'mjs' : 'cjs'}`);
+  await build({ stdin: { contents, resolveDir: project }, bundle: true, outfile, ...options });
+  return run(process.execPath, outfile);
+}
+
+test('esbuild bundles a server for Node.js, as a module and as CommonJS', async () => {
+  const program = `
+    import { Hamok, HamokError } from 'hamok';
+    import { startServer } from 'hamok/node';
+    ${writing(`await startServer({ address: '' }).catch(
+      (error) => error instanceof HamokError && new Hamok({ found: true }))`)}`;
+  for (const format of ['esm', 'cjs'] as const) {
+    assert.equal(await bundled(program, { platform: 'node', format, minify: true }), WRITTEN);
+  }
+});
+
+test('the asynchronous entry works with the conditions and the target of Vite 6', async () => {
+  const program = `import { Hamok } from 'hamok/async'; ${writing('new Hamok({ found: true })')}`;
+  const conditions = ['module', 'production'];
+  assert.equal(await bundled(program, { format: 'esm', target: 'es2020', conditions }), WRITTEN);
+});
+
+test('the package works with the few globals that Jest has with jsdom', async () => {
+  const contents = `const { Hamok } = require('hamok'); ${writing('new Hamok({ found: true })')}`;
+  const outfile = join(project, 'jsdom.js');
+  // Jest selects the entry for browsers, and runs it in another realm.
+  await build({ stdin: { contents, resolveDir: project }, bundle: true, outfile });
+  const globals = `console, setTimeout, clearTimeout, queueMicrotask, performance, atob,
+    AbortController, crypto: require('node:crypto').webcrypto`;
+  const program = `vm.runInNewContext(fs.readFileSync('jsdom.js', 'utf8'), { ${globals} })`;
+  assert.equal(await run(process.execPath, '-e', program), WRITTEN);
 });
 
 test('the quick start runs in Chromium, without a bundler', needs('chromium'), async (t) => {

@@ -16,10 +16,10 @@ const RUNS = Number(process.env['HAMOK_REPLAYS'] ?? 100);
 function shippedModules(): WebAssembly.Module[] {
   const read = (name: string) => readFileSync(new URL(`../${name}`, import.meta.url));
   const packedIn = (name: string) =>
-    Buffer.from(/"([\w+/=]{9999}.*?)"/.exec(`${read(name)}`)![1]!, 'base64');
-  const lzma = new Lzma(packedIn('dist/core.js'));
+    Buffer.from(/const ENGINE = `([^`]*)`/.exec(`${read(name)}`)![1]!, 'base64');
+  const lzma = new Lzma(packedIn('dist/engine.js'));
   lzma.decode(Infinity);
-  const server = brotliDecompressSync(packedIn('dist/node.cjs'));
+  const server = brotliDecompressSync(packedIn('dist/server-engine.js'));
   assert(read('build/engine.wasm').equals(lzma.output) && read('build/server.wasm').equals(server));
   return [new WebAssembly.Module(lzma.output), new WebAssembly.Module(server)];
 }

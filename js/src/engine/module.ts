@@ -1,39 +1,20 @@
-// Compiles the WebAssembly module, once.
+// Selects the engine that the entry of the package has loaded.
 
-import { Lzma } from './lzma.js';
-import { nextTurn } from './time.js';
+import type { PackedEngine } from './packed.js';
 
-/** The build inserts the module, compressed and in Base64. */
-declare const ENGINE: string;
+/** The parts of the package that are loaded. `scripts/parts.mjs` provides them. */
+declare const PARTS: { smallEngine: PackedEngine; serverEngine?: PackedEngine };
 
-let compiled: WebAssembly.Module | undefined;
-let loading: Promise<void> | undefined;
+const selected = (): PackedEngine => PARTS.serverEngine ?? PARTS.smallEngine;
 
 export function engineModule(): WebAssembly.Module {
-  if (compiled) return compiled;
-  const lzma = decoder();
-  lzma.decode(Infinity);
-  return (compiled = new WebAssembly.Module(lzma.output));
+  return selected().compile();
 }
 
 /**
  * Unpacks and compiles the engine in the background. Otherwise the first `new Hamok()` does so, and
  * blocks its thread meanwhile. `import … from 'hamok/async'` calls this function.
  */
-export function load(): Promise<void> {
-  return (loading ??= compile());
-}
-
-async function compile(): Promise<void> {
-  if (compiled) return;
-  const lzma = decoder();
-  while (!lzma.decode(32 << 10)) await new Promise<void>(nextTurn);
-  compiled ??= await WebAssembly.compile(lzma.output);
-}
-
-function decoder(): Lzma {
-  const text = atob(ENGINE);
-  const bytes = new Uint8Array(text.length);
-  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
-  return new Lzma(bytes);
+export async function load(): Promise<void> {
+  await selected().compileInBackground();
 }

@@ -1,15 +1,16 @@
-// Compiles the engine that contains `hamok_server::Server`, once.
+// The engine for Node.js. It contains `hamok_server::Server`, and is optimized for speed.
 
 import { promisify } from 'node:util';
-import { brotliDecompress } from 'node:zlib';
+import { brotliDecompress, brotliDecompressSync } from 'node:zlib';
+import { packedEngine } from '../engine/packed.js';
 
 /** The build inserts the module, compressed and in Base64. */
-declare const SERVER_ENGINE: string;
+declare const ENGINE: string;
 
-let compiled: Promise<WebAssembly.Module> | undefined;
+const packed = (): Buffer => Buffer.from(ENGINE, 'base64');
 
-export function serverEngine(): Promise<WebAssembly.Module> {
-  return (compiled ??= promisify(brotliDecompress)(Buffer.from(SERVER_ENGINE, 'base64')).then(
-    (bytes) => WebAssembly.compile(bytes),
-  ));
-}
+export const { compile, compileInBackground: serverEngine } = packedEngine(
+  () => brotliDecompressSync(packed()),
+  () => promisify(brotliDecompress)(packed()),
+);
+export { serverEngine as compileInBackground };
