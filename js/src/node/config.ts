@@ -45,11 +45,14 @@ export interface ServerConfig extends Omit<
 
 /** Certificates in the PEM format. All servers need one that the same authority has signed. */
 export interface TlsConfig {
-  /** The authority. Everyone with one of its certificates can read and change all data. */
+  /**
+   * The authorities, which may be intermediate ones. Everyone with one of their certificates can read
+   * and change all data.
+   */
   ca: string | Uint8Array;
-  /** The certificate for the host in `address`, valid for servers and clients. */
+  /** The certificate for the host in `address`, valid for servers and clients, and then its issuers. */
   cert: string | Uint8Array;
-  /** The private key of the certificate. */
+  /** The private key of the certificate, without a password. */
   key: string | Uint8Array;
 }
 

@@ -1,10 +1,10 @@
-import { X509Certificate } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import * as net from 'node:net';
 import * as tls from 'node:tls';
 import { HamokError } from '../index.js';
-import type { ServerConfig, TlsConfig } from './config.js';
+import type { ServerConfig } from './config.js';
+import { Certificates } from './tls.js';
 
 const MAX_ADDRESS_BYTES = 255;
 const HANDSHAKE_TIMEOUT = 5000;
@@ -12,14 +12,13 @@ const MAX_CONNECTIONS = 512;
 
 /** Opens and accepts connections, with or without TLS. */
 export class Sockets {
-  readonly #tls: tls.SecureContextOptions | undefined;
-  readonly #context: tls.SecureContext | undefined;
+  readonly certificates: Certificates | undefined;
   readonly #mayBePublic: boolean;
   readonly #open = new Set<net.Socket>();
 
   constructor(config: ServerConfig) {
     this.#mayBePublic = Boolean(config.tls) || config.allowUnencrypted === true;
-    if (config.tls) [this.#tls, this.#context] = loadCertificates(config.tls);
+    if (config.tls) this.certificates = new Certificates(config.tls, split(config.address).host);
   }
 
   /** Listens at the first free port of a range. */
@@ -47,7 +46,8 @@ export class Sockets {
 
   /** Connects to one of the IP addresses of an address. */
   connect(address: string, ip: string, onOpen: () => void): net.Socket {
-    const [{ host }, target, secureContext] = [split(address), split(ip), this.#context];
+    const [{ host }, target] = [split(address), split(ip)];
+    const secureContext = this.certificates?.context;
     const name = net.isIP(host) ? {} : { servername: host };
     const socket = secureContext
       ? tls.connect({ ...target, ...name, secureContext, rejectUnauthorized: true }, onOpen)
@@ -57,7 +57,7 @@ export class Sockets {
 
   /** Passes the connections of a listener to a function, after the handshake of TLS. */
   accept(listener: net.Server, onOpen: (socket: net.Socket) => void): void {
-    listener.on(this.#tls ? 'secureConnection' : 'connection', onOpen);
+    listener.on(this.certificates ? 'secureConnection' : 'connection', onOpen);
   }
 
   closeAll(): void {
@@ -66,8 +66,12 @@ export class Sockets {
 
   #createServer(): net.Server {
     const checks = { requestCert: true, rejectUnauthorized: true };
-    const server: net.Server = this.#tls
-      ? tls.createServer({ ...this.#tls, ...checks, handshakeTimeout: HANDSHAKE_TIMEOUT })
+    const server: net.Server = this.certificates
+      ? tls.createServer({
+          ...this.certificates.options,
+          ...checks,
+          handshakeTimeout: HANDSHAKE_TIMEOUT,
+        })
       : net.createServer();
     server.maxConnections = MAX_CONNECTIONS;
     server.on('connection', (socket) => this.#track(socket));
@@ -95,21 +99,4 @@ export function split(address: string): { host: string; port: number } {
     ? 'a text that may contain a password'
     : `"${address}"`;
   throw new HamokError('InvalidConfig', `${shown} is not an address; ${advice}`);
-}
-
-function loadCertificates(pem: TlsConfig): [tls.SecureContextOptions, tls.SecureContext] {
-  try {
-    const [ca, cert, key] = [Buffer.from(pem.ca), Buffer.from(pem.cert), Buffer.from(pem.key)];
-    // Node.js ignores an authority that it cannot read.
-    new X509Certificate(ca);
-    const options = { ca, cert, key, minVersion: 'TLSv1.3' as const };
-    return [options, tls.createSecureContext(options)];
-  } catch (error) {
-    const isJoined = (text: unknown) => /-----BEGIN.*-----END/.test(`${text}`);
-    const joined = (['ca', 'cert', 'key'] as const).find((name) => isJoined(pem[name]));
-    const reason = joined
-      ? `the line ends of \`${joined}\` are missing, or were replaced by spaces or \`\\n\`; restore them`
-      : (error as Error).message;
-    throw new HamokError('InvalidConfig', `\`tls\` needs ca, cert and key as PEM: ${reason}`);
-  }
 }

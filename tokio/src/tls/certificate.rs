@@ -30,6 +30,8 @@ pub(crate) enum Role {
 
 /// The fields of a certificate. Its signature is not checked.
 pub(super) struct Fields<'a> {
+    /// Version 1, which has no extensions, omits this field.
+    pub(super) has_version: bool,
     subject: AnyRef<'a>,
     start: SystemTime,
     end: SystemTime,
@@ -38,10 +40,10 @@ pub(super) struct Fields<'a> {
 impl<'a> Fields<'a> {
     pub(super) fn of(certificate: &'a [u8]) -> Option<Self> {
         let signed = items(AnyRef::from_der(certificate).ok()?).next()?;
-        // The version is the only tagged field before the subject, and may be absent.
-        let mut fields = items(signed).skip_while(|field| field.tag().is_context_specific());
+        let has_version = items(signed).next()?.tag().is_context_specific();
+        let mut fields = items(signed).skip(has_version.into());
         let (mut dates, subject) = (items(fields.nth(3)?), fields.next()?);
-        Some(Self { subject, start: time(dates.next()?), end: time(dates.next()?) })
+        Some(Self { has_version, subject, start: time(dates.next()?), end: time(dates.next()?) })
     }
 
     pub(super) fn validity(&self, role: Role) -> Validity {

@@ -1,6 +1,7 @@
 //! Encrypted connections between nodes that authenticate each other.
 
 mod certificate;
+pub(crate) mod pem;
 
 use std::fmt;
 use std::io;
@@ -10,10 +11,11 @@ use std::time::Duration;
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::{self, PemObject};
+use rustls::pki_types::pem::Error as PemError;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -68,16 +70,16 @@ impl Access {
     }
 }
 
-/// Why certificates cannot be used.
-#[derive(Debug)]
+/// Why certificates cannot be used. Its text names the cause and the remedy, and contains no key.
 #[non_exhaustive]
 pub enum TlsError {
     /// A PEM text does not contain what it should.
     Pem {
-        /// What was expected, such as `"private key"`.
+        /// The text: `"certificate of the authority"`, `"certificate of the node"`, `"private key"` or
+        /// `"authority of the operators"`.
         expected: &'static str,
         /// The reason. It contains no part of the text.
-        error: pem::Error,
+        error: PemError,
     },
     /// The authority's certificates cannot verify others.
     Authority(VerifierBuilderError),
@@ -94,7 +96,10 @@ impl Tls {
     /// - `certificates` contains the certificate of this node, followed by intermediate ones. It
     ///   must be valid for the host in the node's address. If it lists extended key usages, it needs
     ///   both `serverAuth` and `clientAuth`.
-    /// - `key` contains the private key of this node.
+    /// - `key` contains the private key of this node, without a password.
+    ///
+    /// Every certificate in `authority` is trusted, also an intermediate one. Its issuer is not. A text is used
+    /// whole or refused. It may contain comments, and both a key and its certificates.
     ///
     /// # Errors
     /// See [`TlsError`].
@@ -103,21 +108,18 @@ impl Tls {
         certificates: impl AsRef<[u8]>,
         key: impl AsRef<[u8]>,
     ) -> Result<Self, TlsError> {
-        let mut roots = RootCertStore::empty();
-        let authorities = certificates_in(authority.as_ref(), "certificate of the authority")?;
-        for certificate in &authorities {
-            roots.add(certificate.clone()).map_err(TlsError::Certificate)?;
-        }
+        let (authorities, roots) =
+            authorities_in(authority.as_ref(), "certificate of the authority")?;
         let roots = Arc::new(roots);
-        let chain = certificates_in(certificates.as_ref(), "certificate of the node")?;
-        let key = PrivateKeyDer::from_pem_slice(key.as_ref())
-            .map_err(|error| pem_error(key.as_ref(), "private key", &error))?;
+        let chain = certificates_in(certificates.as_ref(), OWN)?;
+        let key = pem::key(key.as_ref()).map_err(refusal("private key"))?;
         let validities = validities(&chain[..1], Role::Own)
             .chain(validities(&chain[1..], Role::Intermediate))
             .chain(validities(&authorities, Role::Authority))
             .collect();
 
         let provider = provider();
+        let own = Arc::new(SingleCertAndKey::from(certify(chain, key, &provider)?));
         let servers =
             WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let clients =
@@ -126,14 +128,12 @@ impl Tls {
             .with_safe_default_protocol_versions()
             .map_err(TlsError::Certificate)?
             .with_webpki_verifier(servers.build().map_err(TlsError::Authority)?)
-            .with_client_auth_cert(chain.clone(), key.clone_key())
-            .map_err(TlsError::Certificate)?;
+            .with_client_cert_resolver(own.clone());
         let server = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .map_err(TlsError::Certificate)?
             .with_client_cert_verifier(clients.build().map_err(TlsError::Authority)?)
-            .with_single_cert(chain, key)
-            .map_err(TlsError::Certificate)?;
+            .with_cert_resolver(own);
         let (connector, acceptor) = (Arc::new(client).into(), Arc::new(server).into());
         Ok(Self(Arc::new(Mutex::new(Endpoints {
             connector,
@@ -154,11 +154,9 @@ impl Tls {
     /// See [`TlsError`].
     pub fn with_operators(self, authority: impl AsRef<[u8]>) -> Result<Self, TlsError> {
         let mut endpoints = self.endpoints();
-        let (members, mut operators) = ((*endpoints.roots).clone(), RootCertStore::empty());
-        let authorities = certificates_in(authority.as_ref(), "authority of the operators")?;
-        for certificate in &authorities {
-            operators.add(certificate.clone()).map_err(TlsError::Certificate)?;
-        }
+        let members = (*endpoints.roots).clone();
+        let (authorities, operators) =
+            authorities_in(authority.as_ref(), "authority of the operators")?;
         let kept = endpoints.validities.iter().filter(|it| it.role != Role::Operators).cloned();
         endpoints.validities = kept.chain(validities(&authorities, Role::Operators)).collect();
         if operators.roots.iter().any(|root| members.roots.contains(root)) {
@@ -276,15 +274,33 @@ fn fault_of(reason: &CertificateError) -> Option<&'static str> {
         }
         Reason::InvalidPurpose | Reason::InvalidPurposeContext { .. } => WRONG_PURPOSE,
         Reason::UnknownIssuer | Reason::BadSignature => OTHER_AUTHORITY,
+        Reason::NotValidForNameContext { presented, .. } if presented.is_empty() => {
+            "is not valid for any name; issue it with the extension `subjectAltName`"
+        }
+        // rustls does not export the type of these reasons.
+        Reason::Other(other) => match other.to_string().as_str() {
+            "UnsupportedCertVersion" => NO_EXTENSIONS,
+            "CaUsedAsEndEntity" => {
+                "is that of an authority; issue it with `basicConstraints=CA:false`"
+            }
+            "EndEntityUsedAsCa" => {
+                "has an issuer that is not an authority; issue that one with `basicConstraints=CA:true`"
+            }
+            _ => return None,
+        },
         _ => return None,
     })
 }
 
+const OWN: &str = "certificate of the node";
+const NO_EXTENSIONS: &str = "has no extensions (X.509 version 1); sign it again with `subjectAltName` and \
+    `basicConstraints`, for example with `openssl x509 -req -extfile FILE`";
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 const NO_TLS: &str = "check that it uses TLS, too";
 const WRONG_PURPOSE: &str = "does not allow both server and client authentication; issue it with \
     the extended key usages `serverAuth` and `clientAuth`";
-const OTHER_AUTHORITY: &str = "is not signed by a trusted authority; use the same one on all nodes";
+const OTHER_AUTHORITY: &str = "is not signed by a trusted authority; use the same one on all nodes, \
+    and append intermediate certificates to that of the node";
 /// What the alerts of the other side mean for the certificate of this node.
 const ALERTS: [(AlertDescription, &str); 5] = [
     (
@@ -317,37 +333,60 @@ fn validities(certificates: &[CertificateDer<'_>], role: Role) -> impl Iterator<
     certificates.iter().filter_map(move |certificate| Some(Fields::of(certificate)?.validity(role)))
 }
 
+fn authorities_in(
+    text: &[u8],
+    expected: &'static str,
+) -> Result<(Vec<CertificateDer<'static>>, RootCertStore), TlsError> {
+    let (certificates, mut roots) = (certificates_in(text, expected)?, RootCertStore::empty());
+    for (certificate, number) in certificates.iter().zip(1..) {
+        let reason =
+            |error| format!("certificate {number} is malformed ({error}); copy or issue it again");
+        roots.add(certificate.clone()).map_err(reason).map_err(refusal(expected))?;
+    }
+    Ok((certificates, roots))
+}
+
 fn certificates_in(
     text: &[u8],
     expected: &'static str,
 ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
-    match certificates {
-        Ok(certificates) if certificates.is_empty() => {
-            Err(pem_error(text, expected, &pem::Error::NoItemsFound))
-        }
-        Ok(certificates) => Ok(certificates),
-        Err(error) => Err(pem_error(text, expected, &error)),
+    // Programs for release 0.1.1 compare the text of this error.
+    if text.is_empty() && expected == OWN {
+        return Err(TlsError::Pem { expected, error: PemError::NoItemsFound });
+    }
+    pem::certificates(text).map_err(refusal(expected))
+}
+
+fn refusal(expected: &'static str) -> impl Fn(String) -> TlsError {
+    move |reason| {
+        let error = PemError::Io(io::Error::new(io::ErrorKind::InvalidData, reason));
+        TlsError::Pem { expected, error }
     }
 }
 
-/// Replaces an error of the parser, which quotes a line. That line may be a whole private key.
-fn pem_error(text: &[u8], expected: &'static str, error: &pem::Error) -> TlsError {
-    let text = String::from_utf8_lossy(text);
-    let is_joined = |line: &str| line.contains("-----BEGIN") && line.contains("-----END");
-    let reason = if text.split(['\n', '\r']).any(is_joined) {
-        "its line ends are missing, or were replaced by spaces or `\\n`; restore them"
-    } else if !matches!(error, pem::Error::NoItemsFound) {
-        "the PEM text is truncated or damaged; copy it again, with its BEGIN and END lines"
-    } else if text.contains("-----BEGIN ENCRYPTED") && expected == "private key" {
-        "it is encrypted; decrypt it with `openssl pkey`"
-    } else if text.contains("-----BEGIN") {
-        "the PEM text is indented or of another kind; check that certificate and key are not swapped"
-    } else {
-        return TlsError::Pem { expected, error: pem::Error::NoItemsFound };
+/// Checks that a key belongs to the first certificate of a chain.
+fn certify(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, TlsError> {
+    let unusable = |reason: String| TlsError::Certificate(rustls::Error::General(reason));
+    let signer = provider.key_provider.load_private_key(key.clone_key());
+    let signer = signer.map_err(|_| refusal("private key")(pem::UNUSABLE_KEY.to_owned()))?;
+    let is_own = |certificate: &CertificateDer<'static>| {
+        CertifiedKey::new(vec![certificate.clone()], Arc::clone(&signer)).keys_match().is_ok()
     };
-    let error = pem::Error::Io(io::Error::new(io::ErrorKind::InvalidData, reason));
-    TlsError::Pem { expected, error }
+    if let Some(position @ 1..) = chain.iter().position(is_own) {
+        return Err(unusable(format!(
+            "the chain is in the wrong order, since the key belongs to certificate {}; put that one \
+             first, followed by its issuers",
+            position + 1
+        )));
+    }
+    if Fields::of(&chain[0]).is_some_and(|fields| !fields.has_version) {
+        return Err(unusable(format!("the certificate {NO_EXTENSIONS}")));
+    }
+    CertifiedKey::from_der(chain, key, provider).map_err(TlsError::Certificate)
 }
 
 /// Does not show the private key.
@@ -360,14 +399,26 @@ impl fmt::Debug for Tls {
 impl fmt::Display for TlsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Pem { expected, error: pem::Error::Io(reason) } => {
+            Self::Pem { expected, error: PemError::Io(reason) } => {
                 write!(f, "no valid {expected}: {reason}")
             }
             Self::Pem { expected, error } => write!(f, "no valid {expected}: {error}"),
             Self::SameAuthority => f.write_str("operators need another authority than the nodes"),
             Self::Authority(error) => write!(f, "unusable authority: {error}"),
+            Self::Certificate(rustls::Error::General(reason)) => f.write_str(reason),
+            Self::Certificate(rustls::Error::InconsistentKeys(_)) => f.write_str(
+                "the key does not belong to the certificate; use the key for which it was issued, and \
+                 replace both files when you renew them",
+            ),
             Self::Certificate(error) => write!(f, "unusable certificate or key: {error}"),
         }
+    }
+}
+
+/// Shows the remedy, too, since `main` prints an error in this form.
+impl fmt::Debug for TlsError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("TlsError").field(&format_args!("{self}")).finish()
     }
 }
 

@@ -1,0 +1,82 @@
+import { isIP } from 'node:net';
+import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import type { Value } from '../engine/values.js';
+import { HamokError } from '../index.js';
+import type { TlsConfig } from './config.js';
+import { type Certificate, certificatesIn, keyIn, refusal, toPem } from './pem.js';
+
+/** The trust settings of OpenSSL that allow a certificate to verify servers and clients, in DER. */
+const TRUSTED = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
+
+/** The checked certificates of a server. */
+export class Certificates {
+  readonly context: SecureContext;
+  /** The role, subject, start and end of each certificate, for the warnings of the engine. */
+  readonly validities: Value[];
+  readonly #options: SecureContextOptions;
+
+  /** `host` is that of the server's address. */
+  constructor(config: TlsConfig, host: string) {
+    const [ca, chain] = [certificatesIn(config, 'ca'), certificatesIn(config, 'cert')];
+    const { key, pem } = keyIn(config);
+    const position = chain.findIndex(({ fields }) => fields.checkPrivateKey(key));
+    if (position < 0) {
+      const advice = 'use the key for which it was issued, and replace both when you renew them';
+      throw invalid(`\`tls.key\` does not belong to the certificate in \`tls.cert\`; ${advice}`);
+    }
+    if (position > 0) {
+      const cause = `since the key belongs to certificate ${position + 1}`;
+      const advice = 'put that one first, followed by its issuers';
+      throw refusal('cert', `the chain is in the wrong order, ${cause}; ${advice}`);
+    }
+    // Node.js also accepts a host name as the common name.
+    const own = chain[0].fields;
+    if (!own.subjectAltName && (isIP(host) || !own.checkHost(host))) {
+      const advice = 'sign it again, for example with `openssl x509 -req -extfile FILE`';
+      throw invalid(`\`tls.cert\` lacks the extension \`subjectAltName\` for ${host}; ${advice}`);
+    }
+    if (!ca.some(({ fields }) => fields.ca || fields.issuer === fields.subject)) {
+      const advice = 'pass the issuer of `tls.cert`, which needs `basicConstraints=CA:true`';
+      throw invalid(`\`tls.ca\` contains no authority; ${advice}`);
+    }
+    const cert = chain.map(({ fields }) => fields.toString()).join('');
+    this.#options = { ca: ca.map(asAnchor), cert, key: pem, minVersion: 'TLSv1.3' };
+    this.validities = [
+      ...chain.map((it, i) => validityOf(i === 0 ? 'own' : 'intermediate', it)),
+      ...ca.map((it) => validityOf('authority', it)),
+    ];
+    try {
+      this.context = createSecureContext(this.#options);
+    } catch (error) {
+      const advice = 'issue them again with ECDSA, or with RSA of 2048 bits, and with SHA-256';
+      throw invalid(
+        `OpenSSL refuses \`tls.cert\` or \`tls.key\`: ${(error as Error).message}; ${advice}`,
+      );
+    }
+  }
+
+  /** Contains the key. Unlike a field, a getter is not printed. */
+  get options(): SecureContextOptions {
+    return this.#options;
+  }
+}
+
+/**
+ * OpenSSL only ends a chain at an intermediate authority that has trust settings. The option
+ * `allowPartialTrustChain` would do the same, but needs Node.js 20.18, and listeners ignore it.
+ */
+function asAnchor({ fields, pem }: Certificate): string {
+  if (!fields.ca || fields.issuer === fields.subject || pem.startsWith('-----BEGIN TRUSTED'))
+    return pem;
+  return toPem('TRUSTED CERTIFICATE', Buffer.concat([fields.raw, TRUSTED]).toString('base64'));
+}
+
+function validityOf(role: string, { fields }: Certificate): Value {
+  const seconds = (date: string) => Math.max(0, Math.floor(Date.parse(date) / 1000) || 0);
+  const subject = (fields.subject ?? '').replaceAll('\n', ', ');
+  return [role, subject, seconds(fields.validFrom), seconds(fields.validTo)];
+}
+
+function invalid(message: string): HamokError {
+  return new HamokError('InvalidConfig', message);
+}
