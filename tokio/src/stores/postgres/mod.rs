@@ -227,7 +227,7 @@ async fn run(
             Ok(answer.map(RemoteOutcome::Done))
         }
         // Invalid data (22), a violated constraint (23) and an exceeded limit (54) are permanent
-        // errors.
+        // errors. A full disk (53100) counts as one, since the deletions that help wait behind this operation.
         Err(Error::Failed(error)) if error.code().is_some_and(|code| is_final(code.code())) => {
             connection.run("ROLLBACK TO operation").await?;
             let said = error.as_db_error().map_or_else(String::new, ToString::to_string);
@@ -238,7 +238,7 @@ async fn run(
 }
 
 fn is_final(code: &str) -> bool {
-    ["22", "23", "54"].iter().any(|class| code.starts_with(class))
+    ["22", "23", "53100", "54"].iter().any(|class| code.starts_with(class))
 }
 
 /// Reads the fence row and the requested entries in one transaction.

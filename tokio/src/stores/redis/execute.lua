@@ -8,6 +8,13 @@ local args = {}
 for at = 7, #ARGV do args[at - 6] = ARGV[at] end
 local nothing = string.rep('0', 20)
 
+-- A full Redis refuses a script only at its first write, and only if that write can add data. After a
+-- deletion, even of nothing, the row can always be written.
+local function update_row(...)
+    redis.call('HDEL', row, '')
+    redis.call('HSET', row, ...)
+end
+
 -- The same decision as `RemoteFence::judge`.
 local their, highest, last, outcome = unpack(redis.call('HMGET', row, 'group', 'term', 'last', 'outcome'))
 if not their then
@@ -17,7 +24,7 @@ elseif their ~= group then
 elseif term < highest then
     return {'stale term', highest}
 elseif last == index then
-    redis.call('HSET', row, 'term', term)
+    update_row('term', term)
     return cmsgpack.unpack(outcome)
 elseif last ~= previous and (adopt == '0' or last > index) then
     return {'out of order', last}
@@ -26,22 +33,29 @@ end
 -- The answer: a list of numbers, or of values with false for a missing one.
 local answer = {}
 local function get(key) return redis.call('HGET', entries, key) end
+-- The error of the first write. No entry has changed then.
+local refusal
+local function put(key, value)
+    if refusal then return end
+    local reply = redis.pcall('HSET', entries, key, value)
+    if type(reply) == 'table' then refusal = reply end
+end
 local verbs = {
     set = function()
         for at = 1, #args, 2 do
             answer[#answer + 1] = get(args[at])
-            redis.call('HSET', entries, args[at], args[at + 1])
+            put(args[at], args[at + 1])
         end
     end,
     insert = function()
         for at = 1, #args, 2 do
             answer[#answer + 1] = get(args[at])
-            redis.call('HSETNX', entries, args[at], args[at + 1])
+            if not answer[#answer] then put(args[at], args[at + 1]) end
         end
     end,
     update_if = function()
         local fits = get(args[1]) == args[3]
-        if fits then redis.call('HSET', entries, args[1], args[2]) end
+        if fits then put(args[1], args[2]) end
         answer[1] = fits and 1 or 0
     end,
     remove = function()
@@ -65,7 +79,7 @@ local verbs = {
     adopt = function() end,
 }
 
--- This is the only error that an operation can have, so a failed operation has changed nothing.
+-- A failed operation has changed nothing. Its row keeps a late copy of it from taking effect.
 local kind = redis.call('TYPE', entries).ok
 local ended
 if kind ~= 'none' and kind ~= 'hash' then
@@ -74,5 +88,9 @@ else
     verbs[verb]()
     ended = {'done', answer}
 end
-redis.call('HSET', row, 'group', group, 'term', term, 'last', index, 'outcome', cmsgpack.pack(ended))
+if refusal then
+    if not string.find(refusal.err, 'OOM ', 1, true) then return refusal end
+    ended = {'failed', 'Redis is full (OOM); remove entries, or raise `maxmemory`'}
+end
+update_row('group', group, 'term', term, 'last', index, 'outcome', cmsgpack.pack(ended))
 return ended

@@ -9,9 +9,7 @@ use hamok::{
     RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, StoreError, Term,
 };
 use redis::aio::MultiplexedConnection;
-use redis::{
-    Client, ErrorKind, Pipeline, RedisError, RedisResult, Script, Value, from_redis_value,
-};
+use redis::{Client, ErrorKind, RedisError, RedisResult, Script, Value, from_redis_value};
 
 use self::servers::{Server, Servers};
 use super::store::RemoteStore;
@@ -27,6 +25,7 @@ use super::store::RemoteStore;
 pub struct RedisStore {
     servers: Servers,
     execute: Script,
+    read: Script,
     /// Whether the client may have taken a part of the password for the address of the server.
     hides_address: bool,
 }
@@ -44,7 +43,8 @@ impl RedisStore {
     /// needed.
     ///
     /// # Errors
-    /// If the URL is not valid, or begins with `rediss://` without the feature `redis-tls`.
+    /// If the URL is not valid, or begins with `rediss://` without the feature `redis-tls`. With
+    /// `rediss://`, also if only a part of the file in `SSL_CERT_FILE` can be used.
     pub fn new(url: &str) -> Result<Self, RedisError> {
         let client = Client::open(url).map_err(|error| {
             // Only this error quotes the URL.
@@ -59,12 +59,19 @@ impl RedisStore {
             (ErrorKind::InvalidClientConfig, advice, error.to_string()).into()
         })?;
         let execute = Script::new(include_str!("execute.lua"));
+        let read = Script::new(include_str!("read.lua"));
+        #[cfg(feature = "redis-tls")]
+        if let redis::ConnectionAddr::TcpTls { insecure: false, .. } =
+            client.get_connection_info().addr()
+        {
+            check_authorities()?;
+        }
         // `/`, `?` and `#` end the address, even within a password.
         let after_address =
             url.split_once("://").and_then(|(_, it)| it.split_once(['/', '?', '#']));
         let hides_address = after_address.is_some_and(|(_, rest)| rest.contains('@'))
             || client.get_connection_info().addr().to_string().contains('=');
-        Ok(Self { servers: Servers::new(client), execute, hides_address })
+        Ok(Self { servers: Servers::new(client), execute, read, hides_address })
     }
 
     fn log_failure(&self, map: &str, server: &Server, error: &RedisError) {
@@ -82,7 +89,7 @@ impl RedisStore {
             RemoteAction::Execute { fence, operation } => {
                 self.execute(&mut connection, call.map(), fence, operation).await
             }
-            RemoteAction::Read(query) => read(&mut connection, call.map(), query).await,
+            RemoteAction::Read(query) => read(&self.read, &mut connection, call.map(), query).await,
             _ => Ok(RemoteResult::Unanswered), // From a later version of the library.
         }
     }
@@ -154,6 +161,29 @@ impl RemoteStore for RedisStore {
     }
 }
 
+/// The client silently skips the certificates in `SSL_CERT_FILE` that it cannot read.
+#[cfg(feature = "redis-tls")]
+fn check_authorities() -> RedisResult<()> {
+    use rustls::pki_types::CertificateDer;
+    use rustls::pki_types::pem::PemObject;
+
+    let Some(path) = std::env::var_os("SSL_CERT_FILE") else { return Ok(()) };
+    // The file may be mounted later. Until then, each connection logs its failure.
+    let Ok(text) = std::fs::read(&path) else { return Ok(()) };
+    let usable = CertificateDer::pem_slice_iter(&text).flatten().count();
+    let reason = match crate::tls::pem::certificates(&text) {
+        Ok(all) if all.len() == usable => return Ok(()),
+        Ok(_) => {
+            "the client would skip a certificate; save the file as UTF-8 without byte order marks, \
+            with each `-----BEGIN CERTIFICATE-----` on a separate line"
+                .to_owned()
+        }
+        Err(reason) => reason,
+    };
+    let detail = format!("{}: {reason}", path.display());
+    Err((ErrorKind::InvalidClientConfig, "cannot use the file in SSL_CERT_FILE", detail).into())
+}
+
 fn entries_of(map: &str) -> String {
     format!("hamok:{{{map}}}:entries")
 }
@@ -205,32 +235,27 @@ fn values(detail: Value) -> RedisResult<Vec<Option<Bytes>>> {
     Ok(values.into_iter().map(|value| value.map(Bytes::from)).collect())
 }
 
-/// Reads the fence row and the requested entries in one transaction.
+/// Reads the fence row and the requested entries at one moment.
 async fn read(
+    script: &Script,
     connection: &mut MultiplexedConnection,
     map: &str,
     query: &RemoteQuery,
 ) -> RedisResult<RemoteResult> {
-    let entries = entries_of(map);
-    let mut pipe: Pipeline = redis::pipe();
-    pipe.atomic().hmget(row_of(map), &["group", "last"]);
+    let mut script = script.prepare_invoke();
+    script.key(entries_of(map)).key(row_of(map));
     match query {
         RemoteQuery::Get(keys) => {
-            for key in keys {
-                pipe.hget(&entries, &**key);
-            }
+            keys.iter().fold(script.arg("HGET"), |script, key| script.arg(&**key))
         }
-        RemoteQuery::Len => {
-            pipe.hlen(&entries);
-        }
+        RemoteQuery::Len => script.arg("HLEN"),
         RemoteQuery::Keys { cursor, limit } | RemoteQuery::Entries { cursor, limit } => {
             let from = cursor.as_ref().map_or(b"0".as_slice(), |cursor| cursor);
-            let count = (*limit).clamp(1, MAX_PAGE);
-            pipe.cmd("HSCAN").arg(&entries).arg(from).arg("COUNT").arg(count);
+            script.arg("HSCAN").arg(from).arg("COUNT").arg((*limit).clamp(1, MAX_PAGE))
         }
         _ => return Ok(RemoteResult::Unanswered), // From a later version of the library.
-    }
-    let mut detail: Vec<Value> = pipe.query_async(connection).await?;
+    };
+    let mut detail: Vec<Value> = script.invoke_async(connection).await?;
     let (group, last): (Option<u64>, Option<u64>) = from_redis_value(detail.remove(0))?;
     let row = group
         .zip(last)

@@ -117,7 +117,6 @@ impl Server {
 
     /// Returns a client with the same settings for the server in `MOVED slot host:port`.
     fn redirection(&self, error: &RedisError) -> Option<Client> {
-        // A transaction has one error per command.
         let errors = error.clone().into_server_errors()?;
         let (_, moved) = errors.iter().find(|(_, it)| it.kind() == Some(ServerErrorKind::Moved))?;
         let (_slot, target) = moved.details()?.split_once(' ')?;

@@ -2,6 +2,7 @@
 //! share a thread; in `killed.rs`, they are processes.
 
 mod clients;
+mod full;
 mod group;
 mod killed;
 mod passwords;

@@ -54,7 +54,14 @@ fn redis_is_reached_with_tls() {
 
     let mut example = examples::command("redis");
     example.args([format!("rediss://{}", addresses[0]), addresses[1].to_string()]);
-    example.env("SSL_CERT_FILE", certificate).env_remove("SSL_CERT_DIR").current_dir(&folder);
+    example.env_remove("SSL_CERT_DIR").current_dir(&folder);
+    let marked = folder.path().join("marked.pem");
+    fs::write(&marked, format!("\u{feff}{0}{0}", own.cert.pem())).expect("the folder exists");
+    let refused = example.env("SSL_CERT_FILE", marked).output().expect("the example exists");
+    let text = String::from_utf8_lossy(&refused.stderr);
+    assert!(text.contains("marked.pem") && text.contains("byte order mark"), "{text}");
+
+    example.env("SSL_CERT_FILE", certificate);
     let example = examples::Example::spawn(example);
     wait_until("the user is read", || example.lines().contains(&"user 17 is Some(\"Ada\")".into()));
 }
