@@ -78,6 +78,8 @@ pub(crate) fn restore(console: Console, file: &Path, folder: &Path, replace: boo
         console
             .confirm(&format!("{folder} contains the data folder {inner}. Use {folder} anyway?"))?;
     }
+    let is_missing = |it: &&Path| !it.as_os_str().is_empty() && !it.exists();
+    let outermost = folder.ancestors().take_while(is_missing).last().unwrap_or(folder);
     let group = if replace {
         console
             .confirm("Its present data is set aside. Have all servers of that group stopped?")?;
@@ -85,7 +87,7 @@ pub(crate) fn restore(console: Console, file: &Path, folder: &Path, replace: boo
     } else {
         restoration.write(folder)?
     };
-    finish(console, &group, &[source])
+    finish(console, &group, outermost, &[source])
 }
 
 /// Detects the parent of a data folder. Its server would start without the restored data.
@@ -119,7 +121,8 @@ pub(crate) fn recover(console: Console, folders: &[PathBuf], reused: &[String]) 
             "The other servers must never return with their data, and this must be the only recovery. Continue?",
         )?;
     }
-    finish(console, &plan.execute()?, &sources)
+    let group = plan.execute()?;
+    finish(console, &group, &group.folder, &sources)
 }
 
 fn possible_loss(plan: &Recovery) -> String {
@@ -141,7 +144,20 @@ fn possible_loss(plan: &Recovery) -> String {
     )
 }
 
-fn finish(console: Console, new: &NewGroup, sources: &[Value]) -> Result {
+/// `outermost` is the data folder, or the first of its parents that the command has created.
+fn finish(console: Console, new: &NewGroup, outermost: &Path, sources: &[Value]) -> Result {
+    #[cfg(unix)]
+    if new
+        .folder
+        .join("log")
+        .metadata()
+        .is_ok_and(|log| std::os::unix::fs::MetadataExt::uid(&log) == 0)
+    {
+        console.note(format!(
+            "\nThe new log belongs to root. If the server runs as another user, run `chown -R USER {}` first.",
+            outermost.display()
+        ));
+    }
     let (group, folder) = (new.group.to_string(), new.folder.to_string_lossy());
     let retired: Vec<_> = new.retired.iter().map(|path| path.to_string_lossy()).collect();
     let kept: String =

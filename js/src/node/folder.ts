@@ -22,12 +22,23 @@ export class Folder {
     this.#path = resolve(path);
   }
 
-  async perform([kind, ...args]: Value[]): Promise<Value | void> {
+  async perform(operation: Value[]): Promise<Value | void> {
+    try {
+      return await this.#attempt(operation);
+    } catch (error) {
+      const failure = error as NodeJS.ErrnoException;
+      if (failure.code === 'EACCES')
+        failure.message += await otherOwner(failure.path ?? this.#path);
+      throw error;
+    }
+  }
+
+  async #attempt([kind, ...args]: Value[]): Promise<Value | void> {
     const [name, offset] = args as [string, number];
     const [file, path] = [this.#files.get(name) as FileHandle, join(this.#path, name ?? ITSELF)];
     switch (kind) {
       case 'createFolder':
-        await mkdir(path, { recursive: true });
+        await mkdir(path, { recursive: true, mode: 0o700 });
         // A symbolic link may later lead to a folder that this process has not locked.
         return (this.#path = await realpath(path));
       case 'lock':
@@ -38,7 +49,9 @@ export class Folder {
         if (args[1] === 'r+' && (await stat(path)).nlink > 1) {
           throw Object.assign(new Error('the file has another hard link'), { code: 'EPERM' });
         }
-        return void this.#files.set(name, await open(path, args[1] as string));
+        this.#files.set(name, await open(path, args[1] as string, 0o600));
+        if (args[1] === 'w') await inherit(this.#files.get(name)!, path.replace(/\.new$/, ''));
+        return;
       case 'read':
         return read(path, offset, args[2] as number);
       case 'write':
@@ -78,6 +91,29 @@ export class Folder {
     this.#files.delete(name);
     await file?.close().catch(() => {});
   }
+}
+
+/** Gives a new file the permissions of the one that it will replace, as `hamok_server::os::inherit` does. */
+async function inherit(file: FileHandle, path: string): Promise<void> {
+  const former = await stat(path).catch(() => {});
+  if (!former) return;
+  let mode = (former.mode & 0o777) | 0o600;
+  // The members of the file's group were among the others.
+  await file.chown(-1, former.gid).catch(() => (mode = (mode & 0o707) | ((mode & 0o7) << 3)));
+  await file.chmod(mode).catch(() => {});
+  if (former.uid !== 0) await file.chown(former.uid, -1).catch(() => {});
+}
+
+/** Returns the cause of a denied access, if the file or its folder belongs to another user. */
+async function otherOwner(path: string): Promise<string> {
+  const [found, user] = [await stat(path).catch(() => {}), process.geteuid?.()];
+  if (!found) return path === dirname(path) ? '' : otherOwner(dirname(path));
+  if (found.uid === user) return '';
+  return (
+    `; ${path} belongs to user ${found.uid}${found.uid === 0 ? ' (root)' : ''}, ` +
+    `and this process runs as user ${user}; give the data folder to the server's user ` +
+    'with `chown -R`, and let that user enter its parents'
+  );
 }
 
 async function read(path: string, offset: number, length: number): Promise<Uint8Array> {

@@ -51,7 +51,8 @@ pub enum Operation {
     /// Open an existing file for writing. Fail with `PermissionDenied` if it has another hard link, since
     /// that copy must not change.
     Open(File),
-    /// Create a file or empty it, and open it for writing.
+    /// Create a file or empty it, and open it for writing. Give it the permissions of the file that it will
+    /// replace, whose name has no extension. If there is none, make it private, like a new folder.
     Create(File),
     /// Reply with `length` [bytes](Reply::Bytes) from `offset` on, or fewer at the end of the file.
     /// This opens the file separately, and closes it again.

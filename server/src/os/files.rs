@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::thread;
 
+use super::access::{create_folder, explain, inherit, open_lock, private};
 use crate::disk::{File, Operation, Reply};
 
 /// The open files of a data folder.
@@ -25,16 +26,22 @@ impl Handles {
     }
 
     pub(super) fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
-        let mut options = fs::File::options();
-        options.write(true);
+        self.attempt(operation).map_err(|error| {
+            let name =
+                if let Operation::Read { file, .. } = operation { file.name() } else { "lock" };
+            explain(error, &self.path.join(name))
+        })
+    }
+
+    fn attempt(&mut self, operation: &Operation) -> io::Result<Reply> {
         match *operation {
             Operation::CreateFolder => {
-                fs::create_dir_all(&self.path)?;
+                create_folder(&self.path)?;
                 self.path = fs::canonicalize(&self.path)?;
                 return Ok(Reply::Path(self.path.clone()));
             }
             Operation::Lock => {
-                let lock = options.create(true).open(self.path.join("lock"))?;
+                let lock = open_lock(&self.path)?;
                 lock.try_lock()?;
                 self.lock = Some(lock);
                 self.folder = cfg!(unix).then(|| fs::File::open(&self.path)).transpose()?;
@@ -46,9 +53,9 @@ impl Handles {
                 {
                     return Err(ErrorKind::PermissionDenied.into());
                 }
-                self.open(file, &options)?;
+                self.files.insert(file, private().open(self.path.join(file.name()))?);
             }
-            Operation::Create(file) => self.open(file, options.create(true).truncate(true))?,
+            Operation::Create(file) => self.create(file)?,
             Operation::Read { file, offset, length } => {
                 let mut file = fs::File::open(self.path.join(file.name()))?;
                 let mut bytes = Vec::with_capacity(length);
@@ -84,8 +91,10 @@ impl Handles {
         Ok(Reply::Done)
     }
 
-    fn open(&mut self, file: File, options: &fs::OpenOptions) -> io::Result<()> {
-        self.files.insert(file, options.open(self.path.join(file.name()))?);
+    fn create(&mut self, file: File) -> io::Result<()> {
+        let handle = private().create(true).truncate(true).open(self.path.join(file.name()))?;
+        inherit(&handle, &self.path.join(file.name()).with_extension(""));
+        self.files.insert(file, handle);
         Ok(())
     }
 }

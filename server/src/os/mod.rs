@@ -1,6 +1,7 @@
 //! A clock, random numbers and a thread for the data folder, from the operating system.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this is an adapter")]
 
+mod access;
 mod clock;
 mod disk;
 mod files;
@@ -9,6 +10,7 @@ mod tests;
 
 use std::io;
 
+pub use self::access::{create_folder, explain, inherit, open_lock};
 pub use self::clock::{now, slept};
 pub use self::disk::Disk;
 pub use self::files::{sync_folder, sync_parents};

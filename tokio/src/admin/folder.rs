@@ -11,7 +11,7 @@ use hamok::{GroupId, Incarnation, NodeId, Peer, Stored};
 
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{LOG, Scan, open};
-use hamok_server::os::{sync_folder, sync_parents};
+use hamok_server::os::{create_folder, explain, inherit, open_lock, sync_folder, sync_parents};
 
 /// The result of a restore or a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,9 +42,26 @@ pub(super) fn found(stored: Stored) -> Result<(GroupId, Image), AdminError> {
 }
 
 impl Locked {
+    /// Creates the folder if necessary. Like a file, each new folder belongs to the owner of its parent.
+    pub(super) fn create(path: &Path) -> Result<Self, AdminError> {
+        let is_missing = |it: &&Path| !it.as_os_str().is_empty() && !it.exists();
+        #[cfg_attr(not(unix), expect(unused_variables))]
+        let missing: Vec<_> = path.ancestors().take_while(is_missing).collect();
+        create_folder(path).map_err(|error| io_at(path)(explain(error, path)))?;
+        #[cfg(unix)]
+        for folder in missing.into_iter().rev() {
+            with_owner_of_parent(folder, |user, group| {
+                std::os::unix::fs::lchown(folder, user, group)
+            });
+        }
+        Self::new(path)
+    }
+
     pub(super) fn new(path: &Path) -> Result<Self, AdminError> {
         let name = path.join("lock");
-        let lock = File::open(&name).or_else(|_| create(&name)).map_err(io_at(path))?;
+        let lock =
+            create(&name).or_else(|error| if name.exists() { open_lock(path) } else { Err(error) });
+        let lock = lock.map_err(|error| io_at(path)(explain(error, &name)))?;
         match lock.try_lock() {
             Ok(()) => Ok(Self { path: path.to_owned(), lock }),
             Err(TryLockError::WouldBlock) => Err(AdminError::FolderInUse(path.to_owned())),
@@ -72,6 +89,7 @@ impl Locked {
             sync_parents(&self.path)?;
             remove(&path)?;
             let mut file = create(&path)?;
+            inherit(&file, &self.path.join(LOG));
             image.frames().try_for_each(|frame| file.write_all(&frame))?;
             file.sync_all()
         };
@@ -82,8 +100,12 @@ impl Locked {
     pub(super) fn switch(&self) -> Result<Option<PathBuf>, AdminError> {
         let keep = |log: &Path, to: &Path| {
             // Some file systems have no links.
-            fs::hard_link(log, to)
-                .or_else(|_| fs::copy(log, to).and_then(|_| File::open(to)?.sync_all()))
+            fs::hard_link(log, to).or_else(|_| {
+                let mut copy = create(to)?;
+                inherit(&copy, log);
+                io::copy(&mut File::open(log)?, &mut copy)?;
+                copy.sync_all()
+            })
         };
         let switch = || {
             let retired = self.set_aside(keep)?;
@@ -126,13 +148,19 @@ fn create(path: &Path) -> io::Result<File> {
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     let file = options.write(true).create_new(true).open(path)?;
     #[cfg(unix)]
-    {
-        use std::os::unix::fs::{MetadataExt, fchown};
-        let folder = fs::metadata(path.with_file_name("."))?;
-        // Only root may do this.
-        let _ = fchown(&file, Some(folder.uid()), Some(folder.gid()));
-    }
+    with_owner_of_parent(path, |user, group| std::os::unix::fs::fchown(&file, user, group));
     Ok(file)
+}
+
+/// Tries a change of the owner, which only root may make.
+#[cfg(unix)]
+fn with_owner_of_parent(
+    path: &Path,
+    change: impl FnOnce(Option<u32>, Option<u32>) -> io::Result<()>,
+) {
+    use std::os::unix::fs::MetadataExt;
+    let parent = fs::metadata(path.with_file_name("."));
+    let _ = parent.and_then(|parent| change(Some(parent.uid()), Some(parent.gid())));
 }
 
 fn remove(path: &Path) -> io::Result<()> {

@@ -1,6 +1,6 @@
 //! Creates the first server of a new group from a backup.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
@@ -72,8 +72,7 @@ impl Restoration {
     }
 
     fn install(self, path: &Path, replaces: bool) -> Result<NewGroup, AdminError> {
-        fs::create_dir_all(path).map_err(io_at(path))?;
-        let folder = Locked::new(path)?;
+        let folder = Locked::create(path)?;
         // A recovered folder has not started either, but may have newer data.
         let is_repetition = |it: &Outline| it.starts == 0 && it.last == self.image.last();
         match if replaces { Ok(None) } else { folder.outline() } {
