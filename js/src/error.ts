@@ -7,25 +7,88 @@ export type Outcome =
   /** It has run, but its result could not be decoded. */
   | 'executed';
 
-/** The most frequent values of {@link HamokError.code}. */
+/** The values of {@link HamokError.code}. Later releases may add others. */
 export type ErrorCode =
-  | 'NoGroup'
-  | 'NoLeader'
-  | 'TimedOut'
-  | 'Stopped'
-  | 'Closed'
   | 'Aborted'
-  | 'Removed'
-  | 'TooLarge'
-  | 'WrongKind'
-  | 'OtherShape'
+  | 'AlreadyExists'
+  | 'Busy'
+  | 'Cancelled'
+  | 'Closed'
+  | 'CodecPanicked'
+  | 'CopiedData'
+  | 'Crashed'
+  | 'Damaged'
+  | 'DataLost'
+  | 'Declined'
+  | 'DiskStalled'
+  | 'Failed'
+  | 'FolderInUse'
   | 'GroupTooOld'
-  | 'Partial'
-  | 'Unencodable'
-  | 'Undecodable'
+  | 'Halted'
   | 'InvalidArgument'
   | 'InvalidConfig'
-  | 'AlreadyExists'
+  | 'JobLost'
+  | 'JoinRefused'
+  | 'LeaseEnded'
+  | 'LeasesOpen'
+  | 'LeftOver'
+  | 'Listen'
+  | 'LockHeld'
+  | 'LockLost'
+  | 'MajorityLost'
+  | 'Malformed'
+  | 'MessageTooLarge'
+  | 'NeedsWholeMap'
+  | 'NoGroup'
+  | 'NoIndex'
+  | 'NoLeader'
+  | 'NoStore'
+  | 'NotAMember'
+  | 'NotAStruct'
+  | 'NotAnExport'
+  | 'NotTransactional'
+  | 'OperationsQueued'
+  | 'OtherPermits'
+  | 'OtherShape'
+  | 'OutsideWindow'
+  | 'OwnershipLost'
+  | 'Partial'
+  | 'ProcessEnded'
+  | 'Refused'
+  | 'Released'
+  | 'RemoteQueueFull'
+  | 'Removed'
+  | 'ResultUnavailable'
+  | 'SameAddress'
+  | 'ScheduleFull'
+  | 'SecondGroup'
+  | 'SessionExpired'
+  | 'SlowNetwork'
+  | 'SnapshotRefused'
+  | 'SnapshotTooLarge'
+  | 'Stopped'
+  | 'StorageFailed'
+  | 'StoreFailed'
+  | 'StoreRefused'
+  | 'StoreUnavailable'
+  | 'TimedOut'
+  | 'TooLarge'
+  | 'TooManyItems'
+  | 'TooManyLeases'
+  | 'TooManySteps'
+  | 'Undecodable'
+  | 'Unencodable'
+  | 'Unencrypted'
+  | 'UnknownSize'
+  | 'Unreadable'
+  | 'UnreadableField'
+  | 'Unsupported'
+  | 'Version'
+  | 'Waiting'
+  | 'WeakLock'
+  | 'WrongGroup'
+  | 'WrongKind'
+  | 'WrongNode'
   | (string & {});
 
 /** Every error of this package. */
@@ -37,21 +100,49 @@ export class HamokError extends Error {
   readonly outcome: Outcome;
   /**
    * What would otherwise be lost. For `Undecodable`, the encoded result, such as the bytes that
-   * `pop` has removed. For `Partial`, the results of the parts that were executed.
+   * `pop` has removed. For `Partial`, the results of the parts that were executed. For
+   * `OwnershipLost`, the keys.
    */
   readonly result: unknown;
+  /** The id of the collection whose method has failed. */
+  declare readonly collection?: string;
+  /** The name of the method that has failed. */
+  declare readonly method?: string;
 
   constructor(
     code: ErrorCode,
     message: string,
     outcome: Outcome = 'not-executed',
-    details: { cause?: unknown; result?: unknown } = {},
+    details: {
+      cause?: unknown;
+      result?: unknown;
+      collection?: string | undefined;
+      method?: string;
+    } = {},
   ) {
     super(message, 'cause' in details ? { cause: details.cause } : undefined);
     this.code = code;
     this.outcome = outcome;
     this.result = details.result;
+    if (details.collection !== undefined) this.collection = details.collection;
+    if (details.method !== undefined) this.method = details.method;
   }
+}
+
+/**
+ * Returns whether something is a {@link HamokError}. Unlike `instanceof`, it also accepts the errors of
+ * another copy of this package.
+ */
+export function isHamokError(error: unknown): error is HamokError;
+/** Returns whether something is a {@link HamokError} with this code. */
+export function isHamokError<Code extends ErrorCode>(
+  error: unknown,
+  code: Code,
+): error is HamokError & { code: Code };
+export function isHamokError(error: unknown, code?: ErrorCode): boolean {
+  const found = error as Partial<HamokError> | undefined;
+  const isOurs = found?.name === 'HamokError' && typeof found.code === 'string';
+  return isOurs && (code === undefined || found.code === code);
 }
 
 /** Returns a well-formed text for anything that was thrown. */

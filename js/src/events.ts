@@ -1,3 +1,6 @@
+import { type Context, currentContext } from './context.js';
+import { log } from './logging.js';
+
 type Listener = (...args: never[]) => unknown;
 
 /** The arguments of each event, by its name. */
@@ -6,17 +9,27 @@ export type EventMap<Events> = { [Name in keyof Events]: unknown[] };
 interface Entry {
   listener: Listener;
   once: boolean;
+  context: Context;
+  /** The listener only gets events with a greater position. */
+  since: number;
 }
 
 /**
  * The methods of the `EventEmitter` of Node.js, with types and for browsers, too.
  *
  * If a listener throws, the other listeners still run, and the error becomes an uncaught exception.
- * An `error` without a listener is written to the console.
+ * An `error` without a listener is written to the console. A listener runs in the context of
+ * `AsyncLocalStorage` in which it was added.
  */
 export class EventEmitter<Events extends EventMap<Events>> {
   // The arrays are replaced and never changed, so listeners may add and remove listeners.
   readonly #entries = new Map<keyof Events, Entry[]>();
+  readonly #internal = new Map<keyof Events, Listener[]>();
+
+  /** @internal Vue wraps objects without a tag in a proxy, which cannot reach private fields. */
+  get [Symbol.toStringTag](): string {
+    return this.constructor.name;
+  }
 
   /** Calls the listener at each such event. */
   on<Name extends keyof Events>(event: Name, listener: (...args: Events[Name]) => unknown): this {
@@ -107,13 +120,43 @@ export class EventEmitter<Events extends EventMap<Events>> {
 
   /** Calls the listeners of this object. It sends nothing to other nodes. */
   emit<Name extends keyof Events>(event: Name, ...args: Events[Name]): boolean {
+    return this.emitAt(Infinity, event, args);
+  }
+
+  /**
+   * @internal Adds a listener of this package, which the application can neither see nor remove. It
+   * runs before the public ones. Returns a function that removes it.
+   */
+  onInternal<Name extends keyof Events>(
+    event: Name,
+    listener: (...args: Events[Name]) => unknown,
+  ): () => void {
+    const added = listener as unknown as Listener;
+    const all = () => this.#internal.get(event) ?? [];
+    this.#internal.set(event, [...all(), added]);
+    return () =>
+      void this.#internal.set(
+        event,
+        all().filter((other) => other !== added),
+      );
+  }
+
+  /** @internal Calls the listeners that were added before this position. */
+  protected emitAt(position: number, event: keyof Events, args: unknown[]): boolean {
     const entries = this.#entries.get(event);
-    if (!entries && event === 'error') console.error(...args);
+    for (const listener of this.#internal.get(event) ?? []) callListener(listener, this, args);
+    if (!entries && event === 'error') log('error', ...args);
     for (const entry of entries ?? []) {
+      if (entry.since >= position) continue;
       if (entry.once) this.#remove(event, entry);
-      callListener(entry.listener, this, args);
+      entry.context(() => callListener(entry.listener, this, args));
     }
     return entries !== undefined;
+  }
+
+  /** @internal Returns the position of the last event that a new listener must not get. */
+  protected listenerBegins(_event: keyof Events): number {
+    return 0;
   }
 
   /** @internal */
@@ -121,7 +164,8 @@ export class EventEmitter<Events extends EventMap<Events>> {
 
   #add(event: keyof Events, listener: Listener, once: boolean, isFirst = false): this {
     if (typeof listener !== 'function') throw new TypeError('the listener must be a function');
-    const [others, entry] = [this.#entries.get(event) ?? [], { listener, once }];
+    const entry = { listener, once, context: currentContext(), since: this.listenerBegins(event) };
+    const others = this.#entries.get(event) ?? [];
     this.#entries.set(event, isFirst ? [entry, ...others] : [...others, entry]);
     this.listenersChanged(true);
     return this;

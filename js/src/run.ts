@@ -1,5 +1,6 @@
 import type { Driver } from './engine/driver.js';
 import type { Value } from './engine/values.js';
+import { HamokError } from './error.js';
 import type { Call } from './transaction.js';
 
 /** Executes a call. Whatever `make` throws rejects the promise. */
@@ -9,17 +10,20 @@ export function run<R>(
   make: () => Call<R>,
 ): Promise<R> {
   return new Promise((resolve, failed) => {
-    const call = make();
+    // The closures must not keep the request, since very many calls may wait.
+    const { request, decode, prepare } = make();
     const done = (result: Value) => {
       try {
-        resolve(call.decode(result));
+        resolve(decode(result));
       } catch (error) {
-        failed(error);
+        failed(executed(error as HamokError, result));
       }
     };
-    const begin = () => driver.begin('call', [timeout, call.request], { done, failed });
-    const prepared = call.prepare?.();
-    if (prepared) prepared.then(begin).catch(failed);
-    else begin();
+    driver.begin('call', [timeout, request], { done, failed, after: prepare?.() });
   });
+}
+
+/** The error keeps the whole result, since it may be the last copy of a value. */
+function executed({ code, message, cause }: HamokError, result: Value): HamokError {
+  return new HamokError(code, `executed, but ${message}`, 'executed', { cause, result });
 }

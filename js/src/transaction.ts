@@ -1,5 +1,6 @@
+import { optionsOf, requireObject } from './collections/arguments.js';
 import type { Value } from './engine/values.js';
-import { HamokError, invalid } from './error.js';
+import { invalid } from './error.js';
 
 /** @internal Returns a promise while a collection still lacks its initial contents. */
 export type Prepare = () => Promise<void> | undefined;
@@ -10,29 +11,17 @@ export class Call<R> {
   readonly request: Value[];
   /** @internal */
   readonly prepare: Prepare | undefined;
-  readonly #decode: (result: Value) => R;
+  /** @internal */
+  readonly decode: (result: Value) => R;
   /** Only a type, which distinguishes calls with different results. */
   declare protected readonly result: R;
 
   /** @internal */
   constructor(request: Value[], decode: (result: never) => R, prepare?: Prepare) {
     this.request = request;
-    this.#decode = decode as (result: Value) => R;
+    this.decode = decode as (result: Value) => R;
     this.prepare = prepare;
   }
-
-  /** @internal The error keeps the whole result, since it may be the last copy of a value. */
-  decode(result: Value): R {
-    try {
-      return this.#decode(result);
-    } catch (error) {
-      throw executed(error as HamokError, result);
-    }
-  }
-}
-
-function executed({ code, message, cause }: HamokError, result: Value): HamokError {
-  return new HamokError(code, `executed, but ${message}`, 'executed', { cause, result });
 }
 
 /** What a transaction requires. The `conditions` of collections return it. */
@@ -66,7 +55,12 @@ export type TransactionResult<Calls extends readonly Call<unknown>[]> =
   | { committed: false; failedCondition: number };
 
 /** @internal Returns the arguments for the engine. */
-export function partsOf({ conditions = [], calls }: Transaction): Value[] {
+export function partsOf(transaction: Transaction): Value[] {
+  optionsOf('the transaction', requireObject('the transaction', transaction), [
+    'conditions',
+    'calls',
+  ]);
+  const { conditions = [], calls } = transaction;
   const requests = (name: string, parts: readonly unknown[], kind: Function): Value[] => {
     if (!Array.isArray(parts)) throw invalid(name, 'an array', parts);
     return parts.map((part) => {
@@ -81,9 +75,9 @@ export function partsOf({ conditions = [], calls }: Transaction): Value[] {
 export function prepareOf(
   ...parts: (readonly { prepare: Prepare | undefined }[] | undefined)[]
 ): Prepare {
-  const all = parts.flatMap((part) => part ?? []);
+  const all = parts.flatMap((part) => part ?? []).map((part) => part.prepare);
   return () => {
-    const waits = all.flatMap((part) => part.prepare?.() ?? []);
+    const waits = all.flatMap((prepare) => prepare?.() ?? []);
     return waits.length > 0 ? Promise.all(waits).then(() => {}) : undefined;
   };
 }
@@ -93,11 +87,11 @@ export function callOf<Calls extends readonly Call<unknown>[]>(
   transaction: Transaction<Calls>,
 ): Call<TransactionResult<Calls>> {
   const request = ['group', '', 'transaction', ...partsOf(transaction)];
-  const calls = [...transaction.calls];
+  const decoders = transaction.calls.map((call) => call.decode);
   const decode = (results: number | Value[]) =>
     typeof results === 'number'
       ? { committed: false, failedCondition: results }
-      : { committed: true, results: calls.map((call, i) => call.decode(results[i])) };
-  const prepare = prepareOf(transaction.conditions, calls);
+      : { committed: true, results: decoders.map((decode, i) => decode(results[i])) };
+  const prepare = prepareOf(transaction.conditions, transaction.calls);
   return new Call(request, decode as () => TransactionResult<Calls>, prepare);
 }

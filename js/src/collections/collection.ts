@@ -1,10 +1,14 @@
+import { asyncDispose } from '../disposal.js';
 import type { Driver, Receiver } from '../engine/driver.js';
 import { errorOf } from '../engine/instance.js';
 import type { Value } from '../engine/values.js';
-import { HamokError, invalid } from '../error.js';
+import { HamokError, invalid, show } from '../error.js';
 import { EventEmitter, type EventMap } from '../events.js';
 import { run } from '../run.js';
+import { traceMethods } from '../traces.js';
 import { Call, Condition } from '../transaction.js';
+import { warnOnce } from './arguments.js';
+import { KINDS, type Kind, checkConfig } from './kinds.js';
 
 /** The options of all collections. */
 export interface CollectionConfig {
@@ -44,26 +48,29 @@ export const nothing = (): void => {};
 export abstract class Collection<Events extends EventMap<Events>> extends EventEmitter<
   Events & CollectionEvents
 > {
+  static {
+    traceMethods(this, ['drop']);
+  }
+
   /** The name of the collection in the group. */
   readonly id: string;
   /** @internal */
   protected readonly driver: Driver;
-  readonly #kind: string;
+  readonly #kind: Kind;
   /** @internal In ticks. */
   protected readonly timeout: number | undefined;
   #isClosed = false;
   #isWatched = false;
-  #ready = Promise.resolve();
+  #ready: Promise<unknown> | undefined;
+  #created: Promise<void> | undefined;
   /** The call that creates the initial contents, until one has succeeded. */
   #create: Value[] | undefined;
   #creating: Promise<void> | undefined;
 
   /** @internal */
-  constructor(driver: Driver, kind: string, id: string, config: CollectionConfig) {
+  constructor(driver: Driver, kind: Kind, config: CollectionConfig) {
     super();
-    if (typeof id !== 'string' || new TextEncoder().encode(id).length > 255) {
-      throw invalid(`the id of a ${kind}`, 'a string of at most 255 bytes', id);
-    }
+    const id = checkConfig(kind, config);
     if (driver.receivers.has(id)) {
       const message = `this node already has a collection "${id}"; use that object, or close it`;
       throw new HamokError('AlreadyExists', message);
@@ -79,9 +86,23 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     return this.#isClosed;
   }
 
-  /** Resolves once the group has the collection with its initial contents, if it has any. */
-  get ready(): Promise<void> {
-    return this.#ready;
+  /**
+   * Returns this object once this node is a member and has the data of the group, including the
+   * initial contents. It waits for the start of the node, and has no time limit.
+   */
+  get ready(): Promise<this & void> {
+    if (!this.#ready) {
+      const arrived = this.driver.perform('ready', [], true);
+      this.#ready = Promise.all([this.#created, arrived]).then(() => this);
+      this.#ready.catch(() => (this.#ready = undefined));
+    }
+    // With `& void`, it can be assigned to a `Promise<void>`.
+    return this.#ready as Promise<this & void>;
+  }
+
+  /** @internal For messages: `the map "scores"`. */
+  get description(): string {
+    return `the ${KINDS[this.#kind].noun} "${this.id}"`;
   }
 
   /** Emits `close` and removes all listeners. The group keeps the contents, and calls continue. */
@@ -91,6 +112,11 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     this.driver.receivers.delete(this.id);
     this.report('close');
     this.removeAllListeners();
+  }
+
+  /** Calls {@link close} at the end of an `await using`. */
+  async [asyncDispose](): Promise<void> {
+    this.close();
   }
 
   /** Removes the collection and its contents from the group. Returns whether it existed. */
@@ -115,14 +141,22 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     });
     if (!initial) return;
     this.#create = [this.#kind, this.id, 'create', ...initial];
-    this.#ready = this.#initialize(undefined, true);
-    this.#ready.catch((error: HamokError) => {
+    this.#created = this.#initialize(undefined, true);
+    this.#created.catch((error: HamokError) => {
       if (error.code !== 'Closed') this.report('error', error);
     });
   }
 
-  /** @internal Returns the arguments for the listeners of an event. */
-  protected abstract decodeEvent(name: string, args: Value[]): unknown[];
+  /** @internal Returns the arguments for the listeners of `name`, about an event of this type. */
+  protected abstract decodeEvent(name: string, args: Value[], type: string): unknown[];
+
+  /** @internal Returns the names under which an event of the engine is emitted. */
+  protected namesOf(type: string): string[] {
+    return [type];
+  }
+
+  /** @internal Receives a published event. */
+  protected onEmitted(_event: string, _payload: Value): void {}
 
   /** @internal The first arguments of each call. */
   protected modifiers(): Value[] {
@@ -192,15 +226,25 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   }
 
   /** @internal */
-  protected wants(name: string): boolean {
-    return this.listenerCount(name as never) > 0;
+  protected override listenerBegins(event: PropertyKey): number {
+    if (event === 'close' || event === 'error') return 0;
+    const { events } = KINDS[this.#kind];
+    if (!events.includes(event as string)) {
+      warnOnce(
+        `${this.description} never emits ${show(event)}; its events are ${events.join(', ')}`,
+      );
+    }
+    return 0;
   }
 
-  #receive(name: string, args: Value[]): void {
-    if (name === 'error') return this.report(name, errorOf(args[0]));
-    if (!this.wants(name)) return;
+  #receive(type: string, args: Value[]): void {
+    if (type === 'error') return this.report(type, errorOf(args[0]));
     try {
-      this.report(name, ...this.decodeEvent(name, args));
+      if (type === 'emitted') return this.onEmitted(args[0] as string, args[1]);
+      for (const name of this.namesOf(type)) {
+        if (this.listenerCount(name as never) === 0) continue;
+        this.report(name, ...this.decodeEvent(name, args, type));
+      }
     } catch (error) {
       this.report('error', error);
     }
@@ -229,7 +273,8 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
 export function limitsOf(config: BulkConfig): { keys: number; values: number } {
   const limit = (name: keyof BulkConfig) => {
     const value = config[name] ?? 0;
-    if (value >= 0 && Math.floor(value) === value) return value || Infinity;
+    if (typeof value === 'number' && value >= 0 && Math.floor(value) === value)
+      return value || Infinity;
     throw invalid(name, 'a whole number', value);
   };
   return { keys: limit('maxOutboundMessageKeys'), values: limit('maxOutboundMessageValues') };
@@ -239,10 +284,10 @@ export function limitsOf(config: BulkConfig): { keys: number; values: number } {
  * Changes a value if `equals` accepts the current one. The group only compares bytes, so this reads
  * them first, and starts again if they change in between.
  */
-export async function changeIf(
-  read: () => Promise<Uint8Array | undefined>,
-  equals: (stored: Uint8Array) => boolean,
-  change: (stored: Uint8Array) => Promise<boolean>,
+export async function changeIf<Stored>(
+  read: () => Promise<Stored | undefined>,
+  equals: (stored: Stored) => boolean,
+  change: (stored: Stored) => Promise<boolean>,
 ): Promise<boolean> {
   for (;;) {
     const stored = await read();

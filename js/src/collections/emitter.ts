@@ -1,16 +1,22 @@
 import { Coder, type HamokCodec, type SomeCodec } from '../codec.js';
+import { type Context, currentContext } from '../context.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { type HamokError, invalid, requireText } from '../error.js';
-import { type EventMap, callListener } from '../events.js';
+import { type EventEmitter, type EventMap, callListener } from '../events.js';
+import { statusOf } from '../status.js';
+import { traceMethods, traced } from '../traces.js';
 import type { Call } from '../transaction.js';
-import { Collection, type CollectionConfig, nothing, same } from './collection.js';
+import { codecsOf, itemsOf, optionalFlag, requireFunction, requireObject } from './arguments.js';
+import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
+import { nothing, same } from './collection.js';
+import { SUBSCRIPTION_EVENTS } from './kinds.js';
 
 type Name<T> = keyof T & string;
 type Listener = (...args: never[]) => unknown;
 
 /** The options of {@link Hamok.createEmitter}. `T` has the arguments of each event. */
-export interface HamokEmitterConfig<T, M> extends CollectionConfig {
+export interface HamokEmitterConfig<T, M> extends CollectionConfig, BulkConfig {
   /** The name of the emitter in the group. */
   emitterId: string;
   /**
@@ -21,6 +27,8 @@ export interface HamokEmitterConfig<T, M> extends CollectionConfig {
     ReadonlyMap<Name<T>, SomeCodec> | { [E in Name<T>]?: HamokCodec<T[E]> } | undefined;
   /** By default {@link cbor.any}. */
   metadataCodec?: HamokCodec<M> | undefined;
+  /** Has no effect: the group always removes the subscriptions of a former member. */
+  autoClean?: boolean | undefined;
 }
 
 /** The changes of the subscriptions. For the published events, use `subscribe`. */
@@ -28,6 +36,36 @@ export interface HamokEmitterEvents<T, M> {
   subscribed: [event: Name<T>, peerId: string, metadata: M];
   unsubscribed: [event: Name<T>, peerId: string, metadata: M];
   'metadata-updated': [event: Name<T>, peerId: string, metadata: M];
+}
+
+/** The events of {@link Subscriptions}. */
+export interface SubscriptionEvents<T, M> {
+  added: [event: Name<T>, peerId: string, metadata: M];
+  removed: [event: Name<T>, peerId: string, metadata: M];
+  updated: [event: Name<T>, peerId: string, metadata: M, oldMetadata: M];
+  /** The same as `added`. */
+  'add-peer': [event: Name<T>, peerId: string, metadata: M];
+  /** The same as `removed`. */
+  'remove-peer': [event: Name<T>, peerId: string, metadata: M];
+}
+
+/** An array of the subscriptions at one time. Its further methods concern the current ones. */
+export type Subscriptions<T, M> = { event: Name<T>; peerId: string; metadata: M }[] &
+  Pick<EventEmitter<SubscriptionEvents<T, M>>, 'on' | 'once' | 'off'> & {
+    /** Returns the metadata of each subscriber of an event, or `undefined` if it has none. */
+    getEventPeersMap(event: Name<T>): Map<string, M> | undefined;
+  };
+
+/** What {@link HamokEmitter.export} returns. */
+export interface HamokEmitterSnapshot<M = unknown> {
+  emitterId: string;
+  subscriptions: { event: string; subscribers: { peerId: string; metaData: M }[] }[];
+}
+
+/** A subscription of this node. */
+interface Own {
+  readonly listeners: Map<Listener, Context>;
+  metadata: Uint8Array;
 }
 
 /** The ids of the subscribers of a published event. */
@@ -48,24 +86,59 @@ export interface Delivered {
 export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection<
   HamokEmitterEvents<T, M>
 > {
-  readonly #codecs: ReadonlyMap<string, HamokCodec<unknown>>;
+  static {
+    traceMethods(this, [
+      'subscriptions',
+      'subscribe',
+      'unsubscribe',
+      'updateMetadata',
+      'updateSubscriptionMetaData',
+      'hasSubscribers',
+      'publish',
+      'clear',
+      'export',
+      'import',
+    ]);
+  }
+
+  readonly #notify = traced('notify', (event: string, args: unknown[]) => {
+    const call = this.#send('notify', event, args, nothing);
+    return this.run(() => call);
+  });
+
+  /** The codecs of the option with this name, by the event. */
+  readonly payloadsCodec: ReadonlyMap<string, HamokCodec<unknown>>;
   readonly #metadata: Coder<M>;
-  readonly #listeners = new Map<string, Set<Listener>>();
+  readonly #own = new Map<string, Own>();
+  #localPeerId: string | undefined;
 
   /** @internal */
   constructor(driver: Driver, config: HamokEmitterConfig<T, M>) {
-    super(driver, 'emitter', config.emitterId, config);
-    const { payloadsCodec: codecs = {} } = config;
-    this.#codecs = new Map(Symbol.iterator in codecs ? (codecs as []) : Object.entries(codecs));
+    super(driver, 'emitter', config);
+    this.payloadsCodec = codecsOf(config.payloadsCodec);
     this.#metadata = new Coder(config.metadataCodec, `metadata of "${this.id}"`);
     this.register();
   }
 
   /** The subscriptions of all nodes, as this node knows them. */
-  get subscriptions(): { event: Name<T>; peerId: string; metadata: M }[] {
-    return this.local<[Name<T>, string, Uint8Array][]>('subscriptions').map(
+  get subscriptions(): Subscriptions<T, M> {
+    const all = this.local<[Name<T>, string, Uint8Array][]>('subscriptions').map(
       ([event, peerId, metadata]) => ({ event, peerId, metadata: this.#metadata.decode(metadata) }),
     );
+    const forward = (method: 'on' | 'once' | 'off') => ({
+      value: (name: never, listener: never) => (this[method](name, listener), all),
+    });
+    return Object.defineProperties(all, {
+      on: forward('on'),
+      once: forward('once'),
+      off: forward('off'),
+      getEventPeersMap: { value: (event: string) => this.#subscribers().get(event) },
+    }) as Subscriptions<T, M>;
+  }
+
+  /** Whether no node has a subscription, as this node knows them. */
+  get empty(): boolean {
+    return this.subscriptions.length === 0;
   }
 
   /**
@@ -77,17 +150,8 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
     listener: (...args: T[E]) => unknown,
     ...[metadata]: undefined extends M ? [metadata?: M] : [metadata: M]
   ): Promise<void> {
-    if (typeof listener !== 'function') throw invalid('the listener', 'a function', listener);
-    const call = this.call('subscribe', [event, this.#metadata.encode(metadata as M)], nothing);
-    const listeners = this.#listeners.get(event) ?? new Set();
-    const isNew = !listeners.has(listener as never);
-    this.#listeners.set(event, listeners.add(listener as never));
-    try {
-      await this.run(() => call);
-    } catch (error) {
-      if (isNew) this.#forget(event, listener as never);
-      throw error;
-    }
+    requireFunction('listener', listener);
+    await this.#subscribe(event, this.#metadata.encode(metadata as M), listener as never);
   }
 
   /** Removes a listener. After the last one of an event, this node is no longer subscribed. */
@@ -95,20 +159,40 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
     event: E,
     listener: (...args: T[E]) => unknown,
   ): Promise<void> {
-    this.#forget(event, listener as never);
-    if (!this.#listeners.has(event))
-      await this.run(() => this.call('unsubscribe', [event], nothing));
+    this.#forget(requireText('event', event), requireFunction('listener', listener) as never);
+    if (!this.#own.has(event)) await this.run(() => this.call('unsubscribe', [event], nothing));
   }
 
   /** Changes the metadata of this node if it equals `oldMetadata`. Returns whether it did. */
   updateMetadata(event: Name<T>, metadata: M, oldMetadata: M): Promise<boolean> {
-    const args = () => [event, ...[metadata, oldMetadata].map(this.#metadata.encode)];
-    return this.run(() => this.call('updateMetadata', args(), same<boolean>));
+    return this.run(() => {
+      const encoded = [metadata, oldMetadata].map(this.#metadata.encode);
+      const own = this.#own.get(requireText('event', event));
+      return this.call('updateMetadata', [event, ...encoded], (isUpdated: boolean) => {
+        if (isUpdated && own) own.metadata = encoded[0]!;
+        return isUpdated;
+      });
+    });
   }
 
-  /** Reads linearizably whether any node subscribes to an event. */
-  hasSubscribers(event: Name<T>): Promise<boolean> {
-    return this.run(() => this.call('hasSubscribers', [event], same<boolean>));
+  /**
+   * Like {@link updateMetadata}, but without `oldMetadata` it replaces any metadata. It fails unless
+   * this object has subscribed to the event.
+   */
+  async updateSubscriptionMetaData(event: Name<T>, metadata: M, oldMetadata?: M): Promise<boolean> {
+    this.requireOpen();
+    if (!this.#own.has(event)) throw invalid('event', 'one that this node subscribes to', event);
+    if (oldMetadata !== undefined) return this.updateMetadata(event, metadata, oldMetadata);
+    await this.#subscribe(event, this.#metadata.encode(metadata));
+    return true;
+  }
+
+  /** Reads linearizably whether any node subscribes to an event, or whether this node does. */
+  async hasSubscribers(event: Name<T>, onlyThisNode = false): Promise<boolean> {
+    const isLocal = optionalFlag('onlyThisNode', onlyThisNode);
+    const args = [requireText('event', event)];
+    const hasAny = await this.run(() => this.call('hasSubscribers', args, same<boolean>));
+    return hasAny && (!isLocal || this.#storedEvents().includes(event));
   }
 
   /**
@@ -122,8 +206,7 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
 
   /** Sends an event once, and does not wait. It may be lost. */
   notify<E extends Name<T>>(event: E, ...args: T[E]): void {
-    const call = this.#send('notify', event, args, nothing);
-    this.run(() => call).catch((error: HamokError) => {
+    this.#notify(event, args).catch((error: HamokError) => {
       // These would lose every such event.
       if (error.code === 'TooLarge' || error.code === 'WrongKind') this.report('error', error);
     });
@@ -131,35 +214,102 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
 
   /** Removes all listeners and subscriptions of this node. */
   clear(): Promise<void> {
-    this.#listeners.clear();
+    this.#own.clear();
     return this.run(() => this.call('clear', [], nothing));
+  }
+
+  /** Returns the subscriptions of all nodes, as this node knows them. */
+  export(): HamokEmitterSnapshot<M> {
+    const subscriptions = Array.from(this.#subscribers(), ([event, peers]) => {
+      return {
+        event,
+        subscribers: Array.from(peers, ([peerId, metaData]) => ({ peerId, metaData })),
+      };
+    });
+    return { emitterId: this.id, subscriptions };
+  }
+
+  /**
+   * Adds the subscriptions that this node has in an export, with their metadata. Listeners are not
+   * part of it. A node can only subscribe itself, so each of the other nodes must import it, too.
+   */
+  async import(snapshot: HamokEmitterSnapshot<M>): Promise<void> {
+    this.requireOpen();
+    const { emitterId, subscriptions } = requireObject('snapshot', snapshot);
+    if (emitterId !== this.id) throw invalid('snapshot.emitterId', `"${this.id}"`, emitterId);
+    const peerId = this.#peerId();
+    const own = itemsOf('snapshot.subscriptions', subscriptions).flatMap((subscription) => {
+      const { event, subscribers } = requireObject('a subscription', subscription);
+      return itemsOf('subscribers', subscribers)
+        .filter((it) => requireObject('a subscriber', it).peerId === peerId)
+        .map((it) => [requireText('event', event), this.#metadata.encode(it.metaData)] as const);
+    });
+    await Promise.all(own.map(([event, metadata]) => this.#subscribe(event, metadata)));
   }
 
   /** Also tries to remove the subscriptions of this node. */
   override close(): void {
-    if (!this.closed && this.#listeners.size > 0) this.clear().catch(nothing);
+    if (!this.closed && this.#own.size > 0) this.clear().catch(nothing);
     super.close();
   }
 
   /** @internal */
-  protected override wants(name: string): boolean {
-    return name === 'emitted' || super.wants(name);
+  protected override namesOf(type: string): string[] {
+    return [type, ...(SUBSCRIPTION_EVENTS[type] ?? [])];
   }
 
   /** @internal */
-  protected decodeEvent(name: string, [event, second, metadata]: Value[]): unknown[] {
-    if (name !== 'emitted') return [event, second, this.#metadata.decode(metadata)];
-    const listeners = this.#listeners.get(event as string);
-    if (!listeners) return [];
+  protected decodeEvent(name: string, [event, peerId, ...metadata]: Value[]): unknown[] {
+    const shown = name === 'updated' ? metadata : metadata.slice(0, 1);
+    return [event, peerId, ...shown.map(this.#metadata.decode)];
+  }
+
+  /** @internal */
+  protected override onEmitted(event: string, encoded: Value): void {
+    const listeners = [...(this.#own.get(event)?.listeners ?? [])];
+    if (listeners.length === 0) return;
     // A publisher in Rust may send a single value instead of a tuple.
-    const payload = this.#coder(event as string).decode(second);
+    const payload = this.#coder(event).decode(encoded);
     const args = Array.isArray(payload) ? payload : [payload];
-    for (const listener of [...listeners]) callListener(listener, this, args);
-    return [];
+    for (const [listener, context] of listeners) context(() => callListener(listener, this, args));
+  }
+
+  async #subscribe(event: string, metadata: Uint8Array, listener?: Listener): Promise<void> {
+    const call = this.call('subscribe', [requireText('event', event), metadata], nothing);
+    const own = this.#own.get(event) ?? { listeners: new Map<Listener, Context>(), metadata };
+    const isNew = listener ? !own.listeners.has(listener) : !this.#own.has(event);
+    if (listener && isNew) own.listeners.set(listener, currentContext());
+    this.#own.set(event, own);
+    try {
+      await this.run(() => call);
+      own.metadata = metadata;
+    } catch (error) {
+      if (isNew) this.#forget(event, listener);
+      throw error;
+    }
+  }
+
+  /** Returns the metadata by the event and the subscriber. */
+  #subscribers(): Map<string, Map<string, M>> {
+    const all = new Map<string, Map<string, M>>();
+    for (const { event, peerId, metadata } of this.subscriptions) {
+      all.set(event, (all.get(event) ?? new Map<string, M>()).set(peerId, metadata));
+    }
+    return all;
+  }
+
+  /** Returns the events to which the group has subscribed this node. */
+  #storedEvents(): string[] {
+    const [all, peerId] = [this.local<[string, string][]>('subscriptions'), this.#peerId()];
+    return all.filter((it) => it[1] === peerId).map(([event]) => event);
+  }
+
+  #peerId(): string {
+    return (this.#localPeerId ??= statusOf(this.driver.ask('status')).peerId);
   }
 
   #coder(event: string): Coder<unknown> {
-    const codec = this.#codecs.get(requireText('an event', event));
+    const codec = this.payloadsCodec.get(requireText('event', event));
     return new Coder(codec, `the event "${event}" of "${this.id}"`);
   }
 
@@ -167,8 +317,9 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
     return this.call(method, [event, this.#coder(event).encode(args)], decode);
   }
 
-  #forget(event: string, listener: Listener): void {
-    const listeners = this.#listeners.get(event);
-    if (listeners?.delete(listener) && listeners.size === 0) this.#listeners.delete(event);
+  #forget(event: string, listener: Listener | undefined): void {
+    const listeners = this.#own.get(event)?.listeners;
+    if (listener) listeners?.delete(listener);
+    if (listeners?.size === 0) this.#own.delete(event);
   }
 }

@@ -1,9 +1,12 @@
 import { Coder, type HamokCodec } from '../codec.js';
+import { currentContext } from '../context.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { invalid, requireInteger } from '../error.js';
+import { requireInteger, requireText } from '../error.js';
 import { type Fence, fenceOf } from '../fence.js';
+import { traceAll, traceMethods } from '../traces.js';
 import { Call, type Condition } from '../transaction.js';
+import { optionalSignal, optionsOf, requireFunction, requireToken } from './arguments.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
 import { Worker } from './worker.js';
 
@@ -75,34 +78,45 @@ export interface HamokJobsEvents<T> {
   failed: [id: string, value: T, failure: string];
 }
 
+const JOB_OPTIONS = ['delayInMs', 'priority', 'maxAttempts', 'orderingKey'];
+
 type Status = [string, Uint8Array, JobStatus<0>['state'], number, string | undefined];
 type Counts = [number, number, number, number, number];
 
 /** A queue whose jobs return if their worker fails. */
 export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
+  static {
+    traceMethods(this, ['push', 'work', 'get', 'counts', 'remove', 'retryFailed']);
+  }
+
   /** Changes for a [transaction]{@link Hamok.transaction}. */
-  readonly calls = {
+  readonly calls = traceAll(this, 'calls', {
     push: (value: T, options: JobOptions = {}): Call<string> => {
-      const { delayInMs, priority = 0, maxAttempts, orderingKey } = options;
+      const {
+        delayInMs = 0,
+        priority = 0,
+        maxAttempts,
+        orderingKey,
+      } = optionsOf('options', options, JOB_OPTIONS);
       const args = [
         this.#value.encode(value),
-        delayInMs && this.driver.ticks('delayInMs', delayInMs),
+        this.driver.ticks('delayInMs', delayInMs) || undefined,
         requireInteger('priority', priority, 0, 255),
         maxAttempts === undefined
           ? undefined
           : requireInteger('maxAttempts', maxAttempts, 1, 2 ** 32 - 1),
-        orderingKey,
+        orderingKey === undefined ? undefined : requireText('orderingKey', orderingKey),
       ];
       return this.call('push', args, same<string>);
     },
-  };
+  });
   readonly #value: Coder<T>;
   readonly #stops = new Set<() => void>();
   readonly #lost = new Set<string>();
 
   /** @internal */
   constructor(driver: Driver, config: HamokJobsConfig<T>) {
-    super(driver, 'jobs', config.jobsId, config);
+    super(driver, 'jobs', config);
     this.#value = new Coder(config.codec, `a job of "${this.id}"`);
     this.register();
   }
@@ -119,12 +133,14 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
    * a second and later less often. If the process ends, another worker gets the job. That also happens
    * if `execute` blocks the thread for half of `lockTimeoutInMs`. Both count as failed attempts.
    *
-   * It fails if the node is removed from the group.
+   * Jobs run in the context of `AsyncLocalStorage` of this call. It fails if the node is removed from the group.
    */
   async work(execute: (job: Job<T>) => unknown, options: WorkOptions = {}): Promise<void> {
     this.requireOpen();
-    const { concurrency = 1, signal } = options;
-    if (typeof execute !== 'function') throw invalid('execute', 'a function', execute);
+    const { concurrency = 1, signal } = optionsOf('options', options, ['concurrency', 'signal']);
+    requireFunction('execute', execute);
+    optionalSignal(signal);
+    const context = currentContext();
     const length = requireInteger('concurrency', concurrency, 1, 1024);
     const workers = Array.from({ length }, () => new Worker(this.driver, this.id, this.#lost));
     const stop = () => workers.forEach((worker) => worker.stop());
@@ -132,7 +148,8 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
     signal?.addEventListener('abort', stop);
     this.#stops.add(stop);
     try {
-      const attempt = (report: Value[], lost: AbortSignal) => execute(this.#job(report, lost));
+      const attempt = (report: Value[], lost: AbortSignal) =>
+        context(() => execute(this.#job(report, lost)));
       await Promise.all(workers.map((worker) => worker.run(attempt)));
     } finally {
       signal?.removeEventListener('abort', stop);
@@ -143,7 +160,7 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
 
   /** Returns a job, as this node knows it. */
   get(id: string): JobStatus<T> | undefined {
-    const status = this.local<Status | undefined>('get', id);
+    const status = this.local<Status | undefined>('get', requireToken('id', id));
     return status && this.#status(status);
   }
 
@@ -158,14 +175,20 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
     return this.local<Status[]>('all').map(this.#status).values();
   }
 
+  /** Calls the function for each job that this node has now. O(n). */
+  forEach(callback: (job: JobStatus<T>, id: string, jobs: this) => void, thisArg?: unknown): void {
+    requireFunction('callback', callback);
+    for (const job of this) callback.call(thisArg, job, job.id, this);
+  }
+
   /** Removes a job that no worker has. Returns whether it did. */
   remove(id: string): Promise<boolean> {
-    return this.run(() => this.call('remove', [id], same<boolean>));
+    return this.run(() => this.call('remove', [requireToken('id', id)], same<boolean>));
   }
 
   /** Gives a `failed` job all of its attempts again. Returns whether it did. */
   retryFailed(id: string): Promise<boolean> {
-    return this.run(() => this.call('retryFailed', [id], same<boolean>));
+    return this.run(() => this.call('retryFailed', [requireToken('id', id)], same<boolean>));
   }
 
   /** Also ends the workers, after their current jobs. */

@@ -2,7 +2,9 @@ import { Coder, type Equality, type HamokCodec } from '../codec.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import type { EventMap } from '../events.js';
+import { traceMethods } from '../traces.js';
 import type { Call } from '../transaction.js';
+import { type Several, entriesOf, itemsOf } from './arguments.js';
 import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
 import { changeIf, limitsOf, nothing, same } from './collection.js';
 
@@ -27,9 +29,20 @@ export interface KeyedEvents<K, V> {
   update: [key: K, oldValue: V, newValue: V];
   remove: [key: K, value: V];
   clear: [];
+  /** Follows each of the other events about entries, so that one listener gets all changes. */
+  change: [change: MapChange<K, V>];
 }
 
+/** A change of a map. `value` is the value that the key has afterwards. */
+export type MapChange<K, V> =
+  | { type: 'insert'; key: K; value: V; oldValue?: undefined }
+  | { type: 'update'; key: K; value: V; oldValue: V }
+  | { type: 'remove' | 'expire'; key: K; value?: undefined; oldValue: V }
+  | { type: 'clear'; key?: undefined; value?: undefined; oldValue?: undefined };
+
 type Pair = [key: Uint8Array, value: Uint8Array];
+/** Returns the keys of the caller that have this encoding. */
+type KeysOf<K> = (encoded: Uint8Array) => K[];
 
 /** The changes that maps and remote maps have in common. `Options` are those of a write. */
 export abstract class Keyed<
@@ -38,6 +51,22 @@ export abstract class Keyed<
   Events extends EventMap<Events>,
   Options,
 > extends Collection<Events> {
+  static {
+    traceMethods(this, [
+      'set',
+      'setAll',
+      'insert',
+      'insertAll',
+      'updateIf',
+      'removeIf',
+      'delete',
+      'remove',
+      'deleteAll',
+      'removeAll',
+      'clear',
+    ]);
+  }
+
   /** Compares two values as `updateIf` does. */
   readonly equalValues: Equality<V>;
   /** @internal */
@@ -47,8 +76,8 @@ export abstract class Keyed<
   readonly #limits: { keys: number; values: number };
 
   /** @internal */
-  constructor(driver: Driver, kind: string, config: KeyedConfig<K, V>) {
-    super(driver, kind, config.mapId, config);
+  constructor(driver: Driver, kind: 'map' | 'remoteMap', config: KeyedConfig<K, V>) {
+    super(driver, kind, config);
     this.key = new Coder(config.keyCodec, `a key of "${this.id}"`);
     this.value = new Coder(config.valueCodec, `a value of "${this.id}"`);
     this.equalValues = config.equalValues ?? this.value.equals;
@@ -96,13 +125,16 @@ export abstract class Keyed<
   }
 
   /** Removes keys. Returns those that had a value. */
-  async deleteAll(keys: Iterable<K>): Promise<ReadonlySet<K>> {
-    return new Set(await this.onKeys('deleteAll', keys, this.key.decode));
+  async deleteAll(keys: Several<K>): Promise<ReadonlySet<K>> {
+    const all = itemsOf('keys', keys);
+    const items = all.map((key) => [this.key.encode(key)]);
+    const decode = (found: Uint8Array[], keysOf: KeysOf<K>) => found.flatMap(keysOf);
+    return new Set(await this.#onParts('deleteAll', all, items, this.#limits.keys, decode));
   }
 
   /** Removes keys. Returns their entries. */
-  async removeAll(keys: Iterable<K>): Promise<ReadonlyMap<K, V>> {
-    return new Map(await this.onKeys('removeAll', keys, this.entry));
+  removeAll(keys: Several<K>): Promise<ReadonlyMap<K, V>> {
+    return this.onKeys('removeAll', keys);
   }
 
   /** Removes all entries. */
@@ -134,42 +166,57 @@ export abstract class Keyed<
     return this.call(method, [...this.modifiers(), this.key.encode(key)], decode);
   }
 
-  /** @internal */
-  protected async onKeys<R>(
-    method: string,
-    keys: Iterable<K>,
-    decode: (item: never) => R,
-  ): Promise<R[]> {
-    const items = Array.from(keys, (key) => [this.key.encode(key)]);
-    return this.#onParts(method, items, this.#limits.keys, decode);
+  /** @internal Executes a call on several keys that returns entries. */
+  protected async onKeys(method: string, keys: Several<K>): Promise<ReadonlyMap<K, V>> {
+    const all = itemsOf('keys', keys);
+    const items = all.map((key) => [this.key.encode(key)]);
+    return new Map(await this.#onParts(method, all, items, this.#limits.keys, this.#entries));
   }
 
   /** @internal */
-  protected encodeEntries(entries: Iterable<readonly [K, V]>): Pair[] {
-    return Array.from(entries, ([key, value]) => [this.key.encode(key), this.value.encode(value)]);
+  protected encodeEntries(entries: (readonly [K, V])[]): Pair[] {
+    return entries.map(([key, value]) => [this.key.encode(key), this.value.encode(value)]);
   }
 
   /** @internal */
-  protected decodeEvent(name: string, [key, ...values]: Value[]): unknown[] {
-    return name === 'clear' ? [] : [this.key.decode(key), ...values.map(this.value.decode)];
+  protected override namesOf(type: string): string[] {
+    return [type, 'change'];
   }
+
+  /** @internal */
+  protected decodeEvent(name: string, [encoded, ...rest]: Value[], type: string): unknown[] {
+    if (type === 'clear') return name === type ? [] : [{ type }];
+    const [key, values] = [this.key.decode(encoded), rest.map(this.value.decode)];
+    if (name === type) return [key, ...values];
+    if (type === 'insert') return [{ type, key, value: values[0] }];
+    return [{ type, key, oldValue: values[0], ...(type === 'update' && { value: values[1] }) }];
+  }
+
+  readonly #entries = (found: Pair[], keysOf: KeysOf<K>): [K, V][] =>
+    found.flatMap(([encoded, value]) =>
+      keysOf(encoded).map((key): [K, V] => [key, this.value.decode(value)]),
+    );
 
   async #writeAll(method: string, entries: Iterable<readonly [K, V]>, options?: Options) {
     const limit = Math.min(this.#limits.keys, this.#limits.values);
-    const items = this.encodeEntries(entries);
-    return new Map(await this.#onParts(method, items, limit, this.entry, options));
+    const all = entriesOf('entries', entries);
+    const [keys, items] = [all.map(([key]) => key), this.encodeEntries(all)];
+    return new Map(await this.#onParts(method, keys, items, limit, this.#entries, options));
   }
 
+  /** Each item begins with the encoding of the key at its position. */
   async #onParts<R>(
     method: string,
-    items: Value[][],
+    keys: K[],
+    items: Uint8Array[][],
     limit: number,
-    decode: (item: never) => R,
+    decode: (found: never, keysOf: KeysOf<K>) => R[],
     options?: Options,
   ): Promise<R[]> {
-    const decodeAll = (results: never[]) => results.map(decode);
+    const keysOf = finderOf(keys, items);
+    const modifiers = this.modifiers(options);
     const make = (part: Value[]) =>
-      this.call(method, [...this.modifiers(options), part], decodeAll);
+      this.call(method, [...modifiers, part], (found) => decode(found, keysOf));
     return (await this.runParts(items, limit, make)).flat(1) as R[];
   }
 
@@ -188,4 +235,17 @@ export abstract class Keyed<
       change,
     );
   }
+}
+
+/** A decoded key would differ from that of the caller if it is an object or a small `bigint`. */
+function finderOf<K>(keys: K[], items: Uint8Array[][]): KeysOf<K> {
+  const index = new Map<string, Set<K>>();
+  const add = (key: K, i: number) => {
+    const name = items[i]![0]!.join();
+    index.set(name, (index.get(name) ?? new Set<K>()).add(key));
+  };
+  return (encoded) => {
+    if (index.size === 0) keys.forEach(add);
+    return [...(index.get(encoded.join()) ?? [])];
+  };
 }

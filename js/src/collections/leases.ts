@@ -1,6 +1,8 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
+import { traceMethods } from '../traces.js';
+import { requireFunction, requireToken } from './arguments.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
 
 /** The options of {@link Hamok.createLeases}. */
@@ -22,11 +24,15 @@ export interface HamokLeasesEvents<T> {
  * map entries that were written with it end, too.
  */
 export class HamokLeases<T> extends Collection<HamokLeasesEvents<T>> {
+  static {
+    traceMethods(this, ['open', 'renew', 'end', 'get']);
+  }
+
   readonly #value: Coder<T>;
 
   /** @internal */
   constructor(driver: Driver, config: HamokLeasesConfig<T>) {
-    super(driver, 'leases', config.leasesId, config);
+    super(driver, 'leases', config);
     this.#value = new Coder(config.codec, `a value of "${this.id}"`);
     this.register();
   }
@@ -42,17 +48,17 @@ export class HamokLeases<T> extends Collection<HamokLeasesEvents<T>> {
 
   /** Renews a lease through any node, without a write. Returns whether it is open. */
   renew(lease: string): Promise<boolean> {
-    return this.run(() => this.call('renew', [lease], same<boolean>));
+    return this.run(() => this.call('renew', [requireToken('lease', lease)], same<boolean>));
   }
 
   /** Ends a lease. Returns whether it was open. */
   end(lease: string): Promise<boolean> {
-    return this.run(() => this.call('end', [lease], same<boolean>));
+    return this.run(() => this.call('end', [requireToken('lease', lease)], same<boolean>));
   }
 
   /** Returns the value of a lease that is open on this node. */
   get(lease: string): T | undefined {
-    return this.#value.decodeOptional(this.local('get', lease));
+    return this.#value.decodeOptional(this.local('get', requireToken('lease', lease)));
   }
 
   /** Returns the ids and values of the leases that are open on this node. O(n). */
@@ -62,6 +68,12 @@ export class HamokLeases<T> extends Collection<HamokLeasesEvents<T>> {
       this.#value.decode(value),
     ];
     return this.local<[string, Value][]>('entries').map(decode).values();
+  }
+
+  /** Calls the function for each lease that is open on this node. O(n). */
+  forEach(callback: (value: T, lease: string, leases: this) => void, thisArg?: unknown): void {
+    requireFunction('callback', callback);
+    for (const [lease, value] of this) callback.call(thisArg, value, lease, this);
   }
 
   /** @internal */

@@ -1,9 +1,12 @@
 import { Coder, type HamokCodec } from '../codec.js';
+import { asyncDispose } from '../disposal.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, requireInteger } from '../error.js';
 import { type Fence, fenceOf } from '../fence.js';
+import { traceMethods, traced } from '../traces.js';
 import type { Condition } from '../transaction.js';
+import { optionalSignal, optionsOf, requireFunction } from './arguments.js';
 import { Collection, type CollectionConfig } from './collection.js';
 
 /** The options of {@link Hamok.createLock}. */
@@ -43,16 +46,32 @@ export interface LockGuard {
   readonly condition: Condition;
   /** Releases the lock, and waits a few seconds for the group. It never fails, and may be repeated. */
   release(): Promise<void>;
+  /** Calls {@link release} at the end of an `await using`. */
+  [asyncDispose](): Promise<void>;
 }
 
 /** A lock with a queue. Each holder has a value that all nodes can read, such as its address. */
 export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
+  static {
+    traceMethods(this, ['holders', 'waiting', 'acquire', 'tryAcquire']);
+  }
+
+  /** The errors of the action are not traced, since they are not those of `withLock`. */
+  readonly #acquireFor = traced(
+    'withLock',
+    async (action: unknown, options?: AcquireOptions & { value?: T }) => {
+      requireFunction('action', action);
+      const { value, signal } = optionsOf('options', options, ['signal', 'value']);
+      return (await this.#request(value as T, true, signal))!;
+    },
+  );
+
   readonly #value: Coder<T>;
   readonly #permits: number;
 
   /** @internal */
   constructor(driver: Driver, config: HamokLockConfig<T>) {
-    super(driver, 'lock', config.lockId, config);
+    super(driver, 'lock', config);
     this.#value = new Coder(config.codec, `a value of "${this.id}"`);
     this.#permits = requireInteger('permits', config.permits ?? 1, 1, 2 ** 32 - 1);
     this.register();
@@ -71,12 +90,12 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
 
   /** Waits for the lock, without a time limit. A guard that is lost releases itself. */
   async acquire(value: T, options: AcquireOptions = {}): Promise<LockGuard> {
-    return releasing((await this.#request(value, true, options))!);
+    return releasing((await this.#request(value, true, signalOf(options)))!);
   }
 
   /** Takes the lock if it is free. It waits `requestTimeoutInMs` for the group, but not for a holder. */
   async tryAcquire(value: T, options: AcquireOptions = {}): Promise<LockGuard | undefined> {
-    const guard = await this.#request(value, false, options);
+    const guard = await this.#request(value, false, signalOf(options));
     return guard && releasing(guard);
   }
 
@@ -87,7 +106,7 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
       ? [options?: AcquireOptions & { value?: T }]
       : [options: AcquireOptions & { value: T }]
   ): Promise<R> {
-    const guard = (await this.#request(options?.value as T, true, options ?? {}))!;
+    const guard = await this.#acquireFor(action, options);
     try {
       return await action(guard);
     } finally {
@@ -100,7 +119,7 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
     return [peerId, this.#value.decode(value)];
   }
 
-  #request(value: T, waits: boolean, { signal }: AcquireOptions): Promise<LockGuard | undefined> {
+  #request(value: T, waits: boolean, signal?: AbortSignal): Promise<LockGuard | undefined> {
     const { driver } = this;
     const lost = new AbortController();
     const end = (code: string, message: string) => lost.abort(new HamokError(code, message));
@@ -109,11 +128,17 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
     let onAbort: () => void;
     return new Promise<LockGuard | undefined>((resolve, reject) => {
       this.requireOpen();
+      optionalSignal(signal);
       const aborted = () =>
         new HamokError('Aborted', 'the wait was aborted', 'not-executed', {
           cause: signal?.reason,
         });
       if (signal?.aborted) throw aborted();
+      const release = () => {
+        end('Released', 'the lock was released');
+        driver.command(['end', id]);
+        return removed;
+      };
       const guard = (request: Value): LockGuard => {
         const fence = () => (lost.signal.aborted ? undefined : driver.ask('fence', id));
         return {
@@ -126,11 +151,8 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
           },
           signal: lost.signal,
           condition: this.condition('held', request),
-          release: () => (
-            end('Released', 'the lock was released'),
-            driver.command(['end', id]),
-            removed
-          ),
+          release,
+          [asyncDispose]: release,
         };
       };
       const limit = this.timeout && this.timeout * driver.tickInMs;
@@ -145,8 +167,12 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
         failed: (error) => (reject(error), lost.abort(error), onRemoved()),
       });
       signal?.addEventListener('abort', (onAbort = () => driver.cancel(id, aborted())));
-    }).finally(() => signal?.removeEventListener('abort', onAbort));
+    }).finally(() => onAbort && signal?.removeEventListener('abort', onAbort));
   }
+}
+
+function signalOf(options: AcquireOptions): AbortSignal | undefined {
+  return optionsOf('options', options, ['signal']).signal;
 }
 
 /** Otherwise the group could keep the lock for an application that has stopped using it. */

@@ -1,7 +1,10 @@
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { HamokError, requireText } from '../error.js';
+import { HamokError } from '../error.js';
+import { traceAll, traceMethods } from '../traces.js';
 import type { Call, Condition } from '../transaction.js';
+import { type Several, entriesOf, importOf, itemsOf, optionalFlag } from './arguments.js';
+import { optionsOf, requireFunction, requireObject, requireToken } from './arguments.js';
 import { nothing, same } from './collection.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
 
@@ -25,6 +28,8 @@ export interface WriteOptions {
   /** When the existing entry would have ended. */
   keepExpiry?: boolean | undefined;
 }
+
+const WRITE_OPTIONS = ['expiresInMs', 'owned', 'lease', 'keepExpiry'];
 
 /** The events of a {@link HamokMap}. */
 export interface HamokMapEvents<K, V> extends KeyedEvents<K, V> {
@@ -52,28 +57,47 @@ export interface MapConditions<K, V> {
 
 /** A map of which every node has a copy. It iterates in the order of insertion. */
 export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptions> {
+  static {
+    traceMethods(this, [
+      'size',
+      'get',
+      'getAll',
+      'has',
+      'keys',
+      'values',
+      'entries',
+      'read',
+      'readAll',
+      'readSize',
+      'renew',
+      'timeLeftInMs',
+      'export',
+      'import',
+    ]);
+  }
+
   /** Changes for a [transaction]{@link Hamok.transaction}. */
-  readonly calls: MapCalls<K, V> = {
+  readonly calls: MapCalls<K, V> = traceAll<MapCalls<K, V>>(this, 'calls', {
     set: (key, value, options) => this.write('set', key, value, options),
     insert: (key, value, options) => this.write('insert', key, value, options),
     delete: (key) => this.onKey('delete', key, same<boolean>),
     clear: () => this.call('clear', this.modifiers(), nothing),
-  };
+  });
 
   /** Conditions for a [transaction]{@link Hamok.transaction}. */
-  readonly conditions: MapConditions<K, V> = {
+  readonly conditions: MapConditions<K, V> = traceAll<MapConditions<K, V>>(this, 'conditions', {
     equals: (key, value) => {
       const encoded = this.key.encode(key);
       return this.condition('equals', encoded, this.value.expected(value, this.stored(encoded)));
     },
     has: (key) => this.condition('has', this.key.encode(key)),
     lacks: (key) => this.condition('lacks', this.key.encode(key)),
-  };
+  });
 
   /** @internal */
   constructor(driver: Driver, config: HamokMapConfig<K, V>) {
     super(driver, 'map', config);
-    const initial = this.encodeEntries(config.baseMap ?? []).flat();
+    const initial = this.encodeEntries(entriesOf('baseMap', config.baseMap ?? [])).flat();
     this.register(initial.length > 0 ? [undefined, initial] : undefined);
   }
 
@@ -93,9 +117,9 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   }
 
   /** Returns the entries of these keys on this node. */
-  getAll(keys: Iterable<K>): ReadonlyMap<K, V> {
+  getAll(keys: Several<K>): ReadonlyMap<K, V> {
     const found = new Map<K, V>();
-    for (const key of keys) {
+    for (const key of itemsOf('keys', keys)) {
       const stored = this.stored(this.key.encode(key));
       if (stored !== undefined) found.set(key, this.value.decode(stored));
     }
@@ -126,14 +150,20 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
     return this.entries();
   }
 
+  /** Calls the function for each entry that this node has now, as `Map` does. O(n). */
+  forEach(callback: (value: V, key: K, map: this) => void, thisArg?: unknown): void {
+    requireFunction('callback', callback);
+    for (const [key, value] of this) callback.call(thisArg, value, key, this);
+  }
+
   /** Reads linearizably: it sees every change that has completed before, on any node. */
   read(key: K): Promise<V | undefined> {
     return this.run(() => this.onKey('read', key, this.value.decodeOptional));
   }
 
   /** Reads several keys linearizably. */
-  async readAll(keys: Iterable<K>): Promise<ReadonlyMap<K, V>> {
-    return new Map(await this.onKeys('readAll', keys, this.entry));
+  readAll(keys: Several<K>): Promise<ReadonlyMap<K, V>> {
+    return this.onKeys('readAll', keys);
   }
 
   /** Reads the number of entries linearizably. */
@@ -143,7 +173,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /** Changes when an entry ends, and keeps its value. Returns whether it exists. */
   renew(key: K, options: WriteOptions): Promise<boolean> {
-    const args = () => [...this.modifiers(options), this.key.encode(key)];
+    const args = () => [...this.modifiers(requireObject('options', options)), this.key.encode(key)];
     return this.run(() => this.call('renew', args(), same<boolean>));
   }
 
@@ -160,7 +190,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /** Replaces the entries on all nodes. With `eventing`, they emit an event for each. */
   import(data: Uint8Array, eventing = false): Promise<void> {
-    return this.run(() => this.call('import', [undefined, data, eventing], nothing));
+    return this.run(() => this.call('import', [undefined, ...importOf(data, eventing)], nothing));
   }
 
   /** @internal */
@@ -170,14 +200,14 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /** @internal */
   protected modifiers(options?: WriteOptions): Value[] {
-    if (!options) return [undefined];
-    const { expiresInMs, owned, lease, keepExpiry } = options;
+    if (options === undefined) return [undefined];
+    const { expiresInMs, owned, lease, keepExpiry } = optionsOf('options', options, WRITE_OPTIONS);
     const chosen: Value[][] = [];
     if (expiresInMs !== undefined)
       chosen.push(['after', this.driver.ticks('expiresInMs', expiresInMs)]);
-    if (lease !== undefined) chosen.push(['lease', requireText('lease', lease)]);
-    if (owned) chosen.push(['owned']);
-    if (keepExpiry) chosen.push(['unchanged']);
+    if (lease !== undefined) chosen.push(['lease', requireToken('lease', lease)]);
+    if (optionalFlag('owned', owned)) chosen.push(['owned']);
+    if (optionalFlag('keepExpiry', keepExpiry)) chosen.push(['unchanged']);
     if (chosen.length > 1) {
       throw new HamokError(
         'InvalidArgument',

@@ -2,7 +2,9 @@ import { Coder, type HamokCodec } from '../codec.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { requireInteger } from '../error.js';
+import { traceAll, traceMethods } from '../traces.js';
 import type { Call } from '../transaction.js';
+import { importOf, requireFunction } from './arguments.js';
 import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
 import { limitsOf, nothing, same } from './collection.js';
 
@@ -12,6 +14,8 @@ export interface HamokQueueConfig<T> extends CollectionConfig, BulkConfig {
   queueId: string;
   /** By default {@link cbor.any}. */
   codec?: HamokCodec<T> | undefined;
+  /** Has no effect: the number of pushes is not limited. */
+  lengthOfBytesQueueKeys?: number | undefined;
 }
 
 /** The events of a {@link HamokQueue}. All nodes emit them in the same order. */
@@ -37,18 +41,33 @@ export interface QueueCalls<T> {
  * is lost if that process then fails. {@link HamokJobs} returns it to the queue instead.
  */
 export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
+  static {
+    traceMethods(this, [
+      'size',
+      'push',
+      'pop',
+      'popMany',
+      'clear',
+      'peek',
+      'readFront',
+      'readSize',
+      'export',
+      'import',
+    ]);
+  }
+
   /** Changes for a [transaction]{@link Hamok.transaction}. */
-  readonly calls: QueueCalls<T> = {
+  readonly calls: QueueCalls<T> = traceAll<QueueCalls<T>>(this, 'calls', {
     push: (...values) => this.call('push', [values.map(this.#value.encode)], nothing),
     pop: () => this.call('pop', [], this.#value.decodeOptional),
     clear: () => this.call('clear', [], nothing),
-  };
+  });
   readonly #value: Coder<T>;
   readonly #limit: number;
 
   /** @internal */
   constructor(driver: Driver, config: HamokQueueConfig<T>) {
-    super(driver, 'queue', config.queueId, config);
+    super(driver, 'queue', config);
     this.#value = new Coder(config.codec, `a value of "${this.id}"`);
     this.#limit = limitsOf(config).values;
     this.register();
@@ -106,6 +125,12 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
     return this.local<Value[]>('values').map(this.#value.decode).values();
   }
 
+  /** Calls the function for each value that this node has now, as `Array` does. O(n). */
+  forEach(callback: (value: T, index: number, queue: this) => void, thisArg?: unknown): void {
+    requireFunction('callback', callback);
+    [...this].forEach((value, index) => callback.call(thisArg, value, index, this));
+  }
+
   /** Returns the values on this node, in the format of `Export` in Rust. */
   export(): Uint8Array {
     return this.local('export');
@@ -113,7 +138,7 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
 
   /** Replaces the values on all nodes. With `eventing`, they emit an event for each. */
   import(data: Uint8Array, eventing = false): Promise<void> {
-    return this.run(() => this.call('import', [data, eventing], nothing));
+    return this.run(() => this.call('import', importOf(data, eventing), nothing));
   }
 
   /** @internal */

@@ -3,7 +3,9 @@ import { define } from '../cbor/format.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { requireText } from '../error.js';
-import type { Call, Condition } from '../transaction.js';
+import { traceAll, traceMethods } from '../traces.js';
+import { Call, type Condition, callOf } from '../transaction.js';
+import { codecsOf, entriesOf, fieldsOf, importOf } from './arguments.js';
 import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
 import { changeIf, nothing, same } from './collection.js';
 
@@ -66,35 +68,53 @@ export interface RecordConditions<T> {
 
 /** One object, whose fields are changed separately. */
 export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRecordEvents<T>> {
+  static {
+    traceMethods(this, [
+      'instance',
+      'get',
+      'read',
+      'set',
+      'insert',
+      'insertInstance',
+      'updateIf',
+      'updateInstanceIf',
+      'delete',
+      'clear',
+      'export',
+      'import',
+    ]);
+  }
+
   /** Compares two values. Unless it was given as an option, it compares as {@link cbor.any} encodes. */
   readonly equalValues: <K extends Key<T>>(a: T[K], b: T[K]) => boolean;
 
   /** Changes for a [transaction]{@link Hamok.transaction}. */
-  readonly calls: RecordCalls<T> = {
+  readonly calls: RecordCalls<T> = traceAll<RecordCalls<T>>(this, 'calls', {
     set: (key, value) => this.#write('set', key, value),
     insert: (key, value) => this.#write('insert', key, value),
-    delete: (key) => this.call('delete', [key], same<boolean>),
+    delete: (key) => this.call('delete', [requireText('key', key)], same<boolean>),
     clear: () => this.call('clear', [], nothing),
-  };
+  });
 
   /** Conditions for a [transaction]{@link Hamok.transaction}. */
-  readonly conditions: RecordConditions<T> = {
+  readonly conditions: RecordConditions<T> = traceAll<RecordConditions<T>>(this, 'conditions', {
     equals: (key, value) => this.condition('equals', key, this.#expected(key, value)),
-    has: (key) => this.condition('has', key),
-    lacks: (key) => this.condition('lacks', key),
-  };
+    has: (key) => this.condition('has', requireText('key', key)),
+    lacks: (key) => this.condition('lacks', requireText('key', key)),
+  });
 
   readonly #codecs: ReadonlyMap<string, HamokCodec<unknown>>;
   readonly #comparesBytes: boolean;
 
   /** @internal */
   constructor(driver: Driver, config: HamokRecordConfig<T>) {
-    super(driver, 'record', config.recordId, config);
-    const { payloadsCodec: codecs = {}, initialObject = {}, baseMap = [], equalValues } = config;
-    this.#codecs = new Map(Symbol.iterator in codecs ? (codecs as []) : Object.entries(codecs));
+    super(driver, 'record', config);
+    const { initialObject = {}, baseMap = [], equalValues } = config;
+    this.#codecs = codecsOf(config.payloadsCodec);
     this.#comparesBytes = !equalValues;
     this.equalValues = equalValues ?? new Coder(undefined, `a value of "${this.id}"`).equals;
-    const initial = [...new Map<string, unknown>([...baseMap, ...Object.entries(initialObject)])]
+    const given = [...entriesOf('baseMap', baseMap), ...fieldsOf('initialObject', initialObject)];
+    const initial = [...new Map<string, unknown>(given)]
       .filter(([, value]) => value !== undefined)
       .flatMap(([key, value]) => [key, this.#coder(key as Key<T>).encode(value as never)]);
     this.register(initial.length > 0 ? [initial] : undefined);
@@ -102,11 +122,7 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
 
   /** A copy of the fields that have a value on this node. */
   get instance(): Partial<T> {
-    const instance = {};
-    for (const [key, value] of this.local<[Key<T>, Uint8Array][]>('entries')) {
-      define(instance, key, this.#coder(key).decode(value));
-    }
-    return instance;
+    return this.#instance(this.local<[Key<T>, Uint8Array][]>('entries'));
   }
 
   /** Returns a copy of the value on this node. {@link read} asks the group. */
@@ -129,6 +145,24 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
     return this.run(() => this.calls.insert(key, value));
   }
 
+  /**
+   * Sets those of these fields that have no value, atomically. Returns the existing values of the
+   * others, or `undefined` if there are none.
+   */
+  insertInstance(instance: Partial<T>): Promise<Partial<T> | undefined> {
+    return this.run(() => {
+      const fields = fieldsOf('instance', instance) as [Key<T>, never][];
+      const calls = fields.map(([key, value]) => this.calls.insert(key, value));
+      const { request, prepare } = callOf({ calls });
+      const decode = (results: Value[]) => {
+        const found = fields.map(([key], i): [Key<T>, Value] => [key, results[i]]);
+        const existing = found.filter((field) => field[1] !== undefined);
+        return existing.length > 0 ? this.#instance(existing) : undefined;
+      };
+      return new Call(request, decode, prepare);
+    });
+  }
+
   /** Sets the value of a field if it equals `oldValue`. Returns whether it did. */
   async updateIf<K extends Key<T>>(key: K, value: T[K], oldValue: T[K]): Promise<boolean> {
     const coder = this.#coder(key);
@@ -139,6 +173,39 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
     return changeIf(
       () => this.run(() => this.call('read', [key], same<Uint8Array | undefined>)),
       (stored) => this.equalValues(coder.decode(stored), oldValue),
+      change,
+    );
+  }
+
+  /**
+   * Sets the fields of `newValue` atomically, if each field of `oldValue` has that value. Returns
+   * whether it did. A field of `oldValue` that is `undefined` must have no value.
+   */
+  async updateInstanceIf(newValue: Partial<T>, oldValue: Partial<T>): Promise<boolean> {
+    const fields = fieldsOf('newValue', newValue) as [Key<T>, never][];
+    const calls = fields.map(([key, value]) => this.calls.set(key, value));
+    const expected = fieldsOf('oldValue', oldValue) as [Key<T>, never][];
+    const missing = (Object.keys(oldValue) as Key<T>[]).filter(
+      (key) => oldValue[key] === undefined,
+    );
+    const change = (stored: Value[]) => {
+      const conditions = [
+        ...expected.map(([key], i) => this.condition('equals', key, stored[i])),
+        ...missing.map((key) => this.conditions.lacks(key)),
+      ];
+      const { request, prepare } = callOf({ conditions, calls });
+      return this.run(() => new Call(request, Array.isArray, prepare));
+    };
+    if (this.#comparesBytes) return change(expected.map((field) => this.#expected(...field)));
+    const read = (key: string) => this.run(() => this.call('read', [key], same<Value>));
+    const matches = (stored: Value[]) =>
+      expected.every(
+        ([key, value], i) =>
+          stored[i] !== undefined && this.equalValues(this.#coder(key).decode(stored[i]), value),
+      );
+    return changeIf(
+      () => Promise.all([...expected.map(([key]) => key), ...missing].map(read)),
+      (stored) => matches(stored) && stored.slice(expected.length).every((it) => !it),
       change,
     );
   }
@@ -160,7 +227,7 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
 
   /** Replaces the fields on all nodes. With `eventing`, they emit an event for each. */
   import(data: HamokRecordSnapshot, eventing = false): Promise<void> {
-    return this.run(() => this.call('import', [data, eventing], nothing));
+    return this.run(() => this.call('import', importOf(data, eventing), nothing));
   }
 
   /** @internal */
@@ -170,8 +237,14 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
     return [name === 'update' ? { key, oldValue: value, newValue } : { key, value }];
   }
 
+  #instance(fields: [Key<T>, Value][]): Partial<T> {
+    const instance = {};
+    for (const [key, value] of fields) define(instance, key, this.#coder(key).decode(value));
+    return instance;
+  }
+
   #coder<K extends Key<T>>(key: K): Coder<T[K]> {
-    const codec = this.#codecs.get(requireText('a key', key)) as HamokCodec<T[K]> | undefined;
+    const codec = this.#codecs.get(requireText('key', key)) as HamokCodec<T[K]> | undefined;
     return new Coder(codec, `the field "${key}" of "${this.id}"`);
   }
 

@@ -1,6 +1,9 @@
+import { currentContext } from '../context.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { failureOf, HamokError } from '../error.js';
+import { failureOf, HamokError, invalid } from '../error.js';
+import { traceMethods } from '../traces.js';
+import { type Several, optionalFlag, requireFunction } from './arguments.js';
 import { nothing, same } from './collection.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
 import { type RemoteMap, RemoteStore } from './remote-store.js';
@@ -20,6 +23,10 @@ export interface HamokRemoteMapBuilderConfig<K, V> extends KeyedConfig<K, V> {
  * While the store fails, the map emits `error`, and its calls wait.
  */
 export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> {
+  static {
+    traceMethods(this, ['size', 'isEmpty', 'get', 'getAll', 'sync', 'adopt']);
+  }
+
   readonly #store: RemoteMap<K, V>;
   readonly #noEvents: boolean;
 
@@ -33,10 +40,11 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
       throw new HamokError('InvalidArgument', message);
     }
     this.#store = config.remoteMap;
-    this.#noEvents = !!config.noEvents;
+    this.#noEvents = optionalFlag('noEvents', config.noEvents);
     const store = new RemoteStore(driver, config.remoteMap, this.key, this.value);
+    const context = currentContext();
     this.register(undefined, (id, action) => {
-      store.perform(id, action).catch((cause) => {
+      context(() => store.perform(id, action)).catch((cause) => {
         const error = failureOf('StoreFailed', `the store of "${this.id}"`, cause);
         if (!this.closed) this.report('error', error);
       });
@@ -55,12 +63,12 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
 
   /** Returns the value of a key. */
   async get(key: K): Promise<V | undefined> {
-    return (await this.onKeys('readAll', [key], this.entry))[0]?.[1];
+    return (await this.onKeys('readAll', [key])).get(key);
   }
 
   /** Returns the entries of these keys. */
-  async getAll(keys: Iterable<K>): Promise<ReadonlyMap<K, V>> {
-    return new Map(await this.onKeys('readAll', keys, this.entry));
+  getAll(keys: Several<K>): Promise<ReadonlyMap<K, V>> {
+    return this.onKeys('readAll', keys);
   }
 
   /** Iterates over the keys. See {@link iterator}. */
@@ -78,6 +86,12 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
     return this.iterator();
   }
 
+  /** Calls the function for each entry of {@link iterator}, and awaits its results. */
+  async forEach(callback: (value: V, key: K, map: this) => unknown): Promise<void> {
+    requireFunction('callback', callback);
+    for await (const [key, value] of this) await callback(value, key, this);
+  }
+
   /** Waits until the store has executed all changes that were committed before this call. */
   sync(): Promise<void> {
     return this.run(() => this.call('sync', this.modifiers(), nothing));
@@ -92,7 +106,9 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
   }
 
   /** @internal */
-  protected modifiers(): Value[] {
+  protected modifiers(options?: never): Value[] {
+    if (options != null)
+      throw invalid('options', 'undefined, since entries of a store do not expire', options);
     return [this.#noEvents];
   }
 

@@ -1,7 +1,9 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
+import { traceMethods } from '../traces.js';
 import { Call, type Transaction, partsOf, prepareOf } from '../transaction.js';
+import { requireToken } from './arguments.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
 
 /** The options of {@link Hamok.createSchedule}. */
@@ -25,11 +27,23 @@ export interface HamokScheduleEvents<K> {
  * Each has a key. The methods replace the transaction of that key, and return whether there was one.
  */
 export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>> {
+  static {
+    traceMethods(this, [
+      'after',
+      'every',
+      'whenProcessEnds',
+      'whenLeaseEnds',
+      'cancel',
+      'has',
+      'keys',
+    ]);
+  }
+
   readonly #key: Coder<K>;
 
   /** @internal */
   constructor(driver: Driver, config: HamokScheduleConfig<K>) {
-    super(driver, 'schedule', config.scheduleId, config);
+    super(driver, 'schedule', config);
     this.#key = new Coder(config.keyCodec, `a key of "${this.id}"`);
     this.register();
   }
@@ -50,8 +64,8 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   }
 
   /** Executes the transaction when a [lease]{@link HamokLeases} ends. */
-  whenLeaseEnds(key: K, lease: string, transaction: Transaction): Promise<boolean> {
-    return this.#set('whenLeaseEnds', key, [lease], transaction);
+  async whenLeaseEnds(key: K, lease: string, transaction: Transaction): Promise<boolean> {
+    return this.#set('whenLeaseEnds', key, [requireToken('lease', lease)], transaction);
   }
 
   /** Removes the transaction of a key. */
