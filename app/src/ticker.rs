@@ -22,7 +22,7 @@ pub(crate) struct Ticker {
     planned: u64,
     /// The longest delay that is not a pause, in ticks.
     max_delay: u64,
-    /// The most ticks of a pause that an only voter receives.
+    /// The most ticks of a pause that an only voter or a learner receives.
     max_delay_alone: u64,
 }
 
@@ -64,10 +64,14 @@ impl Ticker {
     /// Returns the ticks that the node receives of a pause, unless it receives all.
     fn shorten_pause(&self, ticks: u64, node: &Node) -> Option<u64> {
         let status = node.status();
+        let is_short = ticks - self.planned <= self.max_delay_alone;
         if status.configuration.voters().eq([status.identity.peer]) {
-            return (ticks - self.planned > self.max_delay_alone).then_some(self.max_delay_alone);
+            return (!is_short).then_some(self.max_delay_alone);
         }
-        let keeps_locks = ticks < node.locks_confirmed_for().get()
+        // A learner starts no election. If its steps are always late, `Resumed` would void each of its
+        // replies before the leader confirms it, and a lock that it waits for would not be reported.
+        let is_harmless = !status.configuration.is_voter(status.identity.peer) && is_short;
+        let keeps_locks = (is_harmless || ticks < node.locks_confirmed_for().get())
             && (node.owns_any(Lock) || node.owns_any(Jobs));
         (!keeps_locks).then_some(self.planned.min(self.max_delay))
     }

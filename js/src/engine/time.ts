@@ -1,11 +1,18 @@
 // The clock and the timer of a node.
 
 /** If the wall clock gains more than this on the monotonic one, the machine may have slept. */
-const MAX_DRIFT = 250;
+const MAX_GAIN = 250;
+/**
+ * A gain of up to this part of the time is not counted: that is how a wall clock is corrected. If it
+ * was sleep, the node was that much too slow, and locks are safe up to 30 %.
+ */
+const MAX_RATE = 0.25;
 
 export class Clock {
   readonly #onSleep: (now: number) => void;
-  #offset = Date.now() - performance.now();
+  #last = performance.now();
+  /** How far the wall clock may be ahead without any sleep. */
+  #offset = Date.now() - this.#last;
 
   constructor(onSleep: (now: number) => void) {
     this.#onSleep = onSleep;
@@ -16,13 +23,12 @@ export class Clock {
     // In this order, a delay between the two readings does not look like sleep.
     const wall = Date.now();
     const now = performance.now();
-    const drift = wall - now - this.#offset;
-    if (drift > MAX_DRIFT) {
-      this.#offset += drift;
-      this.#onSleep(now);
-    } else if (drift < 0) {
-      this.#offset = Date.now() - now;
-    }
+    this.#offset += (now - this.#last) * MAX_RATE;
+    this.#last = now;
+    const gain = wall - now - this.#offset;
+    // The wall clock has whole milliseconds, so a smaller loss is none.
+    if (gain < -2 || gain > MAX_GAIN) this.#offset = Date.now() - now;
+    if (gain > MAX_GAIN) this.#onSleep(now);
     return now;
   }
 }
