@@ -1,4 +1,4 @@
-import { compareBytes, isBytes } from './bytes.js';
+import { compareBytes, isBytes, textOf } from './bytes.js';
 import { any } from './cbor/any.js';
 import type { HamokCodec } from './cbor/type.js';
 import { HamokError, messageOf, show } from './error.js';
@@ -13,6 +13,18 @@ export interface SomeCodec {
 
 /** Returns whether two values count as equal. */
 export type Equality<T> = (a: T, b: T) => boolean;
+
+/** Returns a codec for JSON in UTF-8. The order of properties affects whether values are equal. */
+export function createHamokJsonBinaryCodec<T>(): HamokCodec<T> {
+  return {
+    encode(value) {
+      const text = JSON.stringify(value) as string | undefined;
+      if (text === undefined) throw new TypeError(`JSON does not have ${show(value)}`);
+      return new TextEncoder().encode(text);
+    },
+    decode: (bytes) => JSON.parse(textOf(bytes, 0, bytes.length)) as T,
+  };
+}
 
 /** A codec of the application, whose errors become {@link HamokError}s. */
 export class Coder<T> {

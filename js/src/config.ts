@@ -3,7 +3,7 @@ import type { Value } from './engine/values.js';
 import { HamokError, invalid, requireInteger } from './error.js';
 
 /** The options of a {@link Hamok}. All nodes of a group should have the same times. */
-export interface HamokConfig {
+export interface HamokConfig<AppData = Record<string, unknown>> {
   /** A number of 64 bits, in decimal. By default the stored id, or a random one. */
   peerId?: string | undefined;
   /** Up to 1 KiB that all members can read, such as the address of this node. */
@@ -50,6 +50,16 @@ export interface HamokConfig {
   formatVersion?: number | undefined;
   /** The version of the types that the program stores. The group uses the lowest of all members. */
   schemaVersion?: number | undefined;
+  /** Anything of the application. It stays on this node, as {@link Hamok.appData}. */
+  appData?: AppData | undefined;
+  /** @deprecated Has no effect. Use `electionTimeoutInMs`. */
+  followerMaxIdleInMs?: number | undefined;
+  /** @deprecated Has no effect. Use `maxLogBytes`. */
+  logEntriesExpirationTimeInMs?: number | undefined;
+  /** @deprecated Has no effect: `ready` waits until the data has arrived. */
+  remoteStorageStateWaitingTimeoutInMs?: number | undefined;
+  /** @deprecated Has no effect. Use `requestTimeoutInMs`. */
+  ongoingRequestsSendingPeriodInMs?: number | undefined;
 }
 
 /** One file, or anything like it. `hamok/node` has one in a folder. */
@@ -93,14 +103,57 @@ const NUMBERS = {
   schemaVersion: ['schema_version', 2 ** 32 - 1],
 } as const;
 
-/** @internal */
-export function settingsOf(config: HamokConfig, server?: Value): DriverSettings {
-  const { peerId, metadata = new Uint8Array(), storage, requestTimeoutInMs = 5000 } = config;
+const OTHERS = ['peerId', 'metadata', 'storage', 'found', 'onlyFollower', 'appData'] as const;
+
+/**
+ * @internal Checks the options, and adds the defaults. It leaves out all others, such as the private key
+ * of a server.
+ */
+export function completed<AppData>(config: HamokConfig<AppData>): Readonly<HamokConfig<AppData>> {
+  requireObject('config', config);
+  const { peerId, metadata, storage, requestTimeoutInMs = 5000 } = config;
+  if (peerId !== undefined) requireId('peerId', peerId);
+  if (metadata !== undefined && !(isBytes(metadata) && metadata.length <= 1024)) {
+    throw invalid('metadata', 'a Uint8Array of at most 1024 bytes', metadata);
+  }
+  for (const name of ['found', 'onlyFollower'] as const) requireFlag(name, config[name] ?? false);
+  if (storage != null) requireStorage(storage);
+  // To ignore them would lose the data at the next restart.
+  for (const name of ['raftLogs', 'initialLogEntries']) {
+    const value: unknown = Reflect.get(config, name);
+    if (value !== undefined) throw invalid(name, 'replaced by the option storage', value);
+  }
   const tickInMs = requireInteger('tickInMs', config.tickInMs ?? 50, 1, 60_000);
-  if (!isBytes(metadata)) throw invalid('metadata', 'a Uint8Array', metadata);
+  const all: Record<string, unknown> = { tickInMs, requestTimeoutInMs };
+  for (const [option, [, usual]] of Object.entries(TIMES)) {
+    const time = config[option as keyof typeof TIMES] ?? usual;
+    if (time !== undefined) all[option] = requireInteger(option, time, 1, 2 ** 32);
+  }
+  for (const [option, [, max]] of Object.entries(NUMBERS)) {
+    const number = config[option as keyof typeof NUMBERS];
+    if (number !== undefined) all[option] = requireInteger(option, number, 0, max);
+  }
+  for (const option of OTHERS) if (config[option] != null) all[option] = config[option];
+  return Object.freeze({ appData: {} as AppData, ...all });
+}
+
+function requireStorage(storage: HamokStorage): void {
+  requireObject('storage', storage);
+  for (const name of ['load', 'write', 'close'] as const) {
+    if (name === 'close' && storage[name] == null) continue;
+    if (typeof storage[name] !== 'function')
+      throw invalid(`storage.${name}`, 'a function', storage[name]);
+  }
+}
+
+/** @internal */
+export function settingsOf(given: HamokConfig<unknown>, server?: Value): DriverSettings {
+  const config = completed(given);
+  const { peerId, metadata = new Uint8Array(), storage } = config;
+  const [tickInMs, requestTimeoutInMs] = [config.tickInMs!, config.requestTimeoutInMs!];
   const [id, incarnation, seed, nobody] = crypto.getRandomValues(new BigUint64Array(4));
   const fields: Value[] = [
-    ...['id', peerId === undefined ? `${id}` : requireId('peerId', peerId)],
+    ...['id', peerId ?? `${id}`],
     ...['incarnation', `${incarnation}`, 'seed', `${seed}`, 'metadata', metadata],
     // A node needs a contact. `Hamok` replaces it before the first step.
     ...['bootstrap', ['join', [`${nobody}`], !config.onlyFollower]],
@@ -109,23 +162,15 @@ export function settingsOf(config: HamokConfig, server?: Value): DriverSettings 
     // For the calls that the engine repeats by itself.
     ...['request_timeout', Math.ceil(2500 / tickInMs)],
   ];
-  for (const [option, [field, usual]] of Object.entries(TIMES)) {
-    const time = config[option as keyof typeof TIMES] ?? usual;
-    if (time === undefined) continue;
-    fields.push(field, Math.ceil(requireInteger(option, time, 1, 2 ** 32) / tickInMs));
+  for (const [option, [field]] of Object.entries({ ...TIMES, ...NUMBERS })) {
+    const [number, unit] = [config[option as keyof typeof TIMES], option in TIMES ? tickInMs : 1];
+    if (number !== undefined) fields.push(field, Math.ceil(number / unit));
   }
-  for (const [option, [field, max]] of Object.entries(NUMBERS)) {
-    const number = config[option as keyof typeof NUMBERS];
-    if (number !== undefined) fields.push(field, requireInteger(option, number, 0, max));
+  const content = storage?.load();
+  if (content !== undefined && !isBytes(content)) {
+    throw invalid('the result of storage.load', 'a Uint8Array or undefined', content);
   }
-  const engine = [
-    fields,
-    tickInMs * 1000,
-    !!storage,
-    storage?.load(),
-    peerId !== undefined,
-    server,
-  ];
+  const engine = [fields, tickInMs * 1000, !!storage, content, peerId !== undefined, server];
   const { maxEntryBytes = 1 << 20 } = config;
   return { engine, storage, tickInMs, requestTimeoutInMs, maxEntryBytes };
 }
@@ -144,7 +189,30 @@ export function explained(error: HamokError, { tickInMs }: DriverSettings): Hamo
 }
 
 /** @internal */
+export function isId(id: unknown): id is string {
+  return typeof id === 'string' && /^(0|[1-9]\d{0,19})$/.test(id) && BigInt(id) < 2n ** 64n;
+}
+
+/** @internal */
 export function requireId(name: string, id: unknown): string {
-  if (typeof id === 'string' && /^(0|[1-9]\d{0,19})$/.test(id) && BigInt(id) < 2n ** 64n) return id;
+  if (isId(id)) return id;
   throw invalid(name, 'a string with a decimal number of 64 bits, such as a localPeerId', id);
+}
+
+/** @internal */
+export function requireObject<T>(name: string, value: T): T {
+  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
+  throw invalid(name, 'an object', value);
+}
+
+/** @internal */
+export function requireFlag(name: string, value: unknown): boolean {
+  if (typeof value !== 'boolean') throw invalid(name, 'true or false', value);
+  return value;
+}
+
+/** @internal A string is refused, since its items would be its letters. */
+export function requireItems<T>(name: string, items: Iterable<T>): T[] {
+  if (typeof items === 'object' && items !== null && Symbol.iterator in items) return [...items];
+  throw invalid(name, 'an array or another iterable', items);
 }

@@ -13,43 +13,31 @@ import {
 } from './collections/record.js';
 import { HamokRemoteMap, type HamokRemoteMapBuilderConfig } from './collections/remote-map.js';
 import { HamokSchedule, type HamokScheduleConfig } from './collections/schedule.js';
-import { type HamokConfig, requireId, settingsOf } from './config.js';
+import {
+  type HamokConfig,
+  completed,
+  requireFlag,
+  requireId,
+  requireItems,
+  requireObject,
+  settingsOf,
+} from './config.js';
 import { Driver } from './engine/driver.js';
 import { errorOf } from './engine/instance.js';
 import type { Value } from './engine/values.js';
-import { type HamokError, invalid } from './error.js';
+import { HamokError, invalid, requireInteger } from './error.js';
 import { EventEmitter, type EventMap } from './events.js';
+import { isBeacon } from './group/beacon.js';
+import type { HamokEvents } from './group/events.js';
+import { Heartbeat } from './group/heartbeat.js';
+import { type HamokJoinOptions, MAX_DELAY, Membership } from './group/membership.js';
+import { log } from './logging.js';
+import { type HamokCollection, type OnExists, Registry } from './registry.js';
 import { run } from './run.js';
 import { type HamokMember, type HamokState, type HamokStatus, statusOf } from './status.js';
-import { Call, type Transaction, type TransactionResult, callOf } from './transaction.js';
+import { type Call, type Transaction, type TransactionResult, callOf } from './transaction.js';
 
-/** The events of a {@link Hamok}. */
-export interface HamokEvents {
-  /**
-   * Pass the message to `accept` of the node `to`, or of all nodes. It may be lost, delayed, repeated
-   * or reordered.
-   */
-  message: [message: Uint8Array, to: string];
-  /** This node has another leader, or none. */
-  'leader-changed': [leaderId: string | undefined];
-  /** This node has another role. */
-  'state-changed': [state: HamokState];
-  /** This node has founded or found its group. */
-  joined: [];
-  /** This node was removed from its group. */
-  left: [];
-  'remote-peer-joined': [peerId: string];
-  'remote-peer-left': [peerId: string];
-  /** The members, their votes or their metadata have changed. */
-  'members-changed': [members: HamokMember[]];
-  /** A member does not respond. Only the leader emits this. */
-  'no-heartbeat-from': [peerId: string];
-  /** Something needs attention. If the node cannot continue, `close` follows. */
-  error: [error: HamokError];
-  close: [];
-}
-
-/** How long `close` waits for jobs and locks that are in use. */
+/** How long `close` waits for calls, and for jobs and locks that are in use. */
 const PATIENCE_IN_MS = 5000;
 
 /**
@@ -63,25 +51,25 @@ const PATIENCE_IN_MS = 5000;
  * await scores.set('ada', 7);
  * await hamok.close();
  */
-export class Hamok extends EventEmitter<HamokEvents> {
+export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<HamokEvents> {
   /** The id of this node: a number of 64 bits, in decimal. */
   readonly localPeerId: string;
   readonly #driver: Driver;
   readonly #timeout: number | undefined;
-  readonly #isLearner: boolean;
-  readonly #foundsAlone: boolean;
-  #contacts = new Set<string>();
-  /** Once a transport has decided this, added peers do not change it. */
-  #mayFound: boolean | undefined;
+  readonly #config: Readonly<HamokConfig<AppData>>;
+  readonly #membership: Membership;
+  readonly #registry: Registry;
+  readonly #heartbeat: Heartbeat;
   #members: ReadonlySet<string>;
   #closing: Promise<void> | undefined;
 
-  /** Creates a node, or restores it from its storage. It does nothing before {@link start}. */
-  constructor(config?: HamokConfig);
+  /** Creates a node, or restores it from its storage. It does nothing before `start` or `join`. */
+  constructor(config?: HamokConfig<AppData>);
   /** @internal For a server that has started. It selects the contacts of its node. */
-  constructor(config: HamokConfig, server: Driver);
-  constructor(config: HamokConfig = {}, server?: Driver) {
+  constructor(config: HamokConfig<AppData>, server: Driver);
+  constructor(config: HamokConfig<AppData> = {}, server?: Driver) {
     super();
+    this.#config = completed(config);
     this.#driver = server instanceof Driver ? server : new Driver(settingsOf(config));
     this.#driver.owner = {
       send: (message, to) => void this.emit('message', message, to),
@@ -92,12 +80,13 @@ export class Hamok extends EventEmitter<HamokEvents> {
       },
     };
     this.#timeout = this.#driver.timeout();
-    this.#isLearner = !!config.onlyFollower;
-    this.#foundsAlone = !!config.found;
+    this.#membership = new Membership(this, this.#driver, this.#config);
+    this.#registry = new Registry(this.#driver);
+    this.#heartbeat = new Heartbeat(this, this.#config.heartbeatInMs!);
     const { peerId, members } = statusOf(this.#driver.ask('status'));
     this.localPeerId = peerId;
     this.#members = this.#others(members);
-    if (this.#driver !== server) this.#useContacts();
+    if (this.#driver !== server) this.#membership.useContacts();
   }
 
   /** @internal Creates the engine of a server. `hamok/node` reaches the code of this entry here. */
@@ -105,9 +94,34 @@ export class Hamok extends EventEmitter<HamokEvents> {
     return new Driver(settingsOf(config, server), module);
   }
 
+  /** The options of this node, with the default times. */
+  get config(): Readonly<HamokConfig<AppData>> {
+    return this.#config;
+  }
+
+  /** The option `appData`, or an empty object. */
+  get appData(): AppData {
+    return this.#config.appData!;
+  }
+
   /** The role, the members and the progress of this node. */
   get status(): HamokStatus {
-    return statusOf(this.#driver.ask('status'));
+    const status = statusOf(this.#driver.ask('status'));
+    status.problem ??= this.#membership.discovery.secondGroup();
+    return status;
+  }
+
+  /** Resolves to this node when {@link waitUntilReady} does. */
+  get ready(): Promise<this & void> {
+    const ready = this.waitUntilReady().then(() => this as this & void);
+    // A debugger may read the property.
+    ready.catch(nothing);
+    return ready;
+  }
+
+  /** The open collections of this node, by their ids. */
+  get storages(): ReadonlyMap<string, HamokCollection> {
+    return this.#registry.all();
   }
 
   /** The role of this node. */
@@ -122,7 +136,7 @@ export class Hamok extends EventEmitter<HamokEvents> {
 
   /** The other members. Until the node has a group, the peers that were added. */
   get remotePeerIds(): ReadonlySet<string> {
-    return new Set(this.status.members.length > 0 ? this.#members : this.#contacts);
+    return new Set(this.status.members.length > 0 ? this.#members : this.#membership.contacts);
   }
 
   /** Whether the node is started. */
@@ -142,7 +156,8 @@ export class Hamok extends EventEmitter<HamokEvents> {
    * Without peers it waits for them, unless it has the option `found`.
    */
   start(): void {
-    this.#driver.start();
+    this.#driver.requireOpen();
+    this.#changeRun('started', () => this.#driver.start());
   }
 
   /**
@@ -150,25 +165,34 @@ export class Hamok extends EventEmitter<HamokEvents> {
    * workers end. Local reads still work, and the node remains a member.
    */
   stop(): void {
-    this.#driver.stop();
+    const error = new HamokError('Stopped', 'the node has stopped');
+    this.#changeRun('stopped', () => this.#driver.stop(), error);
   }
 
   /**
-   * Stops for good, and closes all collections and the storage. The node remains a member, with its
-   * subscriptions; call
-   * {@link leave} first unless it will return with its storage.
+   * Stops for good, and closes all collections and the storage.
    *
-   * It first aborts the signals of guards, waits up to five seconds for running jobs and `withLock`,
-   * and asks the group to release its locks and owned entries.
+   * It first aborts the signals of guards. It waits for earlier calls until the group has not responded
+   * for five seconds, and up to five seconds for running jobs and `withLock`. Then it asks the group to
+   * release its locks and owned entries.
+   *
+   * The node remains a member, with its subscriptions; call {@link leave} first unless it will return
+   * with its storage. A node that {@link join} has started and that has no storage leaves by itself.
    */
   close(): Promise<void> {
     return (this.#closing ??= this.#close());
   }
 
+  /** Calls {@link close}, for `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   /** Queues a message of another node. Damaged messages, and those for other nodes, are ignored. */
   accept(message: Uint8Array): void {
-    if (!isBytes(message)) throw invalid('a message', 'a Uint8Array', message);
-    if (this.#driver.isRunning) this.#driver.command(['receive', message]);
+    if (!isBytes(message)) throw invalid('message', 'a Uint8Array', message);
+    if (isBeacon(message)) this.#membership.discovery.accept(message);
+    else if (this.#driver.isRunning) this.#driver.command(['receive', message]);
   }
 
   /**
@@ -176,30 +200,64 @@ export class Hamok extends EventEmitter<HamokEvents> {
    * they exchange messages: nodes that do not know each other may found separate groups.
    */
   addRemotePeerId(peerId: string): void {
-    if (requireId('a peer id', peerId) !== this.localPeerId) this.#contacts.add(peerId);
-    this.#useContacts();
+    if (requireId('peerId', peerId) === this.localPeerId) return;
+    this.#membership.contacts.add(peerId);
+    this.#membership.useContacts();
   }
 
   /** Forgets a peer, and removes it from the group for all nodes. */
   removeRemotePeerId(peerId: string): Promise<void> {
-    if (this.#contacts.delete(requireId('a peer id', peerId))) this.#useContacts();
+    if (this.#membership.contacts.delete(requireId('peerId', peerId)))
+      this.#membership.useContacts();
     if (this.status.groupId === undefined) return Promise.resolve();
-    return this.#request('changeMembers', [['remove', peerId]]);
+    return this.#membership.request(this.#timeout, 'changeMembers', [['remove', peerId]]);
   }
 
-  /** Makes a node that was removed a member again. */
-  join(): Promise<void> {
-    return this.#request('join', !this.#isLearner);
+  /**
+   * Starts a new node, and waits until it is a member and has the data of the group.
+   *
+   * Without peers and without a stored group, it finds other nodes through its messages, and founds a
+   * group with them if none has one. **Two parts of a network can then each found a group**, unless you
+   * set `founders`. If `join` fails, the node continues to search until it is stopped.
+   *
+   * After {@link start}, it only makes a node that was removed a member again.
+   *
+   * @example
+   * await Promise.all(nodes.map((node) => node.join({ founders: nodes.length })));
+   */
+  join(options: HamokJoinOptions = {}): Promise<void> {
+    return this.#membership.join(options);
   }
 
-  /** Removes this node from the group. The last voter cannot leave. */
+  /**
+   * Removes this node from the group. The last voter cannot leave.
+   *
+   * A node that {@link join} has started also stops, until the next `join`. If it is the last voter, it
+   * keeps the data, and the group pauses with it.
+   */
   leave(): Promise<void> {
-    return this.#request('leave');
+    return this.#membership.leave();
+  }
+
+  /**
+   * Returns the other members, as the leader confirms them. Without a group, it returns the listed
+   * peers, or else the running nodes that reply within the time.
+   */
+  async fetchRemotePeers(timeoutInMs = 3000): Promise<{ remotePeers: string[] }> {
+    requireInteger('timeoutInMs', timeoutInMs, 1, MAX_DELAY);
+    return { remotePeers: await this.#membership.fetchPeers(timeoutInMs) };
   }
 
   /** Makes this voter the leader, or the most up-to-date other one. */
-  transferLeadership(peerId?: string): Promise<void> {
-    return this.#request('transfer', peerId);
+  async transferLeadership(peerId?: string): Promise<void> {
+    if (peerId !== undefined) requireId('peerId', peerId);
+    await this.#membership.request(this.#timeout, 'transfer', peerId);
+  }
+
+  /** Waits until this node has a leader, which may be itself. By default, there is no time limit. */
+  async waitUntilLeader(timeoutInMs = Infinity): Promise<void> {
+    this.#driver.ticks('timeoutInMs', timeoutInMs);
+    await this.#membership.waitUntilLeader(timeoutInMs);
   }
 
   /** Waits, without a time limit, until this node is a member and has the data of the group. */
@@ -209,7 +267,7 @@ export class Hamok extends EventEmitter<HamokEvents> {
 
   /** Waits until local reads see everything that was committed before this call, on any node. */
   waitUntilCommitHead(): Promise<void> {
-    return this.#request('sync');
+    return this.#membership.request(this.#timeout, 'sync');
   }
 
   /**
@@ -229,49 +287,106 @@ export class Hamok extends EventEmitter<HamokEvents> {
 
   /** Returns the map with this id. Each node has one object for an id at a time. */
   createMap<K, V>(config: HamokMapConfig<K, V>): HamokMap<K, V> {
-    return new HamokMap(this.#open(), config);
+    return this.#registry.create(HamokMap<K, V>, config);
   }
 
   /** Returns the queue with this id. */
   createQueue<T>(config: HamokQueueConfig<T>): HamokQueue<T> {
-    return new HamokQueue(this.#open(), config);
+    return this.#registry.create(HamokQueue<T>, config);
   }
 
   /** Returns the record with this id. */
   createRecord<T extends HamokRecordObject>(config: HamokRecordConfig<T>): HamokRecord<T> {
-    return new HamokRecord(this.#open(), config);
+    return this.#registry.create(HamokRecord<T>, config);
   }
 
   /** Returns the emitter with this id. `T` has the arguments of each event. */
   createEmitter<T extends EventMap<T>, M = unknown>(
     config: HamokEmitterConfig<T, M>,
   ): HamokEmitter<T, M> {
-    return new HamokEmitter(this.#open(), config);
+    return this.#registry.create(HamokEmitter<T, M>, config);
   }
 
   /** Returns the map with this id, whose entries are in an external store. */
   createRemoteMap<K, V>(config: HamokRemoteMapBuilderConfig<K, V>): HamokRemoteMap<K, V> {
-    return new HamokRemoteMap(this.#open(), config);
+    return this.#registry.create(HamokRemoteMap<K, V>, config);
   }
 
   /** Returns the lock with this id. */
   createLock<T = void>(config: HamokLockConfig<T>): HamokLock<T> {
-    return new HamokLock(this.#open(), config);
+    return this.#registry.create(HamokLock<T>, config);
   }
 
   /** Returns the job queue with this id. */
   createJobs<T>(config: HamokJobsConfig<T>): HamokJobs<T> {
-    return new HamokJobs(this.#open(), config);
+    return this.#registry.create(HamokJobs<T>, config);
   }
 
   /** Returns the leases with this id. */
   createLeases<T>(config: HamokLeasesConfig<T>): HamokLeases<T> {
-    return new HamokLeases(this.#open(), config);
+    return this.#registry.create(HamokLeases<T>, config);
   }
 
   /** Returns the schedule with this id. */
   createSchedule<K = string>(config: HamokScheduleConfig<K>): HamokSchedule<K> {
-    return new HamokSchedule(this.#open(), config);
+    return this.#registry.create(HamokSchedule<K>, config);
+  }
+
+  /** Returns the open object with this id, which keeps its options, or else calls {@link createMap}. */
+  getOrCreateMap<K, V>(config: HamokMapConfig<K, V>, callback?: OnExists): HamokMap<K, V> {
+    return this.#registry.getOrCreate(HamokMap<K, V>, config, 'mapId', callback);
+  }
+
+  /** Like {@link getOrCreateMap}, with {@link createQueue}. */
+  getOrCreateQueue<T>(config: HamokQueueConfig<T>, callback?: OnExists): HamokQueue<T> {
+    return this.#registry.getOrCreate(HamokQueue<T>, config, 'queueId', callback);
+  }
+
+  /** Like {@link getOrCreateMap}, with {@link createRecord}. */
+  getOrCreateRecord<T extends HamokRecordObject>(
+    config: HamokRecordConfig<T>,
+    callback?: OnExists,
+  ): HamokRecord<T> {
+    return this.#registry.getOrCreate(HamokRecord<T>, config, 'recordId', callback);
+  }
+
+  /** Like {@link getOrCreateMap}, with {@link createEmitter}. */
+  getOrCreateEmitter<T extends EventMap<T>, M = unknown>(
+    config: HamokEmitterConfig<T, M>,
+    callback?: OnExists,
+  ): HamokEmitter<T, M> {
+    return this.#registry.getOrCreate(HamokEmitter<T, M>, config, 'emitterId', callback);
+  }
+
+  /** Like {@link getOrCreateMap}, with {@link createRemoteMap}. */
+  getOrCreateRemoteMap<K, V>(
+    config: HamokRemoteMapBuilderConfig<K, V>,
+    callback?: OnExists,
+  ): HamokRemoteMap<K, V> {
+    return this.#registry.getOrCreate(HamokRemoteMap<K, V>, config, 'mapId', callback);
+  }
+
+  /** Like {@link getOrCreateMap}, with {@link createLock}. */
+  getOrCreateLock<T = void>(config: HamokLockConfig<T>, callback?: OnExists): HamokLock<T> {
+    return this.#registry.getOrCreate(HamokLock<T>, config, 'lockId', callback);
+  }
+
+  /** Like {@link getOrCreateMap}, with {@link createJobs}. */
+  getOrCreateJobs<T>(config: HamokJobsConfig<T>, callback?: OnExists): HamokJobs<T> {
+    return this.#registry.getOrCreate(HamokJobs<T>, config, 'jobsId', callback);
+  }
+
+  /** Like {@link getOrCreateMap}, with {@link createLeases}. */
+  getOrCreateLeases<T>(config: HamokLeasesConfig<T>, callback?: OnExists): HamokLeases<T> {
+    return this.#registry.getOrCreate(HamokLeases<T>, config, 'leasesId', callback);
+  }
+
+  /** Like {@link getOrCreateMap}, with {@link createSchedule}. */
+  getOrCreateSchedule<K = string>(
+    config: HamokScheduleConfig<K>,
+    callback?: OnExists,
+  ): HamokSchedule<K> {
+    return this.#registry.getOrCreate(HamokSchedule<K>, config, 'scheduleId', callback);
   }
 
   /**
@@ -279,9 +394,10 @@ export class Hamok extends EventEmitter<HamokEvents> {
    * it and no peers, it founds one alone.
    */
   setContacts(peerIds: Iterable<string>, mayFound: boolean): void {
-    this.#contacts = new Set(Array.from(peerIds, (id) => requireId('a peer id', id)));
-    this.#mayFound = mayFound;
-    this.#useContacts();
+    const ids = requireItems('peerIds', peerIds).map((id) => requireId('each of peerIds', id));
+    this.#membership.mayFound = requireFlag('mayFound', mayFound);
+    this.#membership.contacts = new Set(ids);
+    this.#membership.useContacts();
   }
 
   /**
@@ -291,32 +407,31 @@ export class Hamok extends EventEmitter<HamokEvents> {
   setReplaceable(
     members: Iterable<{ peerId: string; incarnation: string; afterInMs: number }>,
   ): void {
-    const ticks = (time: number) => this.#driver.ticks('afterInMs', time);
-    const all = [...members].flatMap((it) => [it.peerId, it.incarnation, ticks(it.afterInMs)]);
+    const all = requireItems('members', members).flatMap((member) => [
+      requireId('peerId', requireObject('each of members', member).peerId),
+      requireId('incarnation', member.incarnation),
+      this.#driver.ticks('afterInMs', member.afterInMs),
+    ]);
     this.#driver.tell('replaceable', all);
   }
 
   /** For transports: reports that a process has ended. If it led, the next election starts sooner. */
   peerEnded(peerId: string): void {
-    if (this.run) this.#driver.command(['peerEnded', requireId('a peer id', peerId)]);
+    requireId('peerId', peerId);
+    if (this.run) this.#driver.command(['peerEnded', peerId]);
   }
 
-  #useContacts(): void {
-    const mayFound = this.#mayFound ?? (this.#foundsAlone || this.#contacts.size > 0);
-    this.#driver.tell('contacts', [...this.#contacts], mayFound && !this.#isLearner);
+  /** @internal */
+  protected override listenersChanged(): void {
+    this.#heartbeat.update();
   }
 
-  #open(): Driver {
-    this.#driver.requireOpen();
-    return this.#driver;
-  }
-
-  #request(method: string, ...args: Value[]): Promise<void> {
-    return run(
-      this.#driver,
-      this.#timeout,
-      () => new Call(['group', '', method, ...args], nothing),
-    );
+  #changeRun(event: 'started' | 'stopped', change: () => void, end?: HamokError): void {
+    // It precedes the events of the first step.
+    if (this.run !== (event === 'started')) void Promise.resolve().then(() => this.emit(event));
+    change();
+    this.#membership.onRun(end);
+    this.#heartbeat.update();
   }
 
   #others(members: HamokMember[]): ReadonlySet<string> {
@@ -324,27 +439,48 @@ export class Hamok extends EventEmitter<HamokEvents> {
   }
 
   #onEvent(name: string, argument: Value): void {
-    if (name === 'error') this.emit(name, errorOf(argument));
-    else if (name === 'members') this.#onMembers(this.status.members);
-    else this.emit(name as 'leader-changed', argument as string);
+    if (name === 'error') return void this.emit(name, errorOf(argument));
+    if (name === 'members') this.#onMembers(this.status.members);
+    else this.#announce(name, argument);
+    if (name === 'state-changed') this.emit(argument as HamokState);
+    this.#membership.onChange();
+  }
+
+  #announce(name: string, argument: Value): void {
+    const level = name === 'state-changed' ? 'debug' : 'info';
+    log(level, `hamok: node ${this.localPeerId}: ${name} ${argument ?? ''}`.trimEnd());
+    this.emit(name as 'leader-changed', argument as string);
   }
 
   #onMembers(members: HamokMember[]): void {
     const [before, after] = [this.#members, this.#others(members)];
     this.#members = after;
     this.emit('members-changed', members);
-    for (const id of after) if (!before.has(id)) this.emit('remote-peer-joined', id);
-    for (const id of before) if (!after.has(id)) this.emit('remote-peer-left', id);
+    for (const id of after) if (!before.has(id)) this.#announce('remote-peer-joined', id);
+    for (const id of before) if (!after.has(id)) this.#announce('remote-peer-left', id);
   }
 
   async #close(): Promise<void> {
-    // It fails if the node is stopped, before or meanwhile.
-    await this.#driver.perform('windDown', [PATIENCE_IN_MS]).catch(nothing);
+    await this.#windDown();
     try {
-      await this.#driver.close();
+      let closed;
+      const error = new HamokError('Closed', 'the node is closed');
+      this.#changeRun('stopped', () => (closed = this.#driver.close()), error);
+      await closed;
     } finally {
       for (const collection of [...this.#driver.receivers.values()]) collection.close();
       this.emit('close');
     }
+  }
+
+  async #windDown(): Promise<void> {
+    // It fails if the node is stopped, before or meanwhile.
+    const release = (time: number) => this.#driver.perform('windDown', [time]).catch(nothing);
+    let isReleased = false;
+    const released = release(PATIENCE_IN_MS).then(() => (isReleased = true));
+    await this.#driver.finishCalls(PATIENCE_IN_MS);
+    // Calls that have ended after the release may have written owned entries.
+    await (isReleased ? release(0) : released);
+    await this.#membership.onClose();
   }
 }

@@ -1,6 +1,11 @@
 export * from './browser/index.js';
 export * as cbor from './cbor/types.js';
-export type { Equality, HamokCodec, SomeCodec } from './codec.js';
+export {
+  type Equality,
+  type HamokCodec,
+  type SomeCodec,
+  createHamokJsonBinaryCodec,
+} from './codec.js';
 export type { BulkConfig, CollectionConfig, CollectionEvents } from './collections/collection.js';
 export * from './collections/emitter.js';
 export * from './collections/jobs.js';
@@ -17,8 +22,11 @@ export type { HamokConfig, HamokStorage } from './config.js';
 export { load } from './engine/module.js';
 export { type ErrorCode, HamokError, type Outcome, isHamokError } from './error.js';
 export { type Fence, checkFence } from './fence.js';
-export { Hamok, type HamokEvents } from './hamok.js';
+export type { HamokEventMap, HamokEvents, HamokMessage } from './group/events.js';
+export type { HamokJoinOptions } from './group/membership.js';
+export { Hamok } from './hamok.js';
 export { type LogEntry, inspectLog } from './log.js';
 export { type HamokLogLevel, setHamokLogLevel } from './logging.js';
+export type { HamokCollection } from './registry.js';
 export type { HamokMember, HamokState, HamokStatus } from './status.js';
 export type { Call, Condition, Transaction, TransactionResult } from './transaction.js';

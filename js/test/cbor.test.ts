@@ -161,3 +161,108 @@ test('damaged bytes cause an error, and neither a hang nor a crash', () => {
   assert.throws(() => cbor.any.decode(new Uint8Array(100_000).fill(0x81)), /nested too deeply/);
   assert.throws(() => u8.decode(Uint8Array.of(1, 2)), /bytes after/);
 });
+
+const native = (...args: string[]) =>
+  execFileSync(nativeProgram(), args, { encoding: 'utf8' }).trim();
+const hexOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
+const bytesOf = (hex: string) => Buffer.from(hex, 'hex');
+type Nest = Nest[];
+const Nest: cbor.Type<Nest> = array(cbor.lazy(() => Nest));
+
+test('what Rust writes is read with its type, without one, and as an unknown field', () => {
+  const lines = native('wide').split('\n');
+  const encodings = new Map(lines.map((line) => line.split('=') as [string, string]));
+  let nest: Nest = [];
+  for (let depth = 1; depth < 256; depth++) nest = [nest];
+  const examples = {
+    chunks: example(string, `<${'é'.repeat(200)}|${'é'.repeat(200)}>`),
+    u128: example(array(cbor.u128), [0n, 2n ** 64n - 1n, 2n ** 64n, 2n ** 128n - 1n]),
+    i128: example(array(cbor.i128), [
+      -(2n ** 127n),
+      -(2n ** 64n) - 1n,
+      -(2n ** 64n),
+      -1n,
+      2n ** 127n - 1n,
+    ]),
+    nest: example(Nest, nest),
+  };
+  for (const [name, { type, value }] of Object.entries(examples)) {
+    const hex = encodings.get(name)!;
+    assert.deepEqual(type.decode(bytesOf(hex)), value, name);
+    assert.equal(`${cbor.any.decode(bytesOf(hex))}`, `${value}`, name);
+    assert.deepEqual(cbor.struct({ a: u8 }).decode(bytesOf(`a26162${hex}616107`)), { a: 7 }, name);
+    if (name.endsWith('128')) assert.equal(hexOf(type.encode(value)), hex);
+  }
+  assert(encodings.get('chunks')!.startsWith('7f'));
+  // A key that is no string, an unknown tag, and a simple value.
+  assert.deepEqual(cbor.struct({ a: u8 }).decode(bytesOf('a301d9fffff06162f8ff616107')), { a: 7 });
+  assert.throws(() => cbor.bigU64.decode(cbor.u128.encode(2n ** 64n)), /expected a bigint/);
+  assert.throws(() => ascending(cbor.u128), /up to 64 bits/);
+});
+
+test('Rust reads the deepest values, dates, sets and maps that TypeScript writes', () => {
+  type Link = { next?: Link | undefined };
+  const Link: cbor.Type<Link> = cbor.struct({ next: option(cbor.lazy(() => Link)) });
+  const deepest = <T>(type: cbor.Type<T>, value: T, wrap: (inner: T) => T): string => {
+    for (let hex = ''; ; value = wrap(value)) {
+      try {
+        hex = hexOf(type.encode(value));
+      } catch (error) {
+        assert(/too deep/.test(`${error}`) && hex.length >= 200, `${error}`);
+        return hex;
+      }
+    }
+  };
+  const Mixed: cbor.Type<unknown> = cbor.lazy(
+    () => (inner-- > 0 ? array(Mixed) : cbor.any) as never,
+  );
+  let inner = 0;
+  const mixed = { ...Mixed, encode: (value: unknown) => ((inner = 200), Mixed.encode(value)) };
+  let lists: unknown = new Date(0);
+  for (let i = 0; i < 200; i++) lists = [lists];
+  const values = {
+    nest: deepest(Nest, [], (inner) => [inner]),
+    link: deepest(Link, {}, (next) => ({ next })),
+    untyped: deepest(cbor.any, 1, (inner) => [inner]),
+    ignored: deepest(mixed, lists, (inner) => [inner]),
+    tagged: hexOf(cbor.any.encode([new Date(0), new Set([192]), new Map([[1, true]])])),
+  };
+  for (const [name, hex] of Object.entries(values))
+    assert.equal(native('reads', name, hex), 'true', name);
+});
+
+test('the examples of RFC 8949 that are not in the preferred form of this package are read', () => {
+  const date = new Date('2013-03-21T20:04:00Z');
+  // prettier-ignore
+  const examples: Record<string, unknown> = {
+    c249010000000000000000: 2n ** 64n, c349010000000000000000: -(2n ** 64n) - 1n,
+    f90000: 0, f98000: -0, f93c00: 1, f93e00: 1.5, f97bff: 65_504, f90001: 2 ** -24, f90400: 2 ** -14,
+    f9c400: -4, f97c00: Infinity, f97e00: NaN, f9fc00: -Infinity, fa47c35000: 100_000,
+    c11a514b67b0: date, c1fb41d452d9ec200000: new Date(+date + 500),
+    d74401020304: Uint8Array.of(1, 2, 3, 4), d818456449455446: new TextEncoder().encode('dIETF'),
+    d82076687474703a2f2f7777772e6578616d706c652e636f6d: 'http://www.example.com',
+    '5f42010243030405ff': Uint8Array.of(1, 2, 3, 4, 5), '7f657374726561646d696e67ff': 'streaming',
+    '9f018202039f0405ffff': [1, [2, 3], [4, 5]], bf6346756ef563416d7421ff: { Fun: true, Amt: -2 },
+  };
+  for (const [hex, value] of Object.entries(examples)) {
+    assert.deepEqual(cbor.any.decode(bytesOf(hex)), value, hex);
+  }
+  for (const hex of ['f0', 'f8ff', 'c48221196ab3']) {
+    assert.throws(() => cbor.any.decode(bytesOf(hex)), /is not supported/);
+  }
+  assert.throws(() => cbor.any.decode(bytesOf('c06161')), /date is invalid/);
+});
+
+test('a codec returns a Buffer, and the first Buffer without it causes a warning', (t) => {
+  const [warn, data] = [t.mock.method(console, 'warn', () => {}), Buffer.from('hi')];
+  const File = cbor.withBuffers<{ parts: Buffer[] }>();
+  const copy: Buffer = cbor.buffer.decode(cbor.buffer.encode(data));
+  assert.equal(copy.toString('base64'), 'aGk=');
+  assert.deepEqual(File.decode(File.encode({ parts: [data] })), { parts: [data] });
+  cbor.any.encode(new Uint8Array(data));
+  assert.equal(warn.mock.callCount(), 0);
+  assert.deepEqual(cbor.any.encode({ parts: [data] }), File.encode({ parts: [data] }));
+  assert.deepEqual(cbor.any.decode(cbor.any.encode(data)), new Uint8Array(data));
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(`${warn.mock.calls[0]!.arguments[0]}`, /cbor\.buffer/);
+});

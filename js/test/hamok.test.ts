@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Hamok, inspectLog } from 'hamok';
+import { Hamok, createHamokJsonBinaryCodec, inspectLog, setHamokLogLevel } from 'hamok';
 import { Group, MemoryStorage, record } from './support/group.js';
 
 test('ids are random numbers of 64 bits, as strings', () => {
@@ -221,4 +221,137 @@ test('calls without a pause let other code run', async (t) => {
   setImmediate(() => (hasRun = true));
   for (let i = 0; i < 100; i++, group.now += 10) await map.set(0, i);
   assert(hasRun);
+});
+
+test('each wrong argument and option is named', async () => {
+  const node = new Hamok();
+  const bad = <T>(value: unknown) => value as T;
+  const store = { load() {}, async write() {} };
+  const options = (config: unknown) => () => new Hamok(bad(config));
+  const member = { peerId: '1', incarnation: '1', afterInMs: 1 };
+  const cases: [string, () => unknown][] = [
+    ['config', options(null)],
+    ['config', options('7')],
+    ['found', options({ found: 'false' })],
+    ['onlyFollower', options({ onlyFollower: 1 })],
+    ['metadata', options({ metadata: new Uint8Array(1025) })],
+    ['storage', options({ storage: 'data/1' })],
+    ['storage.write', options({ storage: { load() {} } })],
+    ['storage.close', options({ storage: { ...store, close: true } })],
+    ['storage.load', options({ storage: { ...store, async load() {} } })],
+    ['raftLogs', options({ raftLogs: {} })],
+    ['peerId', () => node.addRemotePeerId(bad(7))],
+    ['peerId', () => node.removeRemotePeerId('a')],
+    ['peerId', () => node.transferLeadership('a')],
+    ['peerId', () => node.peerEnded(bad(undefined))],
+    ['peerIds', () => node.setContacts('12', false)],
+    ['mayFound', () => node.setContacts(['12'], bad('no'))],
+    ['members', () => node.setReplaceable(bad(member))],
+    ['incarnation', () => node.setReplaceable([{ ...member, incarnation: 'a' }])],
+    ['options', () => node.join(bad(3))],
+    ['founders', () => node.join({ founders: 0 })],
+    ['maxRetry', () => node.join({ maxRetry: bad('3') })],
+    ['fetchRemotePeerTimeoutInMs', () => node.join({ fetchRemotePeerTimeoutInMs: NaN })],
+    ['timeoutInMs', () => node.waitUntilLeader(-1)],
+    ['timeoutInMs', () => node.fetchRemotePeers(bad('1'))],
+    ['config', () => node.createMap(bad('scores'))],
+    ['config', () => node.getOrCreateLock(bad(undefined))],
+    ['callback', () => node.getOrCreateMap({ mapId: 'm' }, bad(true))],
+    ['log level', () => setHamokLogLevel(bad('loud'))],
+  ];
+  for (const [name, call] of cases) {
+    const failure = { code: 'InvalidArgument', message: new RegExp(`${name} must be`) };
+    await assert.rejects(async () => call(), failure, `${call}`);
+  }
+  assert(!node.run && node.storages.size === 0 && node.remotePeerIds.size === 0);
+});
+
+test('close waits for earlier writes, and removes the owned entries among them', async (t) => {
+  const group = await Group.of(t, 3);
+  const [node] = group.followers;
+  const [other, own] = group.each((node) => node.createMap({ mapId: 'm' }));
+  const keys = Array.from({ length: 300 }, (_, key) => key);
+  const writes = [...keys.map((key) => own.set(key, 0)), own.set('me', 0, { owned: true })];
+  await group.run(Promise.all([node[Symbol.asyncDispose](), ...writes]));
+  assert.deepEqual([[...other.keys()], node.closed], [keys, true]);
+});
+
+test('close gives up on writes without a majority', async (t) => {
+  const group = await Group.of(t, 3);
+  const [node] = group.followers;
+  group.isolated.add(node);
+  const write = node.createMap({ mapId: 'm', requestTimeoutInMs: Infinity }).set(1, 1);
+  const [begun, failed] = [group.now, assert.rejects(write, { code: 'Closed' })];
+  await group.run(Promise.all([node.close(), failed]));
+  assert(Math.abs(group.now - begun - 5000) <= 200, `${group.now - begun}`);
+});
+
+test('ready and waitUntilLeader wait from before the start', async (t) => {
+  const group = await Group.of(t, 1);
+  await group.run(group.leader.createMap({ mapId: 'm' }).set('a', 1));
+  const [node, unstarted] = [group.add(), group.add()];
+  const released: Promise<void> = node.ready;
+  const value = node.ready.then((it) => it.createMap({ mapId: 'm' }).get('a'));
+  const leader = node.waitUntilLeader().then(() => node.status.leaderId);
+  await assert.rejects(group.run(node.waitUntilLeader(1000)), { code: 'TimedOut' });
+  node.start();
+  const results = await group.run(Promise.all([released, value, leader]));
+  assert.deepEqual(results, [node, 1, group.leader.localPeerId]);
+  const closed = assert.rejects(unstarted.waitUntilLeader(), { code: 'Closed' });
+  await group.run(Promise.all([unstarted.close(), closed]));
+});
+
+test('getOrCreate returns the open object of each kind', () => {
+  const node = new Hamok({ appData: { answer: 42 } });
+  const found: boolean[] = [];
+  const note = (exists: boolean) => void found.push(exists);
+  const [size, token, iterator, getAll, commit] = Array(5).fill(() => {});
+  const remoteMap = { size, token, iterator, getAll, commit };
+  const kinds = [
+    () => node.getOrCreateMap({ mapId: 'a', valueCodec: createHamokJsonBinaryCodec() }, note),
+    () => node.getOrCreateQueue({ queueId: 'b' }, note),
+    () => node.getOrCreateRecord({ recordId: 'c' }, note),
+    () => node.getOrCreateEmitter({ emitterId: 'd' }, note),
+    () => node.getOrCreateRemoteMap({ mapId: 'e', remoteMap }, note),
+    () => node.getOrCreateLock({ lockId: 'f' }, note),
+    () => node.getOrCreateJobs({ jobsId: 'g' }, note),
+    () => node.getOrCreateLeases({ leasesId: 'h' }, note),
+    () => node.getOrCreateSchedule({ scheduleId: 'i' }, note),
+  ];
+  for (const get of kinds) {
+    const first = get();
+    assert(get() === first && node.storages.get(first.id) === first);
+    first.close();
+    assert(!node.storages.has(first.id) && get() !== first);
+    assert.deepEqual(found.splice(0), [false, true, false]);
+  }
+  assert.throws(() => node.getOrCreateMap({ mapId: 'e' }), { code: 'WrongKind' });
+  assert.deepEqual([node.appData.answer, node.config.heartbeatInMs], [42, 100]);
+});
+
+test('a node has the events and the log level of the original library', async (t) => {
+  const group = new Group(t);
+  const node = group.add({ found: true });
+  const [events, beats] = [record(node, 'started', 'leader', 'stopped'), record(node, 'heartbeat')];
+  const [commits, info] = [record(node, 'commit'), t.mock.method(console, 'info', () => {})];
+  setHamokLogLevel('info');
+  t.after(() => setHamokLogLevel('warn'));
+  node.start();
+  await group.pass(1000);
+  node.stop();
+  await group.pass(1000);
+  assert.deepEqual(events, [['started'], ['leader'], ['stopped']]);
+  assert.deepEqual([beats.length, commits.at(-1)], [10, ['commit', node.status.commitIndex]]);
+  assert(info.mock.calls.some((call) => /leader-changed/.test(`${call.arguments[0]}`)));
+});
+
+test('a node works without the listeners of the application', async (t) => {
+  const group = new Group(t);
+  const node = group.add().removeAllListeners();
+  const waits = Promise.all([node.join({ founders: 1 }), node.ready, node.waitUntilLeader()]);
+  const map = node.getOrCreateMap({ mapId: 'm' }).removeAllListeners();
+  node.removeAllListeners();
+  await group.run(waits);
+  map.close();
+  assert.equal(node.storages.size, 0);
 });

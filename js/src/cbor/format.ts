@@ -16,15 +16,32 @@ export const FALSE = 0xf4;
 export const TRUE = 0xf5;
 export const NULL = 0xf6;
 export const UNDEFINED = 0xf7;
+const FLOAT16 = 0xf9;
 export const FLOAT32 = 0xfa;
 export const FLOAT64 = 0xfb;
 const BREAK = 0xff;
 const INDEFINITE = 31;
 
-/** Well below the depth at which Rust stops reading. */
-export const MAX_DEPTH = 100;
+/** The tag of §3.4.3 for a large integer. The next one is for a negative one. */
+const BIGNUM = 2;
+
+/** Rust reads 256 levels. To skip an unknown field, it needs up to two of them for the innermost value. */
+const MAX_WRITTEN_DEPTH = 254;
+/** Above what Rust and all releases of this package write. */
+const MAX_READ_DEPTH = 400;
 
 export class Writer extends ByteWriter {
+  /** The levels that Rust needs to reach this position. */
+  depth = 0;
+
+  /** Begins something that contains values. The caller subtracts the levels again. */
+  enter(levels: number): void {
+    this.depth += levels;
+    if (this.depth > MAX_WRITTEN_DEPTH) {
+      throw new TypeError('the value contains itself, or is too deep');
+    }
+  }
+
   /** Writes the type of an item, and its length or value in the shortest form. */
   head(major: number, argument: number | bigint): void {
     if (argument < 24) return this.byte((major << 5) | Number(argument));
@@ -38,8 +55,13 @@ export class Writer extends ByteWriter {
   }
 
   integer(value: number | bigint): void {
-    if (value >= 0) this.head(UNSIGNED, value);
-    else this.head(NEGATIVE, typeof value === 'number' ? -1 - value : -1n - value);
+    const major = value < 0 ? NEGATIVE : UNSIGNED;
+    const argument = value >= 0 ? value : typeof value === 'number' ? -1 - value : -1n - value;
+    if (argument < 2 ** 64) return this.head(major, argument);
+    const bytes: number[] = [];
+    for (let rest = BigInt(argument); rest > 0; rest >>= 8n) bytes.unshift(Number(rest & 255n));
+    this.head(TAG, BIGNUM + major);
+    this.byteString(Uint8Array.from(bytes));
   }
 
   float(value: number, bits: 32 | 64): void {
@@ -75,6 +97,7 @@ export function encodeWith<T>(write: (to: Writer, value: T) => void, value: T): 
   write(writer, value);
   const bytes = writer.bytes.slice(0, writer.length);
   writer.clear();
+  writer.depth = 0;
   spare = writer;
   return bytes;
 }
@@ -126,7 +149,19 @@ export class Reader {
     return narrowed(view.getBigUint64(0));
   }
 
+  /** Whether an integer of any size follows. */
+  hasInteger(): boolean {
+    const byte = this.peek();
+    return byte >> 5 <= NEGATIVE || (byte & ~1) === ((TAG << 5) | BIGNUM);
+  }
+
   integer(): number | bigint {
+    if (this.peek() >> 5 === TAG && this.hasInteger()) {
+      const isNegative = this.head(TAG) !== BIGNUM;
+      const digits = Array.from(this.byteString(), (byte) => byte.toString(16).padStart(2, '0'));
+      const argument = BigInt(`0x0${digits.join('')}`);
+      return narrowed(isNegative ? -1n - argument : argument);
+    }
     if (this.peek() >> 5 !== NEGATIVE) return this.head(UNSIGNED);
     return narrowed(-1n - BigInt(this.head(NEGATIVE)));
   }
@@ -135,26 +170,52 @@ export class Reader {
   float(): number {
     if (this.takes(FLOAT64)) return this.#fixed(8).getFloat64(0);
     if (this.takes(FLOAT32)) return this.#fixed(4).getFloat32(0);
-    if (this.peek() >> 5 > NEGATIVE) throw this.mismatch('a number');
+    if (this.takes(FLOAT16)) return halfOf(this.#fixed(2).getUint16(0));
+    if (!this.hasInteger()) throw this.mismatch('a number');
     return Number(this.integer());
   }
 
   text(): string {
+    const chunks = this.#chunks(TEXT);
+    if (chunks) return textOf(chunks, 0, chunks.length);
     const start = this.#skip(Number(this.head(TEXT)));
     return textOf(this.#bytes, start, this.at);
   }
 
   byteString(): Uint8Array {
+    const chunks = this.#chunks(BYTES);
+    if (chunks) return chunks;
     const start = this.#skip(Number(this.head(BYTES)));
     return new Uint8Array(this.#bytes.subarray(start, this.at));
   }
 
   /** Calls `read` for each item of an array, or for each pair of a map. */
   each(major: number, read: () => void): void {
-    if (++this.#depth > 4 * MAX_DEPTH) throw new TypeError('the value is nested too deeply');
+    if (++this.#depth > MAX_READ_DEPTH) throw new TypeError('the value is nested too deeply');
     if (this.takes((major << 5) | INDEFINITE)) while (!this.takes(BREAK)) read();
     else for (let left = Number(this.head(major)); left > 0; left--) read();
     this.#depth--;
+  }
+
+  /** Passes over a value, even one that JavaScript does not have. */
+  ignore(): void {
+    while (this.peek() >> 5 === TAG) this.head(TAG);
+    const major = this.peek() >> 5;
+    if (major === ARRAY) this.each(ARRAY, () => this.ignore());
+    else if (major === MAP) this.each(MAP, () => (this.ignore(), this.ignore()));
+    else if (major !== BYTES && major !== TEXT) this.head(major);
+    else if (!this.#chunks(major)) this.#skip(Number(this.head(major)));
+  }
+
+  /** Reads a string if it is in chunks (§3.2.3). */
+  #chunks(major: number): Uint8Array | undefined {
+    if (!this.takes((major << 5) | INDEFINITE)) return undefined;
+    const all = new ByteWriter();
+    while (!this.takes(BREAK)) {
+      const start = this.#skip(Number(this.head(major)));
+      all.append(this.#bytes.subarray(start, this.at));
+    }
+    return all.bytes.slice(0, all.length);
   }
 
   #fixed(count: number): DataView {
@@ -167,6 +228,13 @@ export class Reader {
     if (count > this.#bytes.length - this.at) throw new TypeError('the value is incomplete');
     return (this.at += count) - count;
   }
+}
+
+/** Converts a float of 16 bits: a sign, 5 bits of exponent and 10 of fraction. */
+function halfOf(bits: number): number {
+  const [sign, exponent, fraction] = [bits >> 15 ? -1 : 1, (bits >> 10) & 31, (bits & 1023) / 1024];
+  if (exponent === 31) return fraction ? NaN : sign * Infinity;
+  return sign * (exponent ? (1 + fraction) * 2 ** (exponent - 15) : fraction * 2 ** -14);
 }
 
 function narrowed(value: bigint): number | bigint {

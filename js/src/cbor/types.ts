@@ -3,12 +3,12 @@
 import { compareBytes, isBytes } from '../bytes.js';
 import type { SomeCodec } from '../codec.js';
 import { messageOf, show } from '../error.js';
-import { any } from './any.js';
+import { type NodeBuffer, any, bufferOf, withBuffers } from './any.js';
 import * as format from './format.js';
 import { ARRAY, MAP, type Reader, define } from './format.js';
 import { type Type, type } from './type.js';
 
-export { any };
+export { any, withBuffers };
 export type { Type };
 
 /** The type in TypeScript: `type Player = cbor.Infer<typeof Player>`. */
@@ -21,14 +21,24 @@ function expect(holds: boolean, expected: string, found: unknown): asserts holds
   if (!holds) throw new TypeError(`expected ${expected}, but found ${show(found)}`);
 }
 
-/** Rust reads no deeper values. */
-const MAX_NESTING = 250;
+/** Returns a type for which Rust needs one level of nesting. */
+const nested: typeof type = (write, read, compare) =>
+  type(
+    (to, value) => {
+      to.enter(1);
+      write(to, value);
+      to.depth--;
+    },
+    read,
+    compare,
+  );
+
 let nesting = 0;
 
 /** Enters a field or an item, and adds its name to the message of an error. */
 function within<T>(name: string | number, action: () => T): T {
   try {
-    if (++nesting > MAX_NESTING) throw new TypeError('the value contains itself, or is too deep');
+    nesting++;
     return action();
   } catch (error) {
     throw nesting > 10 ? error : new TypeError(`${name}: ${messageOf(error)}`);
@@ -52,7 +62,8 @@ function integer<T extends number | bigint>(min: T, max: T): Type<T> {
     (from) => check(kind === 'bigint' ? BigInt(from.integer()) : from.integer()),
     order,
   );
-  return { ...plain, kind: min < 0 ? 'signed' : 'unsigned' };
+  // Rust sorts no numbers of 128 bits.
+  return max >= 2 ** 64 ? plain : { ...plain, kind: min < 0 ? 'signed' : 'unsigned' };
 }
 
 function float(bits: 32 | 64): Type<number> {
@@ -76,6 +87,8 @@ export const u32 = integer<number>(0, 0xffff_ffff);
 export const u64 = integer<number>(0, Number.MAX_SAFE_INTEGER);
 /** `u64`, as a `bigint`. */
 export const bigU64 = integer<bigint>(0n, 2n ** 64n - 1n);
+/** `u128`. */
+export const u128 = integer<bigint>(0n, 2n ** 128n - 1n);
 /** `i8`. */
 export const i8 = integer<number>(-0x80, 0x7f);
 /** `i16`. */
@@ -86,6 +99,8 @@ export const i32 = integer<number>(-0x8000_0000, 0x7fff_ffff);
 export const i64 = integer<number>(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
 /** `i64`, as a `bigint`. */
 export const bigI64 = integer<bigint>(-(2n ** 63n), 2n ** 63n - 1n);
+/** `i128`. */
+export const i128 = integer<bigint>(-(2n ** 127n), 2n ** 127n - 1n);
 /** `f32`. A number is rounded to it. */
 export const f32 = float(32);
 /** `f64`. */
@@ -106,7 +121,7 @@ const SIGN = 2n ** 63n;
 /** Repeats the encoding of `src/collections/map/sorted_keys.rs`. */
 function sorted<T extends number | bigint>(number: Type<T>, isDescending: boolean): Type<T> {
   const { kind } = number;
-  if (!kind) throw new TypeError('only an integer or a float can be sorted');
+  if (!kind) throw new TypeError('only an integer or a float of up to 64 bits can be sorted');
   const [mask, offset] = [isDescending ? -1n : 0n, kind === 'signed' ? SIGN : 0n];
   const view = new DataView(new ArrayBuffer(8));
   const bytesOf = (given: unknown): Uint8Array => {
@@ -168,8 +183,15 @@ export const bytes: Type<Uint8Array> = type(
   compareBytes,
 );
 
+/** Like {@link bytes}, but returns a `Buffer` of Node.js. The default codec has the same encoding. */
+export const buffer: Type<NodeBuffer> = type<NodeBuffer>(
+  bytes.write,
+  (from) => bufferOf(from.byteString()),
+  compareBytes,
+);
+
 /** `Vec<u8>` or `[u8; N]`, which serde writes as an array of numbers. */
-export const byteArray = type<Uint8Array>(
+export const byteArray = nested<Uint8Array>(
   (to, value) => {
     expect(isBytes(value), 'a Uint8Array', value);
     to.head(ARRAY, value.length);
@@ -190,8 +212,9 @@ export const unit: Type<null> = type(
 
 /** `Option<T>`. `None` is `undefined`, and such a field of a struct may be missing. */
 export function option<T>(some: Type<T>): Type<T | undefined> {
+  const { write } = nested(some.write, some.read);
   return type(
-    (to, value) => (value == null ? to.byte(format.NULL) : some.write(to, value)),
+    (to, value) => (value == null ? to.byte(format.NULL) : write(to, value)),
     (from) =>
       from.takes(format.NULL) || from.takes(format.UNDEFINED) ? undefined : some.read(from),
   );
@@ -199,7 +222,7 @@ export function option<T>(some: Type<T>): Type<T | undefined> {
 
 /** `Vec<T>` or `[T; N]`. For a `BTreeSet<T>`, keep the items sorted. */
 export function array<T>(item: Type<T>): Type<T[]> {
-  return type(
+  return nested(
     (to, value) => {
       expect(Array.isArray(value), 'an array', value);
       to.head(ARRAY, value.length);
@@ -220,7 +243,7 @@ export function tuple<Items extends SomeType[]>(
   const expected = `an array of ${items.length} items`;
   const compare = (a: never[], b: never[]) =>
     items.reduce((found, item, i) => found || item.compare!(a[i]!, b[i]!), 0);
-  return type(
+  return nested(
     (to, value) => {
       expect(Array.isArray(value) && value.length === items.length, expected, value);
       to.head(ARRAY, items.length);
@@ -240,7 +263,7 @@ export function tuple<Items extends SomeType[]>(
 export function map<K, V>(key: Type<K>, value: Type<V>): Type<Map<K, V>> {
   const compare = key.compare as ((a: K, b: K) => number) | undefined;
   if (!compare) throw new TypeError('this type has no order, so it cannot be the key of a map');
-  return type(
+  return nested(
     (to, found) => {
       expect(Object.prototype.toString.call(found) === '[object Map]', 'a Map', found);
       const entries = [...(found as Map<K, V>)].sort((a, b) => compare(a[0], b[0]));
@@ -280,7 +303,7 @@ export type Struct<F extends Fields> = Flat<
 export function struct<F extends Fields>(fields: F): Type<Struct<F>> {
   const entries = Object.entries(fields);
   const types = new Map(entries);
-  return type(
+  return nested(
     (to, value) => {
       expect(typeof value === 'object' && value !== null, 'an object', value);
       to.head(MAP, entries.length);
@@ -292,8 +315,10 @@ export function struct<F extends Fields>(fields: F): Type<Struct<F>> {
     (from) => {
       const [object, missing] = [{}, new Set(types.keys())];
       from.each(MAP, () => {
-        const name = from.text();
-        const value = within(name, () => (types.get(name) ?? any).read(from));
+        // A flattened map of Rust may have other keys than strings.
+        const name = from.peek() >> 5 === format.TEXT ? from.text() : void from.ignore();
+        if (name === undefined || !types.has(name)) return from.ignore();
+        const value = within(name, () => types.get(name)!.read(from));
         if (missing.delete(name) && value !== undefined) define(object, name, value);
       });
       for (const name of missing) {
@@ -342,7 +367,7 @@ export function variants<V extends Variants>(variants: V): Type<Variant<V>> {
     const name = from.text();
     return { [name]: within(name, () => content(name).read(from)) };
   };
-  return type((to, value) => {
+  return nested((to, value) => {
     if (typeof value === 'string') return to.text(plain(value));
     const names = Object.keys(value ?? {});
     expect(names.length === 1, expected, value);

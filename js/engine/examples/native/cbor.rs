@@ -1,10 +1,10 @@
 //! Values that `js/test/cbor.test.ts` encodes, too.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{Ascending, Bytes, Cbor, Codec, Descending};
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize, Serializer};
 
 #[derive(Serialize, Deserialize)]
 struct Player {
@@ -29,6 +29,32 @@ enum State {
 #[derive(Serialize, Deserialize)]
 struct Tree {
     children: Vec<Tree>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Nest(Vec<Nest>);
+
+#[derive(Serialize, Deserialize)]
+struct Link {
+    next: Option<Box<Link>>,
+}
+
+/// Serde reads an untagged enum without its type.
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum Untyped {
+    Number(u8),
+    List(Vec<Untyped>),
+}
+
+/// Is written as types with `Display` are: in chunks, if it is long.
+#[derive(Deserialize)]
+struct Displayed(String);
+
+impl Serialize for Displayed {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&format_args!("<{0}|{0}>", self.0))
+    }
 }
 
 pub(crate) fn print() {
@@ -69,4 +95,32 @@ pub(crate) fn print_sorted() {
     );
     line("sorted floats", &([-1.5, 0.0, 2.0, f64::INFINITY].map(Descending), Ascending(0.1_f32)));
     line("sorted keys", &BTreeMap::from([(Descending(1_u8), ()), (Descending(2), ())]));
+}
+
+pub(crate) fn print_wide() {
+    line("chunks", &Displayed("é".repeat(200)));
+    line("u128", &[0, u128::from(u64::MAX), 1 << 64, u128::MAX]);
+    line("i128", &[i128::MIN, -(1 << 64) - 1, -(1 << 64), -1, i128::MAX]);
+    line("nest", &(1..256).fold(Nest(Vec::new()), |inner, _| Nest(vec![inner])));
+}
+
+pub(crate) fn reads(name: &str, hex: &str) -> bool {
+    fn is<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> bool {
+        <Cbor as Codec<T>>::decode(bytes).is_ok()
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Ignored(#[serde(serialize_with = "nothing")] IgnoredAny);
+    fn nothing<S: Serializer>(_: &IgnoredAny, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_unit()
+    }
+    let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).expect("the text is hexadecimal");
+    let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+    match name {
+        "nest" => is::<Nest>(&bytes),
+        "link" => is::<Link>(&bytes),
+        "untyped" => is::<Untyped>(&bytes),
+        "ignored" => is::<Ignored>(&bytes),
+        "tagged" => is::<(String, BTreeSet<u8>, BTreeMap<u8, bool>)>(&bytes),
+        _ => panic!("no type has the name {name}"),
+    }
 }

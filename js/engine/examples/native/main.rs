@@ -5,6 +5,8 @@
 //! | `record RUNS` | the inputs and outputs of all nodes in simulated runs |
 //! | `cbor` | the encodings of some values; a test of release 0.1.1 expects exactly these |
 //! | `sorted` | the encodings of sorted numbers |
+//! | `wide` | the encodings of long texts, of numbers of 128 bits, and of the deepest list |
+//! | `reads NAME HEX` | whether Rust reads these bytes as the type with that name |
 //! | `writes COUNT WINDOW` | the writes per second of three nodes |
 
 mod cbor;
@@ -20,7 +22,9 @@ fn main() {
         Some("record") => (0..number(1)).for_each(record::run),
         Some("cbor") => cbor::print(),
         Some("sorted") => cbor::print_sorted(),
+        Some("wide") => cbor::print_wide(),
+        Some("reads") => println!("{}", cbor::reads(&arguments[1], &arguments[2])),
         Some("writes") => println!("{}", writes::per_second(number(1), number(2))),
-        _ => panic!("expected `record`, `cbor`, `sorted` or `writes`"),
+        _ => panic!("expected `record`, `cbor`, `sorted`, `wide`, `reads` or `writes`"),
     }
 }
