@@ -1,4 +1,5 @@
 import { isBytes } from './bytes.js';
+import { optionalFlag, requireFunction, requireObject, warnOnce } from './collections/arguments.js';
 import type { Value } from './engine/values.js';
 import { HamokError, invalid, requireInteger } from './error.js';
 
@@ -104,6 +105,19 @@ const NUMBERS = {
 } as const;
 
 const OTHERS = ['peerId', 'metadata', 'storage', 'found', 'onlyFollower', 'appData'] as const;
+const OPTIONS = [
+  'tickInMs',
+  'requestTimeoutInMs',
+  ...Object.keys({ ...TIMES, ...NUMBERS }),
+  ...OTHERS,
+];
+
+/** To ignore these could lose data. */
+const MISPLACED: Record<string, string> = {
+  raftLogs: 'replaced by the option storage',
+  initialLogEntries: 'replaced by the option storage',
+  founders: 'passed to join()',
+};
 
 /**
  * @internal Checks the options, and adds the defaults. It leaves out all others, such as the private key
@@ -116,13 +130,9 @@ export function completed<AppData>(config: HamokConfig<AppData>): Readonly<Hamok
   if (metadata !== undefined && !(isBytes(metadata) && metadata.length <= 1024)) {
     throw invalid('metadata', 'a Uint8Array of at most 1024 bytes', metadata);
   }
-  for (const name of ['found', 'onlyFollower'] as const) requireFlag(name, config[name] ?? false);
+  for (const name of ['found', 'onlyFollower'] as const) optionalFlag(name, config[name]);
   if (storage != null) requireStorage(storage);
-  // To ignore them would lose the data at the next restart.
-  for (const name of ['raftLogs', 'initialLogEntries']) {
-    const value: unknown = Reflect.get(config, name);
-    if (value !== undefined) throw invalid(name, 'replaced by the option storage', value);
-  }
+  checkNames(config);
   const tickInMs = requireInteger('tickInMs', config.tickInMs ?? 50, 1, 60_000);
   const all: Record<string, unknown> = { tickInMs, requestTimeoutInMs };
   for (const [option, [, usual]] of Object.entries(TIMES)) {
@@ -138,11 +148,19 @@ export function completed<AppData>(config: HamokConfig<AppData>): Readonly<Hamok
 }
 
 function requireStorage(storage: HamokStorage): void {
-  requireObject('storage', storage);
-  for (const name of ['load', 'write', 'close'] as const) {
-    if (name === 'close' && storage[name] == null) continue;
-    if (typeof storage[name] !== 'function')
-      throw invalid(`storage.${name}`, 'a function', storage[name]);
+  requireFunction('storage.load', Object(storage).load);
+  requireFunction('storage.write', storage.write);
+  if (storage.close != null) requireFunction('storage.close', storage.close);
+}
+
+/** The object may have further purposes, so only a name that resembles an option causes a warning. */
+function checkNames(config: object): void {
+  const start = (name: string) => name.slice(0, 5).toLowerCase();
+  for (const [name, value] of Object.entries(config)) {
+    if (value === undefined || OPTIONS.includes(name)) continue;
+    if (Object.hasOwn(MISPLACED, name)) throw invalid(name, MISPLACED[name]!, value);
+    const meant = OPTIONS.find((option) => start(option) === start(name));
+    if (meant) warnOnce(`the option ${name} is ignored; did you mean ${meant}?`);
   }
 }
 
@@ -197,22 +215,4 @@ export function isId(id: unknown): id is string {
 export function requireId(name: string, id: unknown): string {
   if (isId(id)) return id;
   throw invalid(name, 'a string with a decimal number of 64 bits, such as a localPeerId', id);
-}
-
-/** @internal */
-export function requireObject<T>(name: string, value: T): T {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
-  throw invalid(name, 'an object', value);
-}
-
-/** @internal */
-export function requireFlag(name: string, value: unknown): boolean {
-  if (typeof value !== 'boolean') throw invalid(name, 'true or false', value);
-  return value;
-}
-
-/** @internal A string is refused, since its items would be its letters. */
-export function requireItems<T>(name: string, items: Iterable<T>): T[] {
-  if (typeof items === 'object' && items !== null && Symbol.iterator in items) return [...items];
-  throw invalid(name, 'an array or another iterable', items);
 }

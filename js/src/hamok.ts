@@ -1,4 +1,5 @@
 import { isBytes } from './bytes.js';
+import { itemsOf, optionalFlag, requireObject } from './collections/arguments.js';
 import { nothing } from './collections/collection.js';
 import { HamokEmitter, type HamokEmitterConfig } from './collections/emitter.js';
 import { HamokJobs, type HamokJobsConfig } from './collections/jobs.js';
@@ -13,15 +14,8 @@ import {
 } from './collections/record.js';
 import { HamokRemoteMap, type HamokRemoteMapBuilderConfig } from './collections/remote-map.js';
 import { HamokSchedule, type HamokScheduleConfig } from './collections/schedule.js';
-import {
-  type HamokConfig,
-  completed,
-  requireFlag,
-  requireId,
-  requireItems,
-  requireObject,
-  settingsOf,
-} from './config.js';
+import { type HamokConfig, completed, requireId, settingsOf } from './config.js';
+import { asyncDispose } from './disposal.js';
 import { Driver } from './engine/driver.js';
 import { errorOf } from './engine/instance.js';
 import type { Value } from './engine/values.js';
@@ -35,6 +29,7 @@ import { log } from './logging.js';
 import { type HamokCollection, type OnExists, Registry } from './registry.js';
 import { run } from './run.js';
 import { type HamokMember, type HamokState, type HamokStatus, statusOf } from './status.js';
+import { traceMethods } from './traces.js';
 import { type Call, type Transaction, type TransactionResult, callOf } from './transaction.js';
 
 /** How long `close` waits for calls, and for jobs and locks that are in use. */
@@ -62,6 +57,13 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   readonly #heartbeat: Heartbeat;
   #members: ReadonlySet<string>;
   #closing: Promise<void> | undefined;
+
+  static {
+    const fails =
+      /^(create|getOrCreate|wait|set|trans|join|leave|fetch|peerEnded|\w+RemotePeerId$)/;
+    const names = Object.getOwnPropertyNames(this.prototype).filter((name) => fails.test(name));
+    traceMethods(this, names as (keyof Hamok & string)[]);
+  }
 
   /** Creates a node, or restores it from its storage. It does nothing before `start` or `join`. */
   constructor(config?: HamokConfig<AppData>);
@@ -184,7 +186,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   }
 
   /** Calls {@link close}, for `await using`. */
-  [Symbol.asyncDispose](): Promise<void> {
+  [asyncDispose](): Promise<void> {
     return this.close();
   }
 
@@ -394,8 +396,10 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
    * it and no peers, it founds one alone.
    */
   setContacts(peerIds: Iterable<string>, mayFound: boolean): void {
-    const ids = requireItems('peerIds', peerIds).map((id) => requireId('each of peerIds', id));
-    this.#membership.mayFound = requireFlag('mayFound', mayFound);
+    const ids = itemsOf('peerIds', peerIds as string[]).map((id) =>
+      requireId('each of peerIds', id),
+    );
+    this.#membership.mayFound = optionalFlag('mayFound', mayFound);
     this.#membership.contacts = new Set(ids);
     this.#membership.useContacts();
   }
@@ -407,7 +411,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   setReplaceable(
     members: Iterable<{ peerId: string; incarnation: string; afterInMs: number }>,
   ): void {
-    const all = requireItems('members', members).flatMap((member) => [
+    const all = itemsOf('members', members).flatMap((member) => [
       requireId('peerId', requireObject('each of members', member).peerId),
       requireId('incarnation', member.incarnation),
       this.#driver.ticks('afterInMs', member.afterInMs),
@@ -441,6 +445,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   #onEvent(name: string, argument: Value): void {
     if (name === 'error') return void this.emit(name, errorOf(argument));
     if (name === 'members') this.#onMembers(this.status.members);
+    else if (name === 'left') this.#membership.onLeft();
     else this.#announce(name, argument);
     if (name === 'state-changed') this.emit(argument as HamokState);
     this.#membership.onChange();

@@ -1,9 +1,9 @@
 // The objects that a node has for its collections.
 
+import { requireFunction, requireObject } from './collections/arguments.js';
 import type { Collection } from './collections/collection.js';
-import { requireObject } from './config.js';
 import type { Driver, Receiver } from './engine/driver.js';
-import { HamokError, invalid } from './error.js';
+import { HamokError } from './error.js';
 
 /** Any collection, as in {@link Hamok.storages}. */
 export type HamokCollection = Pick<Collection<object>, 'id' | 'closed' | 'close' | 'drop'>;
@@ -42,7 +42,7 @@ export class Registry {
     callback: OnExists = () => {},
   ): T {
     this.#driver.requireOpen();
-    if (typeof callback !== 'function') throw invalid('callback', 'a function', callback);
+    requireFunction('callback', callback);
     const found = this.#get(requireObject('config', config)[idOption] as string);
     if (found && found.constructor !== kind) {
       const message = `this node has "${found.id}" as a ${found.constructor.name}, not as a ${kind.name}`;

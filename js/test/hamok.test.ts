@@ -223,9 +223,9 @@ test('calls without a pause let other code run', async (t) => {
   assert(hasRun);
 });
 
-test('each wrong argument and option is named', async () => {
+test('each wrong argument and option is named', async (t) => {
   const node = new Hamok();
-  const bad = <T>(value: unknown) => value as T;
+  const bad = (value: unknown) => value as never;
   const store = { load() {}, async write() {} };
   const options = (config: unknown) => () => new Hamok(bad(config));
   const member = { peerId: '1', incarnation: '1', afterInMs: 1 };
@@ -235,7 +235,8 @@ test('each wrong argument and option is named', async () => {
     ['found', options({ found: 'false' })],
     ['onlyFollower', options({ onlyFollower: 1 })],
     ['metadata', options({ metadata: new Uint8Array(1025) })],
-    ['storage', options({ storage: 'data/1' })],
+    ['founders', options({ founders: 3 })],
+    ['storage.load', options({ storage: 'data/1' })],
     ['storage.write', options({ storage: { load() {} } })],
     ['storage.close', options({ storage: { ...store, close: true } })],
     ['storage.load', options({ storage: { ...store, async load() {} } })],
@@ -249,6 +250,7 @@ test('each wrong argument and option is named', async () => {
     ['members', () => node.setReplaceable(bad(member))],
     ['incarnation', () => node.setReplaceable([{ ...member, incarnation: 'a' }])],
     ['options', () => node.join(bad(3))],
+    ['name in options', () => node.join(bad({ founder: 3 }))],
     ['founders', () => node.join({ founders: 0 })],
     ['maxRetry', () => node.join({ maxRetry: bad('3') })],
     ['fetchRemotePeerTimeoutInMs', () => node.join({ fetchRemotePeerTimeoutInMs: NaN })],
@@ -264,6 +266,10 @@ test('each wrong argument and option is named', async () => {
     await assert.rejects(async () => call(), failure, `${call}`);
   }
   assert(!node.run && node.storages.size === 0 && node.remotePeerIds.size === 0);
+  const warn = t.mock.method(console, 'warn', () => {});
+  options({ electionTimeout: 300, logEntriesExpirationTimeInMs: 1, port: 80 })();
+  const warnings = warn.mock.calls.map((call) => `${call.arguments[0]}`);
+  assert.match(warnings.join('\n'), /^.*electionTimeout is ignored.*electionTimeoutInMs\?$/);
 });
 
 test('close waits for earlier writes, and removes the owned entries among them', async (t) => {

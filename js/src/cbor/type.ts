@@ -19,6 +19,10 @@ export interface Type<T> extends HamokCodec<T> {
   compare?: ((a: never, b: never) => number) | undefined;
   /** @internal Only numbers have it. */
   kind?: 'unsigned' | 'signed' | 'float';
+  /** @internal Only tuples have it. */
+  items?: readonly Type<unknown>[];
+  /** @internal Only sorted numbers have it. */
+  order?: 'ascending' | 'descending';
 }
 
 export function type<T>(

@@ -139,13 +139,14 @@ function sorted<T extends number | bigint>(number: Type<T>, isDescending: boolea
     expect(stored.length === 8, '8 bytes', stored);
     const code = BigInt.asUintN(64, new DataView(stored.buffer).getBigUint64(0) ^ mask);
     view.setBigUint64(0, code < SIGN ? ~code : code ^ SIGN);
-    const plain = kind === 'float' ? f64.encode(view.getFloat64(0)) : any.encode(code - offset);
-    const value = number.decode(plain);
+    const encoded = kind === 'float' ? f64.encode(view.getFloat64(0)) : any.encode(code - offset);
+    const value = number.decode(encoded);
     expect(compareBytes(bytesOf(value), stored) === 0, 'a sorted number of this type', stored);
     return value;
   };
   const compare = (a: T, b: T) => (isDescending ? order(b, a) : order(a, b));
-  return type((to, value) => to.byteString(bytesOf(value)), read, compare);
+  const plain = type((to, value) => to.byteString(bytesOf(value)), read, compare);
+  return { ...plain, order: isDescending ? 'descending' : 'ascending' };
 }
 
 /** `bool`. */
@@ -243,7 +244,7 @@ export function tuple<Items extends SomeType[]>(
   const expected = `an array of ${items.length} items`;
   const compare = (a: never[], b: never[]) =>
     items.reduce((found, item, i) => found || item.compare!(a[i]!, b[i]!), 0);
-  return nested(
+  const plain = nested(
     (to, value) => {
       expect(Array.isArray(value) && value.length === items.length, expected, value);
       to.head(ARRAY, items.length);
@@ -256,7 +257,8 @@ export function tuple<Items extends SomeType[]>(
       return values as never[];
     },
     items.every((item) => item.compare) ? compare : undefined,
-  ) as never;
+  );
+  return { ...plain, items } as never;
 }
 
 /** `BTreeMap<K, V>`. Keys may be integers, strings, booleans, bytes, and tuples of those. */

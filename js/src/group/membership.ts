@@ -3,8 +3,9 @@
 // A node that `join` has started is *managed*: as in the original library, `join` and `leave` start and
 // stop it, and its group does not keep a seat for it after it has ended.
 
+import { optionsOf } from '../collections/arguments.js';
 import { nothing } from '../collections/collection.js';
-import { type HamokConfig, requireObject } from '../config.js';
+import type { HamokConfig } from '../config.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, requireInteger } from '../error.js';
@@ -57,7 +58,7 @@ export class Membership {
   #isLeaving = false;
   #hasLeft = false;
   /** What the last event has reported about a managed node. */
-  #presence: 'in' | 'away' | undefined;
+  #presence: 'in' | 'rejoining' | 'left' | undefined;
 
   constructor(node: Node, driver: Driver, config: HamokConfig<unknown>) {
     [this.#node, this.#driver, this.#config] = [node, driver, config];
@@ -116,10 +117,21 @@ export class Membership {
     if (!this.#config.storage) this.#offerSeats(members);
     const isIn = leaderId !== undefined && (membership === 'voter' || membership === 'learner');
     const before = this.#presence;
-    if (isIn || before) this.#presence = isIn ? 'in' : 'away';
     if (this.#isLeaving) return;
-    if (isIn && before === 'away') this.#node.emit('joined');
-    if (!isIn && before === 'in' && membership !== 'removed') this.#node.emit('rejoining');
+    if (isIn) {
+      this.#presence = 'in';
+      if (before && before !== 'in') this.#node.emit('joined');
+    } else if (before === 'in' && membership !== 'removed') {
+      this.#presence = 'rejoining';
+      this.#node.emit('rejoining');
+    }
+  }
+
+  /** Emits `left` once, whether `leave` or the notification of the group comes first. */
+  onLeft(): void {
+    if (this.#presence === 'left') return;
+    if (this.#isManaged) this.#presence = 'left';
+    this.#node.emit('left');
   }
 
   request(timeout: number | undefined, method: string, ...args: Value[]): Promise<void> {
@@ -156,8 +168,9 @@ export class Membership {
     if (hasGroup) await this.#resign(this.#driver.timeout());
     this.#node.stop();
     this.#hasLeft = true;
-    this.#presence &&= 'away';
-    if (this.#status.membership !== 'removed') this.#node.emit('left');
+    this.onLeft();
+    // The engine reports the first group of a node.
+    if (!hasGroup) this.#presence = undefined;
   }
 
   /** Frees the seat of a managed node that cannot return. */
@@ -248,8 +261,12 @@ function joinSettingsOf(options: HamokJoinOptions): {
   founders?: number | undefined;
   limit: number;
 } {
-  requireObject('options', options);
-  const { founders, fetchRemotePeerTimeoutInMs: time = 5000, maxRetry = 3 } = options;
+  const given = optionsOf('options', options, [
+    'founders',
+    'fetchRemotePeerTimeoutInMs',
+    'maxRetry',
+  ]);
+  const { founders, fetchRemotePeerTimeoutInMs: time = 5000, maxRetry = 3 } = given;
   if (founders !== undefined) requireInteger('founders', founders, 1, 63);
   requireInteger('fetchRemotePeerTimeoutInMs', time, 1, MAX_DELAY);
   if (maxRetry !== Infinity) requireInteger('maxRetry', maxRetry, -1, Number.MAX_SAFE_INTEGER);
