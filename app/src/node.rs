@@ -262,6 +262,15 @@ impl AppNode {
         workers::work(self.shared(), jobs.clone(), stop, execute)
     }
 
+    /// Returns whether a [worker](AppNode::work) of this process still has this attempt at a job.
+    ///
+    /// Check it after code that may have blocked the thread: the future of a lost job is only dropped
+    /// when it yields.
+    #[must_use]
+    pub fn has_job(&self, receipt: hamok::JobReceipt) -> bool {
+        workers::has_job(self.shared(), receipt)
+    }
+
     /// Returns the changes of a collection from now on.
     ///
     /// Call it after [`ready`](AppNode::ready): a node that restarts applies its latest entries again,

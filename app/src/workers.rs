@@ -12,7 +12,7 @@ use hamok::{
     ClaimedJob, Codec, Collection, Failure, Fence, JobReceipt, Jobs, NotExecuted, Unknown,
 };
 
-use crate::holding::{End, Subject};
+use crate::holding::{End, Holding, Subject};
 use crate::keeper::Held;
 use crate::shared::Shared;
 use crate::watch::unless;
@@ -125,16 +125,29 @@ where
 
 /// Waits until another worker may have the job.
 async fn lost(held: &Held) {
-    let host = &held.shared.host;
     loop {
         let changed = held.state.changed();
-        let valid_until = held.state.get().attempt.map_or(Duration::ZERO, |(_, until)| until);
-        let left = valid_until.saturating_sub(host.now()).min(host.confirmed_for());
+        let left = time_left(&held.shared, held);
         if !held.touch() || left.is_zero() {
             return;
         }
         held.shared.timeout(left, changed).await;
     }
+}
+
+/// Returns whether a worker of this process has this attempt, and no other worker can have its job.
+pub(crate) fn has_job(shared: &Shared, receipt: JobReceipt) -> bool {
+    let index = receipt.claim().index();
+    let Some(holding) = shared.process.get().by_index.get(&index).cloned() else { return false };
+    let is_revoked = holding.state.get().is_revoked;
+    !is_revoked
+        && !time_left(shared, &holding).is_zero()
+        && shared.inspect(|node| holding.subject.contains(node, index))
+}
+
+fn time_left(shared: &Shared, holding: &Holding) -> Duration {
+    let valid_until = holding.state.get().attempt.map_or(Duration::ZERO, |(_, until)| until);
+    valid_until.saturating_sub(shared.host.now()).min(shared.host.confirmed_for())
 }
 
 fn text_of(panic: &dyn Any) -> &str {

@@ -45,6 +45,8 @@ export class Driver {
   readonly receivers = new Map<string, Receiver>();
   owner: Owner | undefined;
   adapter: Adapter | undefined;
+  /** Whether the node has begun to give up what it owns. */
+  isWindingDown = false;
   readonly #settings: DriverSettings;
   readonly #instance: Instance;
   readonly #commands = new ByteWriter();
@@ -161,6 +163,7 @@ export class Driver {
     if (!this.isRunning && !task.outlastsStop && (!this.#isNew || kind === 'windDown')) {
       throw new HamokError('Stopped', 'the node is not running; call start() first');
     }
+    this.isWindingDown ||= kind === 'windDown';
     const id = ++this.#lastTask;
     if (kind === 'call' && !task.outlastsStop) {
       this.#backlog.add(id, args[0] as number | undefined, args[1] as Value[], task);

@@ -154,6 +154,15 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
         Ok(deadline.map(|deadline| Ticks::new(deadline.saturating_sub(self.time))))
     }
 
+    /// Returns the process that [owns](crate::Map::owned) the entry of `key`, if any. O(log n).
+    ///
+    /// # Errors
+    /// If the key cannot be encoded, or the name belongs to a collection of another kind.
+    pub fn owner(&self, key: impl EncodeAs<K, C>) -> Result<Option<crate::Identity>, ViewError> {
+        let key = to_find::<K, C>(key)?;
+        Ok(self.slot(&key)?.and_then(|_| self.map?.lifetime(&key)?.process()))
+    }
+
     /// Iterates over the keys, in insertion order. O(n).
     pub fn keys(
         &self,
