@@ -56,7 +56,7 @@ async function bundle(name, file, entry, { inject = [], engine, others = {} }) {
   // Each import from outside becomes a module that returns what the entry has passed.
   const outside = (build) => {
     build.onResolve({ filter: /./ }, ({ path, importer }) => {
-      const other = /node[\\/][^\\/]*$/.test(importer) && others[path];
+      const other = /(node|browser)[\\/][^\\/]*$/.test(importer) && others[path];
       if (path.startsWith('node:')) builtins.add(path);
       else if (!other) return undefined;
       return { namespace: 'outside', path: other ? `PARTS.${other}` : `BUILTINS['${path}']` };
