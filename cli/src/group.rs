@@ -1,10 +1,8 @@
 //! `status`, `members` and `transfer`.
 
-use std::path::Path;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
-use hamok_tokio::Tls;
 use hamok_tokio::admin::{
     AdminError, Client, GroupStatus, Health, MemberAction, MemberState, MemberStatus, Rejection,
 };
@@ -27,23 +25,9 @@ pub(crate) fn client(address: &str, access: &Access) -> Result<Client> {
     let client = access.cluster.iter().fold(block_on(Client::new(address))?, Client::cluster);
     match (&access.ca, &access.cert, &access.key) {
         (None, None, None) => Ok(client),
-        (Some(ca), Some(cert), Some(key)) => {
-            let tls = Tls::from_pem(read("ca", ca)?, read("cert", cert)?, read("key", key)?);
-            Ok(client.tls(tls.map_err(|error| Code::BadFile.with(error))?))
-        }
+        (Some(ca), Some(cert), Some(key)) => Ok(client.tls(crate::tls::load(ca, cert, key)?)),
         _ => Err(Code::Usage.with("TLS needs all of --ca, --cert and --key")),
     }
-}
-
-/// The error names the option and not the path, since a key may have been pasted in its place.
-fn read(option: &str, path: &Path) -> Result<Vec<u8>> {
-    fs::read(path).map_err(|error| {
-        Code::Failed.with(format!(
-            "cannot read the file of --{option} or HAMOK_{}: {error}; pass the path of a PEM file, \
-             not its contents",
-            option.to_uppercase()
-        ))
-    })
 }
 
 pub(crate) fn status(console: Console, server: &Server, wait: u64, voters: usize) -> Result {

@@ -7,6 +7,7 @@ mod copies;
 mod exit;
 mod group;
 mod readable;
+mod tls;
 
 use std::env;
 use std::process::ExitCode;

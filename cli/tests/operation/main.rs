@@ -5,6 +5,7 @@
 
 #![cfg(target_os = "linux")]
 
+mod certificates;
 mod drills;
 mod files;
 #[path = "../../../tokio/tests/support/log.rs"]
@@ -12,6 +13,7 @@ mod log;
 mod members;
 mod monitoring;
 mod online;
+mod permissions;
 mod pipes;
 mod recovery;
 mod released;

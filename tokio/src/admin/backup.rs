@@ -12,7 +12,7 @@ use tokio::task::unconstrained;
 use super::archive::{self, BLOCK_BYTES, MAGIC, Origin, Taken, read_up_to};
 use super::error::{AdminError, FileFault, io_at};
 use super::inspection::{Scan, is_log, open};
-use hamok_server::os::sync_folder;
+use hamok_server::os::{inherit, sync_folder};
 
 /// A backup whose contents are fixed, but not written yet.
 ///
@@ -58,7 +58,8 @@ impl Backup {
 
     /// Writes the backup to a file that only its owner can read. Blocks.
     ///
-    /// The file gets its name once it is complete and durable. It replaces an earlier backup.
+    /// The file gets its name once it is complete and durable. It replaces an earlier backup, and keeps its
+    /// permissions. A new file is private.
     ///
     /// # Errors
     /// If the source is damaged or fails, if the file cannot be written, or if the name belongs to something
@@ -74,6 +75,7 @@ impl Backup {
         let file = file.map_err(io_at(path))?;
         let saved = self.write(file.as_file(), io_at(path))?;
         let publish = || {
+            inherit(file.as_file(), path);
             file.as_file().sync_all()?;
             file.persist(path)?;
             sync_folder(&folder)
