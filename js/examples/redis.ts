@@ -5,14 +5,18 @@ import { Redis } from 'ioredis';
 
 type CachedItem = { id: string; value: string };
 
-/** Redis runs a script atomically. */
+/**
+ * Redis runs a script atomically. When it is full, it refuses a script whose first write can add data.
+ * So the token is written last, and after `PERSIST`, a write that adds nothing.
+ */
 const COMMIT = `
   local change = cjson.decode(ARGV[1])
   if (redis.call('GET', KEYS[2]) or '') ~= change.expectedToken then return 0 end
-  redis.call('SET', KEYS[2], change.token)
   if change.clear then redis.call('DEL', KEYS[1]) end
   for _, entry in ipairs(change.set) do redis.call('HSET', KEYS[1], entry[1], entry[2]) end
   for _, key in ipairs(change.remove) do redis.call('HDEL', KEYS[1], key) end
+  redis.call('PERSIST', KEYS[2])
+  redis.call('SET', KEYS[2], change.token)
   return 1`;
 
 function createRemoteMap(redis: Redis, mapId: string): RemoteMap<number, CachedItem> {
@@ -38,6 +42,7 @@ function createRemoteMap(redis: Redis, mapId: string): RemoteMap<number, CachedI
       });
       return (await redis.eval(COMMIT, 2, entries, token, encoded)) === 1;
     },
+    isFull: (error) => /\bOOM /.test(String(error)),
   };
 }
 

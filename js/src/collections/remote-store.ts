@@ -26,6 +26,12 @@ export interface RemoteMap<K, V> {
    * makes the change, stores `change.token` and returns `true`. **All of this must be atomic.**
    */
   commit(change: RemoteChange<K, V>): Promise<boolean>;
+  /**
+   * Returns whether `commit` has thrown this error because the store is full. A call that sets entries
+   * then fails, once a `commit` of only a token has succeeded. After any other error it is repeated,
+   * and later changes wait.
+   */
+  isFull?(error: unknown): boolean;
 }
 
 /** What {@link RemoteMap.commit} stores. No key appears twice. */
@@ -81,9 +87,16 @@ export class RemoteStore<K, V> {
       token = this.#driver.ask('nextToken', id, expectedToken, answer);
     }
     // Every change replaces the token. So if it is still the same, so are the entries that were read.
-    const isStored =
-      typeof token === 'string' && (await this.#store.commit({ expectedToken, token, ...changes }));
-    return isStored ? token : expectedToken;
+    const commit = async (token: Value, changes: Changes<K, V>) =>
+      typeof token === 'string' && (await this.#store.commit({ expectedToken, token, ...changes }))
+        ? token
+        : expectedToken;
+    return commit(token, changes).catch((error: unknown) => {
+      if (changes.set.length === 0 || !this.#store.isFull?.(error)) throw error;
+      // The new token keeps a late copy of the change from taking effect.
+      const failed = this.#driver.ask('nextToken', id, expectedToken, ['failed', FULL]);
+      return commit(failed, { clear: false, set: [], remove: [] });
+    });
   }
 
   /** Returns the answer to a call, and its changes. */
@@ -128,6 +141,8 @@ export class RemoteStore<K, V> {
 
 /** The answer to a call that would fail each time. All later changes would wait for its repetitions. */
 const failure = (error: unknown): Value => ['failed', messageOf(error)];
+
+const FULL = 'the store is full; remove entries, or give it more space';
 
 const FLAGS = ['updateIf', 'removeIf', 'delete'];
 
