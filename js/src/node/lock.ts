@@ -31,7 +31,7 @@ export async function lockFolder(
   const inUse = new HamokError('FolderInUse', `another server uses the folder ${folder}`);
   try {
     const flags = constants.O_CREAT | constants.O_WRONLY | constants.O_NONBLOCK;
-    file = openSync(join(folder, 'lock'), isBsd ? flags | O_EXLOCK : flags);
+    file = openSync(join(folder, 'lock'), isBsd ? flags | O_EXLOCK : flags, 0o600);
     if (isBsd) return unlock;
     for (const path of socketNames(file)) {
       sockets.push(createServer((visitor) => visitor.destroy()).unref());

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, linkSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
+import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, mock } from 'node:test';
@@ -7,6 +8,25 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { insist, PATIENCE, scenario, until } from './support.js';
 
 describe('a data folder', { concurrency: 3 }, () => {
+  scenario('is private if it is new, and otherwise keeps its permissions', [], async (world) => {
+    const [[address], dataDir] = [await world.addresses(), join(world.folder(), 'data')];
+    const paths = ['..', '.', 'id', 'lock', 'log'].map((name) => join(dataDir, name));
+    const modesAfterRun = async () => {
+      const server = await world.local({ address, dataDir });
+      await insist(server, 'set ada 7');
+      await server.hamok.close();
+      return paths.map((path) => (statSync(path).mode & 0o777).toString(8)).join();
+    };
+    assert.equal(await modesAfterRun(), '700,700,600,600,600');
+    const log = join(dataDir, 'log');
+    chmodSync(dataDir, 0o750);
+    chmodSync(log, 0o640);
+    // A server replaces a log that has another link.
+    linkSync(log, join(dataDir, 'link'));
+    assert.equal(await modesAfterRun(), '700,750,600,600,640');
+    assert.equal(statSync(log).nlink, 1);
+  });
+
   scenario('passes between Node.js and Rust', ['with_typescript', 'flock'], async (world) => {
     const [address, other] = await world.addresses();
     const dataDir = world.folder();
