@@ -114,6 +114,8 @@ export class Scheduler {
 /** Unlike a timer, this is not delayed in a hidden tab. */
 export function nextTurn(callback: () => void): void {
   if (typeof setImmediate === 'function') return void setImmediate(callback);
+  // Jest with jsdom has neither.
+  if (typeof MessageChannel !== 'function') return void setTimeout(callback);
   const { port1, port2 } = new MessageChannel();
   port1.onmessage = () => {
     port1.close();
