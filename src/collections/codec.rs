@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::sealed::Purpose;
+use super::cbor_tags::without_tags;
 use super::codec_errors::Unreadable;
 pub(super) use super::codec_errors::{EncodeError, ValueError};
 use super::default_codec;
@@ -229,7 +230,9 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
 
     fn decode(bytes: &[u8]) -> Result<T, ValueError> {
         let mut deserializer = cbor4ii::serde::Deserializer::new(SliceReader::new(bytes));
-        let value = T::deserialize(&mut deserializer).map_err(|_| ValueError::Malformed)?;
+        let Ok(value) = T::deserialize(&mut deserializer) else {
+            return Self::decode(&without_tags(bytes).ok_or(ValueError::Malformed)?);
+        };
         let mut reader = deserializer.into_inner();
         let Ok(rest) = reader.fill(usize::MAX);
         match rest.as_ref().len() as u64 {

@@ -6,6 +6,7 @@
 //! `replica/apply.rs`, and add its view to `Node`.
 
 mod call;
+mod cbor_tags;
 mod codec;
 mod codec_errors;
 mod collection;
