@@ -62,6 +62,7 @@ export class Backlog {
   readonly #portion = { calls: 0, bytes: 0 };
   #waitingBytes = 0;
   #isRunning = false;
+  #isHeld = false;
   #hasTurn = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #now = 0;
@@ -125,6 +126,14 @@ export class Backlog {
     this.#refill();
   }
 
+  /** While calls are held, they wait, and their timeouts do not begin. */
+  hold(isHeld: boolean): void {
+    if (isHeld === this.#isHeld) return;
+    this.#isHeld = isHeld;
+    for (const lane of this.#lanes) lane.progress = this.#now;
+    this.#refill();
+  }
+
   /** Ends all calls. Returns the ids of those that the engine has. */
   stop(error: HamokError): number[] {
     this.#isRunning = false;
@@ -170,7 +179,9 @@ export class Backlog {
   }
 
   #hasRoom(lane: Lane): boolean {
-    return this.#isRunning && lane.calls < WINDOW.calls && lane.bytes < WINDOW.bytes;
+    return (
+      this.#isRunning && !this.#isHeld && lane.calls < WINDOW.calls && lane.bytes < WINDOW.bytes
+    );
   }
 
   #count(call: Call): void {
@@ -277,6 +288,7 @@ export class Backlog {
   };
 
   #endLate(lane: Lane): void {
+    if (this.#isHeld) return;
     const [all, late] = [lane.waiting, new Queue<Call>()];
     lane.waiting = new Queue<Call>();
     for (let call; (call = all.shift());) {

@@ -100,6 +100,11 @@ export class Driver {
     this.#backlog.start();
   }
 
+  /** Lets calls wait without a timeout, or continue. */
+  holdCalls(areHeld: boolean): void {
+    this.#backlog.hold(areHeld);
+  }
+
   /** Ends all timers and tasks. */
   stop(): void {
     if (!this.#end) this.#scheduler.stop();
