@@ -117,6 +117,9 @@ pub struct Config {
     pub snapshot_chunk_bytes: u64,
     /// The maximum size of a snapshot that the node accepts from a leader. Default 1 GiB.
     pub max_snapshot_bytes: u64,
+    /// The first [limit of the state](crate::set_state_limit) of a group that this node founds. By default,
+    /// it is three quarters of `max_snapshot_bytes`. It has no effect on a group that exists.
+    pub state_limit: Option<u64>,
     /// The nodes that may join the group while this node is the leader. Default
     /// [`Admission::Open`].
     pub admission: Admission,
@@ -299,6 +302,7 @@ impl Config {
             trailing_log_bytes: 1 << 20,
             snapshot_chunk_bytes: 32 << 10,
             max_snapshot_bytes: 1 << 30,
+            state_limit: None,
             admission: Admission::Open,
             metadata: Bytes::default(),
             priority: Priority::Normal,
@@ -318,6 +322,12 @@ impl Config {
             report_differences: false,
             verbose: false,
         }
+    }
+
+    /// Returns the limit of the state of a group that this node founds.
+    #[must_use]
+    pub fn first_state_limit(&self) -> u64 {
+        self.state_limit.unwrap_or(self.max_snapshot_bytes - self.max_snapshot_bytes.div_ceil(4))
     }
 
     /// Returns the latest versions that the node supports.

@@ -31,8 +31,9 @@ pub use crate::collections::{
     QueueEvent, QueueView, RangePage, RangeView, Record, RecordEvent, RecordView, RemoteMap,
     RemoteMapEvent, RemoteMapView, Results, Schedule, ScheduleEvent, ScheduleView, SortedCodec,
     SortedKey, SortedNumber, StoredValue, Ticket, Transaction, TupleCodec, Unreadable, ValueError,
-    ViewError, cancel, change_members, end_process, join, leave, open_session, ready,
-    remove_owned_entries, stop, submit, sync, transfer_leadership,
+    ViewError, cancel, change_members, clear_collection, drop_collection, end_process, join, leave,
+    open_session, ready, remove_owned_entries, set_state_limit, stop, submit, sync, take_snapshot,
+    transfer_leadership,
 };
 pub use crate::commands::{
     Answer, Change, CollectionKind, JobClaim, JobCounts, JobFailure, JobId, JobReceipt, JobState,

@@ -37,6 +37,7 @@ pub(crate) struct Calls {
 #[derive(Default)]
 struct Lane {
     waiting: VecDeque<Box<Pending>>,
+    waiting_bytes: u64,
     /// The number and the size of the calls whose turn it is.
     calls: u64,
     bytes: u64,
@@ -64,8 +65,14 @@ struct Pending {
 }
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// What a waiting call counts besides its keys and values.
+const CALL_BYTES: u64 = 128;
 
 impl Pending {
+    fn waiting_bytes(&self) -> u64 {
+        self.demand.bytes + CALL_BYTES
+    }
+
     fn review_interval(&self, shared: &Shared) -> Duration {
         let default = shared.settings.config.request_timeout;
         shared.settings.duration(self.demand.timeout.map_or(default, |it| it.min(default)))
@@ -89,7 +96,7 @@ impl Lane {
             return None;
         }
         (self.calls, self.bytes) = (self.calls + 1, bytes);
-        self.waiting.pop_front()
+        self.waiting.pop_front().inspect(|it| self.waiting_bytes -= it.waiting_bytes())
     }
 }
 
@@ -165,8 +172,16 @@ impl Calls {
             may_have_run: false,
             acquisition: None,
         });
-        let waiting = &mut self.lanes[pending.lane()].waiting;
-        if pending.persistence == Persistence::Always {
+        let Lane { waiting, waiting_bytes, max_bytes, bytes, .. } = &mut self.lanes[pending.lane()];
+        let is_urgent = pending.persistence == Persistence::Always;
+        // Those for which the node has room do not wait.
+        let limit =
+            self.shared.settings.waiting_bytes.saturating_add(max_bytes.saturating_sub(*bytes));
+        if !is_urgent && !waiting.is_empty() && *waiting_bytes + pending.waiting_bytes() > limit {
+            return drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::Busy))));
+        }
+        *waiting_bytes += pending.waiting_bytes();
+        if is_urgent {
             let urgent = waiting.partition_point(|it| it.persistence == Persistence::Always);
             waiting.insert(urgent, pending);
         } else {
@@ -178,6 +193,7 @@ impl Calls {
     fn end_late(&mut self, lane: usize) {
         for pending in mem::take(&mut self.lanes[lane].waiting) {
             if self.time_left(&pending) == Some(Ticks::ZERO) || pending.caller.is_canceled() {
+                self.lanes[lane].waiting_bytes -= pending.waiting_bytes();
                 drop(pending.caller.send(Err(Failure::NotExecuted(NotExecuted::TimedOut))));
             } else {
                 self.lanes[lane].waiting.push_back(pending);

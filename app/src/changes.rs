@@ -21,7 +21,7 @@ use crate::watch::locked;
 /// The changes of a collection, in the order in which all nodes apply them. Returned by
 /// [`changes`](crate::AppNode::changes).
 ///
-/// Up to 4,096 changes wait for a reader. If there are more, they are discarded, and the next item
+/// Up to 4,096 changes with 64 MiB wait for a reader. If there are more, they are discarded, and the next item
 /// is [`Missed::Lagged`]. The reader then continues from the state with
 /// [`catch_up`](Changes::catch_up).
 ///

@@ -1,6 +1,7 @@
 //! Bounded queues between the node and its subscribers.
 
 use std::collections::VecDeque;
+use std::hash::{Hash, Hasher};
 use std::sync::{Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
@@ -22,30 +23,42 @@ pub(crate) enum Gap {
 
 #[derive(Debug)]
 struct Queue<T> {
-    items: VecDeque<T>,
-    capacity: usize,
+    /// Each with the sum of the sizes of all items before it.
+    items: VecDeque<(T, u64)>,
+    /// The sum of the sizes of all items so far.
+    pushed: u64,
+    /// The most items, and their most bytes. A larger item is alone in the queue.
+    capacity: (usize, u64),
     gap: Option<Gap>,
     is_closed: bool,
     reader: Option<Waker>,
 }
 
 impl<T> Feed<T> {
-    pub(crate) fn new(capacity: usize) -> Self {
-        let items = VecDeque::new();
-        Self(Mutex::new(Queue { items, capacity, gap: None, is_closed: false, reader: None }))
+    pub(crate) fn new(capacity: (usize, u64)) -> Self {
+        let (items, gap, reader) = (VecDeque::new(), None, None);
+        Self(Mutex::new(Queue { items, pushed: 0, capacity, gap, is_closed: false, reader }))
     }
 
-    pub(crate) fn push(&self, item: T) {
+    pub(crate) fn push(&self, item: T)
+    where
+        T: Hash,
+    {
         let mut queue = self.lock();
-        if queue.items.len() == queue.capacity {
+        let mut end = Size(queue.pushed);
+        item.hash(&mut end);
+        let (most_items, most_bytes) = queue.capacity;
+        let is_too_large = queue.items.front().is_some_and(|(_, start)| end.0 - start > most_bytes);
+        if queue.items.len() == most_items || is_too_large {
             let before = match queue.gap {
                 Some(Gap::Lagged { items }) => items,
                 Some(Gap::Restored) | None => 0,
             };
-            queue.gap = Some(Gap::Lagged { items: before + queue.capacity as u64 });
+            queue.gap = Some(Gap::Lagged { items: before + queue.items.len() as u64 });
             queue.items.clear();
         }
-        queue.items.push_back(item);
+        let start = std::mem::replace(&mut queue.pushed, end.0);
+        queue.items.push_back((item, start));
         wake(queue);
     }
 
@@ -76,7 +89,7 @@ impl<T> Feed<T> {
         if let Some(gap) = queue.gap.take() {
             return Poll::Ready(Some(Err(gap)));
         }
-        if let Some(item) = queue.items.pop_front() {
+        if let Some((item, _)) = queue.items.pop_front() {
             return Poll::Ready(Some(Ok(item)));
         }
         if queue.is_closed {
@@ -88,6 +101,19 @@ impl<T> Feed<T> {
 
     fn lock(&self) -> MutexGuard<'_, Queue<T>> {
         locked(&self.0)
+    }
+}
+
+/// Counts the bytes of a value instead of hashing them. It does not read them.
+struct Size(u64);
+
+impl Hasher for Size {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 += bytes.len() as u64;
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
     }
 }
 
@@ -110,19 +136,20 @@ mod tests {
 
     #[test]
     fn a_slow_subscriber_receives_the_number_of_lost_items_and_then_the_latest() {
-        let feed = Feed::new(8);
-        let full = 8;
-        for item in 0..2 * full + 1 {
-            feed.push(item);
+        for (capacity, full) in [((8, 1000), 8), ((8, 40), 5), ((8, 0), 1)] {
+            let feed = Feed::new(capacity);
+            for item in 0..2 * full + 1 {
+                feed.push(item);
+            }
+            assert_eq!(poll(&feed), Poll::Ready(Some(Err(Gap::Lagged { items: 2 * full }))));
+            assert_eq!(poll(&feed), Poll::Ready(Some(Ok(2 * full))));
+            assert_eq!(poll(&feed), Poll::Pending);
         }
-        assert_eq!(poll(&feed), Poll::Ready(Some(Err(Gap::Lagged { items: 2 * full }))));
-        assert_eq!(poll(&feed), Poll::Ready(Some(Ok(2 * full))));
-        assert_eq!(poll(&feed), Poll::Pending);
     }
 
     #[test]
     fn a_closed_feed_ends_after_its_last_item() {
-        let feed = Feed::new(8);
+        let feed = Feed::new((8, 1000));
         feed.push(1);
         feed.restore();
         feed.push(2);

@@ -50,9 +50,20 @@ pub struct Settings {
     pub stuck_after: Option<Duration>,
     /// The most items that wait for the reader of a stream. Default 4,096.
     pub stream_items: usize,
+    /// The most bytes of keys and values that wait for the reader of a stream. Default 64 MiB.
+    pub stream_bytes: u64,
+    /// The most bytes of calls that wait for their turn. A further call fails with
+    /// [`NotExecuted::Busy`](hamok::NotExecuted::Busy). Each call counts 128 bytes more than its keys and values.
+    /// Remote maps and published events have separate limits of this size. Default 256 MiB.
+    pub waiting_bytes: u64,
 }
 
 impl Settings {
+    /// The default of [`stream_bytes`](Settings::stream_bytes).
+    pub const STREAM_BYTES: u64 = 64 << 20;
+    /// The default of [`waiting_bytes`](Settings::waiting_bytes).
+    pub const WAITING_BYTES: u64 = 256 << 20;
+
     /// Returns the default settings for a node.
     #[must_use]
     pub fn new(config: Config, tick: Duration) -> Self {
@@ -62,6 +73,8 @@ impl Settings {
             attempt: Duration::from_secs(30),
             stuck_after: None,
             stream_items: 4096,
+            stream_bytes: Self::STREAM_BYTES,
+            waiting_bytes: Self::WAITING_BYTES,
         }
     }
 

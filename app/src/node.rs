@@ -83,7 +83,8 @@ impl AppNode {
     /// Makes a call and returns its result.
     ///
     /// If the node has too many pending calls, the call waits for its turn. The default timeout does
-    /// not pass while the calls before it succeed. One from [`Call::with_timeout`] does.
+    /// not pass while the calls before it succeed. One from [`Call::with_timeout`] does. If
+    /// [too many bytes](crate::Settings::waiting_bytes) wait already, the call fails with `Busy`.
     ///
     /// Calls take effect in the [order](hamok::manual::guarantees#order-of-calls) in which their futures are
     /// first polled. If the future is dropped, the call may still take effect, but never more than once.
@@ -106,7 +107,9 @@ impl AppNode {
     ///
     /// # Errors
     /// See [`Failure`]. [`Failure::Unknown`] is only returned if the node stops, halts or is removed, or if
-    /// the group no longer has the result or the session.
+    /// the group no longer has the result or the session. A call that the group has refused, for example
+    /// because its [state is full](hamok::Refusal::StateFull), is not repeated. Nor is one that finds
+    /// [too many bytes](crate::Settings::waiting_bytes) of other calls waiting.
     pub async fn retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
         self.measured(call, Persistence::Retry).await
     }

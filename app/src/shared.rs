@@ -75,7 +75,7 @@ impl Process {
 impl Shared {
     pub(crate) fn new(host: Arc<dyn Host>, settings: Settings) -> Self {
         Self {
-            subscribers: Mutex::new(Subscribers::new(settings.stream_items)),
+            subscribers: Mutex::new(Subscribers::new(settings.stream_items, settings.stream_bytes)),
             host,
             settings,
             inbox: Mutex::default(),

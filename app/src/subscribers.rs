@@ -1,6 +1,7 @@
 //! Passes the events of a node to the streams that they concern.
 
 use std::collections::BTreeMap;
+use std::hash::Hash;
 use std::sync::Arc;
 
 use hamok::{Change, Emission, Event};
@@ -14,7 +15,8 @@ pub(crate) struct Subscribers {
     events: Topic<Event>,
     /// The events since the start. The node does not wait until the application has subscribed.
     pub(crate) first_events: Option<Arc<Feed<Event>>>,
-    capacity: usize,
+    /// The most items of a feed, and their most bytes.
+    capacity: (usize, u64),
     is_closed: bool,
 }
 
@@ -24,8 +26,8 @@ type Topic<T> = Vec<(Arc<Feed<T>>, Option<Filter<T>>)>;
 pub(crate) type Filter<T> = Box<dyn Fn(&T) -> bool + Send + Sync>;
 
 impl Subscribers {
-    pub(crate) fn new(capacity: usize) -> Self {
-        let mut all = Self { capacity: capacity.max(1), ..Self::default() };
+    pub(crate) fn new(items: usize, bytes: u64) -> Self {
+        let mut all = Self { capacity: (items.max(1), bytes), ..Self::default() };
         all.first_events = Some(all.events());
         all
     }
@@ -83,7 +85,7 @@ impl Subscribers {
     }
 }
 
-fn push<T: Clone>(topic: Option<&mut Topic<T>>, item: &T) {
+fn push<T: Clone + Hash>(topic: Option<&mut Topic<T>>, item: &T) {
     for (feed, filter) in topic.into_iter().flat_map(active) {
         if filter.as_ref().is_none_or(|selects| selects(item)) {
             feed.push(item.clone());

@@ -65,6 +65,8 @@ impl Running {
         let (vacancies, greets_absent) = (Vacancies::new(&config), config.remove_after.is_some());
         let mut for_app = hamok_app::Settings::new(config, settings.tick);
         for_app.stuck_after = settings.stuck_after;
+        for_app.waiting_bytes = settings.waiting_bytes;
+        for_app.stream_bytes = settings.stream_bytes;
         let (runner, app) = Runner::new(node, for_app, overview.clone(), overview.waker.clone());
         let mut running = Self {
             runner,

@@ -50,6 +50,10 @@ pub struct Settings {
     /// The time without a [sign of life](crate::AppNode::keep_alive) after which the process gives up its
     /// jobs, locks and owned entries. No limit by default.
     pub stuck_after: Option<Duration>,
+    /// The most bytes of calls that wait for their turn. Default 256 MiB.
+    pub waiting_bytes: u64,
+    /// The most bytes that wait for the reader of a stream. Default 64 MiB.
+    pub stream_bytes: u64,
     pub(crate) lobby: Option<Lobby>,
     pub(crate) configure: Option<Configure>,
 }
@@ -77,6 +81,8 @@ impl Settings {
             tick: Duration::from_millis(50),
             shutdown_timeout: Duration::from_secs(5),
             stuck_after: None,
+            waiting_bytes: hamok_app::Settings::WAITING_BYTES,
+            stream_bytes: hamok_app::Settings::STREAM_BYTES,
             lobby: None,
             configure: None,
         }

@@ -44,6 +44,12 @@ impl<'a> Contents<'a> {
         self.collection.kind()
     }
 
+    /// Returns its [size](crate::CollectionStatus::bytes).
+    #[must_use]
+    pub fn bytes(self) -> u64 {
+        self.collection.bytes()
+    }
+
     /// Returns the types of the items, if the group has recorded them.
     #[must_use]
     pub fn shape(self) -> Option<&'a Shape> {

@@ -1,13 +1,19 @@
 //! All collections at one log entry.
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
 use super::contents::Contents;
 use crate::config::{Bootstrap, Config};
-use crate::log::{ChunkSum, HardState, Record, RestoreError, SnapshotHead, Stored, frame};
-use crate::replica::{Applied, ReplicatedState, SavedState, SnapshotError, StateMachine};
+use crate::log::{
+    ChunkSum, HardState, Record, RestoreError, Snapshot, SnapshotHead, Stored, frame,
+};
+use crate::replica::{
+    Applied, ReplicatedState, SKIPPED_ENTRIES, SKIPS_IDS_FROM_VERSION, SavedState, SnapshotError,
+    StateMachine,
+};
 use crate::types::{Configuration, EntryId, GroupId, GroupVersion, Index, Peer};
 
 /// All collections at one log entry. Returned by [`Node::image`](crate::Node::image).
@@ -34,6 +40,11 @@ pub enum ImageError {
     InvalidSnapshot,
     /// The group uses a later version than this library supports.
     Unsupported(GroupVersion),
+    /// A collection that is to be left out does not exist.
+    NoCollection {
+        /// The position of its name in the list.
+        position: usize,
+    },
 }
 
 impl Image {
@@ -53,16 +64,34 @@ impl Image {
     /// - Claimed jobs return to their queues, and their attempts do not count.
     /// - The queued operations of remote maps are dropped. The new group must
     ///   [adopt](crate::RemoteMap::adopt) each map.
-    /// - The log continues 10¹² entries later. So the sessions, claims and requests that the former group
-    ///   has created after this data match nothing in the new one.
+    /// - The log continues 10¹² entries later, and so do the ids of new jobs. So the jobs, sessions, leases,
+    ///   claims and requests that the former group has created after this data match nothing in the new one.
+    ///   Two new groups from the same data use the same ids.
     ///
     /// # Errors
     /// See [`ImageError`].
     pub fn for_new_group(stored: Stored, group: GroupId, first: Peer) -> Result<Self, ImageError> {
-        let (last, mut state) = replay(stored).map(|(image, state)| (image.last, state))?;
+        Self::for_new_group_without(stored, group, first, &[])
+    }
+
+    /// Like [`for_new_group`](Self::for_new_group), but leaves out the collections with these names.
+    ///
+    /// # Errors
+    /// Also [`ImageError::NoCollection`] if one of them does not exist.
+    pub fn for_new_group_without(
+        stored: Stored,
+        group: GroupId,
+        first: Peer,
+        names: &[&str],
+    ) -> Result<Self, ImageError> {
+        let (last, mut state) = replay(stored).map(|(image, it)| (image.last, it.into_state()))?;
+        if let Some(position) = names.iter().position(|name| state.collection(name).is_none()) {
+            return Err(ImageError::NoCollection { position });
+        }
         let index = Index::try_from(last.index.get() + SKIPPED_ENTRIES)
             .map_err(|_| ImageError::InvalidSnapshot)?;
-        let index = state.end_all_owners(index);
+        state.skip_entries(index);
+        let index = state.end_all_owners(index, names);
         state.set_members(index, state.members().with_voters([first]));
         Ok(Self { life: 0, ..Self::new(group, first, EntryId::new(index, last.term), &state) })
     }
@@ -92,16 +121,8 @@ impl Image {
         let mut sum = ChunkSum::default();
         self.state.chunks().for_each(|chunk| sum.add(&chunk));
         let Self { group, peer, life, last, .. } = *self;
-        let head = SnapshotHead {
-            last,
-            group,
-            configuration_index: last.index,
-            configuration: self.configuration.clone(),
-            chunks: sum.chunks,
-            bytes: sum.bytes,
-            checksum: sum.checksum,
-            digest: self.state.digest,
-        };
+        let head =
+            SnapshotHead::new(last, group, self.configuration.clone(), sum, self.state.digest);
         let hard = HardState { group: Some(group), life, term: last.term, ..HardState::default() };
         [Record::Identity(peer), Record::HardState(hard.into()), Record::Snapshot(Box::new(head))]
             .into_iter()
@@ -110,7 +131,7 @@ impl Image {
     }
 }
 
-fn replay(stored: Stored) -> Result<(Image, ReplicatedState), ImageError> {
+fn replay(stored: Stored) -> Result<(Image, StateMachine), ImageError> {
     stored.validate().map_err(ImageError::Stored)?;
     let last = stored.last();
     let owner = stored.peer().zip(stored.group()).filter(|_| last != EntryId::ZERO);
@@ -135,7 +156,24 @@ fn replay(stored: Stored) -> Result<(Image, ReplicatedState), ImageError> {
         machine.apply(&entry, &mut applied).map_err(ImageError::Unsupported)?;
         machine.free_discarded();
     }
-    Ok((Image::new(group, peer, last, machine.state()), machine.into_state()))
+    Ok((Image::new(group, peer, last, machine.state()), machine))
+}
+
+/// Replaces the log of a [recovered](crate::Node::recover) group by a snapshot at a much later index. So
+/// the group repeats no id that the former one has used after this log.
+pub(crate) fn continue_later(mut stored: Stored) -> Stored {
+    if stored.latest_configuration().version() < SKIPS_IDS_FROM_VERSION {
+        return stored;
+    }
+    // A node that cannot apply its log reports that when it starts.
+    let Ok((image, machine)) = replay(stored.clone()) else { return stored };
+    let (group, configuration) = (image.group, image.configuration.clone());
+    drop(image);
+    let Some(taken) = machine.into_later_snapshot() else { return stored };
+    let head = SnapshotHead::new(taken.last, group, configuration, taken.sum, taken.digest);
+    stored.snapshot = Some(Arc::new(Snapshot { head, chunks: taken.chunks }));
+    stored.entries.clear();
+    stored
 }
 
 impl fmt::Display for ImageError {
@@ -143,6 +181,7 @@ impl fmt::Display for ImageError {
         match self {
             Self::Stored(error) => error.fmt(f),
             Self::InvalidSnapshot => f.write_str("the snapshot does not describe a valid state"),
+            Self::NoCollection { .. } => f.write_str("a collection to leave out does not exist"),
             Self::Unsupported(version) => write!(f, "{version} is not supported; upgrade hamok"),
         }
     }
@@ -152,4 +191,3 @@ impl core::error::Error for ImageError {}
 
 /// A life that has no successor.
 const NEVER_STARTS: u32 = u32::MAX;
-const SKIPPED_ENTRIES: u64 = 1_000_000_000_000;

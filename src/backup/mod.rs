@@ -27,6 +27,8 @@
 mod contents;
 mod image;
 
+pub(crate) use self::image::continue_later;
+
 pub use self::contents::{Contents, Item};
 pub use self::image::{Image, ImageError};
 pub use crate::log::{FileReader, Outline};

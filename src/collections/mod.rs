@@ -26,6 +26,7 @@ pub(crate) mod record;
 pub(crate) mod remote_map;
 mod results;
 pub(crate) mod schedule;
+mod space_calls;
 #[cfg(test)]
 pub(crate) mod testing;
 mod trace;
@@ -81,6 +82,7 @@ pub use self::remote_map::page::{Cursor, Page, StoredValue};
 pub use self::remote_map::view::RemoteMapView;
 pub use self::schedule::handle::{Schedule, ScheduleEvent};
 pub use self::schedule::view::ScheduleView;
+pub use self::space_calls::{clear_collection, drop_collection, set_state_limit, take_snapshot};
 pub use self::transaction::builder::{ConditionFailed, Part, Results, Transaction};
 pub use self::transaction::conditions::Condition;
 pub use self::view_error::ViewError;
@@ -101,6 +103,17 @@ pub(crate) fn query(
             let time = collection.and_then(|leases| lease::state::time_of(leases, *lease));
             Answer(AnswerData::Flag(time.is_some()))
         }
+    }
+}
+
+/// Returns the number of entries, values, fields, jobs or subscriptions.
+pub(crate) fn len(collection: CollectionRef<'_>, members: &Configuration) -> u64 {
+    if collection.kind() == CollectionKind::Emitter {
+        emitter::state::len(collection, members)
+    } else if collection.kind() == CollectionKind::Jobs {
+        jobs::slots::len(collection)
+    } else {
+        collection.len()
     }
 }
 

@@ -52,6 +52,8 @@ pub(crate) enum CollectionCommand {
     /// Drops the collection if it has no contents and no settings.
     DropIfEmpty(CollectionKind),
     Prefix(PrefixCommand),
+    /// Removes the contents of a job queue or a schedule, and keeps its ids and its shape.
+    Clear(CollectionKind),
 }
 
 /// The complete contents of a collection.
@@ -76,6 +78,7 @@ impl CollectionCommand {
             Self::Queue(QueueCommand::Pop(_) | QueueCommand::Clear)
             | Self::RemoteMap(RemoteCommand::Adopt)
             | Self::Drop(_)
+            | Self::Clear(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(PrefixCommand::BuildIndex) => 0,
             Self::Prefix(PrefixCommand::Delete { prefix, .. }) => prefix.len_u64(),
@@ -104,6 +107,7 @@ impl CollectionCommand {
             | Self::Emitter { .. }
             | Self::RemoteMap(_)
             | Self::Drop(_)
+            | Self::Clear(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(_)
             | Self::Lock { .. }
@@ -135,6 +139,7 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
+            | Self::Clear(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(_)
             | Self::Jobs(_)
@@ -164,6 +169,7 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
+            | Self::Clear(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(_)
             | Self::Jobs(_)

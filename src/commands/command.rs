@@ -45,6 +45,8 @@ pub(crate) enum Command {
         operation: Operation,
         shapes: Vec<(Name, Shape)>,
     },
+    /// Sets the limit of the state, unless one was ever set or removed.
+    DefaultLimit(u64),
 }
 
 /// Why a command cannot be decoded.
@@ -73,6 +75,8 @@ pub(crate) enum Operation {
         process: Option<Identity>,
         command: ProcessCommand,
     },
+    /// Sets or removes the limit of the state.
+    SetLimit(Option<u64>),
 }
 
 /// An operation on what a process run owns.
@@ -243,6 +247,7 @@ impl Operation {
             | CollectionCommand::Create(_)
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
+            | CollectionCommand::Clear(_)
             | CollectionCommand::DropIfEmpty(_)
             | CollectionCommand::Prefix(_)
             | CollectionCommand::ExpiringMap { .. }
@@ -268,7 +273,7 @@ impl Operation {
                 transaction.commands.iter().any(|(_, command)| command.needs_time())
             }
             Self::Process { command, .. } => *command == ProcessCommand::End,
-            Self::OpenSession | Self::Submit(_) => false,
+            Self::OpenSession | Self::Submit(_) | Self::SetLimit(_) => false,
         }
     }
 
@@ -282,7 +287,7 @@ impl Operation {
                 commands.for_each(|(_, command)| command.set_owner(owner));
             }
             Self::Process { process, .. } => *process = Some(owner),
-            Self::OpenSession | Self::Submit(_) => {}
+            Self::OpenSession | Self::Submit(_) | Self::SetLimit(_) => {}
         }
     }
 
@@ -291,7 +296,7 @@ impl Operation {
         match self {
             Self::Collection { command, .. } => matches!(command, CollectionCommand::Schedule(_)),
             Self::Transaction(transaction) => transaction.schedules(),
-            Self::OpenSession | Self::Submit(_) | Self::Process { .. } => false,
+            Self::OpenSession | Self::Submit(_) | Self::Process { .. } | Self::SetLimit(_) => false,
         }
     }
 
@@ -305,7 +310,7 @@ impl Operation {
     #[inline]
     pub(crate) fn size(&self) -> u64 {
         match self {
-            Self::OpenSession | Self::Process { .. } => 0,
+            Self::OpenSession | Self::Process { .. } | Self::SetLimit(_) => 0,
             Self::Submit(payload) => payload.len_u64(),
             Self::Collection { name, command } => name.len_u64() + command.size(),
             Self::Transaction(transaction) => transaction.size(),
@@ -315,7 +320,7 @@ impl Operation {
     /// Returns whether it uses the collection with this name.
     pub(crate) fn uses(&self, name: &Name) -> bool {
         match self {
-            Self::OpenSession | Self::Submit(_) | Self::Process { .. } => false,
+            Self::OpenSession | Self::Submit(_) | Self::Process { .. } | Self::SetLimit(_) => false,
             Self::Collection { name: used, .. } => used == name,
             Self::Transaction(transaction) => {
                 transaction.collections().any(|(used, _)| used == name)
@@ -675,6 +680,16 @@ mod tests {
         ]
     }
 
+    /// The same for the limit of the state.
+    fn golden_of_limits() -> Vec<(Command, &'static [u8])> {
+        let clear = CollectionCommand::Clear(CollectionKind::Jobs);
+        vec![
+            (Command::DefaultLimit(300), b"\x01\x05\xac\x02"),
+            (execute(Operation::SetLimit(Some(7))), b"\x01\x01\x02\x05\x04\x05\x01\x07"),
+            (on(clear), b"\x01\x01\x02\x05\x04\x02\x01m\x0f\x06"),
+        ]
+    }
+
     fn all_golden() -> impl Iterator<Item = (Command, &'static [u8])> {
         golden()
             .into_iter()
@@ -683,6 +698,7 @@ mod tests {
             .chain(golden_of_leases())
             .chain(golden_of_transactions())
             .chain(golden_of_remote_maps())
+            .chain(golden_of_limits())
     }
 
     #[test]
@@ -703,7 +719,8 @@ mod tests {
                 } => ((session, sequence, answered_below), operation, shapes),
                 Command::OpenSession { .. }
                 | Command::CompleteRemote { .. }
-                | Command::EndOwners(_) => continue,
+                | Command::EndOwners(_)
+                | Command::DefaultLimit(_) => continue,
             };
 
             let encoded = Command::encode_execution(id, &operation, &shapes, 1, &mut Vec::new());

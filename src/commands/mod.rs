@@ -44,6 +44,7 @@ pub(crate) use self::schedule::{ScheduleChange, ScheduleCommand};
 pub(crate) use self::transaction::{
     ConditionKind, MAX_STEPS, NamedCondition, ScheduledTransaction, TransactionCommand,
 };
+pub(crate) use self::versions::LIMIT_FROM_VERSION;
 
 pub use self::answer::Answer;
 pub use self::change::Change;

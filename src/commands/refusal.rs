@@ -61,6 +61,12 @@ pub enum Refusal {
     /// A call on a [prefix](crate::MapPrefix) or a [range](crate::MapRange) needs the complete
     /// [index](crate::Map::build_index) of its map.
     NoIndex,
+    /// The call adds data, but the state of the group exceeds its [limit](crate::set_state_limit). The
+    /// same call succeeds once data was removed or the limit was raised.
+    StateFull {
+        /// The limit in bytes.
+        limit: u64,
+    },
 }
 
 impl fmt::Display for Refusal {
@@ -90,6 +96,11 @@ impl fmt::Display for Refusal {
             Self::NoIndex => {
                 f.write_str("the map has no index; call `build_index` until it returns false")
             }
+            Self::StateFull { limit } => write!(
+                f,
+                "the state of the group exceeds its limit of {limit} bytes; remove data, or raise \
+                 the limit"
+            ),
             Self::LeasesOpen => f.write_str("some leases are open"),
         }
     }

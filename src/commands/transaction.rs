@@ -158,6 +158,7 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
+            | Self::Clear(_)
             | Self::DropIfEmpty(_)
             | Self::Prefix(PrefixCommand::BuildIndex) => 1,
         };
@@ -186,6 +187,7 @@ impl CollectionCommand {
             | Self::Create(_)
             | Self::Import { .. }
             | Self::Drop(_)
+            | Self::Clear(_)
             | Self::DropIfEmpty(
                 CollectionKind::Lock | CollectionKind::Emitter | CollectionKind::RemoteMap,
             ) => None,

@@ -6,6 +6,9 @@ use super::schedule::ScheduleCommand;
 use super::transaction::{ConditionKind, TransactionCommand};
 use crate::types::OLDEST_VERSION;
 
+/// The first format version in which the state can have a limit.
+pub(crate) const LIMIT_FROM_VERSION: u8 = 4;
+
 impl Operation {
     /// Returns the first format version that has this operation and all of its parts.
     pub(crate) fn first_version(&self) -> u8 {
@@ -14,6 +17,7 @@ impl Operation {
             Self::Collection { command, .. } => command.first_version(),
             Self::Transaction(transaction) => transaction.first_version(),
             Self::Process { .. } => 3,
+            Self::SetLimit(_) => LIMIT_FROM_VERSION,
         }
     }
 }
@@ -47,6 +51,7 @@ impl CollectionCommand {
             | Self::Schedule(ScheduleCommand::Cancel(_))
             | Self::Lease(_) => OLDEST_VERSION,
             Self::DropIfEmpty(_) | Self::Prefix(_) => 3,
+            Self::Clear(_) => 4,
         }
     }
 }

@@ -54,7 +54,9 @@ impl Entry {
                 }
                 Some(EntryContent::End { processes, leases })
             }
-            Command::OpenSession { .. } | Command::CompleteRemote { .. } => None,
+            Command::OpenSession { .. }
+            | Command::CompleteRemote { .. }
+            | Command::DefaultLimit(_) => None,
         }
     }
 }

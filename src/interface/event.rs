@@ -254,6 +254,16 @@ pub enum Event {
         /// A digest of the entry's outcome.
         outcome: u64,
     },
+    /// The state exceeds its [limit](crate::set_state_limit) after the entry that is being applied.
+    /// *Verbose.*
+    StateFull {
+        /// The [size](crate::Load::data_bytes) of the state.
+        bytes: u64,
+        /// The limit.
+        limit: u64,
+        /// Whether the entry was refused for the limit.
+        refused: bool,
+    },
     /// A collection changed. Nodes emit these events in log order. [`MapEvent`](crate::MapEvent),
     /// [`QueueEvent`](crate::QueueEvent) and similar enums list the possible changes for each kind
     /// of collection. A node that loads a snapshot emits [`Event::Restored`] instead of the changes

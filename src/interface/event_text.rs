@@ -65,6 +65,9 @@ impl fmt::Display for Event {
             Self::PeerUnresponsive { peer } => write!(f, "{peer} does not respond"),
             Self::PeerStarted { identity } => write!(f, "first message from {identity}"),
             Self::Committed { index } => write!(f, "committed {index}"),
+            Self::StateFull { bytes, limit, .. } => {
+                write!(f, "state full: {bytes} of {limit} bytes")
+            }
             Self::Applied { entry, .. } => write!(f, "applied {entry}"),
             Self::Changed(change) => write!(f, "{change}"),
             Self::SessionExpired { session } => write!(f, "session {session} expired"),
@@ -73,9 +76,7 @@ impl fmt::Display for Event {
             Self::VoteRefused { candidate, term, pre_vote, reason } => {
                 fmt_vote_refused(f, *candidate, *term, *pre_vote, *reason)
             }
-            Self::AppendRefused { leader, previous, hint } => {
-                write!(f, "entries from {leader} refused: {previous} missing, resume after {hint}")
-            }
+            Self::AppendRefused { leader, previous, hint } => fmt_gap(f, *leader, *previous, *hint),
             Self::LogTruncated { kept } => write!(f, "log truncated after {kept}"),
             Self::EnvelopeDropped { from, reason } => {
                 write!(f, "dropped envelope from {from}: {reason}")
@@ -126,6 +127,15 @@ fn fmt_refused(
         None => f.write_str("read of")?,
     }
     write!(f, " {collection:?} not allowed: {reason}")
+}
+
+fn fmt_gap(
+    f: &mut fmt::Formatter<'_>,
+    leader: NodeId,
+    previous: EntryId,
+    hint: EntryId,
+) -> fmt::Result {
+    write!(f, "entries from {leader} refused: {previous} missing, resume after {hint}")
 }
 
 fn fmt_lost(f: &mut fmt::Formatter<'_>, index: Index) -> fmt::Result {

@@ -116,6 +116,7 @@ pub(crate) enum NodeRequest {
     Reopen(Name),
     Cancel(RequestId),
     Stop,
+    Snapshot,
 }
 
 /// A request to change the members or the leader. Returned by [`Request::administration`].
@@ -286,6 +287,9 @@ impl fmt::Display for Request {
             }
             RequestKind::Command { operation: Operation::Submit(_), .. } => {
                 f.write_str("message to all nodes")
+            }
+            RequestKind::Command { operation: Operation::SetLimit(_), .. } => {
+                f.write_str("new limit of the state")
             }
             RequestKind::Command { operation: Operation::Transaction(_), .. } => {
                 f.write_str("transaction")

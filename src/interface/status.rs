@@ -111,6 +111,8 @@ pub struct CollectionStatus<'a> {
     /// The number of entries, values, fields or subscriptions. For a remote map, the number of
     /// operations that are queued for the external store.
     pub len: u64,
+    /// Its part of [`Load::data_bytes`].
+    pub bytes: u64,
     /// Whether the collection is closed on this node.
     pub closed: bool,
 }
@@ -164,6 +166,11 @@ pub struct Load {
     /// Bytes of the current snapshot alone. Other nodes only accept it within their
     /// [`Config::max_snapshot_bytes`](crate::Config).
     pub state_bytes: u64,
+    /// Bytes of all collections, as of the last applied entry: their encoded keys and values, plus 64 per
+    /// entry and 512 per collection. Limit: `state_limit`.
+    pub data_bytes: u64,
+    /// The [limit](crate::set_state_limit) of `data_bytes`, as of the last applied entry.
+    pub state_limit: Option<u64>,
     /// Bytes received of a snapshot that the leader is sending. Limit:
     /// [`Config::max_snapshot_bytes`](crate::Config).
     pub incoming_snapshot_bytes: u64,

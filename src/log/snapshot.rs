@@ -50,6 +50,19 @@ pub(crate) struct ChunkSum {
 }
 
 impl SnapshotHead {
+    /// Creates the head of a snapshot whose configuration is that of its last entry.
+    pub(crate) fn new(
+        last: EntryId,
+        group: GroupId,
+        configuration: Configuration,
+        sum: ChunkSum,
+        digest: u64,
+    ) -> Self {
+        let ChunkSum { chunks, bytes, checksum } = sum;
+        let configuration_index = last.index;
+        Self { last, group, configuration_index, configuration, chunks, bytes, checksum, digest }
+    }
+
     /// Returns the last entry that the snapshot covers.
     #[must_use]
     pub fn last(&self) -> EntryId {

@@ -234,7 +234,7 @@ impl Stored {
         self.incomplete.iter_mut().for_each(|incomplete| incomplete.snapshot.chunks.clear());
     }
 
-    pub(super) fn latest_configuration(&self) -> Configuration {
+    pub(crate) fn latest_configuration(&self) -> Configuration {
         let in_log = self.entries.iter().rev().find_map(Entry::configuration);
         in_log.or(self.snapshot().map(SnapshotHead::configuration)).cloned().unwrap_or_default()
     }

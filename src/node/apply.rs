@@ -21,11 +21,17 @@ impl Engine {
             self.load_snapshot(&mut budget);
         }
         self.apply_committed(&mut budget);
+        if self.machine.state().has_chosen_limit() {
+            self.raft.on_limit_chosen();
+        }
+        self.machine.begin_early_snapshot();
         if self.machine.is_taking_snapshot()
             && let Some(taken) = self.machine.write_snapshot(budget)
         {
             let head = self.raft.snapshot_head(taken.last, taken.sum, taken.digest);
             self.raft.adopt_snapshot(Snapshot { head, chunks: taken.chunks });
+            // Data may have been removed meanwhile.
+            self.machine.begin_early_snapshot();
         }
         self.machine.free_discarded();
         self.raft.on_applied(self.machine.applied());
@@ -115,6 +121,7 @@ impl Engine {
             requests.on_session_expired(session);
         }
         if self.verbose {
+            machine.state().report_if_full(index).into_iter().for_each(&mut emit);
             let outcome = applied.effect.as_ref().map_or(0, Effect::digest);
             emit(Event::Applied { entry: id, digest: machine.compute_digest(), outcome });
         }

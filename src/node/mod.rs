@@ -147,6 +147,9 @@ impl Node {
     /// - Operations on a [`RemoteMap`] whose results are not on the disk are executed again when
     ///   the new group [adopts](RemoteMap::adopt) the map.
     ///
+    /// From format version 4 on, the log and the ids of jobs continue 10¹² later, so that the new group repeats no
+    /// id of a lost change. For this, the call applies the whole log, and replaces it by a snapshot.
+    ///
     /// To recover a group:
     ///
     /// 1. Stop all nodes of the old group.
@@ -165,7 +168,7 @@ impl Node {
         stored: Stored,
         members: impl IntoIterator<Item = Peer>,
     ) -> Result<Stored, RestoreError> {
-        stored.recover(members)
+        stored.recover(members).map(crate::backup::continue_later)
     }
 
     /// Processes an input and returns the outputs to carry out.

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 
 use super::engine::Engine;
-use crate::collections::{LocalProcess, emitter, jobs};
+use crate::collections::{self, LocalProcess};
 use crate::commands::CollectionKind;
 use crate::interface::{CollectionStatus, Status};
 use crate::tables::Directory;
@@ -48,16 +48,9 @@ impl Source {
 
     pub(super) fn collections(&self) -> impl Iterator<Item = CollectionStatus<'_>> {
         self.directory().after(None).map(|(name, found)| {
-            let kind = found.kind();
-            let len = if kind == CollectionKind::Emitter {
-                emitter::state::len(found, self.members())
-            } else if kind == CollectionKind::Jobs {
-                jobs::slots::len(found)
-            } else {
-                found.len()
-            };
+            let (kind, len) = (found.kind(), collections::len(found, self.members()));
             let closed = self.closed().is_none_or(|closed| closed.contains(name));
-            CollectionStatus { name: name.as_str(), kind, len, closed }
+            CollectionStatus { name: name.as_str(), kind, len, bytes: found.bytes(), closed }
         })
     }
 

@@ -65,6 +65,8 @@ impl Engine {
             log_bytes,
             snapshot_bytes: self.raft.snapshot_bytes() + self.machine.taking_bytes(),
             state_bytes: self.raft.snapshot_bytes(),
+            data_bytes: self.machine.state().data_bytes(),
+            state_limit: self.machine.state().limit(),
             incoming_snapshot_bytes: self.raft.incoming_snapshot_bytes(),
             sessions: self.machine.state().sessions(),
             queued_operations: self.machine.state().queued_operations(),

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::engine::Engine;
 use crate::commands::RemoteResult;
 use crate::delivery::{PublishedEvent, Received};
-use crate::interface::{Event, Input, Output};
+use crate::interface::{Event, Input, NodeRequest, Output, RequestKind};
 use crate::raft::Notice;
 use crate::types::{Identity, RemoteCallId, Ticks};
 use crate::wire::EventMessage;
@@ -24,6 +24,9 @@ impl Engine {
             Input::PersistFailed(id) => self.raft.on_persist_failed(id),
             Input::Remote(call, result) => self.on_remote_result(call, result),
             Input::Request(id, request) => {
+                if matches!(*request.kind, RequestKind::NodeRequest(NodeRequest::Snapshot)) {
+                    self.machine.request_snapshot();
+                }
                 let is_halted = self.machine.is_halted();
                 let state = self.machine.state();
                 self.requests.on_request(id, request, state, self.now, is_halted);
@@ -122,6 +125,9 @@ impl Engine {
             if matches!(notice, Notice::MembersChanged) {
                 self.receive_windows.on_members_changed(self.raft.configuration());
                 self.raft.greet_unknown_members();
+            }
+            if matches!(notice, Notice::SnapshotRefused) {
+                self.machine.request_smaller_snapshot();
             }
             self.requests.on_notice(notice, &self.raft, self.now);
         }

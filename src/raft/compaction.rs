@@ -14,16 +14,9 @@ impl Raft {
     /// Returns the head of a snapshot that covers the log up to `last`.
     pub(crate) fn snapshot_head(&self, last: EntryId, sum: ChunkSum, digest: u64) -> SnapshotHead {
         let (configuration_index, configuration) = self.core.configurations.at(last.index);
-        SnapshotHead {
-            last,
-            group: self.core.hard.group.expect("a node that has applied entries has a group"),
-            configuration_index,
-            configuration: (**configuration).clone(),
-            chunks: sum.chunks,
-            bytes: sum.bytes,
-            checksum: sum.checksum,
-            digest,
-        }
+        let group = self.core.hard.group.expect("a node that has applied entries has a group");
+        let head = SnapshotHead::new(last, group, (**configuration).clone(), sum, digest);
+        SnapshotHead { configuration_index, ..head }
     }
 
     /// Stores a snapshot that this node has written, and starts to compact the log.

@@ -242,6 +242,7 @@ impl Leader {
             first_index: last.next(),
             last_time_entry: last.next(),
             has_appended_time: false,
+            has_appended_limit: false,
             uncommitted_bytes,
             admin: AdminQueue::default(),
             removed_members: Vec::new(),

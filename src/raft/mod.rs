@@ -103,6 +103,7 @@ mod backlogs;
 mod clock;
 mod commit;
 mod compaction;
+mod default_limit;
 mod disk_stall;
 mod election;
 mod heartbeats;

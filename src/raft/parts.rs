@@ -65,6 +65,8 @@ pub(crate) enum Notice {
     AdminAnswered { number: u64, outcome: AdminOutcome },
     /// The committed configuration changed, or this node was removed.
     MembersChanged,
+    /// A follower has refused the latest snapshot of this leader.
+    SnapshotRefused,
     /// A member sent its first message, or its first one after a restart.
     PeerStarted { peer: Peer },
 }

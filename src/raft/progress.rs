@@ -156,6 +156,13 @@ impl Progress {
         }
     }
 
+    /// Returns the last entry of the snapshot that is being sent, if the follower has replied that it stores
+    /// nothing of it. The snapshot may be too large for it.
+    pub(super) fn refused_snapshot(&self) -> Option<Index> {
+        let is_refused = matches!(&self.state, State::Snapshot(it) if it.stored == Some(0));
+        self.snapshot_index().filter(|_| is_refused)
+    }
+
     /// Whether a probe has no reply.
     pub(super) fn awaits_probe_reply(&self) -> bool {
         matches!(self.state, State::Probe { sent: Some(_) })

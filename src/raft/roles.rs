@@ -66,6 +66,7 @@ pub(super) struct Leader {
     pub(super) last_time_entry: Index,
     /// Whether this step has appended an entry with all time that has passed.
     pub(super) has_appended_time: bool,
+    pub(super) has_appended_limit: bool,
     pub(super) uncommitted_bytes: u64,
     pub(super) admin: AdminQueue,
     /// Removed members, to be notified once their removal is committed.

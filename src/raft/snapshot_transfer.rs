@@ -19,7 +19,10 @@ impl Leader {
     /// Sends a member the next chunks of the snapshot, as far as the window allows.
     pub(super) fn send_snapshot(&mut self, core: &mut Core, to: Identity) {
         let Some(progress) = self.progress.get_mut(&to.peer) else { return };
-        if !progress.is_sending_snapshot() {
+        let latest = core.snapshot_last().index;
+        if !progress.is_sending_snapshot()
+            || progress.refused_snapshot().is_some_and(|it| it < latest)
+        {
             let snapshot =
                 core.snapshots.latest.clone().expect("a snapshot covers the compacted entries");
             progress.begin_snapshot(OutgoingSnapshot::new(snapshot), self.round);
@@ -49,7 +52,11 @@ impl Leader {
             return core.drop_envelope(from, DropReason::Unexpected);
         };
         progress.on_reply(core.clock.elapsed);
-        let Some(stored) = progress.on_chunks_stored(id, chunks, self.round) else { return };
+        let first_reply = progress.on_chunks_stored(id, chunks, self.round);
+        if progress.refused_snapshot() == Some(core.snapshot_last().index) {
+            core.outgoing.notify(Notice::SnapshotRefused);
+        }
+        let Some(stored) = first_reply else { return };
         // The first chunk was sent before this reply; any others are from an earlier attempt.
         let resumed_at = if stored > 1 { stored } else { 0 };
         core.counters.snapshots_sent += 1;

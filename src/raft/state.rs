@@ -14,6 +14,7 @@ use super::parts::{Clock, Outgoing, Snapshots};
 use super::peers::Peers;
 use super::roles::{Candidate, Follower, Leader, PreCandidate};
 use super::symptoms::{Probes, Repetition, SecondGroup};
+use crate::commands::LIMIT_FROM_VERSION;
 use crate::config::Config;
 use crate::interface::{Counters, Role as RoleName};
 use crate::log::{HardState, Log};
@@ -52,6 +53,8 @@ pub(super) struct Core {
     pub(super) discovery: Option<Discovery>,
     /// A candidate whose log is behind has requested this node's vote since there was a leader.
     pub(super) has_refused_candidate: bool,
+    /// Whether the group may be new, and still lack its [first limit](super::default_limit).
+    pub(super) may_set_limit: bool,
     pub(super) peers: Peers,
     pub(super) backlogs: Backlogs,
     pub(super) seats: Seats,
@@ -101,7 +104,9 @@ impl Raft {
             seeded([config.seed, peer.id.get(), peer.incarnation.get(), hard.life.into()]);
         let min_timeout = config.election_timeout;
         let follower = Follower::new(None, 0, min_timeout, draw_timeout(&mut rng, min_timeout));
+        let is_new = log.last().index.get() <= 1;
         let core = Core {
+            may_set_limit: is_new && config.newest_version >= LIMIT_FROM_VERSION,
             me,
             config,
             hard,

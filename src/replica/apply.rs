@@ -70,6 +70,8 @@ impl ReplicatedState {
                 applied.effect = Some(executor.complete_remote(name, *operation, outcome));
             }
             Command::EndOwners(owners) => applied.changes = self.end_owners(index, owners),
+            Command::DefaultLimit(_) if self.has_chosen_limit() => {}
+            Command::DefaultLimit(bytes) => self.set_limit(Some(*bytes)),
         }
     }
 
@@ -117,7 +119,10 @@ impl Executor<'_> {
     /// Executes a session command and stores the reply.
     fn execute(&mut self, id: CommandId, operation: &Operation) {
         let index = self.index;
-        let mut result = self.run(id, operation);
+        let mut result = match self.state.is_full() {
+            true => self.run_while_full(id, operation),
+            false => self.run(id, operation),
+        };
         if let StoredResult::Answer(answer) = &mut result {
             answer.detach();
         }
@@ -154,6 +159,23 @@ impl Executor<'_> {
         Effect::Completed { operation, outcome: Outcome::Done { index: operation, answer } }
     }
 
+    /// Refuses an operation that adds data. Any other one leaves no new, empty collection.
+    #[cold]
+    fn run_while_full(&mut self, id: CommandId, operation: &Operation) -> StoredResult {
+        if let Err(reason) = self.state.admit(self.index, operation) {
+            return StoredResult::Refused(reason);
+        }
+        let missing = self.state.missing_collections(operation);
+        let result = self.run(id, operation);
+        for name in missing {
+            if self.state.collection(name.as_str()).is_some_and(|created| created.len() == 0) {
+                self.state.collections.drop_collection(&name);
+            }
+        }
+        result
+    }
+
+    #[inline(always)]
     fn run(&mut self, id: CommandId, operation: &Operation) -> StoredResult {
         let result = match operation {
             Operation::OpenSession => {
@@ -178,6 +200,10 @@ impl Executor<'_> {
             Operation::Process { process, command } => process
                 .map(|process| self.edit_process(process, *command))
                 .ok_or(Refusal::NotAMember),
+            Operation::SetLimit(bytes) => {
+                self.state.set_limit(*bytes);
+                Ok(Answer(AnswerData::Nothing))
+            }
         };
         result.map_or_else(StoredResult::Refused, StoredResult::Answer)
     }
@@ -211,9 +237,7 @@ impl Executor<'_> {
             CollectionCommand::Jobs(JobsCommand::Claim { owner: None, .. }) => {
                 Err(Refusal::NotAMember)
             }
-            CollectionCommand::Jobs(command) => {
-                self.edit(name, CollectionKind::Jobs, |jobs| jobs::apply(jobs, command))
-            }
+            CollectionCommand::Jobs(command) => self.edit_jobs(name, command),
             CollectionCommand::Schedule(command) => self.edit_schedule(name, command),
             CollectionCommand::Lease(command) => self.edit_leases(name, command),
             CollectionCommand::Record(command) => {
@@ -243,6 +267,7 @@ impl Executor<'_> {
             }
             CollectionCommand::Drop(kind) => self.drop_collection(name, *kind),
             CollectionCommand::DropIfEmpty(kind) => self.drop_if_empty(name, *kind),
+            CollectionCommand::Clear(kind) => self.clear(name, *kind),
             CollectionCommand::Prefix(command) => self.edit_prefix(name, command),
             CollectionCommand::RemoteMap(_) => unreachable!("operations on remote maps are queued"),
         }
@@ -267,6 +292,18 @@ impl Executor<'_> {
     #[inline(always)]
     fn edit_map(&mut self, name: &Name, command: &MapCommand) -> Result<Answer, Refusal> {
         self.edit(name, CollectionKind::Map, |map| map::apply(map, command, None))
+    }
+
+    fn edit_jobs(&mut self, name: &Name, command: &JobsCommand) -> Result<Answer, Refusal> {
+        let is_excused = matches!(
+            command,
+            JobsCommand::Retry { receipt, .. } if self.state.has_refused_since(*receipt)
+        );
+        let first_id = self.state.first_job_id(self.index);
+        self.edit(name, CollectionKind::Jobs, |jobs| {
+            jobs.skip_to(first_id);
+            jobs::apply(jobs, command, is_excused)
+        })
     }
 
     fn edit_prefix(&mut self, name: &Name, command: &PrefixCommand) -> Result<Answer, Refusal> {
@@ -373,6 +410,20 @@ impl Executor<'_> {
         })??;
         self.state.queued.insert(self.index, name.clone());
         Ok(())
+    }
+
+    /// Empties a job queue or a schedule. Their users see the same event as after a drop.
+    fn clear(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {
+        let can_clear = matches!(kind, CollectionKind::Jobs | CollectionKind::Schedule);
+        let Some(found) = self.state.collection(name.as_str()).filter(|_| can_clear) else {
+            return Ok(Answer(AnswerData::Count(0)));
+        };
+        let len = collections::len(found, &self.state.members);
+        self.edit(name, kind, |collection| {
+            collection.clear();
+            collection.report(ChangeKind::Dropped(kind));
+            Answer(AnswerData::Count(len))
+        })
     }
 
     fn drop_if_empty(&mut self, name: &Name, kind: CollectionKind) -> Result<Answer, Refusal> {

@@ -14,7 +14,7 @@ use crate::types::{Bytes, Index, Name, Owner, SetDigest};
 /// The state at one moment, without sessions. It shares the memory of the live state.
 #[derive(Clone, Debug)]
 pub(crate) struct SavedState {
-    head: [Item; 2],
+    head: Vec<Item>,
     pub(crate) directory: Directory,
     pub(crate) digest: u64,
     pub(crate) time: u64,
@@ -61,8 +61,10 @@ impl ReplicatedState {
     }
 
     /// Ends all processes and leases, and drops the operations for external stores. Acts like log entries
-    /// from `index` on, and returns the last index that it has used.
-    pub(crate) fn end_all_owners(&mut self, mut index: Index) -> Index {
+    /// from `index` on, and returns the last index that it has used. Drops the collections in `left_out`.
+    pub(crate) fn end_all_owners(&mut self, mut index: Index, left_out: &[&str]) -> Index {
+        // Leases must end what they own first. Scheduled transactions may create a collection again.
+        self.drop_all(left_out, |kind| kind != CollectionKind::Leases);
         for name in self.names_of(CollectionKind::Jobs) {
             self.edit(index, &name, &mut Vec::new(), release_all);
         }
@@ -83,7 +85,30 @@ impl ReplicatedState {
             index = index.next();
             self.pass_time(index, core::mem::take(&mut ticks));
         }
+        self.drop_all(left_out, |_| true);
         index
+    }
+
+    fn drop_all(&mut self, names: &[&str], has_kind: fn(CollectionKind) -> bool) {
+        for name in names.iter().filter_map(|name| Name::new(name).ok()) {
+            if self.collection(name.as_str()).is_some_and(|found| has_kind(found.kind())) {
+                self.collections.drop_collection(&name);
+            }
+        }
+    }
+
+    /// Acts as if [`SKIPPED_ENTRIES`] entries had passed until `index`, without ending any session. So no
+    /// later job gets an id that a former group has used.
+    pub(crate) fn skip_entries(&mut self, index: Index) {
+        self.sessions.set_time_entries(self.sessions.time_entries() + SKIPPED_ENTRIES);
+        for name in self.names_of(CollectionKind::Jobs) {
+            self.edit(index, &name, &mut Vec::new(), |jobs| jobs.skip_to(first_id(index)));
+        }
+    }
+
+    /// Returns the lowest id of a new job, also in a queue that was created after entries were skipped.
+    pub(super) fn first_job_id(&self, index: Index) -> u64 {
+        if self.members.version() >= SKIPS_IDS_FROM_VERSION { first_id(index) } else { 0 }
     }
 
     fn names_of(&self, kind: CollectionKind) -> Vec<Name> {
@@ -91,4 +116,11 @@ impl ReplicatedState {
     }
 }
 
+fn first_id(index: Index) -> u64 {
+    index.get() - index.get() % SKIPPED_ENTRIES
+}
+
+/// By how many entries a restore or a recovery advances the log. No group appends as many.
+pub(crate) const SKIPPED_ENTRIES: u64 = 1_000_000_000_000;
+pub(crate) const SKIPS_IDS_FROM_VERSION: u8 = 4;
 const CHUNK_BYTES: usize = 32 << 10;

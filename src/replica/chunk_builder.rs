@@ -67,6 +67,7 @@ impl ChunkBuilder {
             }
             Item::Limits(..)
             | Item::Time { .. }
+            | Item::StateLimit(_)
             | Item::Session { .. }
             | Item::Reply { .. }
             | Item::Forgotten(_)

@@ -9,6 +9,7 @@ mod chunk_builder;
 mod difference;
 mod duplicates;
 mod effects;
+mod limit;
 mod older_forms;
 mod removal;
 mod session;
@@ -21,7 +22,7 @@ mod state;
 mod state_machine;
 mod transactions;
 
-pub(crate) use self::backup::SavedState;
+pub(crate) use self::backup::{SKIPPED_ENTRIES, SKIPS_IDS_FROM_VERSION, SavedState};
 pub(crate) use self::difference::Difference;
 pub(crate) use self::duplicates::ORDERED_FROM_VERSION;
 pub(crate) use self::effects::{Applied, Effect};

@@ -55,7 +55,10 @@ impl ReplicatedState {
                     });
                 }
             }
-            Operation::OpenSession | Operation::Submit(_) | Operation::Process { .. } => {}
+            Operation::OpenSession
+            | Operation::Submit(_)
+            | Operation::Process { .. }
+            | Operation::SetLimit(_) => {}
         }
     }
 

@@ -26,7 +26,7 @@ impl ReplicatedState {
         let mut changes = Vec::new();
         let mut left = self.remove_ended(index, &mut changes);
         while left > 0
-            && let Some((deadline, name)) = self.next_deadline().cloned()
+            && let Some((deadline, name)) = self.next_deadline(!self.shares_budget()).cloned()
             && deadline < self.time
         {
             let steps = match self.collection(name.as_str()).expect("it is listed").kind() {
@@ -56,10 +56,11 @@ impl ReplicatedState {
         changes
     }
 
-    /// Returns the earliest deadline that [`remove_ended`](Self::remove_ended) does not handle.
-    fn next_deadline(&self) -> Option<&(u64, Name)> {
+    /// Returns the earliest deadline that does not wait for room, and the collection with that entry.
+    pub(super) fn next_deadline(&self, with_leases: bool) -> Option<&(u64, Name)> {
         let deadlines = self.collections.deadlines();
-        if self.shares_budget() { deadlines.first_except_leases() } else { deadlines.first() }
+        let lease = deadlines.first_of_leases().filter(|_| with_leases);
+        [deadlines.first_of_others(), self.next_schedule(), lease].into_iter().flatten().min()
     }
 
     fn shares_budget(&self) -> bool {

@@ -22,7 +22,7 @@ pub(super) struct Session {
     executed: VecDeque<Option<Executed>>,
     /// No reply is stored at a lower position in `executed`.
     first_reply: usize,
-    reply_bytes: u64,
+    pub(super) reply_bytes: u64,
     /// How many commands were executed from `answered_below` on.
     commands: u64,
 }

@@ -93,6 +93,11 @@ impl Sessions {
         Index::new(index.get().saturating_sub(self.time_entries))
     }
 
+    /// Returns the size of all stored replies. O(n) for *n* sessions.
+    pub(super) fn reply_bytes(&self) -> u64 {
+        self.open.iter().map(|(_, session)| session.reply_bytes).sum()
+    }
+
     /// Returns a digest of all sessions. O(n) for *n* sessions.
     pub(super) fn digest(&self) -> u64 {
         let mut digest = SetDigest::default();

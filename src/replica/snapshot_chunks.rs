@@ -1,12 +1,12 @@
 //! Writes a snapshot of the replicated state, chunk by chunk, while commands are applied.
 //!
 //! A chunk is a version byte followed by items in the postcard encoding. The order of the items is
-//! determined by the state: the limits; the time; the sessions by id, each followed by its executed commands;
+//! determined by the state: the limits; the time; the limit of the state; the sessions by id, each followed by its executed commands;
 //! the collections by name, each followed by its shape, the progress of its index and its slots; the digest of
 //! the state. `chunk_builder.rs` determines where a chunk ends.
 
 use alloc::boxed::Box;
-use core::array;
+use alloc::vec::{self, Vec};
 
 use super::chunk_builder::ChunkBuilder;
 use super::session::Session;
@@ -20,7 +20,7 @@ use crate::types::{Bytes, Sequence, Shape};
 pub(super) struct SnapshotWriter {
     next: Stage,
     /// The limits and the time.
-    head: array::IntoIter<Item, 2>,
+    head: vec::IntoIter<Item>,
     digest: u64,
     chunk: ChunkBuilder,
 }
@@ -43,7 +43,7 @@ enum Stage {
 
 impl SnapshotWriter {
     /// Creates a writer for a frozen state with these first items and this digest.
-    pub(super) fn new(head: [Item; 2], digest: u64) -> Self {
+    pub(super) fn new(head: Vec<Item>, digest: u64) -> Self {
         Self { next: Stage::Head, head: head.into_iter(), digest, chunk: ChunkBuilder::new() }
     }
 

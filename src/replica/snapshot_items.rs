@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+use super::limit::StateLimit;
 use super::session::{Executed, StoredReply, StoredResult};
 use crate::commands::{Answer, AnswerData, Refusal};
 use crate::config::{RemoteQueueLimits, SessionLimits};
@@ -55,6 +56,8 @@ pub(super) enum Item {
     /// The first position that the index of the last map covers, if it has one. Precedes its slots. From
     /// format version 3 on.
     IndexedFrom(u64),
+    /// Follows the time, if a limit was ever set or removed. From format version 4 on.
+    StateLimit(StateLimit),
 }
 
 /// The result of a command, as it is encoded in snapshots.

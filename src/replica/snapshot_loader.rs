@@ -81,7 +81,9 @@ impl Loader {
         let in_sessions = self.section == Section::Sessions;
         let in_collections = self.section == Section::Collections;
         let (is_valid, section) = match item {
-            Item::Limits(..) | Item::Time { .. } => return self.add_head(&item),
+            Item::Limits(..) | Item::Time { .. } | Item::StateLimit(_) => {
+                return self.add_head(&item);
+            }
             Item::Session { id, owner, last_used, answered_below } => {
                 let session = Session::new(owner, last_used, answered_below);
                 (in_sessions && sessions.load(id, session), Section::Sessions)
@@ -119,7 +121,7 @@ impl Loader {
         is_valid.then_some(section)
     }
 
-    /// Adds one of the first two items.
+    /// Adds one of the items that precede the sessions.
     fn add_head(&mut self, item: &Item) -> Option<Section> {
         let state = &mut self.state;
         match (self.section, item) {
@@ -133,6 +135,9 @@ impl Loader {
                 state.time = *time;
                 state.sessions.set_time_entries(*entries);
                 Some(Section::Sessions)
+            }
+            (Section::Sessions, Item::StateLimit(limit)) if state.sessions.len() == 0 => {
+                state.limit.replace(*limit).is_none().then_some(Section::Sessions)
             }
             _ => None,
         }

@@ -6,6 +6,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use super::limit::StateLimit;
 use super::sessions::Sessions;
 use super::snapshot_chunks::SnapshotWriter;
 use super::snapshot_items::Item;
@@ -30,6 +31,7 @@ pub(crate) struct ReplicatedState {
     pub(super) remote_queue: RemoteQueueLimits,
     /// The silence in ticks after which a process loses its locks.
     pub(super) lock_timeout: u64,
+    pub(super) limit: Option<StateLimit>,
     /// The committed time in ticks. Deadlines refer to it.
     pub(super) time: u64,
     /// The process runs that have ended and still own entries.
@@ -54,6 +56,7 @@ impl ReplicatedState {
             collections: Collections::new(hash_seed),
             remote_queue: RemoteQueueLimits::default(),
             lock_timeout: DEFAULT_LOCK_TIMEOUT.get(),
+            limit: None,
             time: 0,
             ended: SortedSet::new(),
             members: Arc::default(),
@@ -138,6 +141,12 @@ impl ReplicatedState {
         let RemoteQueueLimits { operations, bytes } = self.remote_queue;
         let state = Digest::of(Element::State).number(self.ended.len() as u64);
         let state = self.ended.iter().fold(state, |state, process| state.identity(*process));
+        let state = self.limit.map_or(state, |StateLimit { bytes, last_refusal }| {
+            state
+                .number(bytes.is_some().into())
+                .number(bytes.unwrap_or(0))
+                .number(last_refusal.get())
+        });
         state
             .number(operations)
             .number(bytes)
@@ -164,8 +173,12 @@ impl ReplicatedState {
         if !self.ended.is_empty() {
             return Some(0);
         }
-        let deadlines = self.collections.deadlines().first();
-        let (deadline, _) = deadlines.filter(|(deadline, _)| *deadline < u64::MAX)?;
+        // Every step asks, and mostly there are none.
+        if self.collections.deadlines().is_empty() {
+            return None;
+        }
+        let (deadline, _) =
+            self.next_deadline(true).filter(|(deadline, _)| *deadline < u64::MAX)?;
         Some(deadline.saturating_add(1).saturating_sub(self.time))
     }
 
@@ -313,14 +326,14 @@ impl ReplicatedState {
     }
 
     /// Returns the items with which a snapshot begins.
-    pub(super) fn first_items(&self) -> [Item; 2] {
+    pub(super) fn first_items(&self) -> Vec<Item> {
         let limits = Item::Limits(self.sessions.limits(), self.remote_queue, self.lock_timeout);
         let time = Item::Time {
             time: self.time,
             entries: self.sessions.time_entries(),
             ended: self.ended.iter().copied().collect(),
         };
-        [limits, time]
+        [limits, time].into_iter().chain(self.limit.map(Item::StateLimit)).collect()
     }
 
     /// Returns whether a snapshot is being written.

@@ -8,6 +8,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use super::backup::SKIPPED_ENTRIES;
 use super::difference::{Comparison, Difference};
 use super::effects::{Applied, Effect};
 use super::snapshot_loader::Loader;
@@ -32,6 +33,10 @@ pub(crate) struct StateMachine {
     uncovered: (u64, u64),
     /// The size of the last snapshot.
     snapshot_bytes: u64,
+    /// The sizes of the collections and of the replies in the last snapshot, complete or not.
+    saved_bytes: (u64, u64),
+    /// Whether a snapshot was requested that has not begun.
+    is_requested: bool,
     taking: Option<TakenSnapshot>,
     loading: Option<Loading>,
     /// The comparison with the state before a loaded snapshot. Until it is complete, nothing is
@@ -54,6 +59,7 @@ struct Limits {
     chunk_bytes: u64,
     log_bytes: u64,
     log_entries: u64,
+    snapshot_bytes: u64,
     versions: Versions,
     report_differences: bool,
 }
@@ -95,12 +101,15 @@ impl StateMachine {
                 chunk_bytes: config.snapshot_chunk_bytes,
                 log_bytes: config.max_log_bytes,
                 log_entries: config.max_log_entries,
+                snapshot_bytes: config.max_snapshot_bytes,
                 versions: config.versions(),
                 report_differences: config.report_differences,
             },
             halted: false,
             uncovered: (0, 0),
             snapshot_bytes: 0,
+            saved_bytes: (0, 0),
+            is_requested: false,
             taking: None,
             loading: None,
             comparing: None,
@@ -166,7 +175,7 @@ impl StateMachine {
     pub(crate) fn has_work_left(&self, committed: Index) -> bool {
         let applies = !self.halted && self.applied.index < committed;
         let loads = self.loading.is_some() || self.comparing.is_some();
-        applies || loads || self.taking.is_some() || self.has_discarded
+        applies || loads || self.taking.is_some() || self.has_discarded || self.is_requested
     }
 
     /// Returns how many bytes one step may process.
@@ -243,7 +252,7 @@ impl StateMachine {
         let before = core::mem::replace(&mut self.state, loaded);
         (self.applied, self.digest) = (head.last, None);
         self.uncovered = (0, 0);
-        self.snapshot_bytes = head.bytes;
+        (self.snapshot_bytes, self.saved_bytes) = (head.bytes, self.sizes());
         let entries = self.limits.report_differences;
         self.comparing = Some(Comparison::new(before, head.last.index, entries));
         Ok(head.last)
@@ -336,8 +345,56 @@ impl StateMachine {
         if !is_long || bytes < self.snapshot_bytes || self.taking.is_some() {
             return;
         }
+        self.begin_snapshot();
+    }
+
+    /// Lets the next snapshot begin as soon as possible.
+    pub(crate) fn request_snapshot(&mut self) {
+        self.is_requested = true;
+    }
+
+    /// Requests a snapshot if the last one is too large for a member, and the state has become smaller.
+    /// Each is smaller by a fraction, so all of them together cost a bounded multiple of the first.
+    pub(crate) fn request_smaller_snapshot(&mut self) {
+        let [now, saved] = [self.sizes(), self.saved_bytes].map(|(data, replies)| data + replies);
+        let fits_again = (now..saved).contains(&self.limits.snapshot_bytes);
+        self.is_requested |= now < saved - saved / 16 || fits_again;
+    }
+
+    /// Begins a snapshot that was requested, or one that frees the memory and the disk space of removed data.
+    #[inline]
+    pub(crate) fn begin_early_snapshot(&mut self) {
+        if self.taking.is_some() || self.loading.is_some() {
+            return;
+        }
+        if self.snapshot_bytes > self.limits.snapshot_bytes {
+            self.request_smaller_snapshot();
+        }
+        let removed = self.saved_bytes.0.saturating_sub(self.state.data_bytes());
+        let has_shrunk = removed > (self.saved_bytes.0 / 2).max(LEAST_FREED_BYTES);
+        if (core::mem::take(&mut self.is_requested) || has_shrunk) && self.uncovered.0 > 0 {
+            self.begin_snapshot();
+        }
+    }
+
+    /// Continues [`SKIPPED_ENTRIES`] entries later, and returns a snapshot of the result.
+    pub(crate) fn into_later_snapshot(mut self) -> Option<TakenSnapshot> {
+        self.applied.index = Index::try_from(self.applied.index.get() + SKIPPED_ENTRIES).ok()?;
+        self.state.skip_entries(self.applied.index);
+        self.digest = None;
+        self.begin_snapshot();
+        core::iter::repeat_with(|| self.write_snapshot(u64::MAX)).flatten().next()
+    }
+
+    fn sizes(&self) -> (u64, u64) {
+        (self.state.data_bytes(), self.state.sessions.reply_bytes())
+    }
+
+    #[cold]
+    fn begin_snapshot(&mut self) {
         self.state.freeze(self.applied.index);
-        self.uncovered = (0, 0);
+        (self.uncovered, self.saved_bytes) = ((0, 0), self.sizes());
+        self.is_requested = false;
         self.taking = Some(TakenSnapshot {
             last: self.applied,
             digest: self.digest(),
@@ -373,6 +430,9 @@ impl StateMachine {
 
 /// The size above which a command is freed as soon as it is applied.
 const LARGEST_KEPT_COMMAND: u64 = 4096;
+
+/// The removed data that is worth a snapshot.
+const LEAST_FREED_BYTES: u64 = 1 << 20;
 
 /// The cost of loading a byte, relative to applying or writing one.
 const LOADING_COST: u64 = 4;

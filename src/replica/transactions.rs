@@ -26,6 +26,11 @@ impl ReplicatedState {
         changes: &mut Vec<Change>,
     ) -> u64 {
         let Some(due) = due else { return 1 };
+        if self.delays(&due) {
+            // Its owner has ended, and must not wait with it. So it gets a deadline instead.
+            self.edit(index, schedule, changes, |it| it.write(due, Expiry::After(0)));
+            return 1;
+        }
         let ScheduledTransaction { period, shapes, transaction } =
             ScheduledTransaction::decode(due.value()).expect("schedules contain transactions");
         let key = due.to_bytes().0;

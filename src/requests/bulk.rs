@@ -133,6 +133,7 @@ impl Items {
             | CollectionCommand::Create(_)
             | CollectionCommand::Import { .. }
             | CollectionCommand::Drop(_)
+            | CollectionCommand::Clear(_)
             | CollectionCommand::DropIfEmpty(_)
             | CollectionCommand::Prefix(_)
             | CollectionCommand::Lock { .. }
@@ -206,6 +207,7 @@ fn part(operation: &Operation, from: u64, limit: u64) -> Option<Operation> {
         | CollectionCommand::Create(_)
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
+        | CollectionCommand::Clear(_)
         | CollectionCommand::DropIfEmpty(_)
         | CollectionCommand::Prefix(_)
         | CollectionCommand::Lock { .. }

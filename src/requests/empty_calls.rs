@@ -75,6 +75,7 @@ fn of_command(command: &CollectionCommand) -> Option<AnswerData> {
         | CollectionCommand::Create(_)
         | CollectionCommand::Import { .. }
         | CollectionCommand::Drop(_)
+        | CollectionCommand::Clear(_)
         | CollectionCommand::DropIfEmpty(_)
         | CollectionCommand::Prefix(_)
         | CollectionCommand::Lock { .. }

@@ -40,6 +40,7 @@ impl Requests {
         request: NodeRequest,
         state: &ReplicatedState,
     ) {
+        let mut answer = Answer(AnswerData::Nothing);
         match request {
             NodeRequest::Close(name) => self.close(name),
             NodeRequest::Reopen(name) => drop(Arc::make_mut(&mut self.closed).remove(&name)),
@@ -49,8 +50,9 @@ impl Requests {
                 }
             }
             NodeRequest::Stop => self.stop(state),
+            // The engine has passed it to the state machine.
+            NodeRequest::Snapshot => answer = Answer(AnswerData::Index(self.applied)),
         }
-        let answer = Answer(AnswerData::Nothing);
         self.reply(id, Outcome::Done { index: self.applied, answer });
     }
 

@@ -20,6 +20,7 @@ impl Requests {
                 self.forward_again(raft, now);
             }
             Notice::MembersChanged => self.on_members_changed(raft),
+            Notice::SnapshotRefused => {}
             Notice::PeerStarted { peer } => self.send_windows.on_peer_started(peer, now),
             Notice::AdminAnswered { number, outcome } => {
                 if let Some(key) = self.by_message.remove(&number) {

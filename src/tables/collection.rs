@@ -3,7 +3,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use super::contents::{Contents, Cursor, Slot, digest};
+use super::contents::{Contents, Cursor, Slot, digest, size_of};
 use super::discarded::Discarded;
 use super::frozen::{FrozenCollection, Moment};
 use super::keyed_slots::{KeyedSlots, Removed};
@@ -29,7 +29,9 @@ pub(super) struct Collection {
     /// The digest of its name and its shape.
     name: Digest,
     /// The digest of the slots.
-    slots: SetDigest,
+    pub(super) slots: SetDigest,
+    /// The [size](size_of) of the slots. Digests and snapshots omit it.
+    pub(super) slot_bytes: u64,
     /// Its whole digest after the last command, if there was one.
     pub(super) edited: Option<Digest>,
     /// The number of freezes before it was created.
@@ -80,6 +82,7 @@ impl Collection {
             hash_seed,
             name: metadata.kind.digest().bytes(name.as_str().as_bytes()),
             slots: SetDigest::default(),
+            slot_bytes: 0,
             edited: None,
             created_after,
             frozen: None,
@@ -90,6 +93,12 @@ impl Collection {
     #[inline(always)]
     pub(super) fn digest(&self) -> Digest {
         self.metadata.add_progress(self.name).number(self.next_position).number(self.slots.get())
+    }
+
+    /// Returns the size that the limit of the state counts.
+    pub(super) fn bytes(&self) -> u64 {
+        let shape = self.shape.as_ref().map_or(0, |shape| shape.as_str().len() as u64);
+        COLLECTION_BYTES + shape + self.slot_bytes
     }
 
     /// Saves what is needed of the state at the freeze, before the first change since.
@@ -199,6 +208,11 @@ impl<'a> CollectionRef<'a> {
         self.0.contents.len()
     }
 
+    /// Returns the size that the limit of the state counts. O(1).
+    pub(crate) fn bytes(self) -> u64 {
+        self.0.bytes()
+    }
+
     /// Returns the slots ordered by position.
     pub(crate) fn slots(self) -> impl DoubleEndedIterator<Item = Slot> + use<'a> {
         let keyed = self.0.keyed().into_iter().flat_map(KeyedSlots::iter).map(Slot::from);
@@ -257,6 +271,11 @@ impl CollectionMut<'_> {
         self.collection.next_position
     }
 
+    /// Lets the next new slot get at least this position. Only for kinds with keys.
+    pub(crate) fn skip_to(&mut self, position: u64) {
+        self.collection.next_position = self.collection.next_position.max(position);
+    }
+
     /// Records a change, which all nodes report as an event.
     #[inline(always)]
     pub(crate) fn report(&mut self, kind: ChangeKind) {
@@ -283,6 +302,7 @@ impl CollectionMut<'_> {
         let version = self.edit.index;
         let position = self.collection.take_position();
         self.collection.slots.add(digest(&value, version, position, Lifetime::Unlimited));
+        self.collection.slot_bytes += size_of(&value);
         let Contents::Queue { values, .. } = &mut self.collection.contents else {
             unreachable!("values without keys are only pushed to queues")
         };
@@ -291,12 +311,13 @@ impl CollectionMut<'_> {
 
     /// Removes the first slot of a kind without keys.
     pub(crate) fn pop(&mut self) -> Option<Slot> {
-        let Collection { contents, slots, frozen, .. } = &mut *self.collection;
+        let Collection { contents, slots, slot_bytes, frozen, .. } = &mut *self.collection;
         let Contents::Queue { first_position, values } = contents else { return None };
         let (mut value, version) = values.pop_front()?;
         let position = *first_position;
         let next_position = position + 1;
         *first_position = next_position;
+        *slot_bytes -= size_of(&value);
         slots.remove(digest(&value, version, position, Lifetime::Unlimited));
         if let Some(frozen) = frozen {
             frozen
@@ -324,6 +345,8 @@ impl CollectionMut<'_> {
             frozen.preserve(earlier, position, || before.to_snapshot(replaced));
         }
         collection.slots.remove(before.digest);
+        collection.slot_bytes += size_of(entry.encoded());
+        collection.slot_bytes -= size_of(before.entry.encoded());
         let lifetime = expiry.lifetime(self.edit.time, replaced);
         if lifetime != replaced {
             self.owners.on_changed(collection.metadata.kind, self.name, replaced, lifetime);
@@ -341,6 +364,7 @@ impl CollectionMut<'_> {
     fn add(&mut self, entry: KeyValue, expiry: Expiry) {
         let (version, position) = (self.edit.index, self.collection.take_position());
         let lifetime = expiry.lifetime(self.edit.time, Lifetime::Unlimited);
+        self.collection.slot_bytes += size_of(entry.encoded());
         let Collection { contents: Contents::Keyed(keyed), slots, metadata, .. } = self.collection
         else {
             return;
@@ -377,11 +401,13 @@ impl CollectionMut<'_> {
     }
 
     fn remove_at(&mut self, place: Place) -> Option<KeyValue> {
-        let Collection { contents, slots, metadata, frozen, .. } = &mut *self.collection;
+        let Collection { contents, slots, slot_bytes, metadata, frozen, .. } =
+            &mut *self.collection;
         let Contents::Keyed(keyed) = contents else { return None };
         let Removed { mut slot, lifetime, moved_from } = keyed.remove(place);
         self.owners.on_changed(metadata.kind, self.name, lifetime, Lifetime::Unlimited);
         slots.remove(slot.digest);
+        *slot_bytes -= size_of(slot.entry.encoded());
         if let Some(frozen) = frozen {
             frozen.preserve(slot.version, slot.position, || slot.to_snapshot(lifetime));
             frozen.on_removed(|next| next.after_removal(place, slot.next, moved_from));
@@ -403,7 +429,8 @@ impl CollectionMut<'_> {
         let (kind, next) = (collection.metadata.kind, collection.next_position);
         let empty = Contents::new(kind, next, collection.hash_seed);
         let contents = core::mem::replace(&mut collection.contents, empty);
-        collection.slots = SetDigest::default();
+        (collection.slots, collection.slot_bytes) = (SetDigest::default(), 0);
+        collection.job_counts = None;
         if collection.metadata.indexed_from.is_some() {
             collection.begin_index(0);
         }
@@ -424,49 +451,12 @@ impl Collection {
         self.next_position += 1;
         position
     }
-
-    /// Adds a slot from a snapshot, ordered by position. Returns whether it is valid.
-    pub(super) fn load_slot(&mut self, slot: SnapshotSlot) -> bool {
-        let SnapshotSlot { position, entry, version, lifetime } = &slot;
-        let (position, version, lifetime) = (*position, *version, *lifetime);
-        match &mut self.contents {
-            Contents::Keyed(keyed) => {
-                let is_next = keyed.last_position().is_none_or(|last| last < position);
-                if !is_next || position >= self.next_position || keyed.find(entry.key()).is_some() {
-                    return false;
-                }
-                let digest = digest(entry.encoded(), version, position, lifetime);
-                self.slots.add(digest);
-                keyed.push(slot, digest);
-            }
-            Contents::Queue { first_position, values } => {
-                if values.len() == 0 {
-                    *first_position = position;
-                }
-                let next = *first_position + values.len() as u64;
-                let is_valid = position == next && position < self.next_position;
-                if !is_valid || !entry.key().is_empty() || lifetime != Lifetime::Unlimited {
-                    return false;
-                }
-                self.slots.add(digest(entry.value(), version, position, lifetime));
-                values.push_back((entry.value_bytes(), version));
-            }
-        }
-        true
-    }
-}
-
-impl Collection {
-    /// Whether the slots that were loaded from a snapshot can be all. The positions of a kind
-    /// without keys have no gaps.
-    pub(super) fn is_complete(&self) -> bool {
-        let positions = self.contents.queue_positions();
-        positions.is_empty() || positions.end == self.next_position
-    }
 }
 
 /// The maximum number of other bytes in the memory that a stored entry or value shares.
 const MOST_WASTE: usize = 64;
+/// The size of an empty collection, with the longest name. Changing it requires a new format version.
+const COLLECTION_BYTES: u64 = 512;
 
 #[cfg(test)]
 impl Collection {
@@ -476,7 +466,7 @@ impl Collection {
             slots.check();
         }
         let keyed = self.keyed().is_some();
-        let mut slots = SetDigest::default();
+        let (mut slots, mut size) = (SetDigest::default(), 0);
         let mut cursor = self.contents.start();
         while let Some((position, slot, next)) = self.contents.at(cursor) {
             let entry = KeyValue::new(&slot.key, &slot.value);
@@ -484,9 +474,10 @@ impl Collection {
             let lifetime = self.keyed().map(|slots| slots.lifetime(position));
             let lifetime = lifetime.unwrap_or(Lifetime::Unlimited);
             slots.add(digest(bytes, slot.version, position, lifetime));
+            size += size_of(bytes);
             assert!(position < self.next_position, "{position}");
             cursor = next;
         }
-        assert_eq!(self.slots, slots);
+        assert_eq!((self.slots, self.slot_bytes), (slots, size));
     }
 }

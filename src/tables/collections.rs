@@ -24,6 +24,8 @@ pub(crate) struct Collections {
     freezes: u64,
     hash_seed: u64,
     digest: SetDigest,
+    /// The sum of their sizes.
+    bytes: u64,
     deadlines: Deadlines,
     owners: Owners,
     /// Memory of slots that are no longer in use.
@@ -58,6 +60,7 @@ impl Collections {
             freezes: 0,
             hash_seed,
             digest: SetDigest::default(),
+            bytes: 0,
             deadlines: Deadlines::default(),
             owners: Owners::default(),
             discarded: Discarded::default(),
@@ -89,6 +92,11 @@ impl Collections {
         self.digest.get()
     }
 
+    /// Returns the sum of the sizes of all collections.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     pub(crate) fn deadlines(&self) -> &Deadlines {
         &self.deadlines
     }
@@ -110,12 +118,13 @@ impl Collections {
         edit: Edit<'_>,
         execute: impl FnOnce(&mut CollectionMut<'_>) -> R,
     ) -> Result<R, CollectionKind> {
-        let Self { directory, freeze, digest, deadlines, owners, discarded, hash_seed, freezes } =
-            self;
+        let Self { directory, freeze, digest, bytes, deadlines, owners, discarded, .. } = self;
         let collection = match directory.get_mut(name) {
             Some(found) => found,
             None => {
-                let created = Collection::new(name, Metadata::new(kind), 0, *hash_seed, *freezes);
+                let created =
+                    Collection::new(name, Metadata::new(kind), 0, self.hash_seed, self.freezes);
+                *bytes += created.bytes();
                 digest.add(created.digest());
                 directory.insert(name.clone(), created);
                 directory.get_mut(name).expect("it was just inserted")
@@ -137,7 +146,9 @@ impl Collections {
         }
         digest.remove(collection.edited.unwrap_or_else(|| collection.digest()));
         let deadline = collection.contents.first_deadline();
+        *bytes -= collection.bytes();
         let result = execute(&mut CollectionMut { collection, discarded, owners, name, edit });
+        *bytes += collection.bytes();
         let edited = collection.digest();
         digest.add(*collection.edited.insert(edited));
         if collection.contents.first_deadline() != deadline {
@@ -150,6 +161,7 @@ impl Collections {
     pub(crate) fn drop_collection(&mut self, name: &Name) {
         let Some(mut collection) = self.directory.remove(name) else { return };
         self.digest.remove(collection.digest());
+        self.bytes -= collection.bytes();
         let deadline = collection.contents.first_deadline();
         self.deadlines.replace(collection.metadata.kind, name, deadline, None);
         for owner in collection.contents.owners() {
@@ -304,7 +316,9 @@ impl Collections {
         let is_valid = collection.shape.is_none() && collection.contents.len() == 0;
         if is_valid {
             self.digest.remove(collection.digest());
+            self.bytes -= collection.bytes();
             collection.set_shape(shape);
+            self.bytes += collection.bytes();
             self.digest.add(collection.digest());
         }
         is_valid
@@ -333,7 +347,9 @@ impl Collections {
         self.digest.remove(collection.digest());
         let deadline = collection.contents.first_deadline();
         let lifetime = slot.lifetime;
+        self.bytes -= collection.bytes();
         let is_valid = collection.load_slot(slot);
+        self.bytes += collection.bytes();
         self.digest.add(collection.digest());
         let loaded = collection.contents.first_deadline();
         self.deadlines.replace(collection.metadata.kind, name, deadline, loaded);
@@ -347,6 +363,7 @@ impl Collections {
         let collection =
             Collection::new(&name, metadata, next_position, self.hash_seed, self.freezes);
         self.digest.add(collection.digest());
+        self.bytes += collection.bytes();
         self.directory.insert(name, collection);
     }
 }

@@ -192,3 +192,12 @@ pub(super) fn digest(contents: &[u8], version: Index, position: u64, lifetime: L
     let digest = Digest::of(Element::Slot).bytes(contents).number(version.get()).number(position);
     lifetime.add_to(digest)
 }
+
+/// Returns the size of a slot with these contents, as the limit of the state counts it.
+///
+/// It is at least what the slot takes in a snapshot, and about what it takes in memory. Changing it requires a
+/// new format version.
+#[inline(always)]
+pub(super) fn size_of(contents: &[u8]) -> u64 {
+    contents.len() as u64 + 64
+}

@@ -8,21 +8,28 @@ use crate::types::{Name, SortedSet};
 pub(crate) struct Deadlines {
     /// They are separate, because an ended lease remains until all of its entries are removed.
     leases: SortedSet<(u64, Name)>,
+    /// They are separate, because they wait while the state is too large.
+    schedules: SortedSet<(u64, Name)>,
     others: SortedSet<(u64, Name)>,
 }
 
 impl Deadlines {
-    /// Returns the earliest deadline, and the collection with that entry.
     #[inline]
-    pub(crate) fn first(&self) -> Option<&(u64, Name)> {
-        // Every step asks, and mostly there are none.
-        if self.leases.is_empty() && self.others.is_empty() {
-            return None;
-        }
-        self.others.first().into_iter().chain(self.leases.first()).min()
+    pub(crate) fn is_empty(&self) -> bool {
+        self.leases.is_empty() && self.schedules.is_empty() && self.others.is_empty()
     }
 
-    pub(crate) fn first_except_leases(&self) -> Option<&(u64, Name)> {
+    pub(crate) fn first_of_leases(&self) -> Option<&(u64, Name)> {
+        self.leases.first()
+    }
+
+    /// Returns the schedules, by their earliest deadline.
+    pub(crate) fn of_schedules(&self) -> impl Iterator<Item = &(u64, Name)> {
+        self.schedules.iter()
+    }
+
+    /// Returns the earliest deadline of all other kinds, and the collection with that entry.
+    pub(crate) fn first_of_others(&self) -> Option<&(u64, Name)> {
         self.others.first()
     }
 
@@ -39,8 +46,13 @@ impl Deadlines {
         before: Option<u64>,
         after: Option<u64>,
     ) {
-        let listed =
-            if kind == CollectionKind::Leases { &mut self.leases } else { &mut self.others };
+        let listed = if kind == CollectionKind::Leases {
+            &mut self.leases
+        } else if kind == CollectionKind::Schedule {
+            &mut self.schedules
+        } else {
+            &mut self.others
+        };
         if let Some(before) = before {
             listed.remove(&(before, name.clone()));
         }
@@ -50,6 +62,9 @@ impl Deadlines {
     }
 
     pub(super) fn into_names(self) -> impl Iterator<Item = Name> {
-        self.leases.into_keys().chain(self.others.into_keys()).map(|(_, name)| name)
+        [self.leases, self.schedules, self.others]
+            .into_iter()
+            .flat_map(SortedSet::into_keys)
+            .map(|(_, name)| name)
     }
 }

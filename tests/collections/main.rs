@@ -19,6 +19,8 @@ mod ranges;
 mod readable;
 mod record_fields;
 mod removed_values;
+mod restored_ids;
 mod schedules;
+mod state_limit;
 mod transactions;
 mod values;

@@ -231,6 +231,23 @@ impl Builder {
         self
     }
 
+    /// Sets the most bytes of calls that wait for their turn. Default 256 MiB.
+    ///
+    /// A further call fails with [`NotExecuted::Busy`](hamok::NotExecuted::Busy), also with
+    /// [`retry`](crate::AppNode::retry). Each call counts 128 bytes more than its keys and values.
+    pub fn max_waiting_bytes(mut self, bytes: u64) -> Self {
+        self.settings.waiting_bytes = bytes;
+        self
+    }
+
+    /// Sets the most bytes that wait for the reader of each stream. Default 64 MiB.
+    ///
+    /// A slower reader loses them, and receives [`Missed::Lagged`](crate::Missed::Lagged).
+    pub fn max_stream_bytes(mut self, bytes: u64) -> Self {
+        self.settings.stream_bytes = bytes;
+        self
+    }
+
     /// Changes the configuration of the core node, such as its limits.
     ///
     /// The builder sets `id`, `incarnation`, `bootstrap` and `metadata` itself. [`Config::seed`] is a new

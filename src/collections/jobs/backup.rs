@@ -16,7 +16,7 @@ pub(crate) fn release_all(jobs: &mut CollectionMut<'_>) {
     });
     // A waiting claim that gets a released job keeps its id, and is released in its turn.
     for claim in claims.collect::<Vec<_>>() {
-        apply(jobs, &JobsCommand::Release(claim));
+        apply(jobs, &JobsCommand::Release(claim), false);
     }
 }
 

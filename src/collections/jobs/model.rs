@@ -247,7 +247,7 @@ fn random_operations_match_the_model() {
             let action = model.draw(&mut draws);
             let (answer, _) =
                 edited(&mut queues, ("j", CollectionKind::Jobs), now, |jobs| match &action {
-                    Action::Run(command) => apply(jobs, command).to_string(),
+                    Action::Run(command) => apply(jobs, command, false).to_string(),
                     Action::PassTime => expire(jobs, u64::MAX).to_string(),
                     Action::EndOwner(owner) => remove_owned(jobs, *owner, u64::MAX).to_string(),
                 });

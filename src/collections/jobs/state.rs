@@ -16,8 +16,12 @@ use crate::commands::{
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::{Bytes, Identity, Lifetime, Name, Owner};
 
-/// Executes a command.
-pub(crate) fn apply(jobs: &mut CollectionMut<'_>, command: &JobsCommand) -> Answer {
+/// Executes a command. If it ends a failed attempt that `is_excused`, that attempt does not count.
+pub(crate) fn apply(
+    jobs: &mut CollectionMut<'_>,
+    command: &JobsCommand,
+    is_excused: bool,
+) -> Answer {
     let answer = match command {
         JobsCommand::Push { value, options } => AnswerData::Count(push(jobs, value, options).0),
         JobsCommand::Claim { owner, limit, ticks, waits } => {
@@ -33,7 +37,7 @@ pub(crate) fn apply(jobs: &mut CollectionMut<'_>, command: &JobsCommand) -> Answ
         JobsCommand::Release(claim) => AnswerData::Flag(release(jobs, *claim)),
         JobsCommand::Complete(receipt) => AnswerData::Flag(complete(jobs, *receipt)),
         JobsCommand::Retry { receipt, delay, reason } => {
-            AnswerData::Flag(retry(jobs, *receipt, *delay, reason))
+            AnswerData::Flag(retry(jobs, *receipt, *delay, reason, is_excused))
         }
         JobsCommand::Extend { receipt, ticks } => {
             let found = job_of(jobs.as_ref(), *receipt);
@@ -172,8 +176,15 @@ fn complete(jobs: &mut CollectionMut<'_>, receipt: JobReceipt) -> bool {
     true
 }
 
-fn retry(jobs: &mut CollectionMut<'_>, receipt: JobReceipt, delay: u64, reason: &str) -> bool {
-    let Some(job) = job_of(jobs.as_ref(), receipt) else { return false };
+fn retry(
+    jobs: &mut CollectionMut<'_>,
+    receipt: JobReceipt,
+    delay: u64,
+    reason: &str,
+    is_excused: bool,
+) -> bool {
+    let Some(mut job) = job_of(jobs.as_ref(), receipt) else { return false };
+    job.attempts = job.attempts.saturating_sub(is_excused.into());
     leave_claim(jobs, receipt.claim, receipt.job);
     end_attempt(jobs, receipt.job, job, JobFailure::Reported(String::from(reason)), delay);
     true
@@ -334,7 +345,7 @@ mod tests {
 
     fn execute(queues: &mut Collections, index: u64, action: &Action) -> (String, String) {
         edited(queues, NAME, index, |jobs| match action {
-            Action::Run(command) => apply(jobs, command).to_string(),
+            Action::Run(command) => apply(jobs, command, false).to_string(),
             Action::PassTime => expire(jobs, 100).to_string(),
             Action::EndOwner(id) => remove_owned(jobs, owner(*id), 100).to_string(),
         })

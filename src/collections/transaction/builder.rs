@@ -129,6 +129,7 @@ impl Transaction {
             | Operation::Transaction(_)
             | Operation::OpenSession
             | Operation::Process { .. }
+            | Operation::SetLimit(_)
             | Operation::Submit(_) => {
                 return Err(EncodeError::NotTransactional);
             }

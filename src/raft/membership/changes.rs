@@ -88,6 +88,9 @@ impl Leader {
     #[inline]
     pub(crate) fn advance_membership_change(&mut self, core: &mut Core) {
         self.advance_configuration(core);
+        if core.may_set_limit {
+            self.append_default_limit(core);
+        }
         if !self.admin.is_idle() {
             self.advance_admin_requests(core);
         }

@@ -1,0 +1,85 @@
+//! Calls that limit the state of the group, and make room in it.
+
+use alloc::string::String;
+
+use super::call::Call;
+use super::collection::Handle;
+use super::results::{count, flag, index, nothing};
+use crate::commands::{
+    CollectionCommand, CollectionKind, MapCommand, Operation, QueueCommand, RecordCommand,
+};
+use crate::interface::{NodeRequest, Request, RequestKind};
+use crate::types::{Index, NameTooLong};
+
+/// Sets the limit of the state for the whole group, or removes it with `None`.
+///
+/// While [`Load::data_bytes`](crate::Load::data_bytes) exceeds the limit, calls that add data fail with
+/// [`Refusal::StateFull`](crate::Refusal::StateFull). [The manual](crate::manual::guarantees#the-limit-of-the-state)
+/// lists which calls continue.
+///
+/// A new group starts with the [limit of its founder](crate::Config::state_limit). A group that was upgraded
+/// has none. Keep it at most three quarters of the [`max_snapshot_bytes`](crate::Config::max_snapshot_bytes) of
+/// every member, so that new members can catch up.
+///
+/// Needs [format version 4](crate::NotExecuted::GroupTooOld).
+///
+/// ```
+/// use hamok::{Cluster, Failure, Queue, Refusal, set_state_limit};
+///
+/// const LINES: Queue<String> = Queue::new("lines");
+///
+/// let mut cluster = Cluster::new(3)?;
+/// cluster.call(set_state_limit(Some(1000)))?;
+/// cluster.call(LINES.push("x".repeat(2000)))?;
+///
+/// let refused = cluster.call(LINES.push("y"));
+/// assert_eq!(refused, Err(Failure::Refused(Refusal::StateFull { limit: 1000 })));
+///
+/// cluster.call(LINES.pop())?;
+/// cluster.call(LINES.push("y"))?;
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn set_state_limit(bytes: Option<u64>) -> Call<()> {
+    Call::new(Request::command(Operation::SetLimit(bytes)), nothing)
+}
+
+/// Empties a collection, for a program that does not have its types. Returns the number of removed items.
+///
+/// There is no such call for locks, leases, emitters and remote maps. A job queue continues its ids, and
+/// loses its claims. For it and for a schedule, the event is that of a drop, and the call needs
+/// [format version 4](crate::NotExecuted::GroupTooOld).
+///
+/// # Errors
+/// If the name is too long.
+pub fn clear_collection(
+    name: &str,
+    kind: CollectionKind,
+) -> Result<Option<Call<u64>>, NameTooLong> {
+    let command = match kind {
+        CollectionKind::Map => CollectionCommand::Map(MapCommand::Clear),
+        CollectionKind::Queue => CollectionCommand::Queue(QueueCommand::Clear),
+        CollectionKind::Record => CollectionCommand::Record(RecordCommand::Clear),
+        CollectionKind::Jobs | CollectionKind::Schedule => CollectionCommand::Clear(kind),
+        CollectionKind::Lock
+        | CollectionKind::Leases
+        | CollectionKind::Emitter
+        | CollectionKind::RemoteMap => return Ok(None),
+    };
+    Ok(Some(Call::new(Handle::named(String::from(name))?.command(command), count)))
+}
+
+/// Like [`Collection::drop_collection`](crate::Collection::drop_collection), for a program that does not have
+/// the types of the collection.
+///
+/// # Errors
+/// If the name is too long.
+pub fn drop_collection(name: &str, kind: CollectionKind) -> Result<Call<bool>, NameTooLong> {
+    Ok(Call::new(Handle::named(String::from(name))?.command(CollectionCommand::Drop(kind)), flag))
+}
+
+/// Makes the node that executes this call begin a snapshot, which then replaces its log. Returns at once, with
+/// the last applied index. The snapshot is complete when [`Status::snapshot`](crate::Status::snapshot) has
+/// reached that index.
+pub fn take_snapshot() -> Call<Index> {
+    Call::new(Request::new(RequestKind::NodeRequest(NodeRequest::Snapshot)), index)
+}
