@@ -1,23 +1,17 @@
 import type { HamokConfig } from '../config.js';
 import { HamokError } from '../error.js';
 import { Hamok } from '../hamok.js';
-import {
-  backoff,
-  closeSocket,
-  isPage,
-  PAGE,
-  PROTOCOL,
-  REFUSED,
-  sendUnlessSlow,
-  warn,
-} from './protocol.js';
+import type { HamokJoinOptions } from '../group/membership.js';
+import { Link, PIECE_BYTES } from './link.js';
+import { backoff, check, checkConfig, closeSocket, isPage, warn } from './protocol.js';
+import { PAGE, PROTOCOL, REFUSED } from './protocol.js';
 import type { PageReport, RelayGreeting, WebSocketLike } from './protocol.js';
 
 /** The settings of a page. */
 export interface PageConfig extends Omit<HamokConfig, 'peerId' | 'metadata' | 'storage' | 'found'> {
   /** Whether the page is a learner. Default `true`: a page has no disk, and may end at any time. */
   onlyFollower?: boolean;
-  /** Receives why the relay refuses the page. By default, it goes to the console. */
+  /** Receives why the relay refuses the page, or that it is silent. By default, it goes to the console. */
   onProblem?: (problem: HamokError) => void;
 }
 
@@ -37,6 +31,10 @@ export function connectToRelay(
   relay: string | URL | (() => WebSocketLike),
   config: PageConfig = {},
 ): Hamok {
+  const isUrl = typeof relay === 'string' || typeof (relay as URL)?.href === 'string';
+  const expected = 'a URL, or a function that opens a WebSocket';
+  check(isUrl || typeof relay === 'function', 'connectToRelay: relay', expected);
+  checkConfig('connectToRelay', config);
   if (typeof relay !== 'function' && typeof WebSocket === 'undefined') {
     throw new HamokError('Unsupported', 'there is no WebSocket; pass a function that opens one');
   }
@@ -48,15 +46,23 @@ export function connectToRelay(
 
 /** The time without a message after which a socket is replaced. */
 const MAX_SILENCE = 10_000;
+const SILENT = 'Waiting: nothing has arrived from the relay for 10 seconds; connecting again';
+/** The time after which a page reports without a greeting, which may wait behind large messages. */
+const REPORT_INTERVAL = 2000;
+/** The time for which large messages are added to those that wait for the network. */
+const MAX_BACKLOG = 50;
 
 class PageNode extends Hamok {
   readonly #open: () => WebSocketLike;
   readonly #onProblem: (problem: HamokError) => void;
-  #socket: WebSocketLike | undefined;
+  #link: Link | undefined;
   /** Checks the socket, or opens the next one. */
   #timer: ReturnType<typeof setTimeout> | undefined;
   #attempts = 0;
   #isSilent = false;
+  #reportedAt = 0;
+  /** When the socket last had no large message to send. */
+  #drainedAt = 0;
   #isAdmitted = false;
   #mayRejoin = true;
   #lastProblem = '';
@@ -65,12 +71,12 @@ class PageNode extends Hamok {
   constructor(open: () => WebSocketLike, config: PageConfig) {
     super({ ...config, onlyFollower: config.onlyFollower ?? true, metadata: PAGE });
     [this.#open, this.#onProblem] = [open, config.onProblem ?? warn];
-    this.on('message', (message, to) => this.#send(message, to));
-    this.on('leader-changed', () => this.#updateUngreeted());
-    this.on('members-changed', () => this.#updateUngreeted());
+    this.onInternal('message', (message, to) => this.#send(message, to));
+    this.onInternal('leader-changed', () => this.#updateUngreeted());
+    this.onInternal('members-changed', () => this.#updateUngreeted());
     const announceEnd = () => this.#report(true);
     globalThis.addEventListener?.('pagehide', announceEnd);
-    this.on('close', () => {
+    this.onInternal('close', () => {
       globalThis.removeEventListener?.('pagehide', announceEnd);
       announceEnd();
       this.#disconnect();
@@ -87,9 +93,9 @@ class PageNode extends Hamok {
     this.#disconnect();
   }
 
-  override join(): Promise<void> {
+  override join(options?: HamokJoinOptions): Promise<void> {
     this.#mayRejoin = true;
-    return super.join();
+    return super.join(options);
   }
 
   override leave(): Promise<void> {
@@ -99,7 +105,13 @@ class PageNode extends Hamok {
 
   #send(message: Uint8Array, to: string): void {
     if (!this.#isAdmitted || (this.#ungreeted.includes(to) && isHello(message))) return;
-    sendUnlessSlow(this.#socket!, message);
+    const link = this.#link!;
+    if (message.length > PIECE_BYTES) {
+      // The node repeats a call that has no reply. On a slow link, the copies would take minutes.
+      if (link.socket.bufferedAmount <= PIECE_BYTES) this.#drainedAt = performance.now();
+      else if (performance.now() - this.#drainedAt > MAX_BACKLOG) return;
+    }
+    link.send(message);
   }
 
   /** A node without a leader greets all members. Among pages, that only overloads the relay. */
@@ -110,37 +122,40 @@ class PageNode extends Hamok {
   }
 
   #connect(): void {
-    let socket: WebSocketLike;
+    let link: Link;
     try {
-      socket = this.#socket = this.#open();
+      link = new Link(this.#open());
     } catch (error) {
       return this.#reconnect(`InvalidConfig: cannot open a WebSocket: ${withoutUrl(error)}`);
     }
-    socket.binaryType = 'arraybuffer';
-    // The socket is closed afterwards.
-    socket.addEventListener('error', () => {});
-    socket.addEventListener('close', ({ code, reason }) => {
-      if (socket === this.#socket) this.#reconnect(code === REFUSED ? reason : undefined);
+    this.#link = link;
+    // After a failed attempt, the WebSocket of Node.js 20 and 22 emits no `close`.
+    link.socket.addEventListener('error', () => link === this.#link && this.#reconnect());
+    link.socket.addEventListener('close', ({ code, reason }) => {
+      if (link === this.#link) this.#reconnect(code === REFUSED ? reason : undefined);
     });
-    socket.addEventListener('message', ({ data }) => {
-      if (socket !== this.#socket) return;
+    link.socket.addEventListener('message', ({ data }) => {
+      if (link !== this.#link) return;
       this.#isSilent = false;
-      if (typeof data === 'string') this.#onGreeting(data);
-      else this.accept(new Uint8Array(data as ArrayBuffer));
+      const message = link.receive(data);
+      if (typeof message === 'string') this.#onGreeting(link, message);
+      else if (message) this.accept(message);
+      if (performance.now() - this.#reportedAt > REPORT_INTERVAL) this.#report(false);
     });
     this.#watch();
   }
 
   #watch(): void {
     this.#isSilent = true;
-    const check = () => (this.#isSilent ? this.#reconnect() : this.#watch());
-    this.#timer = setTimeout(check, MAX_SILENCE);
+    const onTime = () => (this.#isSilent ? this.#reconnect(SILENT) : this.#watch());
+    this.#timer = setTimeout(onTime, MAX_SILENCE);
   }
 
-  #onGreeting(text: string): void {
+  #onGreeting(link: Link, text: string): void {
     try {
-      const { hamok, contacts } = JSON.parse(text) as RelayGreeting;
+      const { hamok, contacts, pieces } = JSON.parse(text) as RelayGreeting;
       if (hamok !== PROTOCOL) throw new RangeError();
+      link.sendsPieces = pieces === true;
       this.#isAdmitted = contacts.length > 0;
       if (this.#isAdmitted) this.setContacts(contacts, false);
     } catch {
@@ -156,7 +171,8 @@ class PageNode extends Hamok {
   #report(leaves: boolean): void {
     const { peerId, incarnation, groupId, appliedIndex: index, ready } = this.status;
     const report = { hamok: PROTOCOL, peerId, incarnation, groupId, index, ready, leaves };
-    if (this.#socket) sendUnlessSlow(this.#socket, JSON.stringify(report satisfies PageReport));
+    this.#link?.send(JSON.stringify({ ...report, pieces: true } satisfies PageReport));
+    this.#reportedAt = performance.now();
   }
 
   #reconnect(problem?: string): void {
@@ -169,9 +185,9 @@ class PageNode extends Hamok {
   }
 
   #disconnect(): void {
-    const socket = this.#socket;
+    const socket = this.#link?.socket;
     clearTimeout(this.#timer);
-    [this.#socket, this.#timer, this.#isAdmitted] = [undefined, undefined, false];
+    [this.#link, this.#timer, this.#isAdmitted] = [undefined, undefined, false];
     if (socket) closeSocket(socket);
   }
 }

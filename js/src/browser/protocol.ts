@@ -2,6 +2,10 @@
 //
 // On the WebSocket between a page and its relay, each binary message is an envelope or a bundle.
 // Text messages are JSON: a greeting of the relay each second, and a report of the page in reply.
+// `link.ts` describes how large messages are sent.
+
+import { HamokError } from '../error.js';
+import { log } from '../logging.js';
 
 /** The parts of a WebSocket that hamok uses. Browsers and the package `ws` provide them. */
 export interface WebSocketLike {
@@ -32,6 +36,8 @@ export interface RelayGreeting {
   hamok: number;
   /** Empty until the relay has admitted the page. */
   contacts: string[];
+  /** Whether the relay accepts messages in pieces. That of release 0.1.1 does not. */
+  pieces?: boolean;
 }
 
 export interface PageReport {
@@ -43,22 +49,18 @@ export interface PageReport {
   ready: boolean;
   /** Whether the page ends. */
   leaves: boolean;
+  /** Whether the page accepts messages in pieces. That of release 0.1.1 does not. */
+  pieces?: boolean;
 }
 
 export const PROTOCOL = 1;
 /** The code with which a relay closes a socket that it refuses. The reason is `Code: text`. */
 export const REFUSED = 4000;
-/** The most bytes that wait for a slow node. The core repeats what is dropped and still needed. */
-export const MAX_QUEUED_BYTES = 16 << 20;
 /** The metadata of a page. It is not UTF-8, so servers do not take it for an address. */
 export const PAGE = /* @__PURE__ */ Uint8Array.of(0xff, 0x70);
 
 export function isPage({ metadata }: { metadata: Uint8Array }): boolean {
   return metadata[0] === PAGE[0] && metadata[1] === PAGE[1];
-}
-
-export function sendUnlessSlow(socket: WebSocketLike, message: string | Uint8Array): void {
-  if (socket.readyState === 1 && socket.bufferedAmount <= MAX_QUEUED_BYTES) socket.send(message);
 }
 
 export function closeSocket(socket: WebSocketLike, code?: number, reason?: string): void {
@@ -73,5 +75,18 @@ export function backoff(attempts: number, limit = 2000): number {
 }
 
 export function warn(problem: Error): void {
-  console.warn(`hamok: ${problem.message}`);
+  log('warn', `hamok: ${problem.message}`);
+}
+
+/** Checks an argument. The error omits its value, which may be a URL with a token. */
+export function check(holds: unknown, name: string, expected: string): void {
+  if (!holds) throw new HamokError('InvalidArgument', `${name} must be ${expected}`);
+}
+
+/** Checks the settings that were passed to a function. */
+export function checkConfig(caller: string, config: unknown): void {
+  const isObject = typeof config === 'object' && config !== null && !Array.isArray(config);
+  check(isObject, `${caller}: config`, 'an object');
+  const { onProblem } = config as { onProblem?: unknown };
+  check(typeof (onProblem ?? warn) === 'function', `${caller}: onProblem`, 'a function');
 }

@@ -1,5 +1,6 @@
 import type { AddressInfo } from 'node:net';
-import { closeSocket, isPage, PROTOCOL, REFUSED, sendUnlessSlow } from '../browser/protocol.js';
+import { Link } from '../browser/link.js';
+import { check, checkConfig, closeSocket, isPage, PROTOCOL, REFUSED } from '../browser/protocol.js';
 import type { PageReport, RelayGreeting, WebSocketLike } from '../browser/protocol.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, type Hamok } from '../index.js';
@@ -41,9 +42,26 @@ export interface Relay {
 export function createRelay(hamok: Hamok, config: RelayConfig = {}): Relay {
   const server = servers.get(hamok);
   if (!server) throw new HamokError('InvalidConfig', 'a relay needs the result of startServer');
+  checkRelayConfig(config);
   const pages = new Pages(hamok, server, config);
   // `util.inspect` would show the fields of `pages`, which lead to the private key of the server.
   return { accept: (socket) => pages.accept(socket) };
+}
+
+function checkRelayConfig(config: RelayConfig): void {
+  checkConfig('createRelay', config);
+  for (const name of ['maxPages', 'removeAfterInMs'] as const) {
+    const value = config[name] ?? 0;
+    check(
+      typeof value === 'number' && value >= 0,
+      `createRelay: ${name}`,
+      'a number of at least 0',
+    );
+  }
+  const ports = config.ports ?? [0, 0];
+  const isPort = (port: number) => Number.isInteger(port) && port >= 0 && port < 65536;
+  const isPair = Array.isArray(ports) && ports.length === 2 && ports.every(isPort);
+  check(isPair && ports[0] <= ports[1], 'createRelay: ports', 'the first and the last port');
 }
 
 /** The seconds without a message after which the socket of a page is closed. */
@@ -65,13 +83,13 @@ class Pages implements Relay {
     readonly server: Server,
     readonly config: RelayConfig,
   ) {
-    const check = () => (hamok.run ? this.#check() : hamok.closed && clearInterval(timer));
-    const timer = setInterval(check, 1000).unref();
+    const onTime = () => (hamok.run ? this.#check() : hamok.closed && clearInterval(timer));
+    const timer = setInterval(onTime, 1000).unref();
     server.onStop.add(() => this.all.forEach((page) => page.close()));
   }
 
   accept(socket: WebSocketLike): void {
-    const page = new Page(this, socket);
+    const page = new Page(this, new Link(socket));
     if (!this.hamok.run || this.all.size > MAX_SOCKETS) page.close();
     else page.greet();
   }
@@ -140,23 +158,25 @@ class Page {
 
   constructor(
     private readonly pages: Pages,
-    private readonly socket: WebSocketLike,
+    private readonly link: Link,
   ) {
+    const { socket } = link;
     pages.server.endpoints.set(this.#endpoint, this);
     pages.all.add(this);
-    socket.binaryType = 'arraybuffer';
     socket.addEventListener('error', () => this.close());
     socket.addEventListener('close', () => this.close());
     socket.addEventListener('message', ({ data }) => {
       if (!pages.all.has(this)) return;
       this.#silence = 0;
-      if (data instanceof ArrayBuffer) this.#forward(new Uint8Array(data));
-      else this.#onReport(parseReport(data));
+      const message = link.receive(data);
+      if (typeof message === 'string') this.#onReport(parseReport(message));
+      else if (!this.id) this.close(INVALID);
+      else if (message) this.#pass('forward', this.id, message);
     });
   }
 
   carryOut(output: Value[]): void {
-    if (output[0] === 'deliver') sendUnlessSlow(this.socket, output[1] as Uint8Array);
+    if (output[0] === 'deliver') this.link.send(output[1] as Uint8Array);
     else if (output[0] === 'invalid') this.close(INVALID);
     else this.#connections?.carryOut(output);
   }
@@ -164,8 +184,8 @@ class Page {
   /** The page replies with a report. It needs no timer for that, which a browser may delay. */
   greet(): void {
     const contacts = this.#connections ? [this.pages.hamok.localPeerId] : [];
-    const greeting: RelayGreeting = { hamok: PROTOCOL, contacts };
-    sendUnlessSlow(this.socket, JSON.stringify(greeting));
+    const greeting: RelayGreeting = { hamok: PROTOCOL, contacts, pieces: true };
+    this.link.send(JSON.stringify(greeting));
   }
 
   check(): void {
@@ -178,7 +198,7 @@ class Page {
     this.pages.server.endpoints.delete(this.#endpoint);
     this.#connections?.close();
     this.#pass('close');
-    closeSocket(this.socket, refusal ? REFUSED : 1000, refusal);
+    closeSocket(this.link.socket, refusal ? REFUSED : 1000, refusal);
   }
 
   #onReport(report: PageReport | undefined): void {
@@ -195,6 +215,7 @@ class Page {
     if (objection) return this.close(objection);
     pages.all.forEach((page) => page.id === report.peerId && page.close());
     this.id = report.peerId;
+    this.link.sendsPieces = report.pieces === true;
     this.#listen(report).catch((problem: HamokError) => {
       this.close('Refused: the relay has no free port');
       pages.server.report(problem);
@@ -213,21 +234,16 @@ class Page {
     this.greet();
   }
 
-  #forward(message: Uint8Array): void {
-    if (this.id) this.#pass('forward', this.id, message);
-    else this.close(INVALID);
-  }
-
   #pass(...input: Value[]): void {
     this.pages.server.driver.input(['page', this.#endpoint, ...input]);
   }
 }
 
-function parseReport(data: unknown): PageReport | undefined {
+function parseReport(data: string): PageReport | undefined {
   const isId = (id: unknown) =>
     typeof id === 'string' && String(BigInt.asUintN(64, BigInt(id))) === id;
   try {
-    if (typeof data !== 'string' || data.length > MAX_REPORT_LENGTH) return undefined;
+    if (data.length > MAX_REPORT_LENGTH) return undefined;
     const report = JSON.parse(data) as PageReport;
     const { hamok, peerId, incarnation, index } = report;
     const isValid = isId(peerId) && isId(incarnation) && Number.isSafeInteger(index) && index >= 0;

@@ -1,8 +1,8 @@
 import type { Server as Listener } from 'node:net';
-import { warn } from '../browser/protocol.js';
+import { checkConfig, warn } from '../browser/protocol.js';
 import type { Adapter, Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { Hamok, HamokError } from '../index.js';
+import { Hamok, HamokError, type HamokJoinOptions } from '../index.js';
 import { type ServerConfig, settingsOf } from './config.js';
 import { Connections } from './connections.js';
 import { serverEngine } from './engine.js';
@@ -27,6 +27,7 @@ import { Sockets, split } from './sockets.js';
  * `Unsupported`, `StorageFailed`, `Damaged`, `CopiedData`, `SameAddress` or `SecondGroup`.
  */
 export async function startServer(config: ServerConfig): Promise<Hamok> {
+  checkTypes(config);
   const { address, listen = address, seeds = [] } = config;
   [address, listen, ...seeds].forEach(split);
   const [settings, sockets] = [settingsOf(config), new Sockets(config)];
@@ -39,6 +40,24 @@ export async function startServer(config: ServerConfig): Promise<Hamok> {
   } catch (error) {
     listener.close();
     throw error;
+  }
+}
+
+/** A text such as `'false'` from the environment would otherwise count as true. */
+function checkTypes(config: ServerConfig): void {
+  checkConfig('startServer', config);
+  const require = (holds: boolean, name: string, expected: string) => {
+    if (!holds) throw new HamokError('InvalidConfig', `\`${name}\` must be ${expected}`);
+  };
+  const isText = (value: unknown) => typeof value === 'string';
+  const { seeds = [] } = config;
+  require(isText(config.address), 'address', 'a string with a host and a port');
+  require(Array.isArray(seeds) && seeds.every(isText), 'seeds', 'an array of addresses');
+  for (const name of ['listen', 'dataDir', 'cluster'] as const) {
+    require(isText(config[name] ?? ''), name, 'a string');
+  }
+  for (const name of ['inMemory', 'allowUnencrypted'] as const) {
+    require(typeof (config[name] ?? false) === 'boolean', name, 'true or false');
   }
 }
 
@@ -174,9 +193,9 @@ class ServerNode extends Hamok {
     this.#onRun();
   }
 
-  override join(): Promise<void> {
+  override join(options?: HamokJoinOptions): Promise<void> {
     this.hasLeft = false;
-    return super.join();
+    return super.join(options);
   }
 
   override async leave(): Promise<void> {
@@ -185,6 +204,7 @@ class ServerNode extends Hamok {
   }
 
   protected override listenersChanged(): void {
+    super.listenersChanged();
     this.#driver.input(['copyMessages', this.listenerCount('message') > 0]);
   }
 }

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connectToRelay, Hamok, joinTabs, type HamokError } from 'hamok';
-import { createRelay, type RelayConfig } from 'hamok/node';
+import { connectToRelay, Hamok, HamokError, joinTabs } from 'hamok';
+import { createRelay, startServer, type RelayConfig } from 'hamok/node';
 import { WebSocket, WebSocketServer } from 'ws';
 import { asParty, assertShared, insist, portOf, reports, scenario } from '../servers/support.js';
 import { until, type Local, type World } from '../servers/support.js';
@@ -45,6 +45,35 @@ scenario('a page does not show the token in an invalid URL', [], async (world) =
   world.defer(() => page.close());
   const { message } = await reports({ problems }, 'InvalidConfig');
   assert.ok(message.includes('begins with ws://') && !message.includes('hunter2'), message);
+});
+
+scenario('a wrong argument of a transport is refused by its name', [], async (world) => {
+  const [address] = await world.addresses();
+  const { hamok } = await world.local({ address });
+  const wrong = (value: unknown) => value as never;
+  const serverWith = (config: object) => startServer({ address, inMemory: true, ...config });
+  const calls: [string, () => unknown][] = [
+    ['name', () => joinTabs(wrong({}))],
+    ['config', () => joinTabs('shop', wrong(null))],
+    ['relay', () => connectToRelay(wrong(undefined))],
+    ['onProblem', () => connectToRelay('ws://127.0.0.1', { onProblem: wrong('log') })],
+    ['ports', () => createRelay(hamok, { ports: wrong(7500) })],
+    ['ports', () => createRelay(hamok, { ports: [7549, 7500] })],
+    ['maxPages', () => createRelay(hamok, { maxPages: NaN })],
+    ['removeAfterInMs', () => createRelay(hamok, { removeAfterInMs: wrong('10') })],
+    ['socket', () => createRelay(hamok).accept(wrong({}))],
+    ['config', () => startServer(wrong(address))],
+    ['address', () => serverWith({ address: undefined })],
+    ['seeds', () => serverWith({ seeds: address })],
+    ['inMemory', () => serverWith({ inMemory: 'false' })],
+  ];
+  for (const [name, call] of calls) {
+    const message = new RegExp(`${name}.? must be`);
+    await assert.rejects(
+      async () => call(),
+      (error) => error instanceof HamokError && message.test(error.message),
+    );
+  }
 });
 
 describe('a relay', { concurrency: 4 }, () => {
@@ -163,6 +192,10 @@ describe('a relay', { concurrency: 4 }, () => {
       [report({ index: 0.5 })],
       [report({ peerId: server.hamok.localPeerId })],
       [Buffer.of()],
+      ['5'],
+      [report({}), '99999999999'],
+      [report({}), '5', fromOtherNode],
+      [report({}), '5', report({})],
       [report({}), fromOtherNode],
       [report({}), report({ peerId: '7' })],
     ];

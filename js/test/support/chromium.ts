@@ -6,7 +6,7 @@ import { extname, join } from 'node:path';
 import { chromium, type Browser } from 'playwright-core';
 import { program } from './needs.js';
 
-const FLAGS = [
+export const FLAGS = [
   '--disable-background-networking',
   '--disable-component-update',
   '--disable-sync',

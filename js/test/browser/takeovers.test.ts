@@ -1,0 +1,109 @@
+// HAMOK_SEED selects other runs.
+
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { joinTabs, type Hamok, type LockGuard } from 'hamok';
+import { SimulatedBrowser, SimulatedTab } from './simulated-browser.js';
+
+/** Tabs that take a lock, write, and read what others have written. */
+class Shop {
+  readonly browser: SimulatedBrowser;
+  readonly tabs = new Map<SimulatedTab, Hamok>();
+  readonly failures: unknown[] = [];
+  /** The latest acknowledged value of each key. Each key has one writer, and its values increase. */
+  readonly acknowledged = new Map<string, number>();
+  readonly #guards = new Set<LockGuard>();
+  grants = 0;
+  reads = 0;
+
+  constructor(t: TestContext) {
+    this.browser = new SimulatedBrowser(t, `${process.env['HAMOK_SEED']} ${t.name}`);
+  }
+
+  open(): SimulatedTab {
+    const tab = new SimulatedTab();
+    const onProblem = (it: { code: string }) => it.code !== 'Waiting' && this.failures.push(it);
+    this.browser.post(tab, 'start', () => {
+      const hamok = joinTabs('shop', {
+        onProblem,
+        requestTimeoutInMs: Infinity,
+        maxLogBytes: 4096,
+      });
+      this.tabs.set(tab, hamok.removeAllListeners());
+      const work = () => Promise.all([this.#write(hamok), this.#lock(hamok)]);
+      hamok
+        .waitUntilReady()
+        .then(work)
+        .catch((error) => this.failures.push(error));
+    });
+    return tab;
+  }
+
+  async pass(time: number): Promise<void> {
+    await this.browser.pass(time, () => {
+      if (this.failures.length > 0) throw this.failures[0];
+      // The guard of a frozen tab counts, since that tab could act on it if it continued now.
+      if (this.#guards.size < 2) return;
+      this.#guards.forEach((guard) => guard.held || this.#guards.delete(guard));
+      assert.ok(this.#guards.size < 2, 'two tabs have the lock');
+    });
+  }
+
+  #pause(longest: number): Promise<void> {
+    return new Promise((resolve) => setTimeout(resolve, this.browser.random(longest)));
+  }
+
+  async #write(hamok: Hamok): Promise<void> {
+    const map = hamok.createMap<string, number>({ mapId: 'map' });
+    for (let value = 1; ; await this.#pause(800)) {
+      if (this.browser.random(2) < 1) {
+        await map.set(hamok.localPeerId, value);
+        this.acknowledged.set(hamok.localPeerId, value++);
+        continue;
+      }
+      const expected = [...this.acknowledged];
+      await hamok.waitUntilCommitHead();
+      for (const [key, least] of expected) assert.ok(map.get(key)! >= least, 'a write is missing');
+      this.reads++;
+    }
+  }
+
+  async #lock(hamok: Hamok): Promise<void> {
+    const lock = hamok.createLock({ lockId: 'lock' });
+    for (;;) {
+      const guard = await lock.acquire().catch(() => undefined);
+      if (guard) [, this.grants] = [this.#guards.add(guard), this.grants + 1];
+      await this.#pause(12_000);
+      await guard?.release();
+    }
+  }
+}
+
+for (const run of [1, 2, 3, 4]) {
+  test(`tabs that freeze, hide and close at random share no lock and miss no write (${run})`, async (t) => {
+    const shop = new Shop(t);
+    const { browser } = shop;
+    const tabs = [shop.open(), shop.open(), shop.open()];
+    for (let step = 0; step < 40; step++) {
+      await shop.pass(browser.random(browser.random(6000)));
+      const [index, choice] = [Math.floor(browser.random(3)), browser.random(10)];
+      const tab = tabs[index]!;
+      if (tab.isFrozen) [tab.isFrozen, tab.isCutOff] = [false, choice < 6];
+      else if (tab.isCutOff) tab.isCutOff = false;
+      else if (choice < 5) tab.isFrozen = true;
+      else if (choice < 7) tab.isCutOff = true;
+      else if (choice < 9) tab.hidden = !tab.hidden;
+      else [, tabs[index]] = [browser.close(tab), shop.open()];
+    }
+    // Each tab must be able to continue alone.
+    for (const running of tabs) {
+      tabs.forEach((tab) => ([tab.isFrozen, tab.isCutOff] = [tab !== running, false]));
+      const { reads } = shop;
+      for (let waited = 0; shop.reads < reads + 2; waited++) {
+        assert.ok(waited < 40, 'the only running tab waits');
+        await shop.pass(1000);
+      }
+    }
+    assert.ok(browser.stolenLocks > 0 && shop.grants > 0);
+  });
+}
