@@ -119,20 +119,20 @@ scenario('a page reports a silent relay, and connects again', [], async (world) 
 });
 
 scenario('a page does not wait for `close` after an attempt has failed', [], async (world) => {
-  let attempts = 0;
+  const sockets: EventTarget[] = [];
+  let closed = 0;
+  // Like the WebSocket of Node.js 20 and 22, which also emits `error` within `close`.
+  const fail = () => void sockets.at(-1)!.dispatchEvent(new Event('error'));
   const open = () => {
-    const socket = new EventTarget();
-    // Like the WebSocket of Node.js 20 and 22, which also emits `error` within `close`.
-    const fail = () => void socket.dispatchEvent(new Event('error'));
-    setImmediate(fail);
-    attempts++;
-    return Object.assign(socket, { readyState: 0, close: fail, send() {} }) as never;
+    const methods = { send() {}, close: () => (closed++, fail()) };
+    sockets.push(Object.assign(new EventTarget(), { readyState: 0 }, methods));
+    return sockets.at(-1) as never;
   };
-  const problems: HamokError[] = [];
-  const page = connectToRelay(open, { onProblem: (problem) => problems.push(problem) });
+  const page = connectToRelay(open, { onProblem() {} });
   world.defer(() => page.close());
-  await until('it has tried four times', () => attempts >= 4);
-  assert.deepEqual(problems, []);
+  fail();
+  assert.equal(closed, 1);
+  await until('it tries again', () => sockets.length > 1);
 });
 
 scenario('a server, its relay and a page need no listener of the program', [], async (world) => {

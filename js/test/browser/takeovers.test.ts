@@ -16,7 +16,11 @@ class Shop {
   grants = 0;
   reads = 0;
 
-  constructor(t: TestContext) {
+  /** A former voter ends at its first write, so it confirms locks for longer if tabs only read. */
+  constructor(
+    t: TestContext,
+    private readonly writes: boolean,
+  ) {
     this.browser = new SimulatedBrowser(t, `${process.env['HAMOK_SEED']} ${t.name}`);
   }
 
@@ -56,7 +60,7 @@ class Shop {
   async #write(hamok: Hamok): Promise<void> {
     const map = hamok.createMap<string, number>({ mapId: 'map' });
     for (let value = 1; ; await this.#pause(800)) {
-      if (this.browser.random(2) < 1) {
+      if (this.writes && this.browser.random(2) < 1) {
         await map.set(hamok.localPeerId, value);
         this.acknowledged.set(hamok.localPeerId, value++);
         continue;
@@ -73,7 +77,7 @@ class Shop {
     for (;;) {
       const guard = await lock.acquire().catch(() => undefined);
       if (guard) [, this.grants] = [this.#guards.add(guard), this.grants + 1];
-      await this.#pause(12_000);
+      await this.#pause(this.writes ? 12_000 : 40_000);
       await guard?.release();
     }
   }
@@ -81,7 +85,7 @@ class Shop {
 
 for (const run of [1, 2, 3, 4]) {
   test(`tabs that freeze, hide and close at random share no lock and miss no write (${run})`, async (t) => {
-    const shop = new Shop(t);
+    const shop = new Shop(t, run <= 2);
     const { browser } = shop;
     const tabs = [shop.open(), shop.open(), shop.open()];
     for (let step = 0; step < 40; step++) {
