@@ -220,7 +220,8 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
    *
    * Without peers and without a stored group, it finds other nodes through its messages, and founds a
    * group with them if none has one. **Two parts of a network can then each found a group**, unless you
-   * set `founders`. If `join` fails, the node continues to search until it is stopped.
+   * set `founders`. If `join` fails, the node continues to search until it is stopped. Calls wait for `join`,
+   * and their timeouts begin afterwards.
    *
    * After {@link start}, it only makes a node that was removed a member again.
    *

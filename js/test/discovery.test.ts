@@ -108,6 +108,16 @@ test('two groups that meet are reported once by each node', async (t) => {
   await network.until(() => !nodes[0].status.problem);
 });
 
+test('calls wait for join, even longer than their timeout', async (t) => {
+  const network = new Network(t);
+  const [a, b] = network.addMany(2);
+  const queue = a.createQueue({ queueId: 'q' });
+  const early = Promise.all([queue.push(1), a.join(), queue.push(2)]);
+  await network.pass(12_000);
+  await network.run(Promise.all([early, b.join()]));
+  assert.deepEqual([...queue], [1, 2]);
+});
+
 test('a node that has met a group founds none, even if it is cut off', async (t) => {
   const [network, a] = await joined(t, 2);
   const late = network.addMany(2);

@@ -153,9 +153,10 @@ export class Membership {
       );
       this.useContacts();
     }
+    this.#driver.holdCalls(!hasGroup);
     this.#node.start();
     if (hasGroup) await this.request(this.#driver.timeout(limit), 'join', !onlyFollower);
-    await this.#becomeReady(limit);
+    await this.#becomeReady(limit).finally(() => this.#driver.holdCalls(false));
     this.onChange();
   }
 
@@ -233,6 +234,7 @@ export class Membership {
   /** Leaves the group. Its last voter remains a member. */
   async #resign(timeout: number | undefined): Promise<void> {
     this.#isLeaving = true;
+    this.#driver.holdCalls(false);
     try {
       await this.request(timeout, 'leave');
     } catch (error) {
