@@ -65,6 +65,7 @@ async function bundle(name, file, entry, { inject = [], engine, others = {} }) {
       contents: `module.exports = ${path};`,
     }));
   };
+  // It is not minified, since Node.js prints the line of an uncaught error.
   const { outputFiles } = await build({
     entryPoints: [entry],
     outfile: `dist/${file}`,
@@ -74,12 +75,8 @@ async function bundle(name, file, entry, { inject = [], engine, others = {} }) {
     globalName: 'part',
     target: 'es2022',
     inject,
-    plugins: [{ name: 'outside', setup: outside }],
+    plugins: [{ name: 'outside', setup: outside }, withoutComments],
     banner: { js: `'use strict';\n((PARTS) => {\nPARTS.make.${name} = (BUILTINS) => {` },
-    // Node.js prints the line of an uncaught error, so lines must be short.
-    minifySyntax: true,
-    minifyWhitespace: true,
-    lineLimit: 100,
     sourcemap: !engine && 'external',
   });
   const [code, map] = ['.js', '.map'].map((end) => outputFiles.find((it) => it.path.endsWith(end)));
@@ -91,25 +88,23 @@ async function bundle(name, file, entry, { inject = [], engine, others = {} }) {
     name,
     file,
     code: code.text + rest,
-    map: map && slim(map.text),
+    map: map?.text,
     builtins: [...builtins].sort(),
   };
 }
 
-/**
- * Removes the comments from the sources of a source map, which would double its size. The declarations
- * have them.
- *
- * @param {string} text
- */
-function slim(text) {
-  const map = JSON.parse(text);
-  const comments = /^ *(\/\/.*|\/\*\*(?:(?!\*\/)[^])*\*\/)$/gm;
-  map.sourcesContent = map.sourcesContent.map((source) =>
-    source.replace(comments, (comment) => comment.replace(/./g, '')),
-  );
-  return JSON.stringify(map);
-}
+/** Empties the lines that contain only a comment. The declarations have those that matter to users. */
+const withoutComments = {
+  name: 'comments',
+  /** @param {import('esbuild').PluginBuild} build */
+  setup(build) {
+    const comments = /^ *(\/\/.*|\/\*\*(?:(?!\*\/)[^])*\*\/)$/gm;
+    build.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
+      contents: fs.readFileSync(path, 'utf8').replace(comments, (it) => it.replace(/./g, '')),
+      loader: 'ts',
+    }));
+  },
+};
 
 /**
  * Writes a module and a file of CommonJS that export the last part.

@@ -89,12 +89,22 @@ test('stop rejects a burst in parts, and reports which calls have not run', asyn
   const map = node.createMap<number, number>({ mapId: 'm' });
   const writes = numbers().map((i) => map.set(i, i));
   node.stop();
-  assert((await mostInOneTurn(writes)) <= 1024);
+  assert((await mostInOneTurn(writes)) <= 256);
   const expected = { 'Stopped unknown': 256, 'Stopped not-executed': COUNT - 256 };
   assert.deepEqual(await outcomes(writes), expected);
   assert.equal(group.timers.size, 0);
   node.start();
   assert((await group.run(map.readSize())) <= 256);
+});
+
+test('close waits for a burst, also for one that waits for initial contents', async (t) => {
+  const group = await Group.of(t, 1);
+  const map = group.leader.createMap<number, number>({ mapId: 'm', baseMap: [[-1, 0]] });
+  const writes = numbers().map((i) => map.set(i, i));
+  const closed = group.leader.close();
+  assert((await mostInOneTurn(writes)) <= 512);
+  assert.deepEqual(await outcomes(writes), { done: COUNT });
+  await group.run(closed);
 });
 
 test('a lock does not wait behind a burst', async (t) => {

@@ -9,7 +9,7 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { type BuildOptions, build } from 'esbuild';
+import { type BuildOptions, type PluginBuild, build } from 'esbuild';
 import { launch, serve } from './support/chromium.js';
 import { needs } from './support/needs.js';
 
@@ -175,7 +175,13 @@ test('esbuild bundles a server for Node.js, as a module and as CommonJS', async 
 test('the asynchronous entry works with the conditions and the target of Vite 6', async () => {
   const program = `import { Hamok } from 'hamok/async'; ${writing('new Hamok({ found: true })')}`;
   const conditions = ['module', 'production'];
-  assert.equal(await bundled(program, { format: 'esm', target: 'es2020', conditions }), WRITTEN);
+  // Vite also indents CommonJS, which changes any string that spans several lines.
+  const setup = (build: PluginBuild) =>
+    build.onLoad({ filter: /\.js$/ }, ({ path }) => ({
+      contents: fs.readFileSync(path, 'utf8').replace(/^/gm, '\t'),
+    }));
+  const options = { target: 'es2020', conditions, plugins: [{ name: 'indent', setup }] };
+  assert.equal(await bundled(program, { format: 'esm', ...options }), WRITTEN);
 });
 
 test('the package works with the few globals that Jest has with jsdom', async () => {

@@ -13,6 +13,8 @@ import { type Value, writeCallHead, writeValue } from './values.js';
 const PORTION = { calls: 256, bytes: 1 << 20 };
 /** What the engine has of one lane: `max_pending_requests` and `max_pending_bytes`. */
 const WINDOW = { calls: 1024, bytes: 8 << 20 };
+/** The most calls that fail in one turn. An error with its stack costs several times a write. */
+const MAX_REJECTED = 64;
 const MAX_WAITING_BYTES = 256 << 20;
 /** What a waiting call counts in addition to its request. */
 const OVERHEAD = 128;
@@ -35,6 +37,8 @@ interface Call {
   readonly start: number;
   readonly bytes: number;
   next: Call | undefined;
+  /** Set on the first of several calls that fail for this reason. */
+  error: HamokError | undefined;
 }
 
 /** The calls that wait for the same party, as in `app/src/calls.rs`. They delay no other lane. */
@@ -58,7 +62,7 @@ export class Backlog {
   /** The outcome of each `after` so far. */
   readonly #gates = new WeakMap<Promise<void>, HamokError | boolean>();
   /** Calls whose promises are rejected in the next turns. */
-  readonly #failing: { calls: Queue<Call>; error: HamokError }[] = [];
+  readonly #failing = new Queue<Call>();
   readonly #portion = { calls: 0, bytes: 0 };
   #waitingBytes = 0;
   #isRunning = false;
@@ -94,7 +98,7 @@ export class Backlog {
     const chunk = waits ? to : undefined;
     const bytes = to.length - start;
     const since = this.#now;
-    const call = { id, task, lane, timeout, since, chunk, start, bytes, next: undefined };
+    const call: Call = { id, task, lane, timeout, since, chunk, start, bytes, next: undefined, error: undefined };
     if (waits) this.#wait(call);
     else this.#count(call);
   }
@@ -137,11 +141,12 @@ export class Backlog {
   /** Ends all calls. Returns the ids of those that the engine has. */
   stop(error: HamokError): number[] {
     this.#isRunning = false;
-    const sent = this.#sent.ids();
-    for (const id of sent) this.end(id, error)?.failed(error);
+    const [sent, calls] = [this.#sent.ids(), new Queue<Call>()];
+    for (const id of sent) calls.push(this.#sent.take(id)!);
+    this.#fail(calls, error);
     for (const lane of this.#lanes) {
       this.#fail(lane.waiting, new HamokError(error.code, error.message));
-      lane.waiting = new Queue<Call>();
+      lane.calls = lane.bytes = 0;
     }
     this.#release(this.#waitingBytes);
     this.#finishing?.end();
@@ -151,7 +156,7 @@ export class Backlog {
 
   /** Resolves once the promises of all calls that {@link stop} has ended are rejected. */
   async rejected(): Promise<void> {
-    if (this.#failing.length > 0) await new Promise<void>((it) => this.#onRejected.push(it));
+    if (this.#failing.first) await new Promise<void>((it) => this.#onRejected.push(it));
   }
 
   /** Waits until no call is pending, or until none up to `last` has got a response for a while. */
@@ -222,9 +227,10 @@ export class Backlog {
       call.chunk = undefined;
       this.#count(call);
     } else {
+      const failed = new Queue<Call>();
+      failed.push(call);
+      this.#fail(failed, gate);
       this.#portion.calls++;
-      this.#onCommand();
-      call.task.failed(gate);
     }
     this.#release(call.bytes + OVERHEAD);
     return true;
@@ -307,17 +313,17 @@ export class Backlog {
 
   #fail(calls: Queue<Call>, error: HamokError): void {
     if (!calls.first) return;
-    this.#failing.push({ calls, error });
+    calls.first.error = error;
+    this.#failing.append(calls);
     this.#requestTurn();
   }
 
   #reject(): void {
-    for (let count = 0; this.#failing[0]; count++) {
-      if (count === PORTION.calls) return this.#requestTurn();
-      const { calls, error } = this.#failing[0];
-      const call = calls.shift()!;
-      if (!calls.first) this.#failing.shift();
-      call.task.failed(error);
+    for (let count = 0; this.#failing.first; count++) {
+      if (count === MAX_REJECTED) return this.#requestTurn();
+      const { task, error } = this.#failing.shift()!;
+      if (this.#failing.first) this.#failing.first.error ??= error;
+      task.failed(error!);
     }
     for (const resolve of this.#onRejected.splice(0)) resolve();
   }

@@ -15,6 +15,14 @@ export class Queue<T extends Linked<T>> {
     this.#last = item;
   }
 
+  /** Moves all items of another queue to the end of this one. O(1). */
+  append(other: Queue<T>): void {
+    if (!other.first) return;
+    this.push(other.first);
+    this.#last = other.#last;
+    other.first = other.#last = undefined;
+  }
+
   shift(): T | undefined {
     const item = this.first;
     if (!item) return undefined;
