@@ -78,6 +78,8 @@ async function bundle(name, file, entry, { inject = [], engine, others = {} }) {
     plugins: [{ name: 'outside', setup: outside }, withoutComments],
     banner: { js: `'use strict';\n((PARTS) => {\nPARTS.make.${name} = (BUILTINS) => {` },
     sourcemap: !engine && 'external',
+    // With the sources, the packed file would exceed its limit.
+    sourcesContent: false,
   });
   const [code, map] = ['.js', '.map'].map((end) => outputFiles.find((it) => it.path.endsWith(end)));
   // Minifiers keep the lines of a template.

@@ -98,7 +98,18 @@ export class Backlog {
     const chunk = waits ? to : undefined;
     const bytes = to.length - start;
     const since = this.#now;
-    const call: Call = { id, task, lane, timeout, since, chunk, start, bytes, next: undefined, error: undefined };
+    const call: Call = {
+      id,
+      task,
+      lane,
+      timeout,
+      since,
+      chunk,
+      start,
+      bytes,
+      next: undefined,
+      error: undefined,
+    };
     if (waits) this.#wait(call);
     else this.#count(call);
   }
