@@ -66,6 +66,7 @@ export type ErrorCode =
   | 'SlowNetwork'
   | 'SnapshotRefused'
   | 'SnapshotTooLarge'
+  | 'StateFull'
   | 'Stopped'
   | 'StorageFailed'
   | 'StoreFailed'

@@ -14,6 +14,7 @@ export * from './collections/leases.js';
 export * from './collections/lock.js';
 export * from './collections/map.js';
 export * from './collections/queue.js';
+export type { Bounds, MapPrefix, MapRange, RangePage } from './collections/range.js';
 export * from './collections/record.js';
 export * from './collections/remote-map.js';
 export type { RemoteChange, RemoteMap } from './collections/remote-store.js';

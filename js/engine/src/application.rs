@@ -7,7 +7,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use futures_util::future::{Either, select};
-use hamok::{Failure, Fence, NotExecuted};
+use hamok::{Failure, Fence, JobReceipt, Membership, NotExecuted};
 use hamok_app::{AppNode, Job, LockGuard};
 
 use crate::calls::{Running, call_of};
@@ -23,14 +23,20 @@ pub(crate) struct Application {
     mail: Mail,
     /// By the id of the task that owns the guard.
     guards: Rc<RefCell<BTreeMap<u64, Weak<LockGuard>>>>,
+    /// By the id of the task that executes the job.
+    attempts: Attempts,
 }
 
+type Attempts = Rc<RefCell<BTreeMap<u64, (JobReceipt, Fence)>>>;
+
+/// The time between two checks whether a node is a member again.
+const MEMBER_INTERVAL: Duration = Duration::from_millis(100);
 /// How long the release of a lock waits for the group.
 const RELEASE_TIME: Duration = Duration::from_secs(5);
 
 impl Application {
     pub(crate) fn new(node: AppNode, mail: Mail) -> Self {
-        Self { node, mail, guards: Rc::default() }
+        Self { node, mail, guards: Rc::default(), attempts: Rc::default() }
     }
 
     pub(crate) fn task(&self, id: u64, kind: &str, from: &mut Arguments) -> Result<Running, Error> {
@@ -41,6 +47,7 @@ impl Application {
                 call_of(from.list()?)?.run(node, timeout)
             }
             "ready" => Box::pin(async move { Ok(node.ready().await?.into()) }),
+            "rejoined" => Box::pin(rejoined(node)),
             "windDown" => {
                 let patience = Duration::from_millis(from.number()?);
                 Box::pin(async move {
@@ -60,8 +67,11 @@ impl Application {
         })
     }
 
-    /// Returns the fence of the lock that this task holds.
+    /// Returns the fence of the lock or the job that this task holds.
     pub(crate) fn fence(&self, id: u64) -> Option<Fence> {
+        if let Some((receipt, fence)) = self.attempts.borrow().get(&id) {
+            return self.node.has_job(*receipt).then_some(*fence);
+        }
         self.guards.borrow().get(&id)?.upgrade()?.fence()
     }
 
@@ -100,14 +110,17 @@ impl Application {
     /// Passes the next job to TypeScript, unless the signal comes first. Returns when the group has the
     /// result of the attempt.
     fn work(&self, id: u64, jobs: Jobs) -> Running {
-        let (Self { node, mail, .. }, stop) = (self.clone(), self.mail.expect(id, Signal::End));
+        let (Self { node, mail, attempts, .. }, stop) =
+            (self.clone(), self.mail.expect(id, Signal::End));
         let execute = move |job: Job<Data>| {
             mail.signal(id, Signal::End, Value::Nothing);
             let ended = mail.expect(id, Signal::JobEnded);
             let Job { receipt, value, attempt, fence, .. } = job;
             let job = list!["job", receipt.job(), value, attempt, fence, token(&receipt)];
             mail.send(&list!["progress", id, job]);
-            let attempt = Attempt { id, mail: mail.clone(), is_lost: true };
+            attempts.borrow_mut().insert(id, (receipt, fence));
+            let attempt =
+                Attempt { id, mail: mail.clone(), all: Rc::clone(&attempts), is_lost: true };
             async move {
                 let mut attempt = attempt;
                 let result = ended.await;
@@ -124,15 +137,28 @@ impl Application {
     }
 }
 
+/// Waits until the node is a member and has the data of its group. Unlike `ready`, it never fails.
+async fn rejoined(node: AppNode) -> Result<Value, Error> {
+    loop {
+        node.sleep(MEMBER_INTERVAL).await;
+        let is_member = matches!(node.status().membership, Membership::Voter | Membership::Learner);
+        if is_member && node.call(hamok::ready()).await.is_ok() {
+            return Ok(Value::Nothing);
+        }
+    }
+}
+
 /// Reports the end of an attempt, also if another worker may have its job.
 struct Attempt {
     id: u64,
     mail: Mail,
+    all: Attempts,
     is_lost: bool,
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
+        self.all.borrow_mut().remove(&self.id);
         self.mail.send(&list!["progress", self.id, list!["over", self.is_lost]]);
     }
 }

@@ -14,6 +14,7 @@ use serde::ser::{Serialize, SerializeStruct, SerializeTuple, Serializer};
 
 use crate::error::Error;
 use crate::handles::{Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule};
+use crate::ranges;
 use crate::value::{Arguments, Value};
 
 /// A call with any type of result.
@@ -27,7 +28,7 @@ pub(crate) trait AnyCall {
 pub(crate) type Running = LocalBoxFuture<'static, Result<Value, Error>>;
 /// Finds the result of one call among those of its transaction.
 type Part = Box<dyn FnOnce(&Results) -> Result<Value, Failure>>;
-type Made = Result<Box<dyn AnyCall>, Error>;
+pub(crate) type Made = Result<Box<dyn AnyCall>, Error>;
 
 impl<R: Into<Value> + 'static> AnyCall for Call<R> {
     fn run(self: Box<Self>, node: AppNode, timeout: Option<Ticks>) -> Running {
@@ -91,6 +92,7 @@ pub(crate) fn call_of(mut from: Arguments) -> Made {
     let (method, from) = (method.as_str(), &mut from);
     match kind.as_str() {
         "map" => on_map(Map::named(name)?, method, from),
+        "range" => ranges::call(name, method, from),
         "queue" => on_queue(&Queue::named(name)?, method, from),
         "record" => on_record(&Record::named(name)?, method, from),
         "emitter" => on_emitter(&Emitter::named(name)?, method, from),
@@ -103,7 +105,7 @@ pub(crate) fn call_of(mut from: Arguments) -> Made {
     }
 }
 
-fn made<R: Into<Value> + 'static>(call: Call<R>) -> Made {
+pub(crate) fn made<R: Into<Value> + 'static>(call: Call<R>) -> Made {
     Ok(Box::new(call))
 }
 
@@ -139,6 +141,7 @@ fn on_map(map: Map, method: &str, from: &mut Arguments) -> Made {
         "read" => made(map.read(from.data()?)),
         "readAll" => made(map.read_all(from.each(Arguments::data)?)),
         "readSize" => made(map.read_len()),
+        "buildIndex" => made(map.build_index()),
         _ => on_any(&map, method),
     }
 }

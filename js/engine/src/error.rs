@@ -16,9 +16,12 @@ const NOT_EXECUTED: &str = "not-executed";
 const UNKNOWN: &str = "unknown";
 const EXECUTED: &str = "executed";
 
+const NO_INDEX: &str = "the map has no complete index; await its buildIndex() first";
+
 impl Error {
     fn new(code: &str, message: &dyn Display, outcome: &str) -> Self {
-        Self(list![code, message.to_string(), outcome])
+        let message = message.to_string();
+        Self(list![code, if code == "NoIndex" { NO_INDEX } else { &message }, outcome])
     }
 
     /// The code is the name of the variant of `reason`.
@@ -84,6 +87,7 @@ impl From<ViewError> for Error {
         match error {
             ViewError::Value(error) => error.into(),
             ViewError::WrongKind { .. } => Self::new("WrongKind", &error, NOT_EXECUTED),
+            ViewError::NoIndex => Self::new("NoIndex", &error, NOT_EXECUTED),
             _ => Self::invalid(&error),
         }
     }

@@ -22,7 +22,11 @@ pub(crate) fn output_of(event: &Event, watched: &BTreeSet<String>) -> Option<Val
     match event {
         Event::Changed(change) | Event::Difference(change) => {
             let name = watched.get(change.collection())?;
-            of_collection(name, event_of(change, name.clone())?)
+            let event = event_of(change, name.clone())?;
+            of_collection(name, event.map(|event| list!["changed", change.index(), event]))
+        }
+        Event::Restored { collection, .. } => {
+            of_collection(watched.get(collection)?, Ok(list!["restored"]))
         }
         Event::Emitted(emission) => {
             let name = emission.emitter();
@@ -119,8 +123,8 @@ fn of_emitter(event: EmitterEvent<Data>) -> Option<Value> {
         EmitterEvent::Unsubscribed { event, node, metadata } => {
             list!["unsubscribed", event, node, metadata]
         }
-        EmitterEvent::MetadataUpdated { event, node, new, .. } => {
-            list!["metadata-updated", event, node, new]
+        EmitterEvent::MetadataUpdated { event, node, new, old } => {
+            list!["metadata-updated", event, node, new, old]
         }
         _ => return None,
     })

@@ -25,6 +25,7 @@ mod exports;
 mod handles;
 mod machine;
 mod questions;
+mod ranges;
 mod reads;
 mod remote;
 mod results;

@@ -6,8 +6,8 @@ use hamok::{
 
 use crate::error::{Error, describe};
 use crate::handles::{Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, Schedule};
-use crate::list;
 use crate::value::{Arguments, Value};
+use crate::{list, ranges};
 
 pub(crate) fn read(node: &Node, from: &mut Arguments) -> Result<Value, Error> {
     let (kind, name, method) = (from.text()?, from.text()?, from.text()?);
@@ -15,6 +15,13 @@ pub(crate) fn read(node: &Node, from: &mut Arguments) -> Result<Value, Error> {
     let queue = |name| Ok::<_, Error>(node.queue(&Queue::named(name)?));
     let record = |name| Ok::<_, Error>(node.record(&Record::named(name)?));
     Ok(match (kind.as_str(), method.as_str()) {
+        (_, "applied") => node.status().applied.into(),
+        ("range", _) => ranges::read(node, name, &method, from)?,
+        ("map", "owns") => {
+            let (map, process) = (map(name)?, Some(node.status().identity));
+            let owns = |key| Ok::<_, Error>(map.owner(key)? == process);
+            from.each(Arguments::data)?.into_iter().map(owns).collect::<Result<Vec<_>, _>>()?.into()
+        }
         ("map", "get") => map(name)?.get(from.data()?)?.into(),
         ("map", "has") => map(name)?.contains_key(from.data()?)?.into(),
         ("map", "size") => map(name)?.len().into(),

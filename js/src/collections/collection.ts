@@ -61,6 +61,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   protected readonly timeout: number | undefined;
   #isClosed = false;
   #isWatched = false;
+  #needsChanges = false;
   #ready: Promise<unknown> | undefined;
   #created: Promise<void> | undefined;
   /** The call that creates the initial contents, until one has succeeded. */
@@ -155,6 +156,15 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     return [type];
   }
 
+  /** @internal Receives each change after {@link needChanges}, and `restored` after a snapshot. */
+  protected onChanged(_type: string, _args: Value[]): void {}
+
+  /** @internal Lets the engine report changes from now on, also without listeners. */
+  protected needChanges(): void {
+    this.#needsChanges = true;
+    this.listenersChanged(true);
+  }
+
   /** @internal Receives a published event. */
   protected onEmitted(_event: string, _payload: Value): void {}
 
@@ -164,9 +174,14 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   }
 
   /** @internal */
-  protected call<R>(method: string, args: Value[], decode: (result: never) => R): Call<R> {
+  protected call<R>(
+    method: string,
+    args: Value[],
+    decode: (result: never) => R,
+    kind: string = this.#kind,
+  ): Call<R> {
     this.requireOpen();
-    return new Call([this.#kind, this.id, method, ...args], decode, this.#prepare);
+    return new Call([kind, this.id, method, ...args], decode, this.#prepare);
   }
 
   /** @internal */
@@ -216,7 +231,8 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   }
 
   /** @internal */
-  protected override listenersChanged(hasAny: boolean): void {
+  protected override listenersChanged(hasListeners: boolean): void {
+    const hasAny = hasListeners || (this.#needsChanges && !this.#isClosed);
     // Another object may have the id by now.
     if (hasAny === this.#isWatched || (hasAny && this.#isClosed)) return;
     this.#isWatched = hasAny;
@@ -234,16 +250,20 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
         `${this.description} never emits ${show(event)}; its events are ${events.join(', ')}`,
       );
     }
-    return 0;
+    // The engine applies several changes before the first of their events is emitted.
+    return this.driver.ask('read', this.#kind, this.id, 'applied') as number;
   }
 
   #receive(type: string, args: Value[]): void {
     if (type === 'error') return this.report(type, errorOf(args[0]));
     try {
       if (type === 'emitted') return this.onEmitted(args[0] as string, args[1]);
-      for (const name of this.namesOf(type)) {
+      if (type === 'restored') return this.onChanged(type, []);
+      const [index, [change, ...parts]] = args as [number, [string, ...Value[]]];
+      this.onChanged(change, parts);
+      for (const name of this.namesOf(change)) {
         if (this.listenerCount(name as never) === 0) continue;
-        this.report(name, ...this.decodeEvent(name, args, type));
+        this.emitAt(index, name as never, this.decodeEvent(name, parts, change));
       }
     } catch (error) {
       this.report('error', error);

@@ -2,7 +2,7 @@ import { Coder, type HamokCodec, type SomeCodec } from '../codec.js';
 import { type Context, currentContext } from '../context.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { type HamokError, invalid, requireText } from '../error.js';
+import { HamokError, invalid, requireText } from '../error.js';
 import { type EventEmitter, type EventMap, callListener } from '../events.js';
 import { statusOf } from '../status.js';
 import { traceMethods, traced } from '../traces.js';
@@ -62,6 +62,9 @@ export interface HamokEmitterSnapshot<M = unknown> {
   subscriptions: { event: string; subscribers: { peerId: string; metaData: M }[] }[];
 }
 
+/** The failures of a call while its node is out of contact, or no member. */
+const TEMPORARY = /^(NoGroup|NoLeader|TimedOut|Busy|Stopped|Removed|NotAMember)$/;
+
 /** A subscription of this node. */
 interface Own {
   readonly listeners: Map<Listener, Context>;
@@ -111,6 +114,9 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
   readonly #metadata: Coder<M>;
   readonly #own = new Map<string, Own>();
   #localPeerId: string | undefined;
+  #isRestoring = false;
+  /** Whether the group may lack one of the subscriptions in `#own`. */
+  #mayLack = false;
 
   /** @internal */
   constructor(driver: Driver, config: HamokEmitterConfig<T, M>) {
@@ -143,7 +149,7 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
 
   /**
    * Adds a listener, and subscribes this node. Every node can read the metadata, which replaces that
-   * of an earlier call.
+   * of an earlier call. If the node is removed and joins again, it subscribes again.
    */
   async subscribe<E extends Name<T>>(
     event: E,
@@ -274,12 +280,47 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
     for (const [listener, context] of listeners) context(() => callListener(listener, this, args));
   }
 
+  /** @internal */
+  protected override onChanged(type: string, [event, peerId]: Value[]): void {
+    const isOwn =
+      type === 'unsubscribed' && this.#own.has(event as string) && peerId === this.#peerId();
+    this.#mayLack ||= isOwn || type === 'restored';
+    if (this.#mayLack && !this.#isRestoring) void this.#restore();
+  }
+
+  /** Subscribes again, since the group removes the subscriptions together with a member. */
+  async #restore(): Promise<void> {
+    this.#isRestoring = true;
+    while (this.#mayLack && this.#own.size > 0) {
+      try {
+        await this.driver.perform('rejoined', [], true);
+        this.#mayLack = false;
+        const stored = this.#storedEvents();
+        const lacking = [...this.#own].filter(([event]) => !stored.includes(event));
+        await Promise.all(
+          lacking.map(([event, { metadata }]) =>
+            this.run(() => this.call('subscribe', [event, metadata], nothing)),
+          ),
+        );
+      } catch (cause) {
+        const { code, message, outcome } = cause as HamokError;
+        if (code === 'Closed' || this.driver.isWindingDown) break;
+        this.#mayLack = TEMPORARY.test(code);
+        if (this.#mayLack) continue;
+        const reason = `cannot subscribe again to ${this.description}: ${message}`;
+        this.report('error', new HamokError(code, reason, outcome));
+      }
+    }
+    this.#isRestoring = this.#mayLack = false;
+  }
+
   async #subscribe(event: string, metadata: Uint8Array, listener?: Listener): Promise<void> {
     const call = this.call('subscribe', [requireText('event', event), metadata], nothing);
     const own = this.#own.get(event) ?? { listeners: new Map<Listener, Context>(), metadata };
     const isNew = listener ? !own.listeners.has(listener) : !this.#own.has(event);
     if (listener && isNew) own.listeners.set(listener, currentContext());
     this.#own.set(event, own);
+    this.needChanges();
     try {
       await this.run(() => call);
       own.metadata = metadata;

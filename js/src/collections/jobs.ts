@@ -1,5 +1,4 @@
 import { Coder, type HamokCodec } from '../codec.js';
-import { currentContext } from '../context.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { requireInteger, requireText } from '../error.js';
@@ -8,7 +7,7 @@ import { traceAll, traceMethods } from '../traces.js';
 import { Call, type Condition } from '../transaction.js';
 import { optionalSignal, optionsOf, requireFunction, requireToken } from './arguments.js';
 import { Collection, type CollectionConfig, same } from './collection.js';
-import { Worker } from './worker.js';
+import { type Execute, Worker } from './worker.js';
 
 /** The options of {@link Hamok.createJobs}. */
 export interface HamokJobsConfig<T> extends CollectionConfig {
@@ -46,6 +45,8 @@ export interface Job<T> {
   attempt: number;
   /** Protects a resource from earlier attempts that still run. */
   fence: Fence;
+  /** Whether this attempt runs, and no other worker can have the job now. Check it before each action. */
+  readonly held: boolean;
   /** Is aborted once another worker may have the job, or after `completion`. The result is then ignored. */
   signal: AbortSignal;
   /** Lets a [transaction]{@link Hamok.transaction} run only while this attempt has the job. */
@@ -140,7 +141,6 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
     const { concurrency = 1, signal } = optionsOf('options', options, ['concurrency', 'signal']);
     requireFunction('execute', execute);
     optionalSignal(signal);
-    const context = currentContext();
     const length = requireInteger('concurrency', concurrency, 1, 1024);
     const workers = Array.from({ length }, () => new Worker(this.driver, this.id, this.#lost));
     const stop = () => workers.forEach((worker) => worker.stop());
@@ -148,8 +148,7 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
     signal?.addEventListener('abort', stop);
     this.#stops.add(stop);
     try {
-      const attempt = (report: Value[], lost: AbortSignal) =>
-        context(() => execute(this.#job(report, lost)));
+      const attempt: Execute = (...args) => execute(this.#job(...args));
       await Promise.all(workers.map((worker) => worker.run(attempt)));
     } finally {
       signal?.removeEventListener('abort', stop);
@@ -207,12 +206,19 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
     return { id, value: this.#value.decode(value), state, attempts, failure };
   };
 
-  #job([id, value, attempt, fence, receipt]: Value[], signal: AbortSignal): Job<T> {
+  #job(
+    [id, value, attempt, fence, receipt]: Value[],
+    signal: AbortSignal,
+    isHeld: () => boolean,
+  ): Job<T> {
     return {
       id: id as string,
       value: this.#value.decode(value),
       attempt: attempt as number,
       fence: fenceOf(fence),
+      get held() {
+        return isHeld();
+      },
       signal,
       condition: this.condition('valid', receipt),
       completion: new Call(['jobs', this.id, 'complete', receipt], same<boolean>),

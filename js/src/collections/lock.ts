@@ -1,4 +1,5 @@
 import { Coder, type HamokCodec } from '../codec.js';
+import { currentContext } from '../context.js';
 import { asyncDispose } from '../disposal.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
@@ -8,6 +9,7 @@ import { traceMethods, traced } from '../traces.js';
 import type { Condition } from '../transaction.js';
 import { optionalSignal, optionsOf, requireFunction } from './arguments.js';
 import { Collection, type CollectionConfig } from './collection.js';
+import { checkBeforeReading } from './signal.js';
 
 /** The options of {@link Hamok.createLock}. */
 export interface HamokLockConfig<T> extends CollectionConfig {
@@ -40,7 +42,7 @@ export interface LockGuard {
   readonly held: boolean;
   /** The fence, as long as the lock is held. */
   readonly fence: Fence | undefined;
-  /** Is aborted when the lock is lost or released. */
+  /** Is aborted when the lock is lost or released. `aborted` is always the opposite of `held`. */
   readonly signal: AbortSignal;
   /** Lets a [transaction]{@link Hamok.transaction} run only while the group has this holder. */
   readonly condition: Condition;
@@ -122,7 +124,10 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
   #request(value: T, waits: boolean, signal?: AbortSignal): Promise<LockGuard | undefined> {
     const { driver } = this;
     const lost = new AbortController();
-    const end = (code: string, message: string) => lost.abort(new HamokError(code, message));
+    const context = currentContext();
+    const abort = (error: HamokError) => context(() => lost.abort(error));
+    const end = (code: string, message: string) => abort(new HamokError(code, message));
+    const lose = () => end('LockLost', `another node may have the lock "${this.id}"`);
     let onRemoved: () => void;
     const removed = new Promise<void>((resolve) => (onRemoved = resolve));
     let onAbort: () => void;
@@ -140,20 +145,9 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
         return removed;
       };
       const guard = (request: Value): LockGuard => {
-        const fence = () => (lost.signal.aborted ? undefined : driver.ask('fence', id));
-        return {
-          get held() {
-            return fence() !== undefined;
-          },
-          get fence() {
-            const found = fence();
-            return found === undefined ? undefined : fenceOf(found);
-          },
-          signal: lost.signal,
-          condition: this.condition('held', request),
-          release,
-          [asyncDispose]: release,
-        };
+        let fence: Value;
+        checkBeforeReading(lost.signal, () => void ((fence = driver.ask('fence', id)) ?? lose()));
+        return guardOf(lost.signal, () => fenceOf(fence), this.condition('held', request), release);
       };
       const limit = this.timeout && this.timeout * driver.tickInMs;
       const args = [this.id, this.#permits, this.#value.encode(value), waits, limit];
@@ -161,14 +155,35 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
         progress: ([report, request]) => {
           signal?.removeEventListener('abort', onAbort);
           if (report === 'held') resolve(guard(request));
-          else end('LockLost', `another node may have the lock "${this.id}"`);
+          else lose();
         },
         done: () => (resolve(undefined), onRemoved()),
-        failed: (error) => (reject(error), lost.abort(error), onRemoved()),
+        failed: (error) => (reject(error), abort(error), onRemoved()),
       });
       signal?.addEventListener('abort', (onAbort = () => driver.cancel(id, aborted())));
     }).finally(() => onAbort && signal?.removeEventListener('abort', onAbort));
   }
+}
+
+/** To read the signal updates the fence. */
+function guardOf(
+  signal: AbortSignal,
+  fence: () => Fence,
+  condition: Condition,
+  release: () => Promise<void>,
+): LockGuard {
+  return {
+    get held() {
+      return !signal.aborted;
+    },
+    get fence() {
+      return signal.aborted ? undefined : fence();
+    },
+    signal,
+    condition,
+    release,
+    [asyncDispose]: release,
+  };
 }
 
 function signalOf(options: AcquireOptions): AbortSignal | undefined {

@@ -7,6 +7,8 @@ import { type Several, entriesOf, importOf, itemsOf, optionalFlag } from './argu
 import { optionsOf, requireFunction, requireObject, requireToken } from './arguments.js';
 import { nothing, same } from './collection.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
+import { OwnedKeys } from './owned.js';
+import { type Bounds, MapPrefix, type MapRange, type RangeSource, rangeOf } from './range.js';
 
 /** The options of {@link Hamok.createMap}. */
 export interface HamokMapConfig<K, V> extends KeyedConfig<K, V> {
@@ -21,7 +23,10 @@ export interface HamokMapConfig<K, V> extends KeyedConfig<K, V> {
 export interface WriteOptions {
   /** After this time, unless it is written or renewed again. */
   expiresInMs?: number | undefined;
-  /** When this node closes, or has been silent for `lockTimeoutInMs`. */
+  /**
+   * When this node closes, or has been silent for `lockTimeoutInMs`. After such a silence, the map
+   * emits the error `OwnershipLost`.
+   */
   owned?: boolean | undefined;
   /** When this [lease]{@link HamokLeases} ends. */
   lease?: string | undefined;
@@ -55,6 +60,14 @@ export interface MapConditions<K, V> {
   lacks(key: K): Condition;
 }
 
+/** The first elements of a tuple, without its last one. */
+export type PrefixOf<K> = K extends readonly [
+  ...infer Head extends [unknown, ...unknown[]],
+  unknown,
+]
+  ? Head | PrefixOf<Head>
+  : never;
+
 /** A map of which every node has a copy. It iterates in the order of insertion. */
 export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptions> {
   static {
@@ -73,6 +86,9 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       'timeLeftInMs',
       'export',
       'import',
+      'buildIndex',
+      'prefix',
+      'range',
     ]);
   }
 
@@ -94,9 +110,19 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
     lacks: (key) => this.condition('lacks', this.key.encode(key)),
   });
 
+  readonly #keyCodec: unknown;
+  readonly #owned = new OwnedKeys({
+    driver: this.driver,
+    key: this.key,
+    loss: `removed its entries from ${this.description}`,
+    owns: (keys) => (this.closed ? [] : this.local<boolean[]>('owns', keys)),
+    report: (error) => this.report('error', error),
+  });
+
   /** @internal */
   constructor(driver: Driver, config: HamokMapConfig<K, V>) {
     super(driver, 'map', config);
+    this.#keyCodec = config.keyCodec;
     const initial = this.encodeEntries(entriesOf('baseMap', config.baseMap ?? [])).flat();
     this.register(initial.length > 0 ? [undefined, initial] : undefined);
   }
@@ -183,6 +209,27 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
     return ticks === undefined ? undefined : ticks * this.driver.tickInMs;
   }
 
+  /**
+   * Gives the map the index that {@link prefix} and {@link range} need. Each node may call it when it
+   * starts. The index has a copy of each key, and remains until the map is dropped.
+   */
+  async buildIndex(): Promise<void> {
+    while (await this.run(() => this.call('buildIndex', this.modifiers(), same<boolean>)));
+  }
+
+  /** Selects the entries whose keys begin with these elements. `keyCodec` must be a `cbor.tuple`. */
+  prefix(...elements: PrefixOf<K>): MapPrefix<K, V> {
+    return new MapPrefix(this.#rangeSource(), this.#keyCodec, elements);
+  }
+
+  /**
+   * Selects entries by the number with which their keys begin, in its order. In `keyCodec`, it must be
+   * a `cbor.ascending` or `cbor.descending`.
+   */
+  range(bounds?: Bounds): MapRange<K, V> {
+    return rangeOf(this.#rangeSource(), new Uint8Array(), this.#keyCodec, bounds);
+  }
+
   /** Returns the entries on this node, in the format of `Export` in Rust. Owned ones are left out. */
   export(): Uint8Array {
     return this.local('export');
@@ -191,6 +238,25 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   /** Replaces the entries on all nodes. With `eventing`, they emit an event for each. */
   import(data: Uint8Array, eventing = false): Promise<void> {
     return this.run(() => this.call('import', [undefined, ...importOf(data, eventing)], nothing));
+  }
+
+  /** @internal */
+  protected override call<R>(
+    method: string,
+    args: Value[],
+    decode: (result: never) => R,
+    kind?: string,
+  ): Call<R> {
+    if (args[0] !== 'owned') return super.call(method, args, decode, kind);
+    this.needChanges();
+    const given = args[1] as Uint8Array | Uint8Array[];
+    const keys = Array.isArray(given) ? given.filter((_, i) => i % 2 === 0) : [given];
+    return super.call(method, args, (result) => (this.#owned.add(keys), decode(result)));
+  }
+
+  /** @internal */
+  protected override onChanged(type: string, [key]: Value[]): void {
+    this.#owned.check(key as Uint8Array | undefined, type === 'expire' || type === 'restored');
   }
 
   /** @internal */
@@ -215,5 +281,25 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       );
     }
     return chosen[0] ?? [undefined];
+  }
+
+  #rangeSource(): RangeSource<K, V> {
+    const { id, description, key, entry } = this;
+    return {
+      id,
+      description,
+      key,
+      entry,
+      local: (method, args) => {
+        this.requireOpen();
+        return this.driver.ask('read', 'range', id, method, ...args);
+      },
+      call: (method, args, decode) => this.call(method, args, decode, 'range'),
+      run: (make) => this.run(make),
+      onChange: (listener) => {
+        this.on('change', listener);
+        return () => void this.off('change', listener);
+      },
+    };
   }
 }

@@ -4,7 +4,8 @@ import type { Value } from '../engine/values.js';
 import { traceMethods } from '../traces.js';
 import { Call, type Transaction, partsOf, prepareOf } from '../transaction.js';
 import { requireToken } from './arguments.js';
-import { Collection, type CollectionConfig, same } from './collection.js';
+import { Collection, type CollectionConfig } from './collection.js';
+import { OwnedKeys } from './owned.js';
 
 /** The options of {@link Hamok.createSchedule}. */
 export interface HamokScheduleConfig<K> extends CollectionConfig {
@@ -40,11 +41,19 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   }
 
   readonly #key: Coder<K>;
+  readonly #owned: OwnedKeys;
 
   /** @internal */
   constructor(driver: Driver, config: HamokScheduleConfig<K>) {
     super(driver, 'schedule', config);
     this.#key = new Coder(config.keyCodec, `a key of "${this.id}"`);
+    this.#owned = new OwnedKeys({
+      driver,
+      key: this.#key,
+      loss: `executed what it had set with whenProcessEnds in ${this.description}`,
+      owns: (keys) => keys.map((key) => !this.closed && this.local<boolean>('has', key)),
+      report: (error) => this.report('error', error),
+    });
     this.register();
   }
 
@@ -58,7 +67,10 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
     return this.#set('every', key, [this.driver.ticks('periodInMs', periodInMs)], transaction);
   }
 
-  /** Executes the transaction when this node closes, or has been silent for `lockTimeoutInMs`. */
+  /**
+   * Executes the transaction when this node closes, or has been silent for `lockTimeoutInMs`. After
+   * such a silence, the schedule emits the error `OwnershipLost`.
+   */
   whenProcessEnds(key: K, transaction: Transaction): Promise<boolean> {
     return this.#set('whenProcessEnds', key, [], transaction);
   }
@@ -70,7 +82,7 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
 
   /** Removes the transaction of a key. */
   cancel(key: K): Promise<boolean> {
-    return this.run(() => this.call('cancel', [this.#key.encode(key)], same<boolean>));
+    return this.run(() => this.#change('cancel', this.#key.encode(key), []));
   }
 
   /** Returns whether the key has a transaction on this node. */
@@ -88,11 +100,26 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
     return [this.#key.decode(key), ...rest];
   }
 
+  /** @internal */
+  protected override onChanged(_: string, [key]: Value[]): void {
+    this.#owned.check(key as Uint8Array | undefined, true);
+  }
+
   #set(method: string, key: K, when: Value[], transaction: Transaction): Promise<boolean> {
     return this.run(() => {
-      const args = [this.#key.encode(key), ...when, ...partsOf(transaction)];
-      const { request } = this.call(method, args, same);
-      return new Call(request, same<boolean>, prepareOf(transaction.conditions, transaction.calls));
+      const args = [...when, ...partsOf(transaction)];
+      const { request, decode } = this.#change(method, this.#key.encode(key), args);
+      return new Call(request, decode, prepareOf(transaction.conditions, transaction.calls));
+    });
+  }
+
+  #change(method: string, key: Uint8Array, args: Value[]): Call<boolean> {
+    const isOwned = method === 'whenProcessEnds';
+    if (isOwned) this.needChanges();
+    return this.call(method, [key, ...args], (existed: boolean) => {
+      if (isOwned) this.#owned.add([key]);
+      else this.#owned.delete(key);
+      return existed;
     });
   }
 }

@@ -1,9 +1,12 @@
+import { currentContext } from '../context.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, messageOf } from '../error.js';
+import { checkBeforeReading } from './signal.js';
 
-type Execute = (report: Value[], lost: AbortSignal) => unknown;
+export type Execute = (report: Value[], lost: AbortSignal, isHeld: () => boolean) => unknown;
 
+const LOST = 'the worker was blocked or cut off';
 const MAX_LOST = 1024;
 
 /** Executes one job at a time. It claims the next one only when `execute` has ended. */
@@ -15,6 +18,7 @@ export class Worker {
    * that blocks the thread would then run forever, so such an attempt fails when it comes again.
    */
   readonly #lost: Set<string>;
+  readonly #context = currentContext();
   #isStopped = false;
   #task = 0;
 
@@ -38,19 +42,29 @@ export class Worker {
   #next(execute: Execute): Promise<void> {
     const lost = new AbortController();
     let [attempt, isRunning, execution] = ['', false, Promise.resolve()];
+    let isInterrupted = false;
+    const interrupt = () => {
+      isInterrupted = true;
+      this.#context(() => lost.abort(new HamokError('JobLost', 'this attempt has ended')));
+    };
+    checkBeforeReading(lost.signal, () => {
+      if (isRunning && this.#driver.ask('fence', task) === undefined) interrupt();
+    });
     const begin = async (report: Value[]) => {
       [attempt, isRunning] = [`${report[0]} ${report[2]}`, true];
       let result: string | true = true;
       try {
-        if (this.#lost.has(attempt)) throw new Error('the worker was blocked or cut off');
-        await execute(report, lost.signal);
+        if (this.#lost.has(attempt)) throw new Error(LOST);
+        await this.#context(() =>
+          execute(report, lost.signal, () => isRunning && !lost.signal.aborted),
+        );
       } catch (error) {
         result = messageOf(error);
       }
       isRunning = false;
-      this.#driver.command(['jobEnded', task, result]);
+      // The engine may confirm the attempt again, but the job may have returned without its work.
+      this.#driver.command(['jobEnded', task, isInterrupted ? LOST : result]);
     };
-    const interrupt = () => lost.abort(new HamokError('JobLost', 'this attempt has ended'));
     let task = 0;
     return new Promise((resolve, reject) => {
       this.#task = task = this.#driver.begin('work', [this.#jobsId], {
