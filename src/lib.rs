@@ -46,8 +46,8 @@ pub use crate::config::{
 };
 pub use crate::interface::{
     CollectionStatus, Counters, Demand, DropCounts, Emission, Event, Input, Load, Membership,
-    NotExecuted, Outcome, Output, Problem, ProblemKind, Reply, Request, Role, Status, Unknown,
-    WaitsFor,
+    NotExecuted, Outcome, Output, Problem, ProblemKind, Reply, Request, Role, Severity, Status,
+    Unknown, WaitsFor,
 };
 pub use crate::log::{RestoreError, Stored, Write};
 pub use crate::node::{Node, NodeView};

@@ -22,8 +22,10 @@ metadata: {name: players}
 spec:
   serviceName: players
   replicas: 3
-  # No server becomes ready alone. Updates still replace one at a time.
+  # No server becomes ready alone.
   podManagementPolicy: Parallel
+  # A rolling update would delete a pod while another one is down. The chapter "Operation" shows how to update.
+  updateStrategy: {type: OnDelete}
   selector: {matchLabels: {app: players}}
   template:
     metadata: {labels: {app: players}}

@@ -3,6 +3,7 @@
 //! | HTTP request | reply |
 //! |---|---|
 //! | `PUT /players/NAME/LEVEL` | stores a player |
+//! | `PUT /history/COUNT` | appends COUNT lines of 1 kB to a queue that nothing reads |
 //! | `GET /players` | all players |
 //! | `GET /live`, `GET /ready` | 200 or 503 |
 //! | `GET /metrics` | for Prometheus |
@@ -12,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Parser;
-use hamok_tokio::{Cbor, Map, Node, Tls};
+use hamok_tokio::{Cbor, Map, Node, Queue, Tls};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -29,6 +30,7 @@ struct Player {
 }
 
 const PLAYERS: Map<String, Player, Cbor> = Map::new("players");
+const HISTORY: Queue<String> = Queue::new("history");
 
 #[derive(Parser)]
 struct Options {
@@ -57,7 +59,7 @@ struct Options {
 
 type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-#[tokio::main]
+#[tokio::main(worker_threads = 2)]
 async fn main() {
     tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr).init();
     if let Err(error) = run(Options::parse()).await {
@@ -141,6 +143,13 @@ async fn respond(
             // An old server would drop the field, so it is only written once all are upgraded.
             let gold = (node.read(|view| view.schema_version()) >= 1).then_some(100);
             node.retry(PLAYERS.set(name, Player { level: level.parse()?, gold })).await?;
+            "stored".into()
+        }
+        ["PUT", "", "history", count] => {
+            let (line, count) = ("x".repeat(1000), count.parse::<usize>()?);
+            for done in (0..count).step_by(100) {
+                node.retry(HISTORY.push_all(vec![&line; (count - done).min(100)])).await?;
+            }
             "stored".into()
         }
         _ => return Ok(None),

@@ -1,6 +1,7 @@
 //! The command line.
 
 use std::env;
+use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
@@ -67,7 +68,7 @@ pub(crate) enum Command {
         #[arg(long, value_name = "ADDRESS")]
         reused: Vec<String>,
     },
-    /// Show who leads, who is missing, and how many more may fail
+    /// Show who leads, who is missing, how many more may fail, and all problems
     Status {
         #[command(flatten)]
         server: Server,
@@ -92,7 +93,45 @@ pub(crate) enum Command {
         /// Its address or id [default: the most up-to-date voter]
         member: Option<String>,
     },
+    /// List the collections with their sizes, or clear or drop one
+    Collections {
+        #[command(flatten)]
+        server: Server,
+        #[command(subcommand)]
+        removal: Option<Removal>,
+    },
+    /// Show the size of the state and its limit, or change the limit
+    Limit {
+        #[command(flatten)]
+        server: Server,
+        /// The new limit, such as 500000000, 500MB or 2GiB, or none
+        #[arg(value_parser = limit)]
+        bytes: Option<Limit>,
+    },
+    /// Make one server take a snapshot, which then replaces its log
+    Snapshot {
+        #[command(flatten)]
+        server: Server,
+    },
 }
+
+#[derive(Subcommand)]
+pub(crate) enum Removal {
+    /// Remove all contents of a collection
+    Clear {
+        /// Its name
+        name: String,
+    },
+    /// Remove a collection with its contents and its types
+    Drop {
+        /// Its name
+        name: String,
+    },
+}
+
+/// A limit in bytes, or none.
+#[derive(Clone, Copy)]
+pub(crate) struct Limit(pub(crate) Option<u64>);
 
 #[derive(Subcommand)]
 pub(crate) enum Change {
@@ -140,10 +179,93 @@ pub(crate) struct Access {
     pub(crate) key: Option<PathBuf>,
 }
 
+impl Command {
+    /// Refuses a host without a port, before it is taken for a file or an unknown member.
+    pub(crate) fn check_addresses(&self) -> Result<()> {
+        match self {
+            Self::Backup { source, local, .. } => match source.to_str() {
+                Some(text) if !is_address(text) && !text.contains('/') && !source.exists() => {
+                    if *local || is_host(text) {
+                        return require_address(text);
+                    }
+                    Err(Code::Failed.with(format!(
+                        "there is no folder {text}; the address of a server needs a port, such as {text}:7401"
+                    )))
+                }
+                Some(_) | None => Ok(()),
+            },
+            Self::Inspect { path } | Self::Dump { path, .. } => refuse_address(path),
+            Self::Restore { file, .. } => refuse_address(file),
+            Self::Recover { folders, reused, .. } => {
+                reused.iter().try_for_each(|it| require_address(it))?;
+                folders.iter().try_for_each(|it| refuse_address(it))
+            }
+            // They check their address when they connect.
+            Self::Status { .. }
+            | Self::Members { .. }
+            | Self::Transfer { .. }
+            | Self::Collections { .. }
+            | Self::Limit { .. }
+            | Self::Snapshot { .. } => Ok(()),
+        }
+    }
+}
+
 /// Whether a text consists of a host and a port.
 pub(crate) fn is_address(text: &str) -> bool {
-    text.rsplit_once(':')
-        .is_some_and(|(host, port)| !host.contains('/') && port.parse::<u16>().is_ok())
+    text.rsplit_once(':').is_some_and(|(host, port)| {
+        let is_cut = text.parse::<Ipv6Addr>().is_ok() && host.parse::<Ipv6Addr>().is_err();
+        !host.contains('/') && port.parse::<u16>().is_ok() && !is_cut
+    })
+}
+
+pub(crate) fn require_address(text: &str) -> Result<()> {
+    let example = match text.parse::<Ipv6Addr>() {
+        _ if is_address(text) => return Ok(()),
+        Ok(_) => format!("[{text}]"),
+        Err(_) if is_host(text) || !text.is_empty() && !text.contains([':', '/']) => text.into(),
+        Err(_) => "127.0.0.1".into(),
+    };
+    Err(Code::Usage.with(format!(
+        "{text:?} is not an address; it needs a host and a port, such as {example}:7401"
+    )))
+}
+
+/// Whether a text is certainly a host.
+fn is_host(text: &str) -> bool {
+    text == "localhost" || text.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+}
+
+/// Explains why a path that names a server cannot be read.
+fn refuse_address(path: &Path) -> Result<()> {
+    let names_server =
+        |text: &&str| is_host(text) || text.rsplit_once(':').is_some_and(|it| is_host(it.0));
+    let Some(text) = path.to_str().filter(names_server).filter(|_| !path.exists()) else {
+        return Ok(());
+    };
+    Err(Code::Failed.with(format!(
+        "there is no file or folder {text}, and this subcommand takes no address; to read the data of \
+         a server, first save it with `hamok backup HOST:PORT FILE`"
+    )))
+}
+
+fn limit(text: &str) -> std::result::Result<Limit, &'static str> {
+    if text == "none" {
+        return Ok(Limit(None));
+    }
+    let (number, unit) =
+        text.split_at(text.find(|it: char| !it.is_ascii_digit()).unwrap_or(text.len()));
+    let power = |units: [&str; 4]| {
+        (0..).zip(units).find(|(_, it)| it.eq_ignore_ascii_case(unit.trim())).map(|it| it.0)
+    };
+    let factor = power(["", "kB", "MB", "GB"]).map(|power| 1000_u64.pow(power));
+    let factor = factor.or(power(["B", "KiB", "MiB", "GiB"]).map(|power| 1024_u64.pow(power)));
+    let bytes =
+        number.parse().ok().zip(factor).and_then(|(number, factor)| factor.checked_mul(number));
+    bytes
+        .map(Some)
+        .map(Limit)
+        .ok_or("expected a whole number with an optional kB, MB, GB, KiB, MiB or GiB, or `none`")
 }
 
 /// Refuses an argument that contains a key or a password, before an error can quote it.
@@ -158,6 +280,7 @@ pub(crate) fn refuse_secrets() -> Result<()> {
     let is_name = |at: usize| {
         let follows = |option: &&str| all[at - 1] == *option || all[at].starts_with(option);
         ["--collection", "--cluster"].iter().any(follows)
+            || ["clear", "drop"].contains(&&*all[at - 1])
     };
     let Some(at) = (1..all.len()).find(|&at| is_secret(&all[at]) && !is_name(at)) else {
         return Ok(());

@@ -8,10 +8,10 @@ use pollster::block_on;
 use serde_json::{Value, json};
 
 use crate::arguments::{Access, is_address, is_stream};
+use crate::connect::client;
 use crate::console::{Console, from_input, list, table};
 use crate::contents::{FIELDS, describe};
 use crate::exit::{Code, Failure, Result};
-use crate::group::client;
 
 const WHAT_ENDS: &str = "Locks, sessions, subscriptions, leases and owned entries end. Claimed jobs return \
     to their queues.\nRemote maps drop their queued operations, and wait for `adopt`.";

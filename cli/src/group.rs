@@ -1,4 +1,4 @@
-//! `status`, `members` and `transfer`.
+//! `members` and `transfer`.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -7,41 +7,15 @@ use hamok_tokio::admin::{
     AdminError, Client, GroupStatus, Health, MemberAction, MemberState, MemberStatus, Rejection,
 };
 use pollster::block_on;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::arguments::{Access, Change, Server, is_address};
-use crate::console::{Console, list, table};
-use crate::exit::{Code, Failure, Result};
+use crate::arguments::{Change, Server};
+use crate::connect::client;
+use crate::console::{Console, list};
+use crate::exit::{Code, Result};
+use crate::status::{POLL_INTERVAL, leader, show};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const ELECTION_TIME: Duration = Duration::from_secs(5);
-
-pub(crate) fn client(address: &str, access: &Access) -> Result<Client> {
-    if !is_address(address) {
-        return Err(
-            Code::Usage.with(format!("{address:?} is not an address, such as 127.0.0.1:7401"))
-        );
-    }
-    let client = access.cluster.iter().fold(block_on(Client::new(address))?, Client::cluster);
-    match (&access.ca, &access.cert, &access.key) {
-        (None, None, None) => Ok(client),
-        (Some(ca), Some(cert), Some(key)) => Ok(client.tls(crate::tls::load(ca, cert, key)?)),
-        _ => Err(Code::Usage.with("TLS needs all of --ca, --cert and --key")),
-    }
-}
-
-pub(crate) fn status(console: Console, server: &Server, wait: u64, voters: usize) -> Result {
-    let (client, begun) = (client(&server.address, &server.access)?, Instant::now());
-    loop {
-        let result = block_on(client.status()).map_err(Failure::from);
-        let code = result.as_ref().map_or_else(|it| it.code, |status| health(status, voters).0);
-        if !matches!(code, Code::Degraded | Code::Unavailable) || begun.elapsed().as_secs() >= wait
-        {
-            return show(console, &result?, voters).map(|_| code);
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
-}
 
 pub(crate) fn members(console: Console, server: &Server, change: Option<Change>) -> Result {
     let client = client(&server.address, &server.access)?;
@@ -120,8 +94,7 @@ fn settled(client: &Client) -> Result<GroupStatus> {
 /// Returns the member that a change is about.
 fn find<'a>(status: &'a GroupStatus, name: &str) -> Result<&'a MemberStatus> {
     if status.health() == Health::Unavailable {
-        let text =
-            "the group needs a leader and a majority for this; `hamok status` shows what to do";
+        let text = "the group needs a leader and a majority for this; `hamok status ADDRESS` shows what to do";
         return Err(Code::Unavailable.with(text));
     }
     let mut found =
@@ -132,67 +105,12 @@ fn find<'a>(status: &'a GroupStatus, name: &str) -> Result<&'a MemberStatus> {
             Err(Code::Refused.with(format!("several members have the address {name}; pass an id")))
         }
         None => {
-            Err(Code::Refused.with(format!("{name} is not a member; `hamok members` lists them")))
+            let has_host = |it: &String| it.rsplit_once(':').is_some_and(|(host, _)| host == name);
+            let advice = match status.members.iter().map(MemberStatus::name).find(has_host) {
+                Some(address) => format!("an address needs its port, such as {address}"),
+                None => "`hamok members ADDRESS` lists them".into(),
+            };
+            Err(Code::Refused.with(format!("{name} is not a member; {advice}")))
         }
     }
 }
-
-fn health(status: &GroupStatus, voters: usize) -> (Code, &'static str) {
-    match status.health() {
-        Health::Healthy if status.voters().count() >= voters => (Code::Done, "healthy"),
-        Health::Healthy | Health::Degraded => (Code::Degraded, "degraded"),
-        Health::Unavailable => (Code::Unavailable, "unavailable"),
-    }
-}
-
-fn leader(status: &GroupStatus) -> Option<String> {
-    status.members.iter().find(|member| Some(member.id) == status.leader).map(MemberStatus::name)
-}
-
-fn show(console: Console, status: &GroupStatus, voters: usize) -> Result {
-    let members = status.members.iter().map(|member| {
-        json!({
-            "id": member.id.to_string(),
-            "address": member.address,
-            "role": if member.is_voter { "voter" } else { "learner" },
-            "state": member.state.as_str(),
-            "lag": member.lag,
-            "missing_seconds": member.missing_for.map(|time| time.as_secs()),
-        })
-    });
-    let members: Vec<Value> = members.collect();
-    let all = json!({
-        "health": health(status, voters).1,
-        "cluster": status.cluster,
-        "group": status.group.map(|group| group.to_string()),
-        "leader": leader(status),
-        "term": status.term,
-        "committed": status.committed,
-        "format_version": status.format_version,
-        "schema_version": status.schema_version,
-        "voters": status.voters().count(),
-        "may_fail": status.may_fail.max(0),
-        "lacking_voters": (status.may_fail < 0 && !members.is_empty()).then_some(-status.may_fail),
-        "changing": status.is_changing.then_some(true),
-        "problem": status.problem,
-        "members": members,
-    });
-    let columns = ["address", "role", "state", "lag", "missing_seconds", "id"];
-    console.result(format!("{}\n{}", list(FIELDS, &all), table(&columns, &members)), &all)
-}
-
-const FIELDS: &[&str] = &[
-    "health",
-    "cluster",
-    "group",
-    "leader",
-    "term",
-    "committed",
-    "format_version",
-    "schema_version",
-    "voters",
-    "may_fail",
-    "lacking_voters",
-    "changing",
-    "problem",
-];

@@ -1,12 +1,15 @@
 //! The command `hamok`. It parses arguments, asks and prints; `hamok_tokio::admin` does the work.
 
 mod arguments;
+mod connect;
 mod console;
 mod contents;
 mod copies;
 mod exit;
 mod group;
 mod readable;
+mod state;
+mod status;
 mod tls;
 
 use std::env;
@@ -27,7 +30,7 @@ fn main() -> ExitCode {
     let Arguments { command, json, yes } = Arguments::parse();
     let pipes_backup = matches!(&command, Command::Backup { file, .. } if is_stream(file));
     let console = Console { json, yes, pipes_backup };
-    let result = match command {
+    let result = command.check_addresses().and_then(|()| match command {
         Command::Inspect { path } => contents::inspect(console, &path),
         Command::Dump { path, collection } => contents::dump(&path, collection.as_deref()),
         Command::Backup { source, file, local, access } => {
@@ -37,11 +40,14 @@ fn main() -> ExitCode {
             copies::restore(console, &file, &folder, replace)
         }
         Command::Recover { folders, reused } => copies::recover(console, &folders, &reused),
-        Command::Status { server, wait, voters } => group::status(console, &server, wait, voters),
+        Command::Status { server, wait, voters } => status::status(console, &server, wait, voters),
         Command::Members { server, change } => group::members(console, &server, change),
         Command::Transfer { server, member } => {
             group::transfer(console, &server, member.as_deref())
         }
-    };
+        Command::Collections { server, removal } => state::collections(console, &server, removal),
+        Command::Limit { server, bytes } => state::limit(console, &server, bytes),
+        Command::Snapshot { server } => state::snapshot(console, &server),
+    });
     ExitCode::from(result.unwrap_or_else(|failure| console.fail(&failure)) as u8)
 }

@@ -69,7 +69,7 @@ pub enum Output {
     Event(Event),
     /// A line for the log.
     Notice(Level, String),
-    /// A line for the log about the current problem. It is repeated at least once a minute.
+    /// A line for the log about a [problem](crate::health). It is repeated about once a minute, or more often.
     Problem(Level, Problem),
     /// A message was dropped, because its receiver is slow. The node repeats what is needed.
     MessageDropped,

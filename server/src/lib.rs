@@ -115,9 +115,11 @@
 pub mod address;
 pub mod disk;
 mod error;
+mod finding;
 #[doc(hidden)]
 pub mod guest;
 mod handle;
+pub mod health;
 mod identity;
 mod io;
 mod lobby;

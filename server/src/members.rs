@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hamok::{Configuration, Peer};
 
+use crate::finding::Finding;
 use crate::identity::card::Card;
 use crate::identity::own::Own;
 
@@ -21,19 +22,24 @@ pub struct MemberReport {
     pub is_ready: bool,
     /// The last entry that it has stored and applied. Servers of version 0.1.0 do not report it.
     pub index: Option<u64>,
+    /// The largest state that it accepts from a leader. Servers up to version 0.1.1 do not report it.
+    pub max_snapshot_bytes: Option<u64>,
+    /// The problems that it reports about itself.
+    pub(crate) findings: Vec<Finding>,
 }
 
 /// Combines the card of this server with the replies of the others.
-pub(crate) fn reports(
-    (me, own): (&Card, &Own),
+pub(crate) fn reports<'a>(
+    (me, own): (&'a Card, &Own),
     members: &Configuration,
-    replies: &[Card],
+    replies: impl Iterator<Item = &'a Card> + Clone,
     now: Duration,
 ) -> Vec<MemberReport> {
     let report = |peer: Peer| {
-        let mut cards = [me].into_iter().chain(replies);
+        let mut cards = [me].into_iter().chain(replies.clone());
         let card = cards.find(|card| card.is_of(peer) && !card.is_foreign_to(me));
         let progress = card.and_then(|card| card.profile.as_ref()?.progress);
+        let condition = card.and_then(Card::condition);
         let since = own.missing_since.get(&peer).copied().unwrap_or(now);
         let known = me.members.iter().find(|(id, _)| *id == peer.id).map(|(_, address)| address);
         MemberReport {
@@ -42,6 +48,8 @@ pub(crate) fn reports(
             missing_for: card.is_none().then(|| now - since),
             is_ready: card.is_some() && progress.is_none_or(|it| it.is_ready),
             index: progress.map(|it| it.index),
+            max_snapshot_bytes: condition.map(|it| it.max_snapshot_bytes),
+            findings: condition.map_or_else(Vec::new, |it| it.findings.clone()),
         }
     };
     members.peers().map(report).collect()

@@ -56,6 +56,7 @@ impl Running {
     ) -> Self {
         let Claim { mut node, config, seeds, begun, .. } = claim;
         node.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
+        endpoint.context.own.leaderless_since = begun;
         // This server may have a new address.
         node.status().configuration.peers().for_each(|peer| endpoint.connect(peer.id));
         let [election_timeout, lock_timeout] = [config.election_timeout, config.lock_timeout]
@@ -135,16 +136,20 @@ impl Running {
         self.runner.node().status().role == Role::Leader
     }
 
-    /// Returns the state of the members, from their replies.
+    /// Returns the state of the members, from these replies, or else from the last regular survey.
     pub(crate) fn members(
         &self,
         context: &Context,
         storage: &Storage,
-        replies: &[Card],
+        replies: Option<&[Card]>,
     ) -> Vec<MemberReport> {
         let (now, members) = (context.io.now, self.runner.node().status().configuration);
         let me = context.card_with(self.progress(storage.is_hung(now)));
-        members::reports((&me, &context.own), &members, replies, now)
+        let own = (&me, &context.own);
+        match replies {
+            Some(replies) => members::reports(own, &members, replies.iter(), now),
+            None => members::reports(own, &members, context.own.survey.cards(), now),
+        }
     }
 
     fn progress(&self, is_disk_hung: bool) -> Progress {
@@ -198,7 +203,7 @@ impl Running {
                 self.overview.on_leader();
             }
             self.watch.lobby.iter_mut().filter(|_| leader.is_some()).for_each(Observer::on_leader);
-            context.own.on_leader_changed(leader.is_some());
+            context.own.on_leader_changed(leader.is_some(), context.io.now);
             if let Some(last_entry) = &mut context.own.profile.last_entry {
                 *last_entry = rank_of_log(&self.runner.node().status());
             }
@@ -242,7 +247,7 @@ impl Running {
         while self.probes.front().is_some_and(Probes::is_complete)
             && let Some(probes) = self.probes.pop_front()
         {
-            let members = self.members(context, storage, &probes.replies);
+            let members = self.members(context, storage, Some(&probes.replies));
             context.io.outputs.push(Output::Surveyed(members));
         }
     }

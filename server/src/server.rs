@@ -11,6 +11,7 @@ use hamok_app::{Platform, Runner};
 
 use crate::disk::{Job, Outcome};
 use crate::error::Error;
+use crate::health::{Certificate, Checks, DiskSpace, Facts, Finding};
 use crate::identity::card::Progress;
 use crate::io::{Command, Input, Level, Output};
 use crate::lobby::{RecoverError, Recovery};
@@ -28,6 +29,7 @@ pub struct Server {
     pub(crate) overview: Arc<Overview>,
     pub(crate) endpoint: Endpoint,
     storage: Storage,
+    checks: Checks,
     phase: Phase,
     /// It remains after the end, for the timers of the application.
     pub(crate) running: Option<Running>,
@@ -83,7 +85,8 @@ impl Server {
         let (overview, endpoint) =
             (Arc::new(Overview::new(platform, waker)), Endpoint::new(context));
         let (phase, running, replaced) = (Phase::Opening, None, Vec::new());
-        Ok(Self { settings, overview, endpoint, storage, phase, running, replaced, former: None })
+        let (checks, former) = Default::default();
+        Ok(Self { settings, overview, endpoint, storage, checks, phase, running, replaced, former })
     }
 
     /// Reads the clock, takes all inputs, and adds to the outputs. Returns the time until the next step,
@@ -146,7 +149,7 @@ impl Server {
     #[must_use]
     pub fn members(&self) -> Vec<MemberReport> {
         let context = &self.endpoint.context;
-        let members = |it: &Running| it.members(context, &self.storage, &context.own.surveyed);
+        let members = |it: &Running| it.members(context, &self.storage, None);
         self.running.as_ref().map_or_else(Vec::new, members)
     }
 
@@ -156,9 +159,29 @@ impl Server {
         self.storage.is_busy()
     }
 
-    /// Returns the longest wait for a write since the last call, including one that has not ended.
-    pub fn take_disk_wait(&mut self) -> Duration {
-        self.storage.take_longest_wait(self.endpoint.context.io.now)
+    /// Returns the longest wait for a write in about the last second, including one that has not ended.
+    #[must_use]
+    pub fn disk_wait(&self) -> Duration {
+        self.checks.measured.disk_wait
+    }
+
+    /// Returns the problems of this server, of its group, and of the other members. The gravest is first.
+    ///
+    /// `members` is the result of [`Server::members`] or of a [survey](Command::Survey).
+    #[must_use]
+    pub fn findings(&self, members: &[MemberReport]) -> Vec<Finding> {
+        let context = &self.endpoint.context;
+        self.facts().map_or_else(Vec::new, |facts| self.checks.findings(&facts, members, context))
+    }
+
+    /// Sets the space for the data folder. Call it about once a second, so that a full disk is reported.
+    pub fn set_disk_space(&mut self, space: DiskSpace) {
+        self.checks.measured.space = Some(space);
+    }
+
+    /// Sets the certificates of the transport, so that their expiry is reported. Call it after each renewal.
+    pub fn set_certificates(&mut self, certificates: Vec<Certificate>) {
+        self.checks.measured.certificates = (certificates, self.overview.now());
     }
 
     /// Returns whether the server has stopped, and the application has dropped its handles. Until then,
@@ -260,6 +283,7 @@ impl Server {
             self.running.iter_mut().for_each(|running| running.runner.step(&mut Vec::new()));
             return Ok(());
         }
+        self.check_health();
         let Some(running) = &mut self.running else { return Ok(()) };
         running.step(&mut self.endpoint, &mut self.storage)?;
         let request = self.overview.state().request;
@@ -278,6 +302,31 @@ impl Server {
             self.answer_recoveries(verdict)?;
         }
         Ok(())
+    }
+
+    fn facts(&self) -> Option<Facts> {
+        let (runner, context) = (self.runner()?, &self.endpoint.context);
+        let mut status = runner.node().status();
+        self.overview.complete(&mut status);
+        Some(Facts::new(status, context, &self.settings, runner.settings()))
+    }
+
+    /// Logs problems about once a second, and keeps those in the replies to other servers current.
+    ///
+    /// It needs no timer, since the surveys cause a step each second.
+    fn check_health(&mut self) {
+        let now = self.endpoint.context.io.now;
+        let is_due = self.checks.is_due(now);
+        if !is_due && !self.endpoint.has_visitors() {
+            return;
+        }
+        let Some(facts) = self.facts() else { return };
+        self.endpoint.context.own.condition = Some(self.checks.condition(&facts));
+        if is_due {
+            self.checks.measured.record_disk_wait(self.storage.take_longest_wait(now));
+            let lines = self.checks.lines(&facts, &self.members(), &self.endpoint.context);
+            self.endpoint.context.io.outputs.extend(lines);
+        }
     }
 
     /// Carries out or refuses the calls of `recover`, if there are any.

@@ -54,6 +54,8 @@ pub struct Settings {
     pub waiting_bytes: u64,
     /// The most bytes that wait for the reader of a stream. Default 64 MiB.
     pub stream_bytes: u64,
+    /// Whether the adapter serves [operators](crate::Output::Operator). Advice then names the command `hamok`.
+    pub serves_operators: bool,
     pub(crate) lobby: Option<Lobby>,
     pub(crate) configure: Option<Configure>,
 }
@@ -83,6 +85,7 @@ impl Settings {
             stuck_after: None,
             waiting_bytes: hamok_app::Settings::WAITING_BYTES,
             stream_bytes: hamok_app::Settings::STREAM_BYTES,
+            serves_operators: false,
             lobby: None,
             configure: None,
         }

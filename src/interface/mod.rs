@@ -23,7 +23,7 @@ pub use self::entry_content::EntryContent;
 pub use self::event::{Emission, Event, Role};
 pub use self::io::{Input, Output};
 pub use self::outcome::{NotExecuted, Outcome, Reply, Unknown};
-pub use self::problem::{Problem, ProblemKind};
+pub use self::problem::{Problem, ProblemKind, Severity};
 pub use self::reasons::{DropReason, ProtocolViolation, VoteRefusal};
 pub use self::request::{AdminRequest, Request};
 pub use self::status::{CollectionStatus, Counters, DropCounts, Load, Membership, Status};

@@ -6,6 +6,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::{GroupId, NodeId};
 
 /// What is wrong with a node or its deployment. See [`Status::problem`](crate::Status::problem).
@@ -17,42 +19,133 @@ pub struct Problem {
     text: Cow<'static, str>,
 }
 
-/// The kind of a [`Problem`].
-///
-/// The core node detects `Removed`, `SnapshotTooLarge`, `SlowNetwork` and `MessageTooLarge`. It also
-/// detects `Waiting` if a majority of the voters does not reply, and `SecondGroup` if that group sends
-/// to it. `hamok-tokio` detects the rest. A node stops reporting a problem when it has passed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum ProblemKind {
+/// How much a [`ProblemKind`] matters.
+// Append-only: the position of a variant is its code on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Severity {
+    /// It is worth knowing, and causes no alert.
+    Notice,
+    /// It needs attention soon. The group still counts as healthy.
+    Warning,
+    /// It needs attention now. The group does not count as healthy.
+    Error,
+}
+
+/// Declares each kind with its name and severity.
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $kind:ident: $name:literal, $severity:ident;)*) => {
+        /// The kind of a [`Problem`]. This is the list from which a server's log, its metrics and
+        /// `hamok status` come. [The manual](crate::manual::operation#problems) has the remedies.
+        ///
+        /// The core node detects `Removed`, `SnapshotTooLarge`, `SlowNetwork` and `MessageTooLarge`. It also
+        /// detects `Waiting` if a majority of the voters does not reply, and `SecondGroup` if that group sends
+        /// to it. A server detects the rest. A node stops reporting a problem when it has passed.
+        ///
+        /// [`Status::problem`](crate::Status::problem) only has the kinds up to `MessageTooLarge`.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        #[non_exhaustive]
+        pub enum ProblemKind {
+            $($(#[$doc])* $kind,)*
+        }
+
+        impl ProblemKind {
+            /// All kinds.
+            pub const ALL: &[Self] = &[$(Self::$kind),*];
+
+            /// Returns its name in metrics and in JSON, such as `disk_nearly_full`.
+            #[must_use]
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $name,)*
+                }
+            }
+
+            /// Returns how much it matters.
+            #[must_use]
+            pub const fn severity(self) -> Severity {
+                match self {
+                    $(Self::$kind => Severity::$severity,)*
+                }
+            }
+        }
+    };
+}
+
+kinds! {
     /// The node was removed from its group.
-    Removed,
+    Removed: "removed", Error;
     /// The node cannot receive the state of the group, which exceeds its
     /// [`Config::max_snapshot_bytes`](crate::Config::max_snapshot_bytes).
-    SnapshotTooLarge,
+    SnapshotTooLarge: "snapshot_too_large", Error;
     /// The node waits for other nodes, to found a group, to join one or to elect a leader.
-    Waiting,
+    Waiting: "waiting", Error;
     /// A seed may lead to any node, so founding a group requires the number of nodes.
-    UnknownSize,
+    UnknownSize: "unknown_size", Error;
     /// Another process has the address of this node.
-    SameAddress,
+    SameAddress: "same_address", Error;
     /// Another process runs from a copy of this node's data.
-    CopiedData,
+    CopiedData: "copied_data", Error;
     /// The node has no group, and its seeds lead to several groups or to another deployment.
-    WrongGroup,
+    WrongGroup: "wrong_group", Error;
     /// The node has a group, but a seed belongs to another one, or another one has the id of this
     /// node as a member. Both groups may accept changes.
-    SecondGroup,
+    SecondGroup: "second_group", Error;
     /// The voters that still have their data are not a majority. Or a
     /// [lobby](crate::manual::embedding#after-a-lost-majority) has had no majority for a lock timeout.
-    MajorityLost,
+    MajorityLost: "majority_lost", Error;
     /// A round trip to a majority of the voters takes at least
     /// [`Config::election_timeout`](crate::Config::election_timeout), so elections fail. A lobby
     /// reports it from half of that time on.
-    SlowNetwork,
+    SlowNetwork: "slow_network", Error;
     /// All copies of one large message to a node are lost, although heartbeats arrive. The message
     /// is probably too large for the link.
-    MessageTooLarge,
+    MessageTooLarge: "message_too_large", Error;
+    /// The server has no leader.
+    NoLeader: "no_leader", Error;
+    /// The server has [halted](crate::Status::halted).
+    Halted: "halted", Error;
+    /// No server with the data of a member replies.
+    MemberMissing: "member_missing", Error;
+    /// A member replies, but has no leader, is catching up, has halted, or has a disk that hangs.
+    MemberNotReady: "member_not_ready", Error;
+    /// The voters are changing, or a learner is about to become one.
+    MembersChanging: "members_changing", Error;
+    /// A server that is no longer a member still runs with the data of the group.
+    RemovedServer: "removed_server", Error;
+    /// A server of this deployment runs without a group, and has not joined.
+    ServerNotJoined: "server_not_joined", Warning;
+    /// The group has fewer than three members, and further servers that it expects do not reply.
+    TooFewServers: "too_few_servers", Warning;
+    /// The state exceeds the `max_snapshot_bytes` of a member, so a new server cannot receive it.
+    StateTooLarge: "state_too_large", Error;
+    /// The state is at its limit, so calls that add data are refused.
+    StateFull: "state_full", Error;
+    /// The state has more than two thirds of its limit.
+    StateNearLimit: "state_near_limit", Warning;
+    /// The limit of the state allows more than a member accepts from a leader.
+    StateLimitTooHigh: "state_limit_too_high", Warning;
+    /// The state has no limit.
+    NoStateLimit: "no_state_limit", Notice;
+    /// The disk has too little space for the log to grow and to be shortened.
+    DiskNearlyFull: "disk_nearly_full", Error;
+    /// Writes to the disk are often slow.
+    DiskSlow: "disk_slow", Warning;
+    /// A certificate or an authority expires within 30 days, and within a third of its lifetime.
+    CertificateExpiring: "certificate_expiring", Warning;
+    /// A certificate has expired, or all authorities of the servers or of the operators have.
+    CertificateExpired: "certificate_expired", Error;
+}
+
+impl Severity {
+    /// Returns its name in metrics and in JSON.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Notice => "notice",
+            Self::Warning => "warning",
+            Self::Error => "error",
+        }
+    }
 }
 
 impl Problem {

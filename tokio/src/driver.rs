@@ -26,6 +26,7 @@ use crate::platform::Platform;
 use crate::report::{self, Report};
 use crate::sockets::{OperatorVisit, Sockets};
 use crate::stores::AnyStore;
+use crate::tls::Tls;
 
 /// How a node has ended, or `None` while it runs.
 pub(crate) type Ending = Option<Result<(), StopError>>;
@@ -57,6 +58,7 @@ pub(crate) struct Start {
     pub(crate) started: oneshot::Sender<Started>,
     pub(crate) address: String,
     pub(crate) folder: Option<PathBuf>,
+    pub(crate) tls: Option<Tls>,
     pub(crate) visits: mpsc::Receiver<OperatorVisit>,
 }
 
@@ -158,12 +160,12 @@ impl Driver {
                 let runtime = self.platform.test().unwrap_or(runtime);
                 store.perform(call, runtime, Arc::clone(&self.inbox));
             }
-            Output::Notice(level, text) => report::log(level, &text),
-            Output::Problem(level, problem) => report::log(level, &problem),
+            Output::Notice(level, text) => report::log(level, &text, None),
+            Output::Problem(level, it) => report::log(level, &it, Some(it.kind().name())),
             Output::MessageDropped => measure::dropped_message(),
             Output::Surveyed(members) => {
                 let status = self.server.runner().expect("it runs").backend().caller().status();
-                self.inbox.on_surveyed(GroupStatus::new(&self.cluster, &status, &members));
+                self.inbox.on_surveyed(GroupStatus::new(&self.server, &status, &members));
             }
             Output::Started(handle) => self.on_started(handle),
             Output::Stopped(result) => self.on_stopped(result),
@@ -189,8 +191,8 @@ impl Driver {
             self.operators = Some(sender);
             return drop(tokio::spawn(operators::run(admin, self.cluster.clone(), visits)));
         };
-        let report = Report::new(settings.config.max_snapshot_bytes);
-        self.work.observers = Some((report, Monitor::new(start.address, settings, start.folder)));
+        let monitor = Monitor::new(start.address, start.folder, start.tls);
+        self.work.observers = Some((Report::default(), monitor));
         tokio::spawn(operators::run(admin.clone(), self.cluster.clone(), start.visits));
         // Without a handle, the node stops.
         drop(start.started.send(Ok(Ok((handle, admin)))));

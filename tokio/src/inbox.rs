@@ -24,6 +24,8 @@ struct State {
     inputs: Vec<Input>,
     /// The callers that wait for a survey, in the order of their commands.
     surveys: VecDeque<oneshot::Sender<GroupStatus>>,
+    /// The callers that wait for the next step.
+    observers: Vec<oneshot::Sender<()>>,
     is_closed: bool,
 }
 
@@ -48,7 +50,14 @@ impl Inbox {
         }
     }
 
-    /// Ends all surveys.
+    /// Waits until the driver begins its next step. Returns `None` if the node has stopped.
+    pub(crate) async fn next_step(&self) -> Option<()> {
+        let (sender, step) = oneshot::channel();
+        Some(self.state()).filter(|state| !state.is_closed)?.observers.push(sender);
+        step.await.ok()
+    }
+
+    /// Ends all waits.
     pub(crate) fn close(&self) {
         drop(mem::replace(&mut *self.state(), State { is_closed: true, ..State::default() }));
     }
@@ -70,7 +79,9 @@ impl Inbox {
     }
 
     pub(crate) fn move_inputs(&self, to: &mut Vec<Input>) {
-        to.append(&mut self.state().inputs);
+        let mut state = self.state();
+        to.append(&mut state.inputs);
+        state.observers.drain(..).for_each(|observer| _ = observer.send(()));
     }
 
     pub(crate) fn has_disk_result(&self) -> bool {

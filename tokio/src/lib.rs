@@ -139,8 +139,8 @@ pub use hamok::{
     Field, Fields, GroupId, JobClaim, JobId, JobReceipt, Jobs, JobsEvent, Lease, LeaseEvent,
     Leases, Lock, LockEvent, LockRequest, Map, MapEvent, MapPrefix, MapRange, MemberChange,
     MemberRole, NodeId, NotExecuted, Problem, ProblemKind, Queue, QueueEvent, Record, RecordEvent,
-    Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent, Status, Ticks,
-    Transaction, Unknown, ValueError, ViewError,
+    Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent, Severity, Status,
+    Ticks, Transaction, Unknown, ValueError, ViewError,
 };
 pub use hamok_app::{
     AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,

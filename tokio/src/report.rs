@@ -6,31 +6,26 @@
 use hamok::{Event, NodeId};
 use hamok_server::{Level, Server};
 
-/// Writes a line of the server to the log.
-pub(crate) fn log(level: Level, text: &dyn std::fmt::Display) {
+/// Writes a line of the server to the log, with the name of its problem if it has one.
+pub(crate) fn log(level: Level, text: &dyn std::fmt::Display, problem: Option<&str>) {
     match level {
-        Level::Debug => tracing::debug!("{text}"),
-        Level::Info => tracing::info!("{text}"),
-        Level::Warn => tracing::warn!("{text}"),
-        Level::Error => tracing::error!("{text}"),
+        Level::Debug => tracing::debug!(problem, "{text}"),
+        Level::Info => tracing::info!(problem, "{text}"),
+        Level::Warn => tracing::warn!(problem, "{text}"),
+        Level::Error => tracing::error!(problem, "{text}"),
     }
 }
 
 /// Writes events to the log, without repetitions.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Report {
     /// The members in the last line about them.
     members: Vec<String>,
     /// The last warning.
     warning: String,
-    max_snapshot_bytes: u64,
 }
 
 impl Report {
-    pub(crate) fn new(max_snapshot_bytes: u64) -> Self {
-        Self { members: Vec::new(), warning: String::new(), max_snapshot_bytes }
-    }
-
     #[expect(clippy::wildcard_enum_match_arm, reason = "most events only help to debug")]
     pub(crate) fn on_event(&mut self, event: &Event, server: &Server) {
         let name = |id: NodeId| server.address_of(id).map_or_else(|| id.to_string(), Into::into);
@@ -51,13 +46,6 @@ impl Report {
             }
             Event::PeerUnresponsive { peer } => {
                 tracing::warn!(member = name(peer.id), "a member does not respond");
-            }
-            Event::SnapshotTaken { bytes, .. } if *bytes > self.max_snapshot_bytes => {
-                tracing::warn!(
-                    "the state has {bytes} bytes, but `max_snapshot_bytes` is {}, so no server can \
-                     join or catch up; raise that limit on all servers",
-                    self.max_snapshot_bytes
-                );
             }
             Event::Removed { .. }
             | Event::JoinRefused { .. }

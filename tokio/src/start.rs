@@ -74,7 +74,7 @@ impl Builder {
         let may_be_public = tls.is_some() || self.allow_unencrypted;
         let listener = listen::bind(&mut settings, listen.as_deref(), may_be_public).await?;
         (settings.has_disk, settings.has_remote_store) = (folder.is_some(), remote_store.is_some());
-        settings.pid = std::process::id();
+        (settings.pid, settings.serves_operators) = (std::process::id(), true);
 
         let ((ended, ending), (closing, closed)) =
             (watch::channel(None), std::sync::mpsc::channel());
@@ -90,11 +90,11 @@ impl Builder {
             server,
             platform: Arc::clone(&platform),
             inbox: Arc::clone(&inbox),
-            sockets: Sockets::new(listener, tls, resolver, Arc::clone(&inbox)),
+            sockets: Sockets::new(listener, tls.clone(), resolver, Arc::clone(&inbox)),
             disk: folder.clone().map(|it| start_disk(it, Arc::clone(&inbox))).transpose()?,
             remote_store,
             operators: Some(operators),
-            start: Some(Start { started: sender, address, folder, visits }),
+            start: Some(Start { started: sender, address, folder, tls, visits }),
             caller: caller.clone(),
             ending: ended,
             closing: Some(closing),

@@ -28,3 +28,25 @@ tests:
           - {labels: '{alertname="HamokDiskSlow",job="a"}', value: 1}
           - {labels: '{alertname="HamokDiskNearlyFull",job="a"}', value: 1}
           - {labels: '{alertname="HamokStateNearLimit",job="a"}', value: 1}
+  - name: all pods leave the service discovery
+    interval: 1m
+    input_series:
+      - {series: 'up{job="a",instance="1"}', values: 1x5 stale}
+      - {series: 'hamok_has_leader{job="a",instance="1"}', values: 1x5 stale}
+      - {series: 'hamok_has_leader{job="replaced",instance="1"}', values: 1x5 stale}
+      - {series: 'hamok_has_leader{job="replaced",instance="2"}', values: _x5 1x30}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="HamokNoLeader",job="a"}', value: 1}]
+  - name: two of three servers never start after a restore
+    interval: 1m
+    input_series:
+      - {series: 'hamok_has_leader{job="a",instance="1"}', values: 1x30}
+      - {series: 'up{job="a",instance="1"}', values: 1x30}
+      - {series: 'up{job="a",instance="2"}', values: 0x30}
+      - {series: 'up{job="a",instance="3"}', values: 0x30}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="HamokServerDown"}', value: 2}]

@@ -43,6 +43,27 @@ fn all_machines_are_replaced() {
 }
 
 #[test]
+fn three_servers_become_one() {
+    drill("Scale down", ADA);
+}
+
+#[test]
+fn a_flood_ends_no_server_and_needs_no_restart() {
+    let more = "for n in 1 2 3; do curl -fsS 127.0.0.1:840$n/live; done";
+    let commands = [commands_of("A collection has grown without limit"), more].concat();
+    if let Some(ran) = script("bash", &commands) {
+        ran.ends(0, "exceeds its limit of").ends(0, "state_full").ends(0, r#""bob":{"level":1}"#);
+    }
+}
+
+/// With `Parallel`, a rolling update of Kubernetes also deletes a pod while another one is down.
+#[test]
+fn kubernetes_does_not_replace_pods_by_itself() {
+    let file = include_str!("../../deploy/statefulset.yaml");
+    assert!(file.contains("\n  updateStrategy: {type: OnDelete}\n"));
+}
+
+#[test]
 fn an_upgrade_adds_a_field() {
     drill("Upgrade", r#"{"ada":{"level":7},"bob":{"level":1,"gold":100}}"#);
 }

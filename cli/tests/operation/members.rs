@@ -25,6 +25,7 @@ fn members_change_only_after_the_effect_is_shown_and_confirmed() -> Result {
     };
     ask("--cluster other").ends(5, "belongs to the cluster \"hamok\"");
     ask("remove n1 --yes").ends(5, "not a member");
+    ask(&format!("remove {} --yes", &third[..third.len() - 5])).ends(5, "needs its port");
     ask(&format!("remove {third} --yes")).ends(5, "--alive").ends(5, "1 now, 0 afterwards");
     ask(&format!("remove {third} --alive")).ends(5, "--yes");
     let (client, id) = (block_on(Client::new(&first))?, nodes[2].status().identity.peer.id);
@@ -69,6 +70,38 @@ fn the_status_and_a_local_backup_need_no_majority() -> Result {
     hamok(&root, &format!("backup {first} file")).ends(4, "has not replied");
     hamok(&root, &format!("backup {first} file --local")).ends(0, "may be missing");
     hamok(&root, "dump file").ends(0, "ada");
+    Ok(())
+}
+
+#[test]
+fn an_address_without_a_port_is_explained() -> Result {
+    let root = TempDir::new()?;
+    for (host, example) in
+        [("127.0.0.1", "127.0.0.1:7401"), ("localhost", "localhost:7401"), ("::1", "[::1]:7401")]
+    {
+        let lines = "status @,members @,transfer @,collections @,limit @,snapshot @,backup @ file,\
+            backup @ file --local,recover folder --reused @";
+        for line in lines.split(',') {
+            hamok(&root, &line.replace('@', host)).ends(2, &format!("a port, such as {example}"));
+        }
+        for line in ["inspect @", "dump @", "restore @ folder", "recover @"] {
+            hamok(&root, &line.replace('@', host)).ends(1, "takes no address");
+        }
+    }
+    hamok(&root, "backup players-0 file").ends(1, "needs a port, such as players-0:7401");
+    let error = block_on(block_on(Client::new("127.0.0.1"))?.status()).expect_err("it has no port");
+    assert!(error.to_string().contains("needs a host and a port"), "{error}");
+    Ok(())
+}
+
+#[test]
+fn a_server_that_ends_before_its_reply_is_not_taken_for_one_with_tls() -> Result {
+    let (root, listener) = (TempDir::new()?, std::net::TcpListener::bind((host(), 0))?);
+    let line = format!("backup {} file", listener.local_addr()?);
+    std::thread::spawn(move || {
+        listener.accept().map(|_connection| after_release(|| drop(listener)))
+    });
+    hamok(&root, &line).ends(4, "the server has stopped");
     Ok(())
 }
 

@@ -88,7 +88,7 @@ fn alerts_the_dashboard_and_the_chapter_use_the_metrics_of_a_server() -> Result 
         return Ok(());
     }
     let promtool = |line: &str| run(Command::new("promtool").args(line.split(' ')));
-    promtool("check rules deploy/alerts.yml").ends(0, "5 rules");
+    promtool("check rules deploy/alerts.yml").ends(0, "8 rules");
     promtool("test rules tests/operation/alerts.yml").ends(0, "SUCCESS");
 
     let dashboard: Value = serde_json::from_slice(&fs::read("deploy/dashboard.json")?)?;
@@ -100,7 +100,7 @@ fn alerts_the_dashboard_and_the_chapter_use_the_metrics_of_a_server() -> Result 
         .collect();
     let file = tempfile::NamedTempFile::new()?;
     fs::write(&file, json!({ "groups": [{ "name": "dashboard", "rules": rules }] }).to_string())?;
-    run(Command::new("promtool").args(["check", "rules"]).arg(file.path())).ends(0, "17 rules");
+    run(Command::new("promtool").args(["check", "rules"]).arg(file.path())).ends(0, "18 rules");
 
     let commands = r#"
         shows() { until curl -fsS 127.0.0.1:8401/metrics >metrics && grep -x "$1" metrics; do sleep 0.2; done; }
@@ -115,6 +115,8 @@ fn alerts_the_dashboard_and_the_chapter_use_the_metrics_of_a_server() -> Result 
     let used = format!("{rules} {} {CHAPTER}", fs::read_to_string("deploy/alerts.yml")?);
     for name in used.split(|it: char| !it.is_alphanumeric() && it != '_') {
         let is_metric = name.starts_with("hamok_") && name != "hamok_tokio";
+        // `problems.rs` checks the metric that needs TLS.
+        let is_metric = is_metric && !name.starts_with("hamok_certificate");
         assert!(!is_metric || exported.split(['\n', ' ', '{']).any(|it| it == name), "{name}");
     }
     for name in exported.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next())

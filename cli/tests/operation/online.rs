@@ -140,7 +140,9 @@ fn a_backup_needs_little_memory() -> Result {
     // This much does not fit into the buffers of a connection.
     let backup = block_on(client.backup())?;
     stop(&node);
-    assert!(matches!(backup.save(root.path().join("cut")), Err(AdminError::Connection { .. })));
+    let error = backup.save(root.path().join("cut")).expect_err("the server has stopped");
+    assert!(matches!(error, AdminError::Connection { .. }));
+    assert!(error.to_string().contains("has stopped, or closed the connection during"), "{error}");
     assert!(!root.path().join("cut").exists());
     Ok(())
 }

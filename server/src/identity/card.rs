@@ -6,6 +6,8 @@ use std::fmt;
 use hamok::{GroupId, Incarnation, NodeId, Peer};
 use serde::{Deserialize, Serialize};
 
+use crate::finding::Finding;
+
 /// The description of a server. Its encoding is fixed, since all versions exchange it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Card {
@@ -56,6 +58,9 @@ pub(crate) struct Profile {
     /// changed. Follows after the progress.
     #[serde(skip)]
     pub(crate) last_entry: Option<(u64, u64)>,
+    /// In a reply. Follows after the last entry. Releases up to 0.1.1 send none.
+    #[serde(skip)]
+    pub(crate) condition: Option<Condition>,
 }
 
 /// How far a server follows its group.
@@ -64,6 +69,13 @@ pub(crate) struct Progress {
     /// The last entry that is durable and applied.
     pub(crate) index: u64,
     pub(crate) is_ready: bool,
+}
+
+/// What a server has found out about itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Condition {
+    pub(crate) max_snapshot_bytes: u64,
+    pub(crate) findings: Vec<Finding>,
 }
 
 impl Card {
@@ -113,6 +125,10 @@ impl Card {
 
     pub(crate) fn is_in_group_of(&self, other: &Self) -> bool {
         self.has_group && other.has_group && !self.is_foreign_to(other)
+    }
+
+    pub(crate) fn condition(&self) -> Option<&Condition> {
+        self.profile.as_ref()?.condition.as_ref()
     }
 
     pub(crate) fn is_in_lobby(&self) -> bool {

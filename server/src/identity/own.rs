@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use hamok::{Configuration, NodeId, Peer};
 
-use super::card::{Card, Profile};
+use super::card::{Card, Condition, Profile};
+use super::survey::Survey;
 
 #[derive(Debug)]
 pub(crate) struct Own {
@@ -14,10 +15,18 @@ pub(crate) struct Own {
     pub(crate) profile: Profile,
     /// The processes that have claimed this seat or address since this node last had a leader.
     pub(crate) claimants: Vec<Card>,
-    /// The replies to the last survey.
-    pub(crate) surveyed: Vec<Card>,
+    /// What it sends in its replies.
+    pub(crate) condition: Option<Condition>,
+    /// The last survey that it has made as a member of a group.
+    pub(crate) survey: Survey,
     /// The members that have not replied, and the first survey without them.
     pub(crate) missing_since: BTreeMap<Peer, Duration>,
+    /// The addresses of the servers that have replied to that survey without being members, and for how
+    /// long they have done so.
+    pub(crate) outsiders: BTreeMap<String, Duration>,
+    surveyed_at: Duration,
+    /// When the node has started, or has last lost its leader.
+    pub(crate) leaderless_since: Duration,
     /// Servers that no seed may lead to, and when they last connected. The latest is first.
     visitors: VecDeque<(Card, Duration)>,
 }
@@ -32,22 +41,38 @@ impl Own {
             id,
             profile,
             claimants: Vec::new(),
-            surveyed: Vec::new(),
+            condition: None,
+            survey: Survey::default(),
             missing_since: BTreeMap::new(),
+            outsiders: BTreeMap::new(),
+            surveyed_at: Duration::ZERO,
+            leaderless_since: Duration::ZERO,
             visitors: VecDeque::new(),
         }
     }
 
     pub(crate) fn record_survey(
         &mut self,
-        cards: Vec<Card>,
+        (me, survey): (&Card, &Survey),
         members: &Configuration,
         now: Duration,
     ) {
-        let missing = members.peers().filter(|peer| !cards.iter().any(|card| card.is_of(*peer)));
+        let replies = |peer| survey.cards().any(|card| card.is_of(peer) && !card.is_foreign_to(me));
+        let missing = members.peers().filter(|peer| !replies(*peer));
         let since = |peer| self.missing_since.get(&peer).copied().unwrap_or(now);
         self.missing_since = missing.map(|peer| (peer, since(peer))).collect();
-        self.surveyed = cards;
+        let is_outside = |card: &&Card| {
+            card.is_running()
+                && !card.is_foreign_to(me)
+                && !members.peers().any(|it| card.is_of(it))
+        };
+        let age = |card: &Card| {
+            let before = self.outsiders.get(&card.address);
+            before.map_or(Duration::ZERO, |age| *age + (now - self.surveyed_at))
+        };
+        let outsiders = survey.cards().filter(is_outside);
+        self.outsiders = outsiders.map(|card| (card.address.clone(), age(card))).collect();
+        (self.survey, self.surveyed_at) = (survey.clone(), now);
     }
 
     /// Records that a server has connected. Returns whether it is new, or has made progress towards
@@ -63,10 +88,10 @@ impl Own {
         before.is_none_or(|(before, _)| progress(&before) != progress(card))
     }
 
-    pub(crate) fn on_leader_changed(&mut self, has_leader: bool) {
+    pub(crate) fn on_leader_changed(&mut self, has_leader: bool, now: Duration) {
         if has_leader || self.profile.has_leader {
             self.claimants.clear();
-            self.profile.has_lost_majority = false;
+            (self.profile.has_lost_majority, self.leaderless_since) = (false, now);
         }
         self.profile.has_leader = has_leader;
     }

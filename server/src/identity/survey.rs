@@ -7,7 +7,7 @@ use hamok::NodeId;
 
 use super::card::Card;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) seeds: Vec<String>,
     /// The other processes that replied, and the addresses at which each did.

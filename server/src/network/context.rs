@@ -70,7 +70,9 @@ impl Context {
     /// Returns how this server describes itself in a reply.
     pub(crate) fn card_with(&self, progress: Progress) -> Card {
         let mut card = self.card();
-        card.profile.iter_mut().for_each(|profile| profile.progress = Some(progress));
+        if let Some(profile) = &mut card.profile {
+            (profile.progress, profile.condition) = (Some(progress), self.own.condition.clone());
+        }
         card
     }
 

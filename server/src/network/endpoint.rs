@@ -48,6 +48,11 @@ impl Endpoint {
         None
     }
 
+    /// Whether [`greet`](Self::greet) may send the card of this server.
+    pub(crate) fn has_visitors(&self) -> bool {
+        self.visits.needs_reply()
+    }
+
     /// Replies to the handshakes of other servers.
     pub(crate) fn greet(&mut self, progress: &dyn Fn() -> Progress) {
         self.visits.poll(&mut self.context, &mut self.incoming, progress);

@@ -1,7 +1,7 @@
 //! The first frame in each direction. It identifies both nodes and their cluster.
 //!
 //! Each frame ends with the features of the transport, an [`Extension`] and the progress of the server.
-//! In a lobby, its last entry follows. Servers of the first release send none of them, and ignore them.
+//! Its last entry in a lobby, and its condition, may follow. Servers of the first release send none of them, and ignore them.
 
 use std::fmt;
 
@@ -179,9 +179,10 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     // Nodes ignore the bytes after those that they can decode.
     let progress = extension.profile.as_ref().and_then(|profile| profile.progress);
     let start = [MAGIC, &[VERSION]].concat();
-    let last_entry = extension.profile.as_ref().and_then(|profile| profile.last_entry);
+    let end = extension.profile.as_ref().map(|it| (it.last_entry, it.condition.clone()));
+    let end = end.filter(|end| *end != (None, None));
     let frame = postcard::to_extend(&(message, FEATURES, extension, progress), start);
-    let frame = last_entry.iter().fold(frame, |frame, it| postcard::to_extend(it, frame?));
+    let frame = end.iter().fold(frame, |frame, it| postcard::to_extend(it, frame?));
     frame.expect("it is plain data")
 }
 
@@ -200,7 +201,9 @@ fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<(T, u64, Extension
         postcard::take_from_bytes(rest).map_err(|_| HandshakeError::NotHamok)?;
     if let Some(profile) = &mut extension.profile {
         let (progress, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
-        (profile.progress, profile.last_entry) = (progress, postcard::from_bytes(rest).ok());
+        let (last_entry, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
+        (profile.progress, profile.last_entry) = (progress, last_entry);
+        profile.condition = postcard::from_bytes(rest).unwrap_or(None);
     }
     Ok((message, features, extension))
 }
@@ -288,6 +291,18 @@ mod tests {
         let (_, features, extension) =
             decode::<Introduction>(&frame[4..18]).expect("0.1.0 sends it");
         assert!(features == 0 && extension.profile.is_none());
+    }
+
+    #[test]
+    fn a_condition_arrives_with_and_without_a_lobby() {
+        let problem = hamok::Problem::new(hamok::ProblemKind::DiskSlow, "slow");
+        let findings = vec![crate::finding::Finding::new(&problem, Some("a"))];
+        let condition = Some(crate::identity::card::Condition { max_snapshot_bytes: 9, findings });
+        for last_entry in [None, Some((1, 2))] {
+            let sent = Profile { last_entry, condition: condition.clone(), ..Profile::default() };
+            let frame = encode(&(), Extension { profile: Some(sent.clone()), is_probe: false });
+            assert_eq!(decode::<()>(&frame).expect("it is valid").2.profile, Some(sent));
+        }
     }
 
     #[test]

@@ -47,6 +47,11 @@ impl Visits {
         self.open.push(Visit { socket, from, deadline, gate: None, is_welcome: false });
     }
 
+    /// Whether a connection may get a reply in the next poll.
+    pub(super) fn needs_reply(&self) -> bool {
+        self.open.iter().any(|visit| !visit.is_welcome)
+    }
+
     /// Advances the handshakes, and passes the connections for messages to `incoming`.
     pub(super) fn poll(
         &mut self,

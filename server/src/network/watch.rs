@@ -175,8 +175,7 @@ impl Watch {
         status: &Status,
         survey: &Survey,
     ) -> Plan {
-        let cards = survey.cards().filter(|card| !card.is_foreign_to(me)).cloned().collect();
-        context.own.record_survey(cards, &status.configuration, context.io.now);
+        context.own.record_survey((me, survey), &status.configuration, context.io.now);
         let problem;
         (problem, self.verdict) = match &mut self.lobby {
             Some(lobby) => lobby.on_survey((me, status), survey, context.io.now),

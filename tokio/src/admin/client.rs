@@ -4,7 +4,8 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::NodeId;
+use hamok::{Index, NodeId};
+use hamok_server::address;
 use rustls::AlertDescription::{DecryptError, UnknownCA};
 use serde::de::DeserializeOwned;
 use tokio::net::TcpStream;
@@ -17,8 +18,8 @@ use super::backup::{Backup, Source};
 use super::connection::Connection;
 use super::error::{AdminError, Rejection};
 use super::local::MemberAction;
-use super::protocol::{Request, Task, decode, encode};
-use crate::health::group::GroupStatus;
+use super::protocol::{Request, Task, decode, decode_padded, encode};
+use crate::health::group::{CollectionSize, GroupStatus};
 use crate::threads::NodeThread;
 use crate::tls::{Tls, explain};
 
@@ -37,7 +38,7 @@ pub struct Client {
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 const TASK_TIMEOUT: Duration = Duration::from_secs(30);
-/// A server reads all data once before it sends the first piece of a backup.
+/// A server reads all data once before it sends the first piece of a backup, or completes a snapshot.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl Client {
@@ -84,6 +85,35 @@ impl Client {
         self.ask::<()>(Task::Transfer(to)).await.map(drop)
     }
 
+    /// Returns the sizes of all collections. The largest is first.
+    pub async fn collections(&self) -> Result<Vec<CollectionSize>, AdminError> {
+        let ((), mut connection) = self.ask(Task::Collections).await?;
+        connection.allow_large_frames();
+        let frame = self.run(TASK_TIMEOUT, async move { connection.receive().await }).await;
+        let frame = frame.map_err(|error| self.interrupted(&error, "before its reply"))?;
+        decode(&frame).ok_or_else(|| self.failed(ErrorKind::InvalidData.into()))
+    }
+
+    /// Removes the contents of a collection. Returns the number of removed items.
+    pub async fn clear_collection(&self, name: &str) -> Result<u64, AdminError> {
+        Ok(self.ask(Task::Clear(name.to_owned())).await?.0)
+    }
+
+    /// Removes a collection with its contents and its types.
+    pub async fn drop_collection(&self, name: &str) -> Result<(), AdminError> {
+        self.ask::<()>(Task::Drop(name.to_owned())).await.map(drop)
+    }
+
+    /// Sets the limit of the state, or removes it with `None`.
+    pub async fn set_state_limit(&self, bytes: Option<u64>) -> Result<(), AdminError> {
+        self.ask::<()>(Task::SetLimit(bytes)).await.map(drop)
+    }
+
+    /// Makes the server take a snapshot, and returns its index once it is complete.
+    pub async fn snapshot(&self) -> Result<Index, AdminError> {
+        Ok(self.ask(Task::Snapshot).await?.0)
+    }
+
     async fn download(&self, origin: Origin) -> Result<Backup, AdminError> {
         let ((), mut connection) =
             self.ask(Task::Backup { is_local: origin == Origin::Server }).await?;
@@ -94,7 +124,10 @@ impl Client {
                 match within(PIECE_TIMEOUT, connection.receive()).await {
                     Ok(piece) if piece.is_empty() => return Ok(()),
                     Ok(piece) => sender.send(Ok(piece)).await?,
-                    Err(error) => return sender.send(Err(client.failed(error))).await,
+                    Err(error) => {
+                        let error = client.interrupted(&error, "during the backup");
+                        return sender.send(Err(error)).await;
+                    }
                 }
             }
         });
@@ -102,20 +135,17 @@ impl Client {
     }
 
     async fn ask<T: DeserializeOwned>(&self, task: Task) -> Result<(T, Connection), AdminError> {
-        let Self { address, cluster, tls, .. } = self.clone();
-        let limit = if task == Task::Status { STATUS_TIMEOUT } else { TASK_TIMEOUT };
-        let exchange = self.thread.runtime.spawn(within(limit, async move {
-            let stream = TcpStream::connect(&address).await?;
-            let mut connection = match tls {
-                Some(tls) => Connection::new(Box::new(tls.connect(&address, stream).await?)),
-                None => Connection::new(Box::new(stream)),
-            };
-            connection.send(&encode(&Request { cluster, task })).await?;
-            Ok((connection.receive().await?, connection))
-        }));
-        let result = AbortOnDropHandle::new(exchange).await.unwrap_or_else(|it| Err(it.into()));
-        let (frame, connection) = result.map_err(|error| self.failed(error))?;
-        match decode::<Result<T, Rejection>>(&frame) {
+        let is_status = task == Task::Status;
+        let (frame, connection) = match self.exchange(task).await {
+            Ok(reply) => reply,
+            Err(error) if !is_status && is_closed(&error) && self.was_server().await => {
+                return Err(self.interrupted(&error, "before its reply"));
+            }
+            Err(error) => return Err(self.failed(error)),
+        };
+        let reply: Option<Result<T, Rejection>> =
+            if is_status { decode_padded(&frame) } else { decode(&frame) };
+        match reply {
             Some(reply) => Ok((reply?, connection)),
             None if frame.starts_with(b"hamok") => {
                 Err(AdminError::OtherVersion(self.address.clone()))
@@ -124,10 +154,67 @@ impl Client {
         }
     }
 
+    /// Sends a request, and returns the first frame of its reply.
+    async fn exchange(&self, task: Task) -> io::Result<(Vec<u8>, Connection)> {
+        let Self { address, cluster, tls, .. } = self.clone();
+        let limit = if task == Task::Status {
+            STATUS_TIMEOUT
+        } else if task == Task::Snapshot {
+            PIECE_TIMEOUT
+        } else {
+            TASK_TIMEOUT
+        };
+        let exchange = async move {
+            let stream = TcpStream::connect(&address).await?;
+            let mut connection = match tls {
+                Some(tls) => Connection::new(Box::new(tls.connect(&address, stream).await?)),
+                None => Connection::new(Box::new(stream)),
+            };
+            connection.send(&encode(&Request { cluster, task })).await?;
+            Ok((connection.receive().await?, connection))
+        };
+        self.run(limit, exchange).await
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        limit: Duration,
+        task: impl Future<Output = io::Result<T>> + Send + 'static,
+    ) -> io::Result<T> {
+        let task = AbortOnDropHandle::new(self.thread.runtime.spawn(within(limit, task)));
+        task.await.unwrap_or_else(|it| Err(it.into()))
+    }
+
+    /// After a connection was closed: whether its server has stopped or restarted. Another program, or a
+    /// server with other settings for TLS, closes the next connection, too.
+    async fn was_server(&self) -> bool {
+        let probe = || async { self.exchange(Task::Status).await.err() };
+        // The listener of a process that ends may outlast its connections for a moment.
+        for _ in 0..3 {
+            if probe().await.is_none_or(|it| it.kind() == ErrorKind::ConnectionRefused) {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn interrupted(&self, error: &io::Error, when: &str) -> AdminError {
+        let cause =
+            if is_closed(error) { "has stopped, or closed the connection" } else { "is silent" };
+        let text = format!(
+            "the server {cause} {when}; check its log, and try again or ask another server"
+        );
+        let (address, error) = (self.address.clone(), io::Error::new(error.kind(), text));
+        AdminError::Connection { address, error }
+    }
+
     fn failed(&self, error: io::Error) -> AdminError {
         let text = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
             Some(rustls::Error::AlertReceived(UnknownCA | DecryptError)) => {
                 return Rejection::NotAnOperator.into();
+            }
+            _ if address::split(&self.address).is_none() => {
+                "an address needs a host and a port, such as 127.0.0.1:7401".into()
             }
             None if error.kind() == ErrorKind::InvalidData => {
                 "it needs TLS, or it is not the address of a hamok node".into()
@@ -143,6 +230,13 @@ impl Client {
             error: io::Error::new(error.kind(), text),
         }
     }
+}
+
+fn is_closed(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
+    )
 }
 
 async fn within<T>(limit: Duration, task: impl Future<Output = io::Result<T>>) -> io::Result<T> {

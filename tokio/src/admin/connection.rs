@@ -17,7 +17,7 @@ pub(super) struct Connection {
 /// A connection fails if the other side accepts no bytes for this time.
 const MAX_STALL: Duration = Duration::from_secs(10);
 /// The most bytes of the first frame. The reply of another protocol cannot reserve more memory.
-const MAX_REPLY_BYTES: u64 = 64 << 10;
+pub(super) const MAX_REPLY_BYTES: u64 = 64 << 10;
 
 impl Connection {
     pub(super) fn new(stream: Box<dyn Duplex>) -> Self {

@@ -104,6 +104,17 @@ pub enum Rejection {
     Declined(String),
     /// The group has not replied. The text shows whether the request may still take effect.
     Unavailable(String),
+    /// The group has no collection with this name.
+    NoSuchCollection(String),
+    /// The group has refused the request, for this reason. Nothing has changed.
+    Refused(String),
+    /// The request needs a later format version than all members support.
+    GroupTooOld,
+    /// With this limit, the state could become too large for a new server.
+    LimitTooHigh {
+        /// The [highest limit](crate::admin::StateSize::highest_limit).
+        highest: u64,
+    },
 }
 
 impl FileFault {
@@ -151,6 +162,10 @@ impl From<Failure> for Rejection {
     fn from(failure: Failure) -> Self {
         if let Failure::NotExecuted(NotExecuted::Declined(reason)) = failure {
             Self::Declined(reason.to_string())
+        } else if let Failure::NotExecuted(NotExecuted::GroupTooOld { .. }) = failure {
+            Self::GroupTooOld
+        } else if let Failure::Refused(reason) = failure {
+            Self::Refused(reason.to_string())
         } else {
             Self::Unavailable(failure.to_string())
         }
@@ -236,6 +251,16 @@ impl fmt::Display for Rejection {
             Self::MemberIsAlive(id) => write!(f, "{id} still answers; stop it first"),
             Self::Declined(reason) => write!(f, "the leader has declined: {reason}"),
             Self::Unavailable(reason) => write!(f, "the group has not replied: {reason}"),
+            Self::NoSuchCollection(name) => write!(f, "the group has no collection {name:?}"),
+            Self::Refused(reason) => write!(f, "refused: {reason}"),
+            Self::GroupTooOld => {
+                f.write_str("this needs format version 4; upgrade all servers first")
+            }
+            Self::LimitTooHigh { highest } => write!(
+                f,
+                "with a limit above {highest} bytes, the state could become too large for a new \
+                 server; first raise `max_snapshot_bytes` on all servers"
+            ),
         }
     }
 }

@@ -1,17 +1,21 @@
 //! Administration through a node of this process.
 
+use std::cmp::Reverse;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
 use hamok::backup::Image;
-use hamok::{Call, Failure, MemberChange, NodeId, change_members, sync, transfer_leadership};
+use hamok::{
+    Call, CollectionKind, CollectionStatus, Failure, Index, MemberChange, NodeId, change_members,
+    sync, transfer_leadership,
+};
 use hamok_app::Caller;
 use serde::{Deserialize, Serialize};
 
 use super::archive::Origin;
 use super::backup::{Backup, Source};
 use super::error::Rejection;
-use crate::health::group::{GroupStatus, MemberState};
+use crate::health::group::{CollectionSize, GroupStatus, MemberState};
 use crate::inbox::Inbox;
 
 /// Administers a group through one of its nodes. Returned by [`Node::admin`](crate::Node::admin).
@@ -45,8 +49,56 @@ pub enum MemberAction {
 impl Admin {
     /// Asks all members for their state. Needs no leader, and takes three seconds if a member hangs.
     pub async fn status(&self) -> Result<GroupStatus, Rejection> {
-        let status = self.driver.survey().await;
-        status.ok_or_else(|| Rejection::Unavailable("the node has stopped".into()))
+        let status = self.driver.survey().await.ok_or_else(stopped)?;
+        Ok(GroupStatus { largest: self.largest(5), ..status })
+    }
+
+    /// Returns the sizes of all collections, as this node has applied them. The largest is first.
+    pub async fn collections(&self) -> Result<Vec<CollectionSize>, Rejection> {
+        self.caller.status().group.ok_or(Rejection::NoData)?;
+        Ok(self.largest(usize::MAX))
+    }
+
+    /// Removes the contents of a map, a queue, a record, a job queue or a schedule. Returns the number of
+    /// removed items. See [`hamok::clear_collection`].
+    pub async fn clear_collection(&self, name: &str) -> Result<u64, Rejection> {
+        let kind = self.kind_of(name).await?;
+        let call = hamok::clear_collection(name, kind).ok().flatten();
+        let refusal =
+            || Rejection::Refused(format!("this {kind} can only be dropped, not cleared"));
+        // A repetition would also remove what was added meanwhile.
+        Ok(self.caller.call(call.ok_or_else(refusal)?).await?)
+    }
+
+    /// Removes a collection with its contents and its types. See [`hamok::drop_collection`].
+    pub async fn drop_collection(&self, name: &str) -> Result<(), Rejection> {
+        let call = hamok::drop_collection(name, self.kind_of(name).await?);
+        self.caller.call(call.expect("a collection has this name")).await?;
+        Ok(())
+    }
+
+    /// Sets the [limit of the state](hamok::set_state_limit), or removes it with `None`.
+    ///
+    /// It refuses a limit above the [highest one](crate::admin::StateSize::highest_limit).
+    pub async fn set_state_limit(&self, bytes: Option<u64>) -> Result<(), Rejection> {
+        let highest = self.status().await?.state.map_or(u64::MAX, |it| it.highest_limit);
+        if bytes.is_some_and(|bytes| bytes > highest) {
+            return Err(Rejection::LimitTooHigh { highest });
+        }
+        self.repeat(|| hamok::set_state_limit(bytes)).await
+    }
+
+    /// Makes this node take a snapshot, and returns its index once it is complete. The node then shortens its
+    /// log. The other members take their own snapshots.
+    pub async fn snapshot(&self) -> Result<Index, Rejection> {
+        self.caller.status().group.ok_or(Rejection::NoData)?;
+        let applied = self.caller.call(hamok::take_snapshot()).await?;
+        loop {
+            match self.caller.status().snapshot.index {
+                index if index >= applied => return Ok(index),
+                _ => self.driver.next_step().await.ok_or_else(stopped)?,
+            }
+        }
     }
 
     /// Returns all collections at one committed index, with everything that was acknowledged before the
@@ -86,6 +138,27 @@ impl Admin {
         self.caller.inspect(hamok::Node::image).map(Box::new).ok_or(Rejection::NoData)
     }
 
+    fn largest(&self, count: usize) -> Vec<CollectionSize> {
+        self.caller.inspect(|node| {
+            let mut all: Vec<CollectionStatus<'_>> = node.collections().collect();
+            all.sort_by_key(|it| Reverse(it.bytes));
+            let size = |it: &CollectionStatus<'_>| CollectionSize {
+                name: it.name.to_owned(),
+                kind: it.kind.to_string(),
+                items: it.len,
+                bytes: it.bytes,
+            };
+            all.iter().take(count).map(size).collect()
+        })
+    }
+
+    async fn kind_of(&self, name: &str) -> Result<CollectionKind, Rejection> {
+        self.repeat(sync).await?;
+        let kind =
+            self.caller.inspect(|node| Some(node.collections().find(|it| it.name == name)?.kind));
+        kind.ok_or_else(|| Rejection::NoSuchCollection(name.to_owned()))
+    }
+
     /// Repeats a call that an election may interrupt. An unknown outcome remains unknown.
     async fn repeat(&self, call: impl Fn() -> Call<()>) -> Result<(), Rejection> {
         let mut result = self.caller.call(call()).await;
@@ -98,6 +171,10 @@ impl Admin {
         }
         Ok(result?)
     }
+}
+
+fn stopped() -> Rejection {
+    Rejection::Unavailable("the node has stopped".into())
 }
 
 const ATTEMPTS: u32 = 3;

@@ -5,6 +5,7 @@
 //! | to | use |
 //! |---|---|
 //! | see who leads and who is missing; change members | [`Node::admin`](crate::Node::admin), or a [`Client`] in another process |
+//! | see the largest collections; clear one; change the limit of the state | [`Admin::collections`], [`Admin::clear_collection`], [`Admin::set_state_limit`] |
 //! | back up a working group | [`Admin::backup`], [`Client::backup`] |
 //! | back up a data folder | [`Backup::of_folder`] |
 //! | look into a folder or a backup | [`inspect`], [`inspect_stream`] |
@@ -37,6 +38,8 @@ mod recovery;
 mod restoration;
 pub(crate) mod server;
 
+pub use hamok_server::health::Finding;
+
 pub use self::archive::{Origin, Taken};
 pub use self::backup::{Backup, Saved};
 pub use self::client::Client;
@@ -46,4 +49,6 @@ pub use self::inspection::{Inspection, inspect, inspect_stream};
 pub use self::local::{Admin, MemberAction};
 pub use self::recovery::{Recovery, Survivor};
 pub use self::restoration::Restoration;
-pub use crate::health::group::{GroupStatus, Health, MemberState, MemberStatus};
+pub use crate::health::group::{
+    CollectionSize, GroupStatus, Health, MemberState, MemberStatus, StateSize,
+};

@@ -1,7 +1,8 @@
 //! The frames between an operator and a server.
 //!
 //! A connection carries one [`Request`] and its reply, a `Result` with a `Rejection`. Both begin with
-//! [`FOR_OPERATORS`]. A backup follows its reply in frames, of which the last one is empty.
+//! [`FOR_OPERATORS`]. A backup follows its reply in frames, of which the last one is empty. A list of
+//! collections follows its reply in one frame, since the size of a reply is limited.
 
 use hamok::NodeId;
 use serde::de::DeserializeOwned;
@@ -18,16 +19,27 @@ pub(super) struct Request {
 }
 
 /// Append-only: the position of a variant is its code on the wire.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum Task {
     Status,
     Backup { is_local: bool },
     Change(NodeId, MemberAction),
     Transfer(Option<NodeId>),
+    Collections,
+    Clear(String),
+    Drop(String),
+    SetLimit(Option<u64>),
+    Snapshot,
 }
 
 pub(super) fn encode(message: &impl Serialize) -> Vec<u8> {
     postcard::to_extend(message, FOR_OPERATORS.to_vec()).expect("it serialises into memory")
+}
+
+/// Decodes a status. Earlier versions send fewer fields, whose defaults are encoded as zeros.
+pub(super) fn decode_padded<T: DeserializeOwned>(frame: &[u8]) -> Option<T> {
+    // A reply without content shows that the versions differ.
+    decode(&[frame, &[0; 16]].concat()).filter(|_| frame != FOR_OPERATORS)
 }
 
 pub(super) fn decode<T: DeserializeOwned>(frame: &[u8]) -> Option<T> {

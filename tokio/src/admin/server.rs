@@ -8,10 +8,11 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 
 use super::archive::BLOCK_BYTES;
-use super::connection::Connection;
+use super::connection::{Connection, MAX_REPLY_BYTES};
 use super::error::Rejection;
 use super::local::Admin;
 use super::protocol::{Request, Task, decode, encode};
+use crate::health::group::GroupStatus;
 use crate::sockets::OperatorVisit;
 use crate::tls::Access;
 
@@ -52,11 +53,22 @@ async fn serve(admin: &Admin, own: &str, visit: OperatorVisit, has_place: bool) 
         tracing::debug!(%from, "refused an operator: {rejection}");
         return connection.send(&encode(&Err::<(), _>(rejection))).await;
     }
-    if task != Task::Status {
+    if !matches!(task, Task::Status | Task::Collections) {
         tracing::info!(%from, ?task, "request of an operator");
     }
     let reply = match task {
-        Task::Status => encode(&admin.status().await),
+        Task::Status => encode(&admin.status().await.map(shortened)),
+        Task::Collections => match admin.collections().await {
+            Ok(all) => {
+                connection.send(&encode(&Ok::<_, Rejection>(()))).await?;
+                encode(&all)
+            }
+            Err(rejection) => encode(&Err::<(), _>(rejection)),
+        },
+        Task::Clear(name) => encode(&admin.clear_collection(&name).await),
+        Task::Drop(name) => encode(&admin.drop_collection(&name).await),
+        Task::SetLimit(bytes) => encode(&admin.set_state_limit(bytes).await),
+        Task::Snapshot => encode(&admin.snapshot().await),
         Task::Change(id, action) => encode(&admin.change_member(id, action).await),
         Task::Transfer(to) => encode(&admin.transfer(to).await),
         Task::Backup { is_local } => match admin.image(is_local).await {
@@ -65,6 +77,12 @@ async fn serve(admin: &Admin, own: &str, visit: OperatorVisit, has_place: bool) 
         },
     };
     connection.send(&reply).await
+}
+
+/// Leaves out the least grave problems if the status would not fit into a reply.
+fn shortened(mut status: GroupStatus) -> GroupStatus {
+    while encode(&status).len() as u64 >= MAX_REPLY_BYTES && status.problems.pop().is_some() {}
+    status
 }
 
 /// Encodes on another thread, so that the node continues. The thread ends with the connection.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use hamok::{Config, Role, Status};
+use hamok::{Config, ProblemKind, Role, Status};
+use hamok_server::health::{CertificateRole, DiskSpace, Finding};
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
 
-use super::disk::Space;
 use super::group::{GroupStatus, MemberState};
 
 /// Descriptions are repeated with each value, since the program may install its recorder late.
@@ -68,8 +68,10 @@ pub(super) fn of_group(group: &GroupStatus) {
 pub(super) fn of_limits(status: &Status, config: &Config) {
     let load = &status.load;
     set("hamok_state_bytes", "The size of the latest snapshot.", load.state_bytes);
+    set("hamok_data_bytes", "The size of the state, as its limit counts it.", load.data_bytes);
     describe_gauge!("hamok_limit_usage_ratio", "The used part of each limit.");
     for (name, used, limit) in [
+        ("state_limit", load.data_bytes, load.state_limit.unwrap_or(u64::MAX).max(1)),
         ("max_snapshot_bytes", load.state_bytes, config.max_snapshot_bytes),
         ("max_uncommitted_bytes", load.uncommitted_bytes, config.max_uncommitted_bytes),
         ("max_pending_requests", load.pending_requests, config.max_pending_requests),
@@ -80,11 +82,42 @@ pub(super) fn of_limits(status: &Status, config: &Config) {
     }
 }
 
-pub(super) fn of_disk(space: Option<Space>, wait: Duration) {
+/// Each member exports its own problems, so those of the others are left out.
+pub(super) fn of_problems(findings: &[Finding], address: &str) {
+    describe_gauge!("hamok_problem", "1 while this node or its group has the problem.");
+    for kind in ProblemKind::ALL {
+        let applies =
+            |it: &Finding| it.is(*kind) && it.server.as_ref().is_none_or(|it| it == address);
+        gauge!("hamok_problem", "problem" => kind.name(), "severity" => kind.severity().name())
+            .set(u8::from(findings.iter().any(applies)));
+    }
+}
+
+pub(super) fn of_disk_wait(wait: Duration) {
     describe_gauge!("hamok_disk_wait_seconds", "The longest wait for the disk in the last second.");
     gauge!("hamok_disk_wait_seconds").set(wait);
-    if let Some(space) = space {
-        set("hamok_disk_free_bytes", "The free space for the data folder.", space.free);
-        set("hamok_disk_needed_bytes", "The space that should be free.", space.needed());
+}
+
+pub(super) fn of_disk_space(space: DiskSpace) {
+    set("hamok_disk_free_bytes", "The free space for the data folder.", space.free);
+    set("hamok_disk_needed_bytes", "The space that should be free.", space.needed());
+}
+
+/// Takes the role and the end of each certificate.
+pub(super) fn of_certificates(ends: impl Iterator<Item = (CertificateRole, i64)> + Clone) {
+    use CertificateRole::{Authority, Intermediate, Operators, Own};
+    const NAME: &str = "hamok_certificate_expiry_timestamp_seconds";
+    describe_gauge!(
+        NAME,
+        "When the first certificate of each kind expires, in seconds since 1970."
+    );
+    for (name, roles) in [
+        ("server", &[Own, Intermediate][..]),
+        ("authority", &[Authority]),
+        ("operators", &[Operators]),
+    ] {
+        let first = ends.clone().filter(|(role, _)| roles.contains(role)).map(|(_, end)| end).min();
+        // A renewal may remove the authority of the operators.
+        gauge!(NAME, "certificate" => name).set(first.map_or(f64::INFINITY, |end| end as f64));
     }
 }

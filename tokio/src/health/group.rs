@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use hamok::{GroupId, Index, NodeId, Peer, Status, Term};
-use hamok_server::MemberReport;
+use hamok::{GroupId, Index, NodeId, Peer, Severity, Status, Term};
+use hamok_server::health::{Finding, highest_state_limit, is_changing, spare_voters};
+use hamok_server::{MemberReport, Server};
 use serde::{Deserialize, Serialize};
 
 /// The state of a group, as one server finds it.
-// Sent to operators. Further fields must follow at the end of the frame.
+// Sent to operators. Further fields must follow at the end, and zeros must be their default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct GroupStatus {
@@ -31,8 +32,44 @@ pub struct GroupStatus {
     pub may_fail: i64,
     /// Whether the voters are changing, or a learner is about to become one.
     pub is_changing: bool,
-    /// The [problem](Status::problem) of the server.
+    /// The [problem](Status::problem) of the server, or else the first of `problems` that is an error.
     pub problem: Option<String>,
+    /// The problems of the group and of all members. The gravest is first. Servers up to version 0.1.1
+    /// report none.
+    #[serde(default)]
+    pub problems: Vec<Finding>,
+    /// The size of the state. Servers up to version 0.1.1 do not report it.
+    #[serde(default)]
+    pub state: Option<StateSize>,
+    /// The five largest collections. The largest is first.
+    #[serde(default)]
+    pub largest: Vec<CollectionSize>,
+}
+
+/// The size of the state, and its limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StateSize {
+    /// The bytes that the limit counts.
+    pub bytes: u64,
+    /// The [limit](hamok::set_state_limit), if there is one.
+    pub limit: Option<u64>,
+    /// The highest limit with which each member that reports its `max_snapshot_bytes` can receive the state.
+    pub highest_limit: u64,
+}
+
+/// The size of one collection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CollectionSize {
+    /// Its name.
+    pub name: String,
+    /// The name of its kind, such as `queue`.
+    pub kind: String,
+    /// The number of its entries, values, fields or jobs.
+    pub items: u64,
+    /// Its part of [`StateSize::bytes`].
+    pub bytes: u64,
 }
 
 /// The state of one member.
@@ -68,9 +105,9 @@ pub enum MemberState {
 /// Whether a group works.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Health {
-    /// All members are ready.
+    /// All members are ready, and no problem is an [error](Severity::Error).
     Healthy,
-    /// The group works, but a member is not ready, the members are changing, or the server has a problem.
+    /// The group works, but a problem is an [error](Severity::Error). For example, a member is not ready.
     Degraded,
     /// The server has no leader, or too few voters answer.
     Unavailable,
@@ -78,7 +115,7 @@ pub enum Health {
 
 impl GroupStatus {
     /// Combines the status of this node with the replies of the others.
-    pub(crate) fn new(cluster: &str, status: &Status, reports: &[MemberReport]) -> Self {
+    pub(crate) fn new(server: &Server, status: &Status, reports: &[MemberReport]) -> Self {
         let configuration = &status.configuration;
         let state = |peer: Peer| match reports.iter().find(|it| it.peer == peer) {
             Some(report) if report.is_ready => MemberState::Ready,
@@ -97,9 +134,15 @@ impl GroupStatus {
         let mut members: Vec<MemberStatus> = reports.iter().map(member).collect();
         members.sort_by(|one, other| one.address.cmp(&other.address));
         let has_leader = status.leader.is_some();
-        let is_promoted = |role| matches!(role, hamok::MemberRole::Learner { promote: true, .. });
+        let problems = server.findings(reports);
+        // Commands up to version 0.1.1 only read `problem`.
+        let error = problems.iter().find(|it| it.severity == Severity::Error).map(|it| {
+            it.server.as_ref().map_or_else(|| it.text.clone(), |at| format!("{at}: {}", it.text))
+        });
+        let own_limit = server.runner().map(|it| it.settings().config.max_snapshot_bytes);
+        let accepted = reports.iter().filter_map(|it| it.max_snapshot_bytes).chain(own_limit).min();
         Self {
-            cluster: cluster.to_owned(),
+            cluster: server.cluster().to_owned(),
             group: status.group,
             leader: status.leader,
             term: status.term,
@@ -109,19 +152,27 @@ impl GroupStatus {
             members,
             may_fail: spare(configuration.old_voters().map(state), has_leader)
                 .min(spare(configuration.new_voters().map(state), has_leader)),
-            is_changing: configuration.is_joint()
-                || configuration.members().any(|(_, it)| is_promoted(it.role)),
-            problem: status.problem.as_ref().map(ToString::to_string),
+            is_changing: is_changing(configuration),
+            problem: status.problem.as_ref().map(ToString::to_string).or(error),
+            problems,
+            state: accepted.map(|accepted| StateSize {
+                bytes: status.load.data_bytes,
+                limit: status.load.state_limit,
+                highest_limit: highest_state_limit(accepted),
+            }),
+            largest: Vec::new(),
         }
     }
 
     /// Returns whether the group works.
     #[must_use]
     pub fn health(&self) -> Health {
+        // The other conditions are for servers that are too old to report `problems`.
         let all_ready = self.members.iter().all(|it| it.state == MemberState::Ready);
+        let has_error = self.problems.iter().any(|it| it.severity == Severity::Error);
         if self.leader.is_none() || spare(self.voters().map(|it| it.state), false) < 0 {
             Health::Unavailable
-        } else if all_ready && !self.is_changing && self.problem.is_none() {
+        } else if !has_error && all_ready && !self.is_changing && self.problem.is_none() {
             Health::Healthy
         } else {
             Health::Degraded
@@ -166,7 +217,5 @@ impl MemberState {
 fn spare(voters: impl Iterator<Item = MemberState>, must_be_ready: bool) -> i64 {
     let works =
         |state| state == MemberState::Ready || state == MemberState::NotReady && !must_be_ready;
-    let (all, working) =
-        voters.fold((0, 0), |(all, working), it| (all + 1, working + i64::from(works(it))));
-    working - (all / 2 + 1)
+    spare_voters(voters.map(works))
 }

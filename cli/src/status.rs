@@ -1,0 +1,118 @@
+//! `status`.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use hamok_tokio::admin::{Finding, GroupStatus, Health, MemberStatus};
+use pollster::block_on;
+use serde_json::{Value, json};
+
+use crate::arguments::Server;
+use crate::connect::client;
+use crate::console::{Console, list, table};
+use crate::exit::{Code, Failure, Result};
+use crate::state::{COLUMNS, describe, for_text};
+
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+pub(crate) fn status(console: Console, server: &Server, wait: u64, voters: usize) -> Result {
+    let (client, begun) = (client(&server.address, &server.access)?, Instant::now());
+    loop {
+        let result = block_on(client.status()).map_err(Failure::from);
+        let code = result.as_ref().map_or_else(|it| it.code, |status| health(status, voters).0);
+        if !matches!(code, Code::Degraded | Code::Unavailable) || begun.elapsed().as_secs() >= wait
+        {
+            return show(console, &result?, voters).map(|_| code);
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+fn health(status: &GroupStatus, voters: usize) -> (Code, &'static str) {
+    match status.health() {
+        Health::Healthy if status.voters().count() >= voters => (Code::Done, "healthy"),
+        Health::Healthy | Health::Degraded => (Code::Degraded, "degraded"),
+        Health::Unavailable => (Code::Unavailable, "unavailable"),
+    }
+}
+
+pub(crate) fn leader(status: &GroupStatus) -> Option<String> {
+    status.members.iter().find(|member| Some(member.id) == status.leader).map(MemberStatus::name)
+}
+
+pub(crate) fn show(console: Console, status: &GroupStatus, voters: usize) -> Result {
+    let members = status.members.iter().map(|member| {
+        json!({
+            "id": member.id.to_string(),
+            "address": member.address,
+            "role": if member.is_voter { "voter" } else { "learner" },
+            "state": member.state.as_str(),
+            "lag": member.lag,
+            "missing_seconds": member.missing_for.map(|time| time.as_secs()),
+        })
+    });
+    let members: Vec<Value> = members.collect();
+    let problems: Vec<Value> = status.problems.iter().map(problem).collect();
+    let largest: Vec<Value> = status.largest.iter().map(describe).collect();
+    let all = json!({
+        "health": health(status, voters).1,
+        "cluster": status.cluster,
+        "group": status.group.map(|group| group.to_string()),
+        "leader": leader(status),
+        "term": status.term,
+        "committed": status.committed,
+        "format_version": status.format_version,
+        "schema_version": status.schema_version,
+        "voters": status.voters().count(),
+        "may_fail": status.may_fail.max(0),
+        "lacking_voters": (status.may_fail < 0 && !members.is_empty()).then_some(-status.may_fail),
+        "changing": status.is_changing.then_some(true),
+        "problem": status.problem,
+        "problems": problems,
+        "state_bytes": status.state.map(|it| it.bytes),
+        "state_limit": status.state.and_then(|it| it.limit),
+        "members": members,
+        "largest_collections": largest,
+    });
+    let columns = ["address", "role", "state", "lag", "missing_seconds", "id"];
+    let mut fields = for_text(all.clone());
+    if !problems.is_empty() {
+        fields["problem"] = Value::Null;
+    }
+    let mut text = format!("{}\n{}", list(FIELDS, &fields), table(&columns, &members));
+    for (columns, rows) in
+        [(COLUMNS, &largest), (&["severity", "problem", "server", "text"], &problems)]
+    {
+        if !rows.is_empty() {
+            text = format!("{text}\n\n{}", table(columns, rows));
+        }
+    }
+    console.result(text, &all)
+}
+
+fn problem(finding: &Finding) -> Value {
+    json!({
+        "problem": finding.kind,
+        "severity": finding.severity.name(),
+        "server": finding.server,
+        "text": finding.text,
+    })
+}
+
+const FIELDS: &[&str] = &[
+    "health",
+    "cluster",
+    "group",
+    "leader",
+    "term",
+    "committed",
+    "format_version",
+    "schema_version",
+    "voters",
+    "may_fail",
+    "lacking_voters",
+    "changing",
+    "state_bytes",
+    "state_limit",
+    "problem",
+];

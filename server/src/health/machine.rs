@@ -1,0 +1,206 @@
+//! The problems of one server: its program, its disk and its certificates.
+
+use std::time::Duration;
+
+use hamok::ProblemKind;
+
+use super::facts::{Case, Facts};
+
+/// The space on the disk of a data folder, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DiskSpace {
+    /// What the server may still use.
+    pub free: u64,
+    /// The size of the file system.
+    pub total: u64,
+    /// The size of the file `log`.
+    pub log: u64,
+}
+
+/// A certificate that the transport uses.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Certificate {
+    role: CertificateRole,
+    subject: String,
+    lifetime: i64,
+    seconds_left: i64,
+}
+
+/// What a certificate is used for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CertificateRole {
+    /// The certificate of this server.
+    Own,
+    /// A certificate that follows it in its chain.
+    Intermediate,
+    /// An authority of the servers.
+    Authority,
+    /// An authority of the operators.
+    Operators,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Measured {
+    pub(crate) space: Option<DiskSpace>,
+    /// With the time at which they were set.
+    pub(crate) certificates: (Vec<Certificate>, Duration),
+    pub(crate) disk_wait: Duration,
+    /// Each bit is set for a second with a slow write. The lowest is the latest.
+    slow_seconds: u16,
+}
+
+const SLOW_WRITE: Duration = Duration::from_millis(250);
+const DAY: i64 = 24 * 60 * 60;
+
+impl DiskSpace {
+    /// Describes a disk with this free and total space, and a log of this size.
+    #[must_use]
+    pub fn new(free: u64, total: u64, log: u64) -> Self {
+        Self { free, total, log }
+    }
+
+    /// Returns how much should be free: the log can double, and is then written again beside itself.
+    #[must_use]
+    pub fn needed(self) -> u64 {
+        self.log.saturating_mul(2).saturating_add((self.total / 10).min(1 << 30))
+    }
+}
+
+impl Certificate {
+    /// Describes a certificate that is valid from `start` to `end`. All times are seconds since 1970.
+    #[must_use]
+    pub fn new(role: CertificateRole, subject: String, (start, end): (i64, i64), now: i64) -> Self {
+        Self {
+            role,
+            subject,
+            lifetime: end.saturating_sub(start),
+            seconds_left: end.saturating_sub(now),
+        }
+    }
+}
+
+impl Measured {
+    pub(crate) fn record_disk_wait(&mut self, wait: Duration) {
+        self.slow_seconds = self.slow_seconds << 1 | u16::from(wait > SLOW_WRITE);
+        self.disk_wait = wait;
+    }
+
+    pub(super) fn cases(&self, facts: &Facts) -> impl Iterator<Item = Case> + use<> {
+        let text = "this server has halted, since it cannot read the data of its group; start it \
+            with the newer program";
+        let halted = facts.status.halted.then(|| Case::new(ProblemKind::Halted, text.into()));
+        let (certificates, set_at) = &self.certificates;
+        let elapsed = facts.now.saturating_sub(*set_at).as_secs().try_into().unwrap_or(i64::MAX);
+        let of_disk = [self.space.and_then(full_disk), self.slow_disk(facts)];
+        halted
+            .into_iter()
+            .chain(of_disk.into_iter().flatten())
+            .chain(expiring(certificates, elapsed))
+    }
+
+    fn slow_disk(&self, facts: &Facts) -> Option<Case> {
+        let slow = self.slow_seconds.count_ones();
+        (slow >= u16::BITS / 2).then(|| {
+            let transfer = facts.advice("use `hamok transfer ADDRESS`", "transfer its leadership");
+            let text = format!(
+                "the disk is slow: a write took over {SLOW_WRITE:?} in {slow} of the last 16 seconds; \
+                 check the disk, and if this server leads, {transfer}"
+            );
+            Case::new(ProblemKind::DiskSlow, text)
+        })
+    }
+}
+
+fn full_disk(space: DiskSpace) -> Option<Case> {
+    (space.free < space.needed()).then(|| {
+        let (free, needed) = (space.free >> 20, space.needed().div_ceil(1 << 20));
+        let text = format!(
+            "the disk is nearly full: {free} MiB are free, and {needed} MiB should be; free or add \
+             space, since the node stops when a write fails"
+        );
+        Case::new(ProblemKind::DiskNearlyFull, text)
+    })
+}
+
+fn expiring(all: &[Certificate], elapsed: i64) -> Vec<Case> {
+    let left = |it: &Certificate| it.seconds_left.saturating_sub(elapsed);
+    let case = |it: &Certificate| {
+        let (name, is_authority) = match it.role {
+            CertificateRole::Own => ("certificate of this server", false),
+            CertificateRole::Intermediate => ("intermediate certificate", false),
+            CertificateRole::Authority => ("certificate of the servers' authority", true),
+            CertificateRole::Operators => ("certificate of the operators' authority", true),
+        };
+        let subject: String = it.subject.chars().take(100).collect();
+        let name = format!("the {name} {subject:?}");
+        // While an authority is changed, its file also contains the next one.
+        let has_successor = all.iter().any(|other| other.role == it.role && left(other) >= 0);
+        let (time, has_expired) = (span(left(it).unsigned_abs()), left(it) < 0);
+        let remedy = match is_authority {
+            true => "replace it, or remove it if nothing uses it",
+            false => "renew it, since new connections need it",
+        };
+        let case = if !has_expired {
+            Case::new(
+                ProblemKind::CertificateExpiring,
+                format!("{name} expires in {time}; {remedy}"),
+            )
+        } else {
+            let is_spare = is_authority && has_successor;
+            let kind = if is_spare {
+                ProblemKind::CertificateExpiring
+            } else {
+                ProblemKind::CertificateExpired
+            };
+            Case::new(kind, format!("{name} expired {time} ago; {remedy}"))
+        };
+        case.about(name)
+    };
+    all.iter().filter(|it| left(it) <= (it.lifetime / 3).clamp(0, 30 * DAY)).map(case).collect()
+}
+
+fn span(seconds: u64) -> String {
+    let units = [(DAY.unsigned_abs(), "days"), (60 * 60, "hours"), (60, "minutes")];
+    let (size, unit) = units.into_iter().find(|(size, _)| seconds >= 2 * size).unwrap_or((1, "s"));
+    format!("{} {unit}", seconds / size)
+}
+
+#[cfg(test)]
+mod tests {
+    use CertificateRole::{Authority, Intermediate, Operators, Own};
+    use ProblemKind::{CertificateExpired, CertificateExpiring};
+
+    use super::*;
+
+    #[test]
+    fn a_disk_needs_space_for_a_longer_and_a_new_log() {
+        let text = |free: u64, total: u64, log: u64| {
+            full_disk(DiskSpace::new(free << 20, total << 20, log << 20))
+                .map(|it| it.problem.to_string())
+        };
+        assert_eq!(text(90, 100, 8), None);
+        assert_eq!(text(5000, 1_000_000, 8), None);
+        assert!(text(5000, 10_000, 3000).is_some_and(|it| it.contains("7000 MiB should be")));
+        assert!(text(5, 100, 0).is_some());
+    }
+
+    #[test]
+    fn a_certificate_is_reported_in_its_last_30_days_and_the_last_third_of_its_lifetime() {
+        // The roles, the lifetimes and the days that are left.
+        let kinds = |all: &[(CertificateRole, i64, i64)], elapsed: i64| {
+            let certificate = |&(role, lifetime, left): &(CertificateRole, i64, i64)| {
+                Certificate::new(role, "CN=a".into(), (0, lifetime * DAY), (lifetime - left) * DAY)
+            };
+            let all: Vec<Certificate> = all.iter().map(certificate).collect();
+            expiring(&all, elapsed * DAY).iter().map(|it| it.problem.kind()).collect::<Vec<_>>()
+        };
+        for role in [Own, Intermediate, Authority, Operators] {
+            assert_eq!(kinds(&[(role, 365, 31), (role, 9, 4)], 0), []);
+            assert_eq!(kinds(&[(role, 365, 31), (role, 9, 4)], 1), [CertificateExpiring; 2]);
+            assert_eq!(kinds(&[(role, 365, 31)], 32), [CertificateExpired]);
+        }
+        assert_eq!(kinds(&[(Authority, 365, -1), (Authority, 365, 300)], 0), [CertificateExpiring]);
+        assert_eq!(kinds(&[(Authority, 365, -1), (Operators, 365, 300)], 0), [CertificateExpired]);
+    }
+}

@@ -1,0 +1,103 @@
+//! The problems of a server and its group, as [`Server::findings`](crate::Server::findings) returns them.
+//!
+//! [`ProblemKind`] lists them. A server logs its own problems and those of its group with
+//! [`Output::Problem`]. It sends its own ones to the other members, so each member can show all of them.
+//!
+//! The adapter measures what needs IO: the [space on the disk](crate::Server::set_disk_space), and the
+//! [certificates](crate::Server::set_certificates).
+
+mod facts;
+mod log;
+mod machine;
+mod members;
+mod outsiders;
+mod state;
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use hamok::ProblemKind;
+
+use self::facts::Case;
+pub(crate) use self::facts::Facts;
+use self::log::Log;
+use self::machine::Measured;
+pub use self::machine::{Certificate, CertificateRole, DiskSpace};
+pub use self::members::{is_changing, spare_voters};
+pub use self::state::highest_state_limit;
+pub use crate::finding::Finding;
+use crate::identity::card::Condition;
+use crate::io::Output;
+use crate::members::MemberReport;
+use crate::network::Context;
+
+/// Applies the rules of this folder.
+#[derive(Debug, Default)]
+pub(crate) struct Checks {
+    pub(crate) measured: Measured,
+    due: Duration,
+    log: Log,
+}
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The most problems in a handshake, whose size is limited.
+const MAX_SENT: usize = 8;
+
+impl Checks {
+    pub(crate) fn is_due(&self, now: Duration) -> bool {
+        self.due <= now
+    }
+
+    /// Returns what the server reports about itself to others.
+    pub(crate) fn condition(&self, facts: &Facts) -> Condition {
+        let findings = sorted(self.own_findings(facts).collect()).take(MAX_SENT).collect();
+        Condition { max_snapshot_bytes: facts.max_snapshot_bytes, findings }
+    }
+
+    pub(crate) fn findings(
+        &self,
+        facts: &Facts,
+        members: &[MemberReport],
+        context: &Context,
+    ) -> Vec<Finding> {
+        let of_group = of_group(facts, members, context);
+        let others = members.iter().filter(|it| it.peer != facts.status.identity.peer);
+        let all =
+            self.own_findings(facts).chain(of_group.map(|it| Finding::new(&it.problem, None)));
+        sorted(all.chain(others.flat_map(|it| it.findings.iter().cloned())).collect()).collect()
+    }
+
+    /// Returns the lines for the log that are due.
+    pub(crate) fn lines(
+        &mut self,
+        facts: &Facts,
+        members: &[MemberReport],
+        context: &Context,
+    ) -> Vec<Output> {
+        let cases = self.measured.cases(facts).chain(of_group(facts, members, context));
+        self.due = facts.now + INTERVAL;
+        self.log.lines(cases.collect(), facts.now, facts.election_timeout)
+    }
+
+    fn own_findings(&self, facts: &Facts) -> impl Iterator<Item = Finding> {
+        let measured = self.measured.cases(facts).map(|case| case.problem);
+        let all = facts.status.problem.clone().into_iter().chain(measured);
+        all.map(|problem| Finding::new(&problem, Some(&facts.address)))
+    }
+}
+
+/// Returns the cases that each member finds by itself.
+fn of_group(
+    facts: &Facts,
+    members: &[MemberReport],
+    context: &Context,
+) -> impl Iterator<Item = Case> {
+    let cases = members::cases(facts, members, context).into_iter();
+    cases.chain(outsiders::cases(facts, context)).chain(state::cases(facts, members))
+}
+
+fn sorted(mut findings: Vec<Finding>) -> impl Iterator<Item = Finding> {
+    // Waiting is a result of most other problems.
+    findings.sort_by_key(|it| (Reverse(it.severity), it.is(ProblemKind::Waiting)));
+    findings.into_iter()
+}
