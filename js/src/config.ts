@@ -45,6 +45,11 @@ export interface HamokConfig<AppData = Record<string, unknown>> {
   maxEntryBytes?: number | undefined;
   /** The size of the log at which the node takes a snapshot. Default 8 MiB. */
   maxLogBytes?: number | undefined;
+  /**
+   * The first [limit]{@link Hamok.setStateLimit} of a group that this node founds. By default and at
+   * most 512 MiB.
+   */
+  stateLimitInBytes?: number | undefined;
   /** The unit of time, to which all others are rounded up. Default 50, as in Rust. */
   tickInMs?: number | undefined;
   /** The latest format version that the node accepts. 1 keeps the group open to servers of 0.1.0. */
@@ -86,6 +91,9 @@ export interface DriverSettings {
   maxEntryBytes: number;
 }
 
+/** @internal The 4 GiB of an engine contain the data, two snapshots and the log. */
+export const MAX_STATE_BYTES = 512 << 20;
+
 /** The field of `hamok::Config` for each option, and its default. */
 const TIMES = {
   electionTimeoutInMs: ['election_timeout', 500],
@@ -100,7 +108,8 @@ const NUMBERS = {
   minVoters: ['min_voters', 63],
   maxEntryBytes: ['max_entry_bytes', 16 << 20],
   maxLogBytes: ['max_log_bytes', 1 << 30],
-  formatVersion: ['newest_version', 3],
+  stateLimitInBytes: ['state_limit', MAX_STATE_BYTES],
+  formatVersion: ['newest_version', 4],
   schemaVersion: ['schema_version', 2 ** 32 - 1],
 } as const;
 
@@ -177,6 +186,8 @@ export function settingsOf(given: HamokConfig<unknown>, server?: Value): DriverS
     ...['bootstrap', ['join', [`${nobody}`], !config.onlyFollower]],
     // So listeners also see the changes that only arrive in a snapshot.
     ...['report_differences', true],
+    // The option replaces it.
+    ...['state_limit', MAX_STATE_BYTES],
     // For the calls that the engine repeats by itself.
     ...['request_timeout', Math.ceil(2500 / tickInMs)],
   ];

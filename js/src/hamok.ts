@@ -7,11 +7,8 @@ import { HamokLeases, type HamokLeasesConfig } from './collections/leases.js';
 import { HamokLock, type HamokLockConfig } from './collections/lock.js';
 import { HamokMap, type HamokMapConfig } from './collections/map.js';
 import { HamokQueue, type HamokQueueConfig } from './collections/queue.js';
-import {
-  HamokRecord,
-  type HamokRecordConfig,
-  type HamokRecordObject,
-} from './collections/record.js';
+import type { HamokRecordConfig, HamokRecordObject } from './collections/record.js';
+import { HamokRecord } from './collections/record.js';
 import { HamokRemoteMap, type HamokRemoteMapBuilderConfig } from './collections/remote-map.js';
 import { HamokSchedule, type HamokScheduleConfig } from './collections/schedule.js';
 import { type HamokConfig, completed, requireId, settingsOf } from './config.js';
@@ -28,6 +25,7 @@ import { type HamokJoinOptions, MAX_DELAY, Membership } from './group/membership
 import { log } from './logging.js';
 import { type HamokCollection, type OnExists, Registry } from './registry.js';
 import { run } from './run.js';
+import { requireStateLimit, watchStateSize } from './state-limit.js';
 import { type HamokMember, type HamokState, type HamokStatus, statusOf } from './status.js';
 import { traceMethods } from './traces.js';
 import { type Call, type Transaction, type TransactionResult, callOf } from './transaction.js';
@@ -89,6 +87,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
     this.localPeerId = peerId;
     this.#members = this.#others(members);
     if (this.#driver !== server) this.#membership.useContacts();
+    watchStateSize(this.#driver, this).catch(nothing);
   }
 
   /** @internal Creates the engine of a server. `hamok/node` reaches the code of this entry here. */
@@ -255,6 +254,11 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   async transferLeadership(peerId?: string): Promise<void> {
     if (peerId !== undefined) requireId('peerId', peerId);
     await this.#membership.request(this.#timeout, 'transfer', peerId);
+  }
+
+  /** Sets the size, at most 512 MiB, above which the group refuses more data with `StateFull`. */
+  async setStateLimit(bytes: number): Promise<void> {
+    await this.#membership.request(this.#timeout, 'setStateLimit', requireStateLimit(bytes));
   }
 
   /** Waits until this node has a leader, which may be itself. By default, there is no time limit. */

@@ -7,6 +7,7 @@ export {
   createHamokJsonBinaryCodec,
 } from './codec.js';
 export type { BulkConfig, CollectionConfig, CollectionEvents } from './collections/collection.js';
+export type { Amount, Limits } from './collections/counters.js';
 export * from './collections/emitter.js';
 export * from './collections/jobs.js';
 export type { KeyedConfig, KeyedEvents, MapChange } from './collections/keyed.js';

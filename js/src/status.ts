@@ -42,6 +42,10 @@ export interface HamokStatus {
   halted: boolean;
   formatVersion: number;
   schemaVersion: number;
+  /** The size of the data above which calls that add data fail with `StateFull`. */
+  stateLimitInBytes?: number | undefined;
+  /** The size of the data, as that limit counts it. */
+  dataInBytes: number;
   /** A hash of all collections. It is equal on nodes with the same `appliedIndex`. */
   digest: string;
   /** What the node waits for, or what is wrong. The code is that of `onProblem`. */

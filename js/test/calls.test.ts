@@ -213,6 +213,39 @@ test('an error names the call, and has the frame of its caller', async (t) => {
   assert.throws(() => map.get(bad(Symbol())), { message: /^get\(.*"scores": cannot encode a key/ });
 });
 
+test('a full group refuses more data, until its limit is raised', async (t) => {
+  const group = await Group.of(t, 1, () => ({ stateLimitInBytes: 1000 }));
+  const [node, most] = [group.leader, 512 << 20];
+  const queue = node.createQueue<string>({ queueId: 'q' });
+  await group.run(queue.push('x'.repeat(2000)));
+  const full = { code: 'StateFull', outcome: 'not-executed', message: /1000 bytes/ };
+  await assert.rejects(group.run(queue.push('more')), full);
+  assert(node.status.stateLimitInBytes === 1000 && node.status.dataInBytes > 2000);
+  for (const bytes of [most + 1, Infinity, bad(undefined)]) {
+    await assert.rejects(node.setStateLimit(bytes), { code: 'InvalidArgument' });
+  }
+  assert.throws(() => group.add({ stateLimitInBytes: most + 1 }), { message: /stateLimitInBytes/ });
+  await group.run(node.setStateLimit(most));
+  await group.run(queue.push('more'));
+});
+
+test('a node warns once of much data in a group that allows more than it can store', async (t) => {
+  const group = await Group.of(t, 1);
+  const [node, warn] = [group.leader, t.mock.method(console, 'warn', () => {})];
+  await group.pass(500);
+  const status = { ...node.status, dataInBytes: 300 << 20 };
+  assert.equal(status.stateLimitInBytes, 512 << 20);
+  Object.defineProperty(node, 'status', { value: status });
+  await group.pass(3000);
+  assert.equal(warn.mock.callCount(), 0);
+  status.stateLimitInBytes = 768 << 20;
+  await group.pass(5000);
+  assert.deepEqual(
+    warn.mock.calls.map((call) => /setStateLimit/.test(`${call.arguments}`)),
+    [true],
+  );
+});
+
 test('withLock passes on the errors of its action as they are', async (t) => {
   const group = await Group.of(t, 1);
   const [lock, thrown] = [group.leader.createLock({ lockId: 'l' }), new HamokError('Own', 'own')];

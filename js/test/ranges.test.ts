@@ -5,6 +5,56 @@ import { test } from 'node:test';
 import { type HamokMap, type RangePage, cbor } from 'hamok';
 import { Group } from './support/group.js';
 
+test('concurrent additions all count, within their limits and in transactions', async (t) => {
+  const group = await Group.of(t, 3);
+  const maps = group.each((node) => node.createMap<string, number>({ mapId: 'm' }));
+  const [map] = maps;
+  await group.run(map.set('seats', 23));
+  const taken = maps.flatMap((it) =>
+    Array.from({ length: 9 }, () => it.addWithin('seats', -1, { min: 0 })),
+  );
+  const left = await group.run(Promise.all(taken));
+  assert.deepEqual([new Set(left).size, left.filter((it) => it === undefined).length], [24, 4]);
+  const calls = [map.calls.add('seats', 300), map.calls.addWithin('new', -2, { max: 0 })] as const;
+  assert.deepEqual(await group.run(group.leader.transaction({ calls })), {
+    committed: true,
+    results: [300, -2],
+  });
+  assert.equal(await group.run(map.add('seats', Number.MAX_SAFE_INTEGER)), undefined);
+  assert.deepEqual(
+    [...map],
+    [
+      ['seats', 300],
+      ['new', -2],
+    ],
+  );
+  await group.run(map.set('half', 0.5));
+  await assert.rejects(group.run(map.add('half', 1)), { code: 'Malformed' });
+  await assert.rejects(map.add('seats', 0.5), { message: /amount must be/ });
+
+  const big = group.leader.createMap<string, bigint>({ mapId: 'big', valueCodec: cbor.bigU64 });
+  const sums = [big.add('a', 1n), big.add('a', 2n ** 60n), big.add('b', -1n)];
+  assert.deepEqual(await group.run(Promise.all(sums)), [1n, 2n ** 60n + 1n, undefined]);
+  const floats = group.leader.createMap<string, number>({ mapId: 'f', valueCodec: cbor.f64 });
+  await assert.rejects(floats.add('a', 1), { message: /valueCodec/ });
+});
+
+test('a window begins with the first addition', async (t) => {
+  const group = await Group.of(t, 1);
+  const [map, counts] = [group.leader.createMap<string, number>({ mapId: 'm' }), [] as unknown[]];
+  for (let i = 0; i < 3; i++) {
+    counts.push(await group.run(map.addInWindow('ada', 1, 3000)));
+    await group.pass(2000);
+  }
+  assert.deepEqual(counts, [1, 2, 1]);
+});
+
+test('a group of an earlier format version refuses counters', async (t) => {
+  const group = await Group.of(t, 1, () => ({ formatVersion: 3 }));
+  const map = group.leader.createMap<string, number>({ mapId: 'm' });
+  await assert.rejects(group.run(map.add('a', 1)), { code: 'GroupTooOld' });
+});
+
 test('a prefix selects, observes and removes the entries of one game', async (t) => {
   const group = await Group.of(t, 3);
   const keyCodec = cbor.tuple(cbor.u32, cbor.string, cbor.u32);

@@ -64,7 +64,7 @@ pub use self::lease::view::LeasesView;
 pub use self::lock::handle::{Lock, LockEvent, LockRequest};
 pub use self::lock::view::{LockHolder, LockView};
 pub use self::map::handle::{Map, MapEvent};
-pub use self::map::key_codecs::{SortedCodec, TupleCodec};
+pub use self::map::key_codecs::{CounterCodec, SortedCodec, TupleCodec};
 pub use self::map::prefix::{MapPrefix, PrefixPage};
 pub use self::map::range::{MapRange, RangePage};
 pub use self::map::range_view::RangeView;

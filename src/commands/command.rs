@@ -680,13 +680,15 @@ mod tests {
         ]
     }
 
-    /// The same for the limit of the state.
+    /// The same for the limit of the state, and the rest of format version 4.
     fn golden_of_limits() -> Vec<(Command, &'static [u8])> {
         let clear = CollectionCommand::Clear(CollectionKind::Jobs);
+        let add = MapCommand::AddCbor { key: bytes("k"), number: -2, limits: (-3, 1) };
         vec![
             (Command::DefaultLimit(300), b"\x01\x05\xac\x02"),
             (execute(Operation::SetLimit(Some(7))), b"\x01\x01\x02\x05\x04\x05\x01\x07"),
             (on(clear), b"\x01\x01\x02\x05\x04\x02\x01m\x0f\x06"),
+            (on_map(add), b"\x01\x01\x02\x05\x04\x02\x01m\x00\x0a\x01k\x03\x05\x02"),
         ]
     }
 

@@ -35,6 +35,12 @@ pub(crate) enum MapCommand {
         number: i64,
         limits: (i64, i64),
     },
+    /// Like `Add`, for numbers in CBOR.
+    AddCbor {
+        key: Bytes,
+        number: i64,
+        limits: (i64, i64),
+    },
 }
 
 /// An operation that needs the index of a map.
@@ -97,6 +103,11 @@ impl MapCommand {
                 number: reader.signed_number()?,
                 limits: (reader.signed_number()?, reader.signed_number()?),
             },
+            10 => Self::AddCbor {
+                key: reader.bytes()?,
+                number: reader.signed_number()?,
+                limits: (reader.signed_number()?, reader.signed_number()?),
+            },
             _ => return Err(Malformed),
         })
     }
@@ -113,7 +124,8 @@ impl MapCommand {
             | Self::Delete(_)
             | Self::Clear
             | Self::Renew(_)
-            | Self::Add { .. } => &[],
+            | Self::Add { .. }
+            | Self::AddCbor { .. } => &[],
         }
     }
 
@@ -123,7 +135,7 @@ impl MapCommand {
             Self::UpdateIf { entry, expected } => entry.len_u64() + expected.len_u64(),
             Self::UpdateIfVersion { entry, .. } | Self::RemoveIf(entry) => entry.len_u64(),
             Self::Remove(keys) | Self::Delete(keys) => size_of_values(keys),
-            Self::Renew(key) | Self::Add { key, .. } => key.len_u64(),
+            Self::Renew(key) | Self::Add { key, .. } | Self::AddCbor { key, .. } => key.len_u64(),
             Self::Clear => 0,
         }
     }

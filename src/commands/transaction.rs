@@ -137,7 +137,8 @@ impl CollectionCommand {
                 | MapCommand::RemoveIf(_)
                 | MapCommand::Clear
                 | MapCommand::Renew(_)
-                | MapCommand::Add { .. } => 1,
+                | MapCommand::Add { .. }
+                | MapCommand::AddCbor { .. } => 1,
             },
             Self::Record(RecordCommand::Insert(fields)) => fields.len() as u64,
             Self::Record(RecordCommand::UpdateIf { fields, expected }) => {

@@ -2,6 +2,7 @@
 
 use super::collection_command::CollectionCommand;
 use super::command::Operation;
+use super::map::MapCommand;
 use super::schedule::ScheduleCommand;
 use super::transaction::{ConditionKind, TransactionCommand};
 use crate::types::OLDEST_VERSION;
@@ -37,6 +38,8 @@ impl CollectionCommand {
                 TransactionCommand::decode(transaction)
                     .map_or(OLDEST_VERSION, |it| it.first_version())
             }
+            Self::Map(MapCommand::AddCbor { .. })
+            | Self::ExpiringMap { command: MapCommand::AddCbor { .. }, .. } => 4,
             Self::Map(_)
             | Self::Queue(_)
             | Self::Record(_)

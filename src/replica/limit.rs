@@ -150,7 +150,8 @@ impl ReplicatedState {
                 | MapCommand::Insert(_)
                 | MapCommand::UpdateIf { .. }
                 | MapCommand::UpdateIfVersion { .. }
-                | MapCommand::Add { .. } => Limit,
+                | MapCommand::Add { .. }
+                | MapCommand::AddCbor { .. } => Limit,
                 MapCommand::Remove(_)
                 | MapCommand::RemoveIf(_)
                 | MapCommand::Delete(_)

@@ -229,7 +229,8 @@ fn part_of_map_command(command: &MapCommand, range: Range<usize>) -> Option<MapC
         | MapCommand::RemoveIf(_)
         | MapCommand::Clear
         | MapCommand::Renew(_)
-        | MapCommand::Add { .. } => return None,
+        | MapCommand::Add { .. }
+        | MapCommand::AddCbor { .. } => return None,
     })
 }
 

@@ -47,6 +47,13 @@ impl Application {
                 call_of(from.list()?)?.run(node, timeout)
             }
             "ready" => Box::pin(async move { Ok(node.ready().await?.into()) }),
+            "sleep" => {
+                let time = Duration::from_millis(from.number()?);
+                Box::pin(async move {
+                    node.sleep(time).await;
+                    Ok(Value::Nothing)
+                })
+            }
             "rejoined" => Box::pin(rejoined(node)),
             "windDown" => {
                 let patience = Duration::from_millis(from.number()?);

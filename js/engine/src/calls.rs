@@ -13,7 +13,9 @@ use hamok_app::AppNode;
 use serde::ser::{Serialize, SerializeStruct, SerializeTuple, Serializer};
 
 use crate::error::Error;
-use crate::handles::{Data, Emitter, Jobs, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule};
+use crate::handles::{
+    Counters, Data, Emitter, Encoded, Jobs, Leases, Lock, Map, Queue, Record, RemoteMap, Schedule,
+};
 use crate::ranges;
 use crate::value::{Arguments, Value};
 
@@ -92,6 +94,7 @@ pub(crate) fn call_of(mut from: Arguments) -> Made {
     let (method, from) = (method.as_str(), &mut from);
     match kind.as_str() {
         "map" => on_map(Map::named(name)?, method, from),
+        "counters" => on_counters(Counters::named(name)?, method, from),
         "range" => ranges::call(name, method, from),
         "queue" => on_queue(&Queue::named(name)?, method, from),
         "record" => on_record(&Record::named(name)?, method, from),
@@ -116,14 +119,30 @@ fn on_any(collection: &impl Collection, method: &str) -> Made {
     }
 }
 
-fn on_map(map: Map, method: &str, from: &mut Arguments) -> Made {
-    let map = match from.optional(Arguments::text)?.as_deref() {
+/// Takes when the written entries end.
+fn with_expiry<V>(
+    map: hamok::Map<Data, V, Encoded>,
+    from: &mut Arguments,
+) -> Result<hamok::Map<Data, V, Encoded>, Error> {
+    Ok(match from.optional(Arguments::text)?.as_deref() {
         Some("after") => map.expires_after(from.ticks()?),
         Some("owned") => map.owned(),
         Some("lease") => map.owned_by(from.token()?),
         Some("unchanged") => map.keeps_expiry(),
         _ => map,
-    };
+    })
+}
+
+fn on_counters(map: Counters, method: &str, from: &mut Arguments) -> Made {
+    let (map, key, number) = (with_expiry(map, from)?, from.data()?, from.signed()?);
+    match method {
+        "addInWindow" => made(map.add_in_window(key, number, from.ticks()?)),
+        _ => made(map.add_within(key, number, from.signed()?..=from.signed()?)),
+    }
+}
+
+fn on_map(map: Map, method: &str, from: &mut Arguments) -> Made {
+    let map = with_expiry(map, from)?;
     match method {
         "set" => made(map.set(from.data()?, from.data()?)),
         "setAll" => made(map.set_all(from.each(Arguments::entry)?)),
@@ -269,6 +288,7 @@ fn on_group(method: &str, from: &mut Arguments) -> Made {
         }
         "sync" => made(hamok::sync()),
         "join" => made(hamok::join(from.flag())),
+        "setStateLimit" => made(hamok::set_state_limit(Some(from.number()?))),
         "stop" => made(hamok::stop()),
         "leave" => made(hamok::leave()),
         "transfer" => made(hamok::transfer_leadership(from.optional(Arguments::node)?)),

@@ -45,7 +45,7 @@ fields! {
     max_message_bytes max_inflight_bytes max_inflight_messages max_entry_bytes max_uncommitted_bytes
     max_pending_requests max_pending_bytes max_pending_events max_pending_event_bytes max_pending_reads
     step_budget_bytes max_log_bytes max_log_entries trailing_log_bytes
-    snapshot_chunk_bytes max_snapshot_bytes
+    snapshot_chunk_bytes max_snapshot_bytes state_limit
     demote_after remove_after min_voters newest_version schema_version
     sessions.max_sessions sessions.window sessions.max_reply_bytes sessions.lifetime_entries
     remote_queue.operations remote_queue.bytes remote_retry max_remote_retry max_remote_calls
@@ -72,6 +72,7 @@ settings! {
     u8: |from| from.small()?, |it| u32::from(*it).into();
     u32: |from| from.small()?, |it| (*it).into();
     u64: |from| from.number()?, |it| Value::id(*it);
+    Option<u64>: |from| from.optional(Arguments::number)?, |it| it.map(Value::id).into();
     NodeId: |from| from.node()?, |it| (*it).into();
     Incarnation: |from| Self::new(from.number()?), |it| Value::id(it.get());
     Ticks: |from| from.ticks()?, |it| Value::id(it.get());

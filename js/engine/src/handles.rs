@@ -1,6 +1,6 @@
 //! The handles of all collections, with contents that TypeScript has encoded.
 
-use hamok::{Codec, EncodeError, Shape, ValueError};
+use hamok::{Codec, CounterCodec, EncodeError, Shape, ValueError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -16,6 +16,7 @@ pub(crate) struct Data(pub(crate) Vec<u8>);
 pub(crate) enum Encoded {}
 
 pub(crate) type Map = hamok::Map<Data, Data, Encoded>;
+pub(crate) type Counters = hamok::Map<Data, i64, Encoded>;
 pub(crate) type Queue = hamok::Queue<Data, Encoded>;
 pub(crate) type Record = hamok::Record<()>;
 pub(crate) type Field = hamok::Field<Data, Encoded>;
@@ -46,7 +47,30 @@ impl Codec<Data> for Encoded {
     }
 }
 
+impl Codec<i64> for Encoded {
+    fn encode(number: &i64) -> Result<Vec<u8>, EncodeError> {
+        hamok::Cbor::encode(number)
+    }
+
+    fn decode(bytes: &[u8]) -> Result<i64, ValueError> {
+        hamok::Cbor::decode(bytes)
+    }
+
+    fn shape() -> Option<Shape> {
+        <Self as Codec<Data>>::shape()
+    }
+}
+
+impl CounterCodec for Encoded {
+    const IS_CBOR: bool = true;
+}
+
 impl Arguments {
+    /// Takes an integer in decimal.
+    pub(crate) fn signed(&mut self) -> Result<i64, Error> {
+        self.text()?.parse().map_err(|_| Error::expected("an integer of 64 bits"))
+    }
+
     pub(crate) fn data(&mut self) -> Result<Data, Error> {
         self.bytes().map(Data)
     }

@@ -85,7 +85,7 @@ pub(crate) fn status(status: &Status) -> Value {
         let (incarnation, is_voter) = (peer.incarnation, status.configuration.is_voter(peer));
         list![peer.id, Value::id(incarnation.get()), is_voter, &member.metadata]
     });
-    let fields: [(&str, Value); 20] = [
+    let fields: [(&str, Value); 22] = [
         ("peerId", status.identity.peer.id.into()),
         ("incarnation", Value::id(status.identity.peer.incarnation.get())),
         ("starts", status.identity.life.number().into()),
@@ -104,6 +104,8 @@ pub(crate) fn status(status: &Status) -> Value {
         ("halted", status.halted.into()),
         ("formatVersion", u32::from(status.version).into()),
         ("schemaVersion", status.schema_version.into()),
+        ("stateLimitInBytes", status.load.state_limit.into()),
+        ("dataInBytes", status.load.data_bytes.into()),
         ("digest", Value::id(status.digest)),
         ("problem", status.problem.as_ref().map(describe).into()),
     ];

@@ -22,6 +22,7 @@ conversions! {
     (): () => Self::Nothing;
     flag: bool => Self::Flag(flag);
     number: u64 => Self::Number(number as f64);
+    number: i64 => Self::Text(number.to_string());
     number: u32 => Self::Number(number.into());
     number: usize => Self::Number(number as f64);
     text: &str => Self::Text(text.to_owned());

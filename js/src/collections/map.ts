@@ -6,6 +6,7 @@ import type { Call, Condition } from '../transaction.js';
 import { type Several, entriesOf, importOf, itemsOf, optionalFlag } from './arguments.js';
 import { optionsOf, requireFunction, requireObject, requireToken } from './arguments.js';
 import { nothing, same } from './collection.js';
+import { type Amount, type Limits, additionOf, sumOf } from './counters.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
 import { OwnedKeys } from './owned.js';
 import { type Bounds, MapPrefix, type MapRange, type RangeSource, rangeOf } from './range.js';
@@ -46,6 +47,8 @@ export interface HamokMapEvents<K, V> extends KeyedEvents<K, V> {
 export interface MapCalls<K, V> {
   set(key: K, value: V, options?: WriteOptions): Call<V | undefined>;
   insert(key: K, value: V, options?: WriteOptions): Call<V | undefined>;
+  add(key: K, amount: Amount<V>, options?: WriteOptions): Call<V | undefined>;
+  addWithin(key: K, amount: Amount<V>, limits: Limits, options?: WriteOptions): Call<V | undefined>;
   delete(key: K): Call<boolean>;
   clear(): Call<void>;
 }
@@ -87,6 +90,9 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       'export',
       'import',
       'buildIndex',
+      'add',
+      'addWithin',
+      'addInWindow',
       'prefix',
       'range',
     ]);
@@ -96,6 +102,9 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   readonly calls: MapCalls<K, V> = traceAll<MapCalls<K, V>>(this, 'calls', {
     set: (key, value, options) => this.write('set', key, value, options),
     insert: (key, value, options) => this.write('insert', key, value, options),
+    add: (key, amount, options) => this.calls.addWithin(key, amount, {}, options),
+    addWithin: (key, amount, limits, options) =>
+      this.#add('addWithin', key, additionOf(this.#valueCodec, amount, limits), options),
     delete: (key) => this.onKey('delete', key, same<boolean>),
     clear: () => this.call('clear', this.modifiers(), nothing),
   });
@@ -111,6 +120,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   });
 
   readonly #keyCodec: unknown;
+  readonly #valueCodec: unknown;
   readonly #owned = new OwnedKeys({
     driver: this.driver,
     key: this.key,
@@ -123,6 +133,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   constructor(driver: Driver, config: HamokMapConfig<K, V>) {
     super(driver, 'map', config);
     this.#keyCodec = config.keyCodec;
+    this.#valueCodec = config.valueCodec;
     const initial = this.encodeEntries(entriesOf('baseMap', config.baseMap ?? [])).flat();
     this.register(initial.length > 0 ? [undefined, initial] : undefined);
   }
@@ -197,6 +208,38 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
     return this.run(() => this.call('readSize', this.modifiers(), same<number>));
   }
 
+  /**
+   * Adds an integer to the value of a key, and returns the sum. A key without a value counts as 0.
+   * Concurrent calls do not conflict. Needs format version 4.
+   *
+   * It changes nothing and returns `undefined` if the sum is no safe integer, or exceeds 64 bits for a
+   * `bigint`. With an unsigned `valueCodec`, the same holds for a negative sum.
+   */
+  add(key: K, amount: Amount<V>, options?: WriteOptions): Promise<V | undefined> {
+    return this.run(() => this.calls.add(key, amount, options));
+  }
+
+  /** Like {@link add}, but also changes nothing and returns `undefined` outside the limits. */
+  addWithin(
+    key: K,
+    amount: Amount<V>,
+    limits: Limits,
+    options?: WriteOptions,
+  ): Promise<V | undefined> {
+    return this.run(() => this.calls.addWithin(key, amount, limits, options));
+  }
+
+  /**
+   * Like {@link add}, but a new entry expires after the window, and later calls keep that time. So it
+   * counts as a rate limit needs. Its only limit is that of 64 bits.
+   */
+  addInWindow(key: K, amount: Amount<V>, windowInMs: number): Promise<V | undefined> {
+    return this.run(() => {
+      const [text] = additionOf(this.#valueCodec, amount, {});
+      return this.#add('addInWindow', key, [text, this.driver.ticks('windowInMs', windowInMs)]);
+    });
+  }
+
   /** Changes when an entry ends, and keeps its value. Returns whether it exists. */
   renew(key: K, options: WriteOptions): Promise<boolean> {
     const args = () => [...this.modifiers(requireObject('options', options)), this.key.encode(key)];
@@ -251,7 +294,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
     this.needChanges();
     const given = args[1] as Uint8Array | Uint8Array[];
     const keys = Array.isArray(given) ? given.filter((_, i) => i % 2 === 0) : [given];
-    return super.call(method, args, (result) => (this.#owned.add(keys), decode(result)));
+    return super.call(method, args, (result) => (this.#owned.add(keys), decode(result)), kind);
   }
 
   /** @internal */
@@ -281,6 +324,11 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       );
     }
     return chosen[0] ?? [undefined];
+  }
+
+  #add(method: string, key: K, rest: Value[], options?: WriteOptions): Call<V | undefined> {
+    const args = [...this.modifiers(options), this.key.encode(key), ...rest];
+    return this.call(method, args, (sum) => this.value.decodeOptional(sumOf(sum)), 'counters');
   }
 
   #rangeSource(): RangeSource<K, V> {

@@ -1,8 +1,8 @@
-//! What prefixes and ranges require of the codec of a map.
+//! What counters, prefixes and ranges require of the codec of a map.
 
 use alloc::vec::Vec;
 
-use crate::collections::codec::{Cbor, Postcard};
+use crate::collections::codec::{Cbor, Codec, Postcard};
 
 /// A codec whose tuples can be found by a [prefix](crate::MapPrefix).
 ///
@@ -39,3 +39,20 @@ pub trait SortedCodec: TupleCodec {}
 impl SortedCodec for Postcard {}
 
 impl SortedCodec for Cbor {}
+
+/// A codec to whose numbers the group can [add](crate::Map::add).
+///
+/// It must encode an `i64` as [`Postcard`] or [`Cbor`] does.
+pub trait CounterCodec: Codec<i64> {
+    /// Whether it encodes as [`Cbor`] does. Counters then need
+    /// [format version 4](crate::NotExecuted::GroupTooOld).
+    const IS_CBOR: bool;
+}
+
+impl CounterCodec for Postcard {
+    const IS_CBOR: bool = false;
+}
+
+impl CounterCodec for Cbor {
+    const IS_CBOR: bool = true;
+}

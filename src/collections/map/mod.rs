@@ -1,5 +1,6 @@
 //! The replicated map.
 
+mod cbor_number;
 mod expiry;
 pub(super) mod handle;
 pub(super) mod key_codecs;

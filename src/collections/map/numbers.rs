@@ -4,20 +4,18 @@ use alloc::vec;
 use core::ops::RangeInclusive;
 
 use super::handle::Map;
+use super::key_codecs::CounterCodec;
 use crate::collections::call::Call;
-use crate::collections::codec::{Codec, Postcard, types_of_map};
+use crate::collections::codec::{Codec, types_of_map};
 use crate::collections::collection::sealed::Sealed;
 use crate::collections::encode_as::{EncodeAs, encode, encode_entry};
 use crate::collections::results::first_value;
 use crate::commands::{CollectionCommand, Expiry, MapCommand, Operation, TransactionCommand};
 use crate::interface::{Request, RequestKind, UsedTypes};
-use crate::types::Ticks;
+use crate::types::{Bytes, Ticks};
 
 /// Maps of numbers, such as counters.
-impl<K> Map<K, i64>
-where
-    Postcard: Codec<K>,
-{
+impl<K, C: Codec<K> + CounterCodec> Map<K, i64, C> {
     /// Adds `number` to the value of `key`. Returns the sum.
     ///
     /// A key without a value counts as 0. Unlike a loop of [`update_if`](Map::update_if), it never has
@@ -39,7 +37,7 @@ where
     /// # Ok(())
     /// # }
     /// ```
-    pub fn add(&self, key: impl EncodeAs<K, Postcard>, number: i64) -> Call<Option<i64>> {
+    pub fn add(&self, key: impl EncodeAs<K, C>, number: i64) -> Call<Option<i64>> {
         self.add_within(key, number, i64::MIN..=i64::MAX)
     }
 
@@ -60,14 +58,14 @@ where
     /// ```
     pub fn add_within(
         &self,
-        key: impl EncodeAs<K, Postcard>,
+        key: impl EncodeAs<K, C>,
         number: i64,
         limits: RangeInclusive<i64>,
     ) -> Call<Option<i64>> {
-        let key = encode::<K, Postcard>(key);
+        let key = encode::<K, C>(key);
         let limits = limits.into_inner();
-        let command = key.map(|key| MapCommand::Add { key, number, limits });
-        self.write(command, first_value::<i64, Postcard>)
+        let command = key.map(|key| addition::<C>(key, number, limits));
+        self.write(command, first_value::<i64, C>)
     }
 
     /// Like [`add`](Map::add), but a new entry expires after `window`, and later calls keep that time.
@@ -91,25 +89,32 @@ where
     /// ```
     pub fn add_in_window(
         &self,
-        key: impl EncodeAs<K, Postcard>,
+        key: impl EncodeAs<K, C>,
         number: i64,
         window: Ticks,
     ) -> Call<Option<i64>> {
-        // A transaction instead of a new command, so that it works in every format version.
-        let request = encode_entry::<K, i64, Postcard>(key, 0).map(|zero| {
+        // A transaction instead of a new command, so that it needs no later format version than `add`.
+        let request = encode_entry::<K, i64, C>(key, 0).map(|zero| {
             let name = || self.handle().to_name();
-            let add =
-                MapCommand::Add { key: zero.key().into(), number, limits: (i64::MIN, i64::MAX) };
+            let add = addition::<C>(zero.key().into(), number, (i64::MIN, i64::MAX));
             let (expiry, command) =
                 (Expiry::After(window.get()), MapCommand::Insert([zero].into()));
             let begin = CollectionCommand::ExpiringMap { expiry, command };
             let commands = vec![(name(), begin), (name(), CollectionCommand::Map(add))];
             let operation =
                 Operation::Transaction(TransactionCommand { conditions: vec![], commands });
-            let handles = vec![(name(), types_of_map::<K, i64, Postcard>())];
+            let handles = vec![(name(), types_of_map::<K, i64, C>())];
             let types = UsedTypes { handles, ..UsedTypes::default() }.into();
             Request { types, ..self.handle().request(RequestKind::Command { operation, id: None }) }
         });
-        Call::of_parts(request, first_value::<i64, Postcard>)
+        Call::of_parts(request, first_value::<i64, C>)
+    }
+}
+
+fn addition<C: CounterCodec>(key: Bytes, number: i64, limits: (i64, i64)) -> MapCommand {
+    if C::IS_CBOR {
+        MapCommand::AddCbor { key, number, limits }
+    } else {
+        MapCommand::Add { key, number, limits }
     }
 }

@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 
+use super::cbor_number;
 use super::range_answer::RangeAnswer;
 use crate::collections::codec::{Codec, Postcard};
 use crate::commands::{Answer, AnswerData, ChangeKind, Expiry, KeyRange, MapCommand, MapQuery};
@@ -56,10 +57,11 @@ pub(crate) fn apply(
             let entry = map.as_ref().entry(key).cloned();
             AnswerData::Flag(entry.is_some_and(|entry| map.write(entry, of_new).is_some()))
         }
-        MapCommand::Add { key, number, limits } => {
+        MapCommand::Add { key, number, limits } | MapCommand::AddCbor { key, number, limits } => {
+            let is_cbor = matches!(command, MapCommand::AddCbor { .. });
             let existing = map.as_ref().entry(key).cloned();
             let expiry = if existing.is_some() { of_update } else { of_new };
-            match add(existing.as_ref(), key, *number, *limits) {
+            match add(existing.as_ref(), key, *number, *limits, is_cbor) {
                 Some(sum) if existing.as_ref() != Some(&sum) => {
                     map.set_entry(&sum, expiry);
                     AnswerData::Entries([sum].into())
@@ -77,14 +79,22 @@ fn add(
     key: &[u8],
     number: i64,
     limits: (i64, i64),
+    is_cbor: bool,
 ) -> Option<KeyValue> {
-    let before = match existing.map(|entry| <Postcard as Codec<i64>>::decode(entry.value())) {
-        Some(Err(_)) => return existing.cloned(),
-        Some(Ok(before)) => before,
+    let decode =
+        |bytes| if is_cbor { cbor_number::decode(bytes) } else { Postcard::decode(bytes).ok() };
+    let before: i64 = match existing.map(|entry| decode(entry.value())) {
+        Some(None) => return existing.cloned(),
+        Some(Some(before)) => before,
         None => 0,
     };
     let sum = before.checked_add(number).filter(|sum| (limits.0..=limits.1).contains(sum))?;
-    Some(KeyValue::new(key, &Postcard::encode(&sum).expect("a number can be encoded")))
+    let value = if is_cbor {
+        cbor_number::encode(sum)
+    } else {
+        Postcard::encode(&sum).expect("a number can be encoded")
+    };
+    Some(KeyValue::new(key, &value))
 }
 
 /// Removes the entries whose deadline has passed, up to a number. Returns how many were removed.
