@@ -58,6 +58,9 @@ pub(crate) enum Command {
         /// Set existing data in the folder aside
         #[arg(long)]
         replace: bool,
+        /// Leave this collection out. Repeat it for several
+        #[arg(long, value_name = "COLLECTION")]
+        without: Vec<String>,
     },
     /// Start a new group from the newest folder, after a majority is lost for good. Run it on one server only
     Recover {
@@ -67,6 +70,9 @@ pub(crate) enum Command {
         /// The address of a member at which an unrelated program now answers
         #[arg(long, value_name = "ADDRESS")]
         reused: Vec<String>,
+        /// Leave this collection out. Repeat it for several
+        #[arg(long, value_name = "COLLECTION")]
+        without: Vec<String>,
     },
     /// Show who leads, who is missing, how many more may fail, and all problems
     Status {

@@ -63,15 +63,26 @@ fn pipe(backup: Backup) -> Result<Saved> {
     })
 }
 
-pub(crate) fn restore(console: Console, file: &Path, folder: &Path, replace: bool) -> Result {
-    let restoration =
-        if is_stream(file) { from_input(Restoration::read)? } else { Restoration::open(file)? };
+pub(crate) fn restore(
+    console: Console,
+    file: &Path,
+    folder: &Path,
+    replace: bool,
+    without: &[String],
+) -> Result {
+    let without: Vec<_> = without.iter().map(String::as_str).collect();
+    let restoration = if is_stream(file) {
+        from_input(|input| Restoration::read_without(input, &without))?
+    } else {
+        Restoration::open_without(file, &without)?
+    };
     let saved = restoration.backup();
     let source = describe(file, &saved.outline, Some(saved.taken));
     console.note(list(FIELDS, &source));
     console.note(format!(
-        "{} becomes the first server of a new group.\n{WHAT_ENDS}",
-        folder.display()
+        "{} becomes the first server of a new group.\n{}",
+        folder.display(),
+        what_ends(&without)
     ));
     if let Some(inner) = data_folder_in(folder) {
         let (folder, inner) = (folder.display(), inner.display());
@@ -87,7 +98,7 @@ pub(crate) fn restore(console: Console, file: &Path, folder: &Path, replace: boo
     } else {
         restoration.write(folder)?
     };
-    finish(console, &group, outermost, &[source])
+    finish(console, &group, outermost, &[source], &without)
 }
 
 /// Detects the parent of a data folder. Its server would start without the restored data.
@@ -96,8 +107,14 @@ fn data_folder_in(folder: &Path) -> Option<PathBuf> {
     inner.filter(|path| path.join("lock").is_file()).min()
 }
 
-pub(crate) fn recover(console: Console, folders: &[PathBuf], reused: &[String]) -> Result {
-    let plan = Recovery::plan(folders, reused)?;
+pub(crate) fn recover(
+    console: Console,
+    folders: &[PathBuf],
+    reused: &[String],
+    without: &[String],
+) -> Result {
+    let without: Vec<_> = without.iter().map(String::as_str).collect();
+    let plan = Recovery::plan(folders, reused)?.without(&without)?;
     let sources: Vec<_> =
         plan.survivors().iter().map(|it| describe(&it.path, &it.outline, None)).collect();
     console.note(table(&["file", "group", "server", "last_term", "last_index"], &sources));
@@ -114,15 +131,21 @@ pub(crate) fn recover(console: Console, folders: &[PathBuf], reused: &[String]) 
         console.note(format!(
             "\n{newest} is the newest folder, and becomes the first server of a new group.\nThe logs \
              in all given folders are renamed.\n{}\nIts last changes take effect, even if they were \
-             never acknowledged.\n{WHAT_ENDS}",
-            possible_loss(&plan)
+             never acknowledged.\n{}",
+            possible_loss(&plan),
+            what_ends(&without)
         ));
         console.confirm(
             "The other servers must never return with their data, and this must be the only recovery. Continue?",
         )?;
     }
     let group = plan.execute()?;
-    finish(console, &group, &group.folder, &sources)
+    finish(console, &group, &group.folder, &sources, &without)
+}
+
+fn what_ends(without: &[&str]) -> String {
+    let left_out = without.iter().map(|name| format!("\nThe collection {name:?} is left out."));
+    [WHAT_ENDS.to_owned()].into_iter().chain(left_out).collect()
 }
 
 fn possible_loss(plan: &Recovery) -> String {
@@ -145,7 +168,13 @@ fn possible_loss(plan: &Recovery) -> String {
 }
 
 /// `outermost` is the data folder, or the first of its parents that the command has created.
-fn finish(console: Console, new: &NewGroup, outermost: &Path, sources: &[Value]) -> Result {
+fn finish(
+    console: Console,
+    new: &NewGroup,
+    outermost: &Path,
+    sources: &[Value],
+    without: &[&str],
+) -> Result {
     #[cfg(unix)]
     if new
         .folder
@@ -171,6 +200,6 @@ fn finish(console: Console, new: &NewGroup, outermost: &Path, sources: &[Value])
     );
     console.result(
         text,
-        &json!({ "group": group, "folder": folder, "retired": retired, "sources": sources }),
+        &json!({ "group": group, "folder": folder, "retired": retired, "sources": sources, "without": without }),
     )
 }

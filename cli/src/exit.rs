@@ -63,6 +63,7 @@ impl From<AdminError> for Failure {
             }
             AdminError::FolderInUse(_)
             | AdminError::WouldOverwrite(_)
+            | AdminError::NoCollection(_)
             | AdminError::DifferentGroups(_)
             | AdminError::MemberAnswers(_)
             | AdminError::OtherVersion(_)

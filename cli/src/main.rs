@@ -36,10 +36,12 @@ fn main() -> ExitCode {
         Command::Backup { source, file, local, access } => {
             copies::backup(console, &source, &file, local, &access)
         }
-        Command::Restore { file, folder, replace } => {
-            copies::restore(console, &file, &folder, replace)
+        Command::Restore { file, folder, replace, without } => {
+            copies::restore(console, &file, &folder, replace, &without)
         }
-        Command::Recover { folders, reused } => copies::recover(console, &folders, &reused),
+        Command::Recover { folders, reused, without } => {
+            copies::recover(console, &folders, &reused, &without)
+        }
         Command::Status { server, wait, voters } => status::status(console, &server, wait, voters),
         Command::Members { server, change } => group::members(console, &server, change),
         Command::Transfer { server, member } => {

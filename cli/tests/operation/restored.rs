@@ -119,3 +119,35 @@ fn the_image_of_a_member_does_not_start_as_that_member() -> Result {
     assert_eq!(started.err(), Some(hamok::RestoreError::TooManyLives));
     Ok(())
 }
+
+#[test]
+fn collections_are_left_out_of_a_restore_and_a_recovery() -> Result {
+    let root = TempDir::new()?;
+    let (node, _) = alone(&root.path().join("old"))?;
+    for name in ["flood", "kept", "spam"] {
+        node.blocking_retry(hamok::Queue::<String>::new(name).push(name.repeat(10_000)))?;
+    }
+    stop(&node);
+    hamok(&root, "backup old file").ends(0, "");
+    let before = files_in(root.path().join("old"))?;
+    for line in ["restore file new", "restore file old --replace", "recover old"] {
+        let line = format!("{line} --yes --without flood --without flod");
+        hamok(&root, &line).ends(5, "no collection \"flod\"");
+    }
+    assert!(files_in(root.path().join("old"))? == before && !root.path().join("new").exists());
+
+    hamok(&root, "restore file new --without flood --without spam").ends(0, "is left out");
+    // A folder that is already recovered can lose a further collection.
+    for name in ["flood", "spam"] {
+        let result = hamok(&root, &format!("recover old --yes --json --without {name}")).json();
+        assert_eq!(result["without"], json!([name]));
+    }
+    for folder in ["new", "old"].map(|it| root.path().join(it)) {
+        assert!(folder.join("log").metadata()?.len() < 50_000);
+        let (node, _) = alone(&folder)?;
+        let length = |name| node.blocking_retry(hamok::Queue::<String>::new(name).read_len());
+        assert_eq!([length("flood")?, length("kept")?, length("spam")?], [0, 1, 0]);
+    }
+    hamok(&root, "dump old/log.retired-1 --collection flood").ends(0, "floodflood");
+    Ok(())
+}

@@ -43,6 +43,8 @@ pub enum AdminError {
     Rejected(Rejection),
     /// The operating system provided no thread or no random numbers.
     System(io::Error),
+    /// The collection with this name is to be left out, but does not exist.
+    NoCollection(String),
 }
 
 /// What is wrong with a backup or a log.
@@ -184,6 +186,10 @@ impl fmt::Display for AdminError {
             Self::WouldOverwrite(path) => {
                 write!(f, "{} exists and is not a backup; choose another name", path.display())
             }
+            Self::NoCollection(name) => write!(
+                f,
+                "there is no collection {name:?} to leave out; `hamok inspect` lists the names"
+            ),
             Self::NoSurvivor => f.write_str(
                 "none of the folders has a file `log` with data; check the paths and mounts, and \
                  restore a backup only if all disks are lost",

@@ -6,7 +6,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use hamok::backup::{FileReader, Image, Outline};
+use hamok::backup::{FileReader, Image, ImageError, Outline};
 use hamok::{GroupId, Incarnation, NodeId, Peer, Stored};
 
 use super::error::{AdminError, FileFault, io_at};
@@ -32,13 +32,19 @@ pub(super) struct Locked {
     lock: File,
 }
 
-/// Returns a new group with this data.
-pub(super) fn found(stored: Stored) -> Result<(GroupId, Image), AdminError> {
+/// Returns a new group with this data, except for the collections in `without`.
+pub(super) fn found(stored: Stored, without: &[&str]) -> Result<(GroupId, Image), AdminError> {
     let random =
         || getrandom::u64().map_err(|it| AdminError::System(io::Error::other(it.to_string())));
     let first = Peer { id: NodeId::new(random()?), incarnation: Incarnation::new(random()?) };
     let group = GroupId::new(random()?);
-    Ok((group, Image::for_new_group(stored, group, first).map_err(FileFault::Unusable)?))
+    match Image::for_new_group_without(stored, group, first, without) {
+        Ok(image) => Ok((group, image)),
+        Err(ImageError::NoCollection { position }) => {
+            Err(AdminError::NoCollection(without[position].to_owned()))
+        }
+        Err(error) => Err(FileFault::Unusable(error).into()),
+    }
 }
 
 impl Locked {

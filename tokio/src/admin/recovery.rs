@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, thread};
 
-use hamok::backup::{FileReader, Outline};
+use hamok::GroupId;
+use hamok::backup::{FileReader, Image, Outline};
 
 use super::error::{AdminError, io_at};
 use super::folder::{Locked, NewGroup, found};
@@ -25,6 +26,8 @@ pub struct Recovery {
     survivors: Vec<Survivor>,
     empty: Vec<Locked>,
     addresses: BTreeSet<String>,
+    /// The new group, if collections are left out of it.
+    reduced: Option<(GroupId, Image)>,
 }
 
 /// A folder with data of the former group.
@@ -75,8 +78,22 @@ impl Recovery {
         let members = survivors.iter().flat_map(|it| it.outline.configuration.members());
         let addresses = members.map(|(_, it)| String::from_utf8_lossy(&it.metadata).into_owned());
         let addresses = addresses.filter(|it| !it.is_empty() && !reused.contains(it)).collect();
-        let plan = Self { survivors, empty, addresses };
+        let plan = Self { survivors, empty, addresses, reduced: None };
         plan.require_silence().map(|()| plan)
+    }
+
+    /// Leaves the collections with these names out of the new group, in place of those of an earlier call.
+    ///
+    /// It loads all data of the newest folder once, and changes no file. The former logs keep the collections.
+    ///
+    /// # Errors
+    /// [`AdminError::NoCollection`] if the newest folder lacks one of them, or if its log cannot be used.
+    pub fn without(mut self, collections: &[&str]) -> Result<Self, AdminError> {
+        self.reduced = None;
+        if !collections.is_empty() {
+            self.reduced = Some(self.load(collections)?);
+        }
+        Ok(self)
     }
 
     /// Returns the folders with data. The first is the newest, and becomes that of the first server.
@@ -93,10 +110,11 @@ impl Recovery {
         self.survivors[0].outline.configuration.is_quorum(is_here)
     }
 
-    /// Returns whether the newest folder is already that of a new group, which has not started yet.
+    /// Returns whether the newest folder is already that of a new group, which has not started yet, and
+    /// nothing is to be left out of it.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        self.survivors[0].outline.starts == 0
+        self.survivors[0].outline.starts == 0 && self.reduced.is_none()
     }
 
     /// Writes the new group to the newest folder, and renames all former logs. After an interruption, plan
@@ -104,14 +122,13 @@ impl Recovery {
     ///
     /// # Errors
     /// If a member has begun to answer, or a file cannot be used.
-    pub fn execute(self) -> Result<NewGroup, AdminError> {
+    pub fn execute(mut self) -> Result<NewGroup, AdminError> {
+        let (is_done, reduced) = (self.is_done(), self.reduced.take());
         let (newest, older) = (&self.survivors[0], &self.survivors[1..]);
-        let group = match newest.outline.group.filter(|_| self.is_done()) {
+        let group = match newest.outline.group.filter(|_| is_done) {
             Some(group) => group,
             None => {
-                let mut scan = Scan(FileReader::new());
-                newest.folder.read(&mut scan)?;
-                let (group, image) = found(scan.into_stored())?;
+                let (group, image) = reduced.map_or_else(|| self.load(&[]), Ok)?;
                 // The confirmation of the plan may have taken long.
                 self.require_silence()?;
                 newest.folder.prepare(&image).map(|()| group)?
@@ -122,10 +139,16 @@ impl Recovery {
         for folder in older.iter().map(|it| &it.folder).chain(&self.empty) {
             retired.extend(folder.retire()?);
         }
-        if !self.is_done() {
+        if !is_done {
             retired.extend(newest.folder.switch()?);
         }
         Ok(NewGroup { group, folder: newest.path.clone(), retired })
+    }
+
+    fn load(&self, without: &[&str]) -> Result<(GroupId, Image), AdminError> {
+        let mut scan = Scan(FileReader::new());
+        self.survivors[0].folder.read(&mut scan)?;
+        found(scan.into_stored(), without)
     }
 
     /// Any process counts, so the check needs no certificate, and also finds a group that is already recovered.

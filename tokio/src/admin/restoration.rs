@@ -31,8 +31,16 @@ impl Restoration {
     /// # Errors
     /// If it is truncated, damaged, of a later version, or not a backup.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, AdminError> {
+        Self::open_without(path, &[])
+    }
+
+    /// Like [`open`](Self::open), but leaves out the collections with these names. It still loads them once.
+    ///
+    /// # Errors
+    /// Also [`AdminError::NoCollection`] if the backup lacks one of them.
+    pub fn open_without(path: impl AsRef<Path>, collections: &[&str]) -> Result<Self, AdminError> {
         let path = path.as_ref();
-        Self::read(File::open(path).map_err(io_at(path))?).map_err(|error| {
+        Self::read_without(File::open(path).map_err(io_at(path))?, collections).map_err(|error| {
             if let AdminError::File { fault, .. } = error { fault.at(path) } else { error }
         })
     }
@@ -42,10 +50,18 @@ impl Restoration {
     /// # Errors
     /// As for [`open`](Self::open).
     pub fn read(input: impl Read) -> Result<Self, AdminError> {
+        Self::read_without(input, &[])
+    }
+
+    /// Like [`read`](Self::read), but leaves out the collections with these names.
+    ///
+    /// # Errors
+    /// As for [`open_without`](Self::open_without).
+    pub fn read_without(input: impl Read, collections: &[&str]) -> Result<Self, AdminError> {
         let (mut backup, taken) = archive::Reader::new(input)?;
         let mut scan = Scan(FileReader::new());
         let outline = scan.read_all(|| backup.block())?;
-        let (group, image) = found(scan.into_stored())?;
+        let (group, image) = found(scan.into_stored(), collections)?;
         Ok(Self { saved: Saved { taken, outline }, group, image })
     }
 
