@@ -1,6 +1,7 @@
 // Performs the operations of `hamok_server::disk`. `engine/src/server/disk.rs` is the other side.
 
-import { type FileHandle, mkdir, open, realpath, rename, stat, unlink } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, realpath, rename, unlink } from 'node:fs/promises';
+import { stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Value } from '../engine/values.js';
@@ -79,6 +80,15 @@ export class Folder {
       default:
         return this.unlock();
     }
+  }
+
+  /** Returns the free and the total bytes of the disk, and the size of the log. */
+  async space(): Promise<number[] | undefined> {
+    const disk = await statfs(this.#path).catch(() => {});
+    const log = await stat(join(this.#path, 'log')).catch(() => {});
+    if (!disk?.blocks) return undefined;
+    const bytes = (blocks: number) => Math.min(blocks * disk.bsize, Number.MAX_SAFE_INTEGER);
+    return [bytes(disk.bavail), bytes(disk.blocks), log?.size ?? 0];
   }
 
   async unlock(): Promise<void> {

@@ -66,6 +66,7 @@ export const servers = new WeakMap<Hamok, Server>();
 
 /** How long a server waits before it reports what it waits for. */
 const PERSISTENCE = 2000;
+const MEASURE_INTERVAL = 1000;
 
 /** Carries out the outputs of `hamok_server::Server`. @internal */
 export class Server implements Adapter {
@@ -127,6 +128,7 @@ export class Server implements Adapter {
       case 'started':
         this.#hamok = new ServerNode(this.config, this.driver, () => this.#follow());
         servers.set(this.#hamok, this);
+        void this.#measure();
         return this.#onStarted(this.#hamok);
       case 'stopped':
         return this.#onStopped();
@@ -156,6 +158,18 @@ export class Server implements Adapter {
       ({ code, message }: NodeJS.ErrnoException) => [false, `${code}`, `${message}`],
     );
     this.driver.input(['disk', ...result]);
+  }
+
+  /** Passes the engine what it needs to warn of certificates and of a full disk, until the server closes. */
+  async #measure(): Promise<void> {
+    const validities = this.sockets.certificates?.validities;
+    while (this.listener.listening && (validities || this.#folder)) {
+      const now = Math.floor(Date.now() / 1000);
+      if (validities) this.driver.input(['certificates', validities.map((it) => [...it, now])]);
+      const space = await this.#folder?.space();
+      if (space && this.listener.listening) this.driver.input(['space', ...space]);
+      await new Promise((resolve) => setTimeout(resolve, MEASURE_INTERVAL).unref());
+    }
   }
 
   #reportWaiting(): void {

@@ -12,7 +12,7 @@ const TRUSTED = Buffer.from('3016301406082b0601050507030106082b06010505070302', 
 export class Certificates {
   readonly context: SecureContext;
   /** The role, subject, start and end of each certificate, for the warnings of the engine. */
-  readonly validities: Value[];
+  readonly validities: Value[][];
   readonly #options: SecureContextOptions;
 
   /** `host` is that of the server's address. */
@@ -71,7 +71,7 @@ function asAnchor({ fields, pem }: Certificate): string {
   return toPem('TRUSTED CERTIFICATE', Buffer.concat([fields.raw, TRUSTED]).toString('base64'));
 }
 
-function validityOf(role: string, { fields }: Certificate): Value {
+function validityOf(role: string, { fields }: Certificate): Value[] {
   const seconds = (date: string) => Math.max(0, Math.floor(Date.parse(date) / 1000) || 0);
   const subject = (fields.subject ?? '').replaceAll('\n', ', ');
   return [role, subject, seconds(fields.validFrom), seconds(fields.validTo)];

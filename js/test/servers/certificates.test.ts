@@ -5,9 +5,10 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import { connect, createServer } from 'node:tls';
 import { inspect, promisify } from 'node:util';
-import { assertShared, portOf, scenario, type World } from './support.js';
+import { assertShared, portOf, scenario, until, type World } from './support.js';
 
 /** `servers` is an intermediate authority of `root`. `cousin` has another intermediate one. */
 const ISSUE = `set -e
@@ -119,5 +120,27 @@ scenario('an error names the setting, the cause and the remedy', ['openssl'], as
     await assert.rejects(started, { code: 'InvalidConfig', message }, file);
     const text = await started.then(String, inspect);
     assert.ok(text.includes(`tls.${name}`) && !text.includes(`${own.key}`.split('\n')[1]!), text);
+  }
+});
+
+scenario('a server warns of certificates that end soon', ['openssl'], async (world) => {
+  const [address] = await world.addresses();
+  const { read } = await issue(world, 'new year -days 365; leaf month year -days 30');
+  const tls = { ca: read('year.crt'), cert: read('month.crt'), key: read('month.key') };
+  const now = Date.now;
+  for (const [days, expected] of [
+    [21, /^CertificateExpiring: .*this server "CN=month" expires in [89] days/],
+    [31, /^CertificateExpired: .*"CN=month" expired/],
+    [336, /^CertificateExpiring: .*authority "CN=year" expires in 2[89] days/],
+  ] as const) {
+    const clock = mock.method(Date, 'now', () => now() + days * 86_400_000);
+    world.defer(() => clock.mock.restore());
+    const { hamok, problems } = await world.local({ address, tls });
+    const texts = () => problems.map(({ code, message }) => `${code}: ${message}`);
+    await until(`${expected}`, () => texts().some((text) => expected.test(text)));
+    assert.equal(texts().join().includes('CN=year'), days === 336);
+    await hamok.waitUntilReady();
+    await hamok.close();
+    clock.mock.restore();
   }
 });

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, linkSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
-import { rmSync, statSync, writeFileSync } from 'node:fs';
+import { promises, rmSync, statSync, writeFileSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { describe, mock } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { insist, PATIENCE, scenario, until } from './support.js';
+import { insist, PATIENCE, reports, scenario, until } from './support.js';
 
 describe('a data folder', { concurrency: 3 }, () => {
   scenario('is private if it is new, and otherwise keeps its permissions', [], async (world) => {
@@ -25,6 +26,19 @@ describe('a data folder', { concurrency: 3 }, () => {
     linkSync(log, join(dataDir, 'link'));
     assert.equal(await modesAfterRun(), '700,750,600,600,640');
     assert.equal(statSync(log).nlink, 1);
+  });
+
+  scenario('is reported when its disk is nearly full', [], async (world) => {
+    const [[address], dataDir] = [await world.addresses(), world.folder()];
+    mkdirSync(dataDir);
+    const [own, { statfs }] = [realpathSync(dataDir), promises];
+    const full = mock.method(promises, 'statfs', async (path: string) => {
+      const disk = await statfs(path);
+      return path === own ? { ...disk, bavail: 1 } : disk;
+    });
+    syncBuiltinESMExports();
+    world.defer(() => (full.mock.restore(), syncBuiltinESMExports()));
+    await reports(await world.local({ address, dataDir }), 'DiskNearlyFull');
   });
 
   scenario('passes between Node.js and Rust', ['with_typescript', 'flock'], async (world) => {

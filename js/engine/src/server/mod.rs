@@ -12,6 +12,7 @@ use hamok::{Bundle, Config, GroupId, Incarnation, Peer};
 use hamok_app::{AppNode, Runner};
 use hamok_server::disk::Folder;
 use hamok_server::guest::{GuestOutput, Relay};
+use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::{Command, Input, Level, Output, Server, Settings};
 
 use crate::clock::Clock;
@@ -77,6 +78,11 @@ impl Served {
                 self.take_results();
             }
             "page" => self.execute_for_page(from.number()?, &mut from)?,
+            "certificates" => self.relay.server.set_certificates(from.each(certificate)?),
+            "space" => {
+                let space = DiskSpace::new(from.number()?, from.number()?, from.number()?);
+                self.relay.server.set_disk_space(space);
+            }
             "survey" => self.inputs.push(Input::Command(Command::Survey)),
             "copyMessages" => self.relay.copies_envelopes = from.flag(),
             "stop" if from.flag() => self.relay.stop_after_leaving(),
@@ -180,4 +186,21 @@ impl Served {
     fn send(&self, output: Value) {
         self.mail.send(&list!["server", output]);
     }
+}
+
+/// Takes the fields in the order of `js/src/node/tls.ts`, and then the current time.
+fn certificate(from: &mut Arguments) -> Result<Certificate, Error> {
+    let mut from = from.list()?;
+    let role = match from.text()?.as_str() {
+        "own" => CertificateRole::Own,
+        "intermediate" => CertificateRole::Intermediate,
+        _ => CertificateRole::Authority,
+    };
+    let (subject, start, end) = (from.text()?, from.number()?, from.number()?);
+    Ok(Certificate::new(
+        role,
+        subject,
+        (start.cast_signed(), end.cast_signed()),
+        from.number()?.cast_signed(),
+    ))
 }
