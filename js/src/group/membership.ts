@@ -42,6 +42,7 @@ const LEAVE_IN_MS = 2000;
 /** The silence after which a managed leader without a storage removes a member. */
 const SILENCE_IN_MS = 10_000;
 
+/** @internal */
 export class Membership {
   readonly discovery: Discovery;
   /** The peers that the application has listed. */
