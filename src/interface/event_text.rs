@@ -78,9 +78,7 @@ impl fmt::Display for Event {
             }
             Self::AppendRefused { leader, previous, hint } => fmt_gap(f, *leader, *previous, *hint),
             Self::LogTruncated { kept } => write!(f, "log truncated after {kept}"),
-            Self::EnvelopeDropped { from, reason } => {
-                write!(f, "dropped envelope from {from}: {reason}")
-            }
+            Self::EnvelopeDropped { from, reason } => fmt_dropped(f, from, reason),
             Self::RequestIdInUse { id } => write!(f, "request ignored: id {id} is in use"),
             Self::ConfirmationIgnored => f.write_str("confirmation of an unknown write ignored"),
             Self::FieldOutsideStruct { type_name, field, fields } => {
@@ -136,6 +134,14 @@ fn fmt_gap(
     hint: EntryId,
 ) -> fmt::Result {
     write!(f, "entries from {leader} refused: {previous} missing, resume after {hint}")
+}
+
+fn fmt_dropped(
+    f: &mut fmt::Formatter<'_>,
+    from: impl fmt::Display,
+    reason: impl fmt::Display,
+) -> fmt::Result {
+    write!(f, "dropped envelope from {from}: {reason}")
 }
 
 fn fmt_lost(f: &mut fmt::Formatter<'_>, index: Index) -> fmt::Result {

@@ -11,9 +11,14 @@ use crate::log::Payload;
 use crate::types::{Index, OLDEST_VERSION};
 
 impl Raft {
-    /// Records that the applied state has a limit, or had one.
-    pub(crate) fn on_limit_chosen(&mut self) {
-        self.core.may_set_limit = false;
+    /// Ends the wait for a limit once the applied state has had one, or a version of an earlier release.
+    #[inline]
+    pub(crate) fn on_limit_state(&mut self, has_chosen_limit: bool) {
+        let core = &mut self.core;
+        if core.may_set_limit {
+            let is_older = (OLDEST_VERSION + 1..LIMIT_FROM_VERSION).contains(&core.version());
+            core.may_set_limit = !has_chosen_limit && !is_older;
+        }
     }
 }
 
@@ -27,10 +32,7 @@ impl Leader {
         let mut versions = self.progress.values().filter_map(|it| it.capabilities);
         let is_held_back =
             version == OLDEST_VERSION && versions.any(|it| it.versions.format < LIMIT_FROM_VERSION);
-        if !is_founder
-            || is_held_back
-            || (OLDEST_VERSION + 1..LIMIT_FROM_VERSION).contains(&version)
-        {
+        if !is_founder || is_held_back {
             core.may_set_limit = false;
         } else if version >= LIMIT_FROM_VERSION && !self.has_appended_limit {
             let command = Command::DefaultLimit(core.config.first_state_limit());

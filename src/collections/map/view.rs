@@ -11,7 +11,7 @@ use crate::collections::export::Export;
 use crate::collections::view_error::ViewError;
 use crate::commands::{CollectionKind, Contents, Expiry};
 use crate::tables::{CollectionRef, Slot};
-use crate::types::{Lifetime, Ticks};
+use crate::types::{Identity, Lifetime, Ticks};
 
 /// Local reads of a map: what one node has applied. It may lag behind the group.
 ///
@@ -158,7 +158,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     ///
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
-    pub fn owner(&self, key: impl EncodeAs<K, C>) -> Result<Option<crate::Identity>, ViewError> {
+    pub fn owner(&self, key: impl EncodeAs<K, C>) -> Result<Option<Identity>, ViewError> {
         let key = to_find::<K, C>(key)?;
         Ok(self.slot(&key)?.and_then(|_| self.map?.lifetime(&key)?.process()))
     }
