@@ -36,6 +36,7 @@ export async function writeCode(small, server) {
   const [core, smallEngine, serverEngine, node] = parts;
   writeEntry('hamok', [smallEngine, core], shared);
   writeEntry('hamok-node', [serverEngine, core], shared);
+  writeWithFallback('hamok-node.mjs', { fast: serverEngine, small: smallEngine, core }, shared);
   writeEntry('node', [serverEngine, core, node], shared);
   writeAsync('async.mjs', 'hamok.mjs', 'await load();');
   writeAsync('async-node.mjs', 'hamok-node.mjs', 'await load();');
@@ -136,6 +137,29 @@ function writeEntry(name, parts, shared) {
     ...parts.map(({ file }) => `import './${file}';`),
     ...setUp((_, i) => `builtin${i}`),
     `export const { ${names} } = ${exported};`,
+  );
+}
+
+/**
+ * Replaces the module that Node.js loads for `hamok` by one without imports of Node.js. A page can then load
+ * it, too, from a server that has found it with `import.meta.resolve`. Before Node.js 20.16, it takes the small
+ * engine.
+ *
+ * @param {string} file
+ * @param {{ fast: Part, small: Part, core: Part }} parts
+ * @param {string} shared
+ */
+function writeWithFallback(file, { fast, small, core }, shared) {
+  const builtins = fast.builtins.map((it) => `'${it}': builtin('${it}')`).join(', ');
+  write(
+    file,
+    ...[fast, small, core].map((part) => `import './${part.file}';`),
+    `const parts = ${shared};`,
+    `const builtin = globalThis.process?.getBuiltinModule;`,
+    `if (builtin) parts.${fast.name} ??= parts.make.${fast.name}({ ${builtins} });`,
+    `else parts.${small.name} ??= parts.make.${small.name}({});`,
+    `parts.${core.name} ??= parts.make.${core.name}({});`,
+    fs.readFileSync(`dist/${file}`, 'utf8').trimEnd().split('\n').at(-1),
   );
 }
 

@@ -7,8 +7,7 @@
 
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
-
+use super::snapshot_items::StateLimit;
 use super::state::ReplicatedState;
 use crate::commands::{
     CollectionCommand, ConditionKind, JobReceipt, JobsCommand, LeaseCommand, MapCommand, Operation,
@@ -17,14 +16,6 @@ use crate::commands::{
 };
 use crate::interface::Event;
 use crate::types::{Index, KeyValue, Name};
-
-/// The limit of a group in which one was set or removed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StateLimit {
-    pub(super) bytes: Option<u64>,
-    /// The last entry that was refused for it.
-    pub(super) last_refusal: Index,
-}
 
 /// Up to which size of the state a command is executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,7 +6,6 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::limit::StateLimit;
 use super::session::{Executed, StoredReply, StoredResult};
 use crate::commands::{Answer, AnswerData, Refusal};
 use crate::config::{RemoteQueueLimits, SessionLimits};
@@ -58,6 +57,14 @@ pub(super) enum Item {
     IndexedFrom(u64),
     /// Follows the time, if a limit was ever set or removed. From format version 4 on.
     StateLimit(StateLimit),
+}
+
+/// The limit of the state of a group in which one was set or removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct StateLimit {
+    pub(super) bytes: Option<u64>,
+    /// The last entry that was refused for it.
+    pub(super) last_refusal: Index,
 }
 
 /// The result of a command, as it is encoded in snapshots.

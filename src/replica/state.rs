@@ -6,10 +6,9 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::limit::StateLimit;
 use super::sessions::Sessions;
 use super::snapshot_chunks::SnapshotWriter;
-use super::snapshot_items::Item;
+use super::snapshot_items::{Item, StateLimit};
 use crate::collections;
 use crate::collections::emitter::state as emitter;
 use crate::collections::remote_map::state as remote_map;

@@ -48,6 +48,8 @@ pub enum Mark {
     SessionExpired,
     /// A node refuses a request because a queue is full.
     Busy,
+    /// The group refuses a command because its state exceeds the limit.
+    RefusedByFullState,
     /// A call to an external store is repeated.
     RemoteCallRepeated,
     /// A process that holds or awaits a lock is cut off so long that other processes may hold its
@@ -84,7 +86,7 @@ pub struct Reached {
 
 impl Mark {
     /// All situations.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::VoteLogBehind,
         Self::VoteAlreadyGiven,
         Self::LeaderWithUncommittedEntries,
@@ -103,6 +105,7 @@ impl Mark {
         Self::DuplicateAnswered,
         Self::SessionExpired,
         Self::Busy,
+        Self::RefusedByFullState,
         Self::RemoteCallRepeated,
         Self::LocksUncertain,
         Self::OwnerEnded,
@@ -137,6 +140,7 @@ impl Mark {
             Self::DuplicateAnswered => "repeated command answered from its session",
             Self::SessionExpired => "session expired",
             Self::Busy => "request refused: queue full",
+            Self::RefusedByFullState => "command refused: state full",
             Self::RemoteCallRepeated => "external call repeated",
             Self::LocksUncertain => "locks uncertain",
             Self::OwnerEnded => "lock taken from a running process",

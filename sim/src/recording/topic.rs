@@ -82,7 +82,9 @@ impl Topic {
     pub(crate) fn of_event(event: &Event) -> Option<Self> {
         use Event as E;
         Some(match event {
-            E::Applied { .. } | E::Committed { .. } | E::Heartbeat { .. } => return None,
+            E::Applied { .. } | E::StateFull { .. } | E::Committed { .. } | E::Heartbeat { .. } => {
+                return None;
+            }
             E::RoleChanged { .. }
             | E::LeaderChanged { .. }
             | E::VoteRefused { .. }

@@ -51,6 +51,8 @@ pub struct Options {
     pub order: bool,
     /// The format version of the nodes that do not have the latest one, unless it is the first.
     pub older_format: Option<u8>,
+    /// [`Config::state_limit`] in a run with the model, whose tasks then also change the limit.
+    pub state_limit: Option<u64>,
 }
 
 impl Options {
@@ -81,6 +83,7 @@ impl Options {
             reactions: rng.chance(400_000),
             order: rng.chance(400_000),
             older_format: *rng.pick(&[None, Some(3)]),
+            state_limit: (tasks < 3).then(|| rng.magnitude(2_000, 20_000)),
         }
     }
 
@@ -93,6 +96,7 @@ impl Options {
     ) {
         (config.max_keys, config.max_values) = (self.max_keys, self.max_values);
         config.newest_version = self.older_format.unwrap_or(config.newest_version);
+        config.state_limit = self.state_limit;
         config.min_voters = self.min_voters.unwrap_or(config.min_voters);
         if self.short_remote_queues {
             (config.remote_queue.operations, config.remote_queue.bytes) = (3, 2_000);

@@ -19,6 +19,15 @@ pub(crate) struct AppliedEntry {
     pub(crate) entry: Entry,
     pub(crate) changes: Vec<Change>,
     pub(crate) expired: Vec<SessionId>,
+    pub(crate) full: Option<Full>,
+}
+
+/// The fields of an [`Event::StateFull`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Full {
+    pub(crate) bytes: u64,
+    pub(crate) limit: u64,
+    pub(crate) refused: bool,
 }
 
 impl AppliedLog {
@@ -28,19 +37,27 @@ impl AppliedLog {
         if step.after.applied <= self.last || step.outputs.iter().any(stops) {
             return;
         }
-        let (mut changes, mut expired) = (Vec::new(), Vec::new());
+        let (mut changes, mut expired, mut full) = (Vec::new(), Vec::new(), None);
         for output in step.outputs {
             if let Output::Event(Event::Changed(change)) = output {
                 changes.push(change.clone());
             } else if let Output::Event(Event::SessionExpired { session }) = output {
                 expired.push(*session);
+            } else if let &Output::Event(Event::StateFull { bytes, limit, refused }) = output {
+                full = Some(Full { bytes, limit, refused });
             } else if let Output::Event(Event::Applied { entry: id, .. }) = output {
-                let (changes, expired) = (changes.split_off(0), expired.split_off(0));
+                let (changes, expired, full) =
+                    (changes.split_off(0), expired.split_off(0), full.take());
                 let logs = cluster.nodes.values().map(|node| &node.issued).chain(step.replaced);
                 let entry = logs.filter_map(|log| log.entry(id.index)).find(|it| it.id() == *id);
                 if let Some(entry) = entry.filter(|_| id.index == self.last.next()) {
                     self.last = id.index;
-                    self.entries.push_back(AppliedEntry { entry: entry.clone(), changes, expired });
+                    self.entries.push_back(AppliedEntry {
+                        entry: entry.clone(),
+                        changes,
+                        expired,
+                        full,
+                    });
                 }
             }
         }

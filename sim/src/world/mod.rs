@@ -30,7 +30,7 @@ mod step;
 mod trace_hash;
 mod writes;
 
-pub(crate) use applied::AppliedEntry;
+pub(crate) use applied::{AppliedEntry, Full};
 pub(crate) use clock::{Clock, FASTEST, NOMINAL};
 pub use counts::Counts;
 pub(crate) use events::{Requester, SimEvent};

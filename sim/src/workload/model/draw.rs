@@ -7,7 +7,7 @@ use hamok::{
     Transaction,
 };
 
-use super::state::{Effect, State};
+use super::state::{Allowance, Effect, State};
 use super::table::Owner;
 use crate::coverage::Use;
 use crate::setup::{Knobs, Rng, parts_of};
@@ -84,6 +84,8 @@ pub(super) fn pair_by<R: 'static, S: Debug>(
             ends: None,
             needs_index: None,
             steps: 1,
+            allowance: Box::new(|_| Allowance::Any),
+            completes: false,
             apply,
         },
     }
@@ -92,6 +94,26 @@ pub(super) fn pair_by<R: 'static, S: Debug>(
 impl Operation {
     pub(super) fn creating(mut self, name: &'static str) -> Self {
         self.effect.creates = Some(name);
+        self
+    }
+
+    /// Marks a call that adds data.
+    pub(super) fn adding(self) -> Self {
+        self.allowed(|_| Allowance::Limit)
+    }
+
+    /// Marks a call that only adds data if its collection does not exist.
+    pub(super) fn adding_new(self, name: &'static str) -> Self {
+        self.allowed(
+            move |s| if s.existing.contains(name) { Allowance::Any } else { Allowance::Limit },
+        )
+    }
+
+    pub(super) fn allowed(
+        mut self,
+        by: impl Fn(&State) -> Allowance + Send + Sync + 'static,
+    ) -> Self {
+        self.effect.allowance = Box::new(by);
         self
     }
 

@@ -7,7 +7,7 @@ use hamok::{EntryContent, Index, Lease, LeaseEvent, Sequence, SessionId};
 use super::state::{Answer, Changed, Effect, State};
 use super::timing::Timing;
 use super::views::same;
-use crate::coverage::Use;
+use crate::coverage::{Mark, Use};
 use crate::observation::Invariant;
 use crate::workload::context::Context;
 use crate::workload::instant::Instant;
@@ -45,7 +45,7 @@ impl Follower {
     pub(super) fn apply(
         &mut self,
         context: &mut Context<'_>,
-        AppliedEntry { entry, changes, expired }: AppliedEntry,
+        AppliedEntry { entry, changes, expired, full }: AppliedEntry,
     ) -> Result<bool, String> {
         self.expired.extend(expired);
         let state = &mut self.state;
@@ -75,6 +75,14 @@ impl Follower {
         }
         let state = &mut self.state;
         let has_changed = call.is_some() || !state.expected.is_empty();
+        (state.full, state.has_resized) = (full, false);
+        if full.is_some_and(|it| it.refused) {
+            state.last_refusal = state.now.index;
+            context.reached(Mark::RefusedByFullState);
+        }
+        if state.version < 4 && (full.is_some() || state.limit.is_some()) {
+            return Err(format!("a limit in format version {}; entry {entry}", state.version));
+        }
         same("the events", state.reported.drain(..), state.expected.drain(..))
             .map_err(|text| format!("{text}; entry {entry} {:?}", call.unwrap_or_default()))?;
         Ok(has_changed)
@@ -101,7 +109,7 @@ impl Follower {
             let reason = if call.is_excluded { "its reply" } else { "the format version" };
             return Err(format!("executed despite {reason}: {methods:?} at {}", state.now.index));
         }
-        call.answers.push((state.now.index, state.execute(&call.effect)));
+        call.answers.push((state.now.index, state.execute_within_limit(&call.effect)));
         context.used(&call.uses, PREDICTED);
         if state.now.has_armed {
             self.timing.on_armed(context, call.sent, state.now.time);

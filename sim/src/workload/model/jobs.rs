@@ -54,7 +54,7 @@ impl Draw<'_> {
             s.serve_claims();
             Ok(Some(job))
         });
-        Some(operation.creating(JOBS))
+        Some(operation.adding().creating(JOBS))
     }
 
     /// Draws a call that cannot be part of a transaction.
@@ -84,11 +84,19 @@ impl Draw<'_> {
         let (jobs, receipt) = (Jobs::<i64>::new(JOBS), self.any(self.receipts)?);
         let (job, time, delay) = (receipt.job(), self.ticks(), self.delay());
         Some(match self.below(3) {
-            0 => change(counted!(self.uses, jobs.complete(receipt)), move |s| {
-                s.attempt(receipt).and_then(|_| s.remove_job(job, JobsEvent::Completed { job }))
-            }),
+            0 => {
+                let mut operation = change(counted!(self.uses, jobs.complete(receipt)), move |s| {
+                    s.attempt(receipt).and_then(|_| s.remove_job(job, JobsEvent::Completed { job }))
+                });
+                operation.effect.completes = true;
+                operation
+            }
             1 => change(counted!(self.uses, jobs.retry(receipt, delay, "no")), move |s| {
-                s.attempt(receipt).map(|_| s.fail(job, JobFailure::Reported("no".into()), delay))
+                let mut attempt = s.attempt(receipt)?;
+                attempt.attempts -= u32::from(s.last_refusal > receipt.claim().index());
+                s.jobs.write(&mut s.now, job, attempt, Expiry::Unchanged);
+                s.fail(job, JobFailure::Reported("no".into()), delay);
+                Some(())
             }),
             _ => change(counted!(self.uses, jobs.extend(receipt, time)), move |s| {
                 let attempt = s.attempt(receipt)?;

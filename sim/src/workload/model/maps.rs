@@ -54,7 +54,8 @@ impl Draw<'_> {
         let Writer { at, map, of_new, of_update, owner } = self.writer();
         let (key, value, other) = (self.key(), self.value(), self.value());
         let (entries, expiries) = ([(key, value), (self.key(), other)], (of_new, of_update));
-        let operation = match self.below(10) {
+        let choice = self.below(10);
+        let operation = match choice {
             0 | 1 => pair(counted!(self.uses, map.set(key, value)), move |s| {
                 s.set(at, key, value, of_new)
             }),
@@ -95,6 +96,7 @@ impl Draw<'_> {
                 s.add(at, (key, value), 0..=2, expiries)
             }),
         };
+        let operation = if choice == 7 { operation } else { operation.adding() };
         Some(operation.creating(MAPS[at]).owned_by(owner))
     }
 
@@ -129,6 +131,7 @@ impl Draw<'_> {
                 s.insert(at, key, 0, Expiry::After(ticks.get()));
                 s.add(at, (key, value), ANY, (Expiry::Never, Expiry::Unchanged))
             })
+            .adding()
             .with_steps(2),
         };
         Some(operation.creating(MAPS[at]))
@@ -143,6 +146,7 @@ impl Draw<'_> {
             1 | 2 => pair(counted!(self.uses, map.create(entries)), move |s| {
                 s.existing.insert(MAPS[at]).then(|| s.set_all(at, &entries, of_new)).is_some()
             })
+            .adding_new(MAPS[at])
             .owned_by(owner),
             3 => {
                 self.recent()?;
@@ -150,9 +154,10 @@ impl Draw<'_> {
                     s.indexed[at] = true;
                     false
                 })
+                .adding_new(MAPS[at])
                 .creating(MAPS[at])
             }
-            _ => self.import(at, &map)?.creating(MAPS[at]),
+            _ => self.import(at, &map)?.adding().creating(MAPS[at]),
         })
     }
 
@@ -167,7 +172,7 @@ impl Draw<'_> {
             (0..140).flat_map(|key| [2, 3].map(|it| ((Descending(it), key), 0))).collect();
         let operation =
             pair(map.set_all(entries.clone()), move |s| s.set_all(at, &entries, of_new));
-        Some(operation.creating(MAPS[at]).owned_by(owner))
+        Some(operation.adding().creating(MAPS[at]).owned_by(owner))
     }
 
     fn import(&mut self, at: usize, map: &Map<Key, i64>) -> Option<Operation> {

@@ -7,6 +7,7 @@
 mod draw;
 mod follower;
 mod jobs;
+mod limit;
 mod maps;
 mod owners;
 mod ranges;
@@ -32,8 +33,9 @@ use self::task::{Pending, Task};
 use super::context::Context;
 use super::instant::Instant;
 use super::rounds::PAUSE_ENDS;
+use crate::coverage::counted;
 use crate::observation::Phase;
-use crate::setup::Stream;
+use crate::setup::{Stream, request_of};
 
 #[derive(Default)]
 pub(super) struct Model {
@@ -75,6 +77,10 @@ impl Model {
             FAMILIES.into_iter().filter(|_| rng.chance(600_000)).flatten().copied().collect();
         self.kinds.push(FAMILIES[0][0]);
         self.rests = rng.chance(200_000);
+        if context.plan().options.state_limit.is_some() {
+            self.follower.state.may_be_limited = true;
+            self.kinds.push(|it| it.limit());
+        }
         self.tasks = ROUNDS.start(context);
     }
 
@@ -89,7 +95,9 @@ impl Model {
         let has_regular = state.schedule.0.iter().any(|slot| slot.value.0 > 0);
         let is_settled = self.phase == Some(Phase::Settled);
         self.awaits_ends = is_settled && (has_regular || !state.owners().all(is_running));
-        let cleans_up = is_settled && has_regular && context.member(id).is_some();
+        let lifts_limit = context.is_healed() && state.may_be_limited && state.version >= 4;
+        let lifts_limit = lifts_limit && state.limit != Some(None);
+        let cleans_up = (lifts_limit || is_settled && has_regular) && context.member(id).is_some();
         let rests = self.rests && (context.now().micros() / REST).is_multiple_of(2);
         let Some(task) = self.tasks.get_mut(&id) else { return };
         task.rounds += 1;
@@ -101,12 +109,27 @@ impl Model {
         let is_active = context.node(id).is_some() && !rests && !context.is_quiet();
         let may_send = cleans_up || is_active && context.happens(Stream::Model, id.get(), round);
         if task.proceed(context, id, may_send) {
-            self.send(context, id, cleans_up);
+            self.send(context, id, (cleans_up, lifts_limit));
+        }
+        if is_active && context.rng(Stream::Model, id.get(), round | 1 << 41).chance(10_000) {
+            let mut uses = Vec::new();
+            context.request_here(
+                ROUNDS.client_of(id),
+                0,
+                id,
+                request_of(counted!(uses, take_snapshot())),
+            );
+            context.used(&uses, PREDICTED);
         }
         ROUNDS.pause(context, id, round);
     }
 
-    fn send(&mut self, context: &mut Context<'_>, id: NodeId, cleans_up: bool) {
+    fn send(
+        &mut self,
+        context: &mut Context<'_>,
+        id: NodeId,
+        (cleans_up, lifts_limit): (bool, bool),
+    ) {
         let (Some(node), Some(task)) = (context.node(id), self.tasks.get_mut(&id)) else { return };
         let Follower { state, leases, .. } = &self.follower;
         let jobs = node.jobs(&Jobs::<i64>::new(state::JOBS));
@@ -128,6 +151,7 @@ impl Model {
             renews: None,
         };
         let Operation { call, effect } = match cleans_up {
+            true if lifts_limit => draw.new_limit(None),
             true => Draw::schedule_drop(),
             false => draw.retry(|draw| draw.any(&self.kinds)?(draw)),
         };

@@ -64,6 +64,7 @@ impl Draw<'_> {
                         .push(Changed::Lease(LeaseEvent::Opened { lease, value: time.get() }));
                     Ok(Some(lease))
                 })
+                .adding()
                 .creating(LEASES)
             }
             4 => self.lease_end()?,

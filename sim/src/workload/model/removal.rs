@@ -27,15 +27,17 @@ impl State {
                     self.expire(map, self.maps[map].due(time), left)
                 }
             });
+            self.has_resized = true;
         }
     }
 
     pub(super) fn first_deadline(&self, with_leases: bool) -> Option<(u64, &'static str)> {
+        let is_delayed = || self.delays(self.schedule.due(u64::MAX)[0]);
         let all = [
             (self.maps[0].first_deadline(), MAPS[0]),
             (self.maps[1].first_deadline(), MAPS[1]),
             (self.jobs.first_deadline(), JOBS),
-            (self.schedule.first_deadline(), SCHEDULE),
+            (self.schedule.first_deadline().filter(|_| !is_delayed()), SCHEDULE),
             (self.leases.first_deadline().filter(|_| with_leases), LEASES),
         ];
         all.into_iter().filter_map(|(deadline, name)| Some((deadline?, name))).min()
@@ -94,10 +96,16 @@ impl State {
                 _ => self.expire(map, self.maps[map].owned(owner), left),
             };
         }
+        // Even the removal of a transaction from its schedule changes the size.
+        self.has_resized = true;
         while steps < limit
             && let Some(&key) = self.schedule.owned(owner).first()
         {
-            steps += self.run_scheduled(key, self.now.time);
+            steps += if self.delays(key) {
+                self.postpone(key)
+            } else {
+                self.run_scheduled(key, self.now.time)
+            };
         }
         let is_done = self.owners().all(|other| other != owner);
         match owner {
@@ -109,6 +117,12 @@ impl State {
             Owner::Process(_) | Owner::Lease(_) => {}
         }
         steps + u64::from(matches!(owner, Owner::Lease(_)))
+    }
+
+    fn postpone(&mut self, key: u8) -> u64 {
+        let due = self.schedule.remove(key).expect("it was listed");
+        self.schedule.write(&mut self.now, key, due, Expiry::After(0));
+        1
     }
 
     fn run_scheduled(&mut self, key: u8, deadline: u64) -> u64 {

@@ -4,12 +4,13 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use hamok::{
-    Change, Descending, Identity, JobClaim, JobId, JobState, Jobs, JobsEvent, Lease, LeaseEvent,
-    Leases, Lock, LockEvent, LockRequest, Map, MapEvent, Peer, Queue, QueueEvent, Refusal,
-    Schedule, ScheduleEvent,
+    Change, Descending, Identity, Index, JobClaim, JobId, JobState, Jobs, JobsEvent, Lease,
+    LeaseEvent, Leases, Lock, LockEvent, LockRequest, Map, MapEvent, Peer, Queue, QueueEvent,
+    Refusal, Schedule, ScheduleEvent,
 };
 
 use super::table::{Now, Owner, Table};
+use crate::world::Full;
 
 pub(super) const MAPS: [&str; 2] = ["model map 0", "model map 1"];
 pub(super) const JOBS: &str = "model jobs";
@@ -43,6 +44,15 @@ pub(super) struct State {
     pub(super) schedule: Table<u8, (u64, Arc<Parts>)>,
     /// The processes that have ended and still own something.
     pub(super) ended: BTreeSet<Identity>,
+    /// The last limit that a task has set.
+    pub(super) limit: Option<Option<u64>>,
+    /// Whether the run has small limits.
+    pub(super) may_be_limited: bool,
+    /// The size before the current entry, if it exceeds the limit.
+    pub(super) full: Option<Full>,
+    /// Whether the current entry may have changed that size.
+    pub(super) has_resized: bool,
+    pub(super) last_refusal: Index,
     /// The events of the current entry: those of the model, and those of a node. The model takes only the
     /// ids of new jobs and leases from the latter.
     pub(super) expected: Vec<Changed>,
@@ -90,7 +100,18 @@ pub(super) struct Effect {
     pub(super) needs_index: Option<usize>,
     /// Its share of the work that one entry may do.
     pub(super) steps: u64,
+    pub(super) allowance: Box<dyn Fn(&State) -> Allowance + Send + Sync>,
+    /// Whether it completes a job.
+    pub(super) completes: bool,
     pub(super) apply: Box<dyn Fn(&mut State) -> Answer + Send + Sync>,
+}
+
+/// Up to which size of the state a call is executed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Allowance {
+    Limit,
+    Reserve,
+    Any,
 }
 
 pub(super) type Predicate = Box<dyn Fn(&State) -> bool + Send + Sync>;
@@ -101,6 +122,7 @@ pub(super) struct Parts {
     pub(super) id: i64,
     pub(super) conditions: Vec<Predicate>,
     pub(super) effects: Vec<Effect>,
+    pub(super) belongs_to_job: bool,
 }
 
 impl State {

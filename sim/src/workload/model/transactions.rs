@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use hamok::{
     Collection, Condition, ConditionFailed, Descending, Field, Jobs, Lock, Map, Queue, QueueEvent,
-    Record, Results, Schedule, ScheduleEvent, Ticks, Transaction,
+    Record, Results, Schedule, Ticks, Transaction,
 };
 use serde::Deserialize;
 
 use super::draw::{Decode, Draw, Operation, pair, pair_by};
 use super::state::{
-    Changed, JOBS, Key, LOCK, MAPS, Parts, Predicate, QUEUE, RECORD, SCHEDULE, State,
+    Allowance, Changed, JOBS, Key, LOCK, MAPS, Parts, Predicate, QUEUE, RECORD, SCHEDULE, State,
 };
 use super::table::{Expiry, Owner};
 use crate::coverage::counted;
@@ -35,6 +35,7 @@ struct Both {
 impl Both {
     fn add(&mut self, Operation { call, effect }: Operation) {
         self.results.push(call.add_to(&mut self.transaction));
+        self.parts.belongs_to_job |= effect.completes;
         self.parts.effects.push(effect);
     }
 }
@@ -54,9 +55,11 @@ impl Draw<'_> {
             let texts = results.into_iter().map(|decode| decode(&all));
             Ok(texts.map(|text| text.unwrap_or_else(|failure| failure.to_string())).collect())
         };
-        Some(pair_by(counted!(self.uses, transaction.commit()), decode, move |s| {
-            s.transact(&parts)
-        }))
+        let least = if parts.belongs_to_job { Allowance::Reserve } else { Allowance::Limit };
+        let (call, parts) = (counted!(self.uses, transaction.commit()), Arc::new(parts));
+        let executed = Arc::clone(&parts);
+        let operation = pair_by(call, decode, move |s| s.transact(&executed));
+        Some(operation.allowed(move |s| parts.allowance(s).max(least)))
     }
 
     /// A regular transaction only changes maps and the schedule, so that the state stays small.
@@ -64,6 +67,7 @@ impl Draw<'_> {
         let mut both = Both::default();
         for _ in 0..*self.rng.pick(&[0, 0, 1, 1, 2]) {
             let (condition, predicate) = self.retry(Self::condition);
+            both.parts.belongs_to_job |= self.uses.last().is_some_and(|it| it.1 == "is_valid");
             let transaction = &mut both.transaction;
             counted!(self.uses, transaction.require(condition));
             both.parts.conditions.push(predicate);
@@ -148,10 +152,7 @@ impl Draw<'_> {
     }
 
     pub(super) fn schedule_drop() -> Operation {
-        pair(Schedule::<u8>::new(SCHEDULE).drop_collection(), |s| {
-            s.schedule.0.clear();
-            s.drop_collection(SCHEDULE, Changed::Schedule(ScheduleEvent::Dropped))
-        })
+        pair(Schedule::<u8>::new(SCHEDULE).drop_collection(), State::drop_schedule)
     }
 
     fn cancellation(&mut self) -> Operation {
@@ -193,11 +194,13 @@ impl Draw<'_> {
             s.schedule.write(&mut s.now, key, (period, Arc::clone(&parts)), expiry).is_some()
         });
         let owner = if let Expiry::With(owner) = expiry { Some(owner) } else { None };
-        Some(operation.creating(SCHEDULE).owned_by(owner))
+        let allowance =
+            move |s: &State| s.schedule.slot(key).map_or(Allowance::Limit, |_| Allowance::Reserve);
+        Some(operation.allowed(allowance).creating(SCHEDULE).owned_by(owner))
     }
 
-    /// Draws a transaction that writes its id. Half of the regular ones are equal, as if each server
-    /// scheduled one at its start.
+    /// Draws a transaction that writes its id, unless it is to run while the state is full. Half of the regular
+    /// ones are equal, as if each server scheduled one at its start.
     fn scheduled_parts(&mut self, is_regular: bool) -> Both {
         let outer = std::mem::replace(&mut self.is_scheduled, true);
         let is_usual = is_regular && self.below(2) == 0;
@@ -205,8 +208,13 @@ impl Draw<'_> {
         self.is_scheduled = outer;
         self.id += 1;
         let (id, key) = (if is_usual { 0 } else { self.id }, (Descending(9), 9));
-        let call = Map::<Key, i64>::new(MAPS[0]).set(key, id);
-        both.add(pair(call, move |s| s.set(0, key, id, Expiry::Never)).creating(MAPS[0]));
+        let map = Map::<Key, i64>::new(MAPS[0]);
+        let last = if !is_usual && self.state.may_be_limited && self.below(3) == 0 {
+            pair(map.remove((key.0, 8)), |_| None)
+        } else {
+            pair(map.set(key, id), move |s| s.set(0, key, id, Expiry::Never)).adding()
+        };
+        both.add(last.creating(MAPS[0]));
         both.parts.id = id;
         both
     }
@@ -220,7 +228,8 @@ impl Draw<'_> {
                 s.expected
                     .extend(s.queue.is_empty().then_some(Changed::Queue(QueueEvent::NotEmpty)));
                 s.queue.push_back(value);
-            }),
+            })
+            .adding(),
             1 => pair(queue.pop(), |s| {
                 let value = s.queue.pop_front()?;
                 s.expected.push(Changed::Queue(QueueEvent::Remove { value }));
@@ -241,7 +250,9 @@ impl Draw<'_> {
     fn record(&mut self) -> Option<Operation> {
         let (record, value) = (Record::<Unit>::new(RECORD), self.value());
         Some(match self.below(3) {
-            0 => pair(record.set(&FIELD, value), move |s| s.field.replace(value)).creating(RECORD),
+            0 => pair(record.set(&FIELD, value), move |s| s.field.replace(value))
+                .adding()
+                .creating(RECORD),
             1 => pair(record.delete(&FIELD), |s| s.field.take().is_some()).creating(RECORD),
             _ => {
                 self.recent()?;

@@ -52,6 +52,7 @@ impl State {
         let open =
             self.leases.0.iter().filter(|it| it.owner.is_some()).map(|it| (it.key, it.value));
         same(LEASES, node.leases(&Leases::<u64>::new(LEASES)).iter().flatten(), open)?;
+        self.compare_sizes(node, status)?;
         self.compare_lock(node, status)?;
         self.compare_jobs(node, Owner::Process(status.identity))
     }
