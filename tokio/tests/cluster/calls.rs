@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::FutureExt;
-use futures_util::future::{Either, join_all, join3};
+use futures_util::future::{Either, join_all, join3, select_all};
 use hamok_tokio::hamok::{
-    MemberChange, RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult, Ticks, Unknown,
-    change_members, open_session, transfer_leadership,
+    MemberChange, NotExecuted, Refusal, RemoteAnswer, RemoteCall, RemoteOutcome, RemoteResult,
+    Ticks, Unknown, change_members, open_session, set_state_limit, transfer_leadership,
 };
 use hamok_tokio::{
     Builder, Failure, Jobs, Lock, Map, MapEvent, Missed, Node, Queue, RemoteMap, RemoteStore,
@@ -252,4 +252,33 @@ async fn calls_to_an_external_store_are_repeated_until_it_replies() {
     let node = start(Node::builder("127.0.0.1:0")).await;
     let call = USERS.set(17, 1).with_timeout(Ticks::new(5));
     assert_eq!(node.call(call).await, Err(Failure::Unknown(Unknown::TimedOut)));
+}
+
+#[tokio::test]
+async fn waiting_calls_and_streams_have_limits_in_bytes() {
+    const TEXTS: Map<u64, String> = Map::new("texts");
+    // Its only seed never starts, so the calls wait.
+    let places = Places::new(2);
+    let builder = places.builder(0).max_waiting_bytes(100_000);
+    let node = builder.configure(|it| it.max_pending_bytes = 1).start().await.expect("it starts");
+    let text = "x".repeat(30_000);
+    let mut calls = Vec::from_iter((0..5).map(|key| node.retry(TEXTS.set(key, &text)).boxed()));
+    let (result, position, _) = within("one fails", select_all(&mut calls)).await;
+    assert!(position >= 3 && result == Err(Failure::NotExecuted(NotExecuted::Busy)), "{result:?}");
+
+    let node = alone(|builder| builder.max_stream_bytes(100_000)).await;
+    let mut changes = node.changes(&TEXTS);
+    for key in 0..4 {
+        node.call(TEXTS.set(key, &text)).await.expect("set");
+    }
+    assert_eq!(changes.next().await, Some(Err(Missed::Lagged { items: 3 })));
+}
+
+#[tokio::test]
+async fn retry_does_not_repeat_a_call_that_a_full_state_refuses() {
+    let node = alone(|builder| builder).await;
+    node.retry(set_state_limit(Some(1))).await.expect("it is set");
+    node.retry(JOBS.push(1)).await.expect("there is room");
+    let refused = within("it is refused", node.retry(JOBS.push(2))).await;
+    assert_eq!(refused, Err(Failure::Refused(Refusal::StateFull { limit: 1 })));
 }
