@@ -84,6 +84,9 @@ pub(crate) enum Command {
         /// Count the group as degraded while it has fewer voters
         #[arg(long, value_name = "COUNT", default_value_t = 1)]
         voters: usize,
+        /// Exit with 0 as soon as all members are ready, despite other errors. For a rolling restart that fixes them
+        #[arg(long)]
+        only_members: bool,
     },
     /// List the members, or remove, promote or demote one
     Members {

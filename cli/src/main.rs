@@ -42,7 +42,9 @@ fn main() -> ExitCode {
         Command::Recover { folders, reused, without } => {
             copies::recover(console, &folders, &reused, &without)
         }
-        Command::Status { server, wait, voters } => status::status(console, &server, wait, voters),
+        Command::Status { server, wait, voters, only_members } => {
+            status::status(console, &server, wait, (voters, only_members))
+        }
         Command::Members { server, change } => group::members(console, &server, change),
         Command::Transfer { server, member } => {
             group::transfer(console, &server, member.as_deref())

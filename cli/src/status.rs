@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hamok_tokio::admin::{Finding, GroupStatus, Health, MemberStatus};
+use hamok_tokio::admin::{Finding, GroupStatus, Health, MemberState, MemberStatus};
 use pollster::block_on;
 use serde_json::{Value, json};
 
@@ -15,17 +15,31 @@ use crate::state::{COLUMNS, describe, for_text};
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-pub(crate) fn status(console: Console, server: &Server, wait: u64, voters: usize) -> Result {
+pub(crate) fn status(
+    console: Console,
+    server: &Server,
+    wait: u64,
+    (voters, only_members): (usize, bool),
+) -> Result {
     let (client, begun) = (client(&server.address, &server.access)?, Instant::now());
     loop {
         let result = block_on(client.status()).map_err(Failure::from);
-        let code = result.as_ref().map_or_else(|it| it.code, |status| health(status, voters).0);
+        let code = match &result {
+            Ok(status) if only_members && has_all_members(status, voters) => Code::Done,
+            Ok(status) => health(status, voters).0,
+            Err(failure) => failure.code,
+        };
         if !matches!(code, Code::Degraded | Code::Unavailable) || begun.elapsed().as_secs() >= wait
         {
             return show(console, &result?, voters).map(|_| code);
         }
         thread::sleep(POLL_INTERVAL);
     }
+}
+
+fn has_all_members(status: &GroupStatus, voters: usize) -> bool {
+    let are_ready = status.members.iter().all(|it| it.state == MemberState::Ready);
+    status.leader.is_some() && are_ready && !status.is_changing && status.voters().count() >= voters
 }
 
 fn health(status: &GroupStatus, voters: usize) -> (Code, &'static str) {

@@ -487,10 +487,13 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
     // It fails if the node is stopped, before or meanwhile.
     const release = (time: number) => this.#driver.perform('windDown', [time]).catch(nothing);
     let isReleased = false;
-    const released = release(PATIENCE_IN_MS).then(() => (isReleased = true));
+    let released: Promise<boolean> | undefined;
+    const begin = () => (released ??= release(PATIENCE_IN_MS).then(() => (isReleased = true)));
+    // Earlier calls may rely on the locks.
+    this.#driver.afterWaiting(() => void begin());
     await this.#driver.finishCalls(PATIENCE_IN_MS);
     // Calls that have ended after the release may have written owned entries.
-    await (isReleased ? release(0) : released);
+    await (isReleased ? release(0) : begin());
     await this.#membership.onClose();
   }
 }

@@ -19,7 +19,10 @@ export function run<R>(
         failed(executed(error as HamokError, result));
       }
     };
-    driver.begin('call', [timeout, request], { done, failed, after: prepare?.() });
+    const after = prepare?.();
+    // If `begin` throws, nothing else handles its failure.
+    after?.catch(() => {});
+    driver.begin('call', [timeout, request], { done, failed, after });
   });
 }
 

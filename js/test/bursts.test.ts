@@ -125,3 +125,27 @@ test('waiting calls have a limit in bytes', async (t) => {
   await node.close();
   assert.deepEqual(await pushes, { 'Closed not-executed': 268, 'Busy not-executed': 2 });
 });
+
+for (const ending of ['release', 'close']) {
+  test(`a lock is held until the calls before ${ending}() have run`, async (t) => {
+    const group = await Group.of(t, 1);
+    const node = group.leader;
+    const map = node.createMap<number, number>({ mapId: 'm' });
+    const guard = await node.createLock({ lockId: 'l' }).acquire();
+    const results = numbers().map((i) =>
+      node.transaction({ conditions: [guard.condition], calls: [map.calls.set(i, i)] }),
+    );
+    await group.run(ending === 'close' ? node.close() : guard.release());
+    assert.equal((await Promise.all(results)).filter((it) => it.committed).length, COUNT);
+  });
+}
+
+test('a job completes after the calls that it has made', async (t) => {
+  const group = await Group.of(t, 1);
+  const map = group.leader.createMap<number, number>({ mapId: 'm' });
+  const jobs = group.leader.createJobs<number>({ jobsId: 'j' });
+  const stored = new Promise((resolve) => jobs.on('completed', () => resolve(map.size)));
+  jobs.work(() => numbers().forEach((i) => void map.set(i, i)));
+  await jobs.push(1);
+  assert.equal(await group.run(stored), COUNT);
+});

@@ -66,7 +66,7 @@ impl Image {
     ///   [adopt](crate::RemoteMap::adopt) each map.
     /// - The log continues 10¹² entries later, and so do the ids of new jobs. So the jobs, sessions, leases,
     ///   claims and requests that the former group has created after this data match nothing in the new one.
-    ///   Two new groups from the same data use the same ids.
+    ///   Two new groups from data of the same group use the same ids.
     ///
     /// # Errors
     /// See [`ImageError`].

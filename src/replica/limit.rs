@@ -110,7 +110,7 @@ impl ReplicatedState {
         }
         schedules.find(|(_, name)| {
             let schedule = self.collection(name.as_str()).expect("it is listed");
-            schedule.expired(u64::MAX).next().is_some_and(|next| !self.delays(next))
+            schedule.expired(self.time).next().is_none_or(|due| !self.delays(due))
         })
     }
 

@@ -358,7 +358,7 @@ impl StateMachine {
     pub(crate) fn request_smaller_snapshot(&mut self) {
         let [now, saved] = [self.sizes(), self.saved_bytes].map(|(data, replies)| data + replies);
         let fits_again = (now..saved).contains(&self.limits.snapshot_bytes);
-        self.is_requested |= now < saved - saved / 16 || fits_again;
+        self.is_requested |= now < saved - saved / 64 || fits_again;
     }
 
     /// Begins a snapshot that was requested, or one that frees the memory and the disk space of removed data.

@@ -173,6 +173,16 @@ fn a_schedule_that_removes_data_overtakes_those_that_wait() -> Result {
 }
 
 #[test]
+fn time_passes_until_a_transaction_is_due_although_it_will_wait() -> Result {
+    let mut cluster = limited(1)?;
+    cluster.call(LATER.after(1, Ticks::new(1000), transaction(SEATS.set(1, 1))))?;
+    fill(&mut cluster, 2 * LIMIT)?;
+    cluster.advance(LONG);
+    assert!(cluster.node(1).status().time > Ticks::new(150));
+    Ok(())
+}
+
+#[test]
 fn a_job_may_exceed_the_limit_by_a_tenth_and_then_keeps_its_attempts() -> Result {
     let mut cluster = limited(1)?;
     cluster.call(JOBS.with_max_attempts(1).push(1))?;

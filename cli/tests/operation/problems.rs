@@ -261,6 +261,7 @@ fn a_flood_is_reported_before_and_at_the_limit() {
         hamok limit 127.0.0.1:7401 100kB
         curl -fsS -X PUT 127.0.0.1:8401/history/80; reported 1 state_near_limit 0
         exits 22 curl -fsS -X PUT 127.0.0.1:8401/history/200; reported 1 state_full 3
+        hamok status 127.0.0.1:7401 --only-members; exits 3 hamok status 127.0.0.1:7401 --only-members --voters 2
         curl -fsS 127.0.0.1:8401/ready",
         names.join(" ")
     );

@@ -141,7 +141,7 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
       if (signal?.aborted) throw aborted();
       const release = () => {
         end('Released', 'the lock was released');
-        driver.command(['end', id]);
+        driver.afterWaiting(() => driver.command(['end', id]));
         return removed;
       };
       const guard = (request: Value): LockGuard => {

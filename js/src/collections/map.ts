@@ -243,7 +243,9 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   /** Changes when an entry ends, and keeps its value. Returns whether it exists. */
   renew(key: K, options: WriteOptions): Promise<boolean> {
     const args = () => [...this.modifiers(requireObject('options', options)), this.key.encode(key)];
-    return this.run(() => this.call('renew', args(), same<boolean>));
+    // The entry may no longer be owned, and a renewal causes no event.
+    const decode = (exists: boolean) => (this.#owned.check(this.key.encode(key), false), exists);
+    return this.run(() => this.call('renew', args(), decode));
   }
 
   /** Returns about how long an entry that expires still lasts. */

@@ -63,7 +63,8 @@ export class Worker {
       }
       isRunning = false;
       // The engine may confirm the attempt again, but the job may have returned without its work.
-      this.#driver.command(['jobEnded', task, isInterrupted ? LOST : result]);
+      const ended = ['jobEnded', task, isInterrupted ? LOST : result];
+      this.#driver.afterWaiting(() => this.#driver.command(ended));
     };
     let task = 0;
     return new Promise((resolve, reject) => {

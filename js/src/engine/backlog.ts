@@ -22,6 +22,8 @@ const OVERHEAD = 128;
 const CHUNK_BYTES = 1 << 16;
 /** The unit of the time that calls have waited. It does not pass while the thread is blocked. */
 const CHECK_INTERVAL = 100;
+/** The timers of a hidden tab run once per second. */
+const HIDDEN_INTERVAL = 1100;
 /** After any other failure, the group has responded. */
 const NO_RESPONSE = /^(TimedOut|NoLeader|NoGroup|Busy)$/;
 
@@ -74,6 +76,9 @@ export class Backlog {
   #shortest = Infinity;
   #finishing: { last: number; patience: number; progress: number; end(): void } | undefined;
   readonly #onRejected: (() => void)[] = [];
+  /** The actions that follow the calls up to an id, in order. */
+  readonly #following: { last: number; action: () => void }[] = [];
+  #armedAt = 0;
 
   constructor(commands: ByteWriter, tickInMs: number, onCommand: () => void) {
     this.#commands = commands;
@@ -129,6 +134,21 @@ export class Backlog {
     return call.task;
   }
 
+  /** Runs an action once no call on the group up to `last` waits. So the action overtakes none of them. */
+  afterWaiting(last: number, action: () => void): void {
+    this.#following.push({ last, action });
+    // Within one step of the engine, a release or the end of a job overtakes calls.
+    if (this.#portion.calls === 0) this.#follow();
+    else this.#requestTurn();
+  }
+
+  #follow(): void {
+    const following = this.#following;
+    while (following[0] && following[0].last < (this.#lanes[0].waiting.first?.id ?? Infinity)) {
+      following.shift()!.action();
+    }
+  }
+
   /** The engine has taken its commands. */
   onRun(): void {
     this.#portion.calls = this.#portion.bytes = 0;
@@ -160,6 +180,7 @@ export class Backlog {
       lane.calls = lane.bytes = 0;
     }
     this.#release(this.#waitingBytes);
+    this.#follow();
     this.#finishing?.end();
     this.#reject();
     return sent;
@@ -244,6 +265,7 @@ export class Backlog {
       this.#portion.calls++;
     }
     this.#release(call.bytes + OVERHEAD);
+    if (this.#following.length > 0) this.#requestTurn();
     return true;
   }
 
@@ -279,6 +301,7 @@ export class Backlog {
   readonly #onTurn = (): void => {
     this.#hasTurn = false;
     this.onRun();
+    this.#follow();
     this.#reject();
     this.#refill();
     if (this.#isIdle()) this.#finishing?.end();
@@ -286,7 +309,9 @@ export class Backlog {
 
   #updateTimer(): void {
     if (this.#shortest < Infinity || this.#finishing) {
-      this.#timer ??= setTimeout(this.#onTimer, CHECK_INTERVAL);
+      if (this.#timer !== undefined) return;
+      this.#timer = setTimeout(this.#onTimer, CHECK_INTERVAL);
+      this.#armedAt = performance.now();
     } else if (this.#timer !== undefined) {
       clearTimeout(this.#timer);
       this.#timer = undefined;
@@ -295,7 +320,9 @@ export class Backlog {
 
   readonly #onTimer = (): void => {
     this.#timer = undefined;
-    this.#now += CHECK_INTERVAL;
+    const isHidden = (globalThis as { document?: { hidden?: boolean } }).document?.hidden;
+    const passed = Math.min(performance.now() - this.#armedAt, HIDDEN_INTERVAL);
+    this.#now += isHidden ? passed : CHECK_INTERVAL;
     for (const lane of this.#lanes) {
       if (this.#now - lane.progress > this.#shortest * this.#tickInMs) this.#endLate(lane);
     }
@@ -317,6 +344,7 @@ export class Backlog {
         this.#release(call.bytes + OVERHEAD);
       }
     }
+    this.#follow();
     const reason = this.#isRunning ? 'behind earlier calls' : 'before start() was called';
     if (late.first)
       this.#fail(late, new HamokError('TimedOut', `not executed: timed out ${reason}`));

@@ -124,6 +124,11 @@ export class Driver {
     return this.#backlog.finish(this.#lastTask, patienceInMs);
   }
 
+  /** Runs an action once the engine has the calls that were made so far, or they have failed. */
+  afterWaiting(action: () => void): void {
+    this.#backlog.afterWaiting(this.#lastTask, action);
+  }
+
   /** Stops for good, and closes the storage. */
   async close(): Promise<void> {
     this.#endWith(new HamokError('Closed', 'the node is closed', 'unknown'));

@@ -72,6 +72,8 @@ export class Discovery {
   search(as: Search['as'], size: number | undefined): void {
     this.#search ??= { as, size, voters: [], quietRounds: 0, hasMetGroup: false };
     this.#search.size = size ?? this.#search.size;
+    // All founders cannot be searching while they have a group, so a silent one has ended.
+    if (size) this.#search.hasMetGroup = this.#recentPeers().some((peer) => peer.groupId);
   }
 
   endSearch(): void {

@@ -8,7 +8,7 @@ import { nothing } from '../collections/collection.js';
 import type { HamokConfig } from '../config.js';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { HamokError, requireInteger } from '../error.js';
+import { HamokError, invalid, requireInteger } from '../error.js';
 import { run } from '../run.js';
 import { type HamokMember, type HamokStatus, statusOf } from '../status.js';
 import { Call } from '../transaction.js';
@@ -144,6 +144,10 @@ export class Membership {
     const { found, onlyFollower } = this.#config;
     this.#driver.requireOpen();
     const isFirst = !this.#hasStarted;
+    const isNew = isFirst && this.#status.groupId === undefined;
+    if (isNew && this.contacts.size > 0 && (founders ?? 0) > this.contacts.size + 1) {
+      throw invalid('founders', 'at most the number of listed peers plus one', founders);
+    }
     this.#isManaged ||= isFirst;
     if (!this.#isManaged) return this.request(this.#driver.timeout(), 'join', !onlyFollower);
     const hasGroup = this.#status.groupId !== undefined;

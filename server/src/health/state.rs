@@ -21,7 +21,10 @@ pub(super) fn cases(facts: &Facts, members: &[MemberReport]) -> impl Iterator<It
 }
 
 fn too_large(facts: &Facts, accepted: u64) -> Option<Case> {
-    let bytes = next_snapshot(&facts.status.load);
+    let load = &facts.status.load;
+    // The stored replies of sessions also take space. A server replaces a snapshot above its own limit early.
+    let measured = Some(load.state_bytes).filter(|bytes| *bytes > facts.max_snapshot_bytes);
+    let bytes = next_snapshot(load).max(measured.unwrap_or(0));
     (bytes > accepted).then(|| {
         let text = format!(
             "the state has {bytes} bytes, but `max_snapshot_bytes` is {accepted}, so no server can \

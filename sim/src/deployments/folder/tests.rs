@@ -69,7 +69,7 @@ impl Machine {
     fn start(&mut self) -> Process {
         let mut settings = Settings::new("a:1");
         (settings.has_disk, settings.recover) = (true, self.recover);
-        settings.configure(|config| config.max_log_entries = 8);
+        settings.configure(|config| config.max_log_entries = 9);
         let (nanos, random) = (Arc::clone(&self.nanos), [(); 32].map(|()| self.rng.raw() as u8));
         let clock = Arc::new(move || Duration::from_nanos(nanos.load(Relaxed)));
         let server = Server::new(settings, random, clock, Waker::noop().clone());

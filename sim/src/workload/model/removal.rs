@@ -32,7 +32,8 @@ impl State {
     }
 
     pub(super) fn first_deadline(&self, with_leases: bool) -> Option<(u64, &'static str)> {
-        let is_delayed = || self.delays(self.schedule.due(u64::MAX)[0]);
+        let is_delayed =
+            || self.schedule.due(self.now.time).first().is_some_and(|it| self.delays(*it));
         let all = [
             (self.maps[0].first_deadline(), MAPS[0]),
             (self.maps[1].first_deadline(), MAPS[1]),
