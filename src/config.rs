@@ -118,7 +118,8 @@ pub struct Config {
     /// The maximum size of a snapshot that the node accepts from a leader. Default 1 GiB.
     pub max_snapshot_bytes: u64,
     /// The first [limit of the state](crate::set_state_limit) of a group that this node founds. By default,
-    /// it is three quarters of `max_snapshot_bytes`. It has no effect on a group that exists.
+    /// it is three quarters of `max_snapshot_bytes`, unless that is below 100. It has no effect on a group that
+    /// exists.
     pub state_limit: Option<u64>,
     /// The nodes that may join the group while this node is the leader. Default
     /// [`Admission::Open`].
@@ -328,6 +329,11 @@ impl Config {
     #[must_use]
     pub fn first_state_limit(&self) -> u64 {
         self.state_limit.unwrap_or(self.max_snapshot_bytes - self.max_snapshot_bytes.div_ceil(4))
+    }
+
+    /// Returns false if `max_snapshot_bytes` is too small for any data. A limit would then only stop its writes.
+    pub(crate) fn has_first_limit(&self) -> bool {
+        self.state_limit.is_some() || self.max_snapshot_bytes >= 100
     }
 
     /// Returns the latest versions that the node supports.

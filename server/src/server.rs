@@ -311,19 +311,26 @@ impl Server {
         Some(Facts::new(status, context, &self.settings, runner.settings()))
     }
 
-    /// Logs problems about once a second, and keeps those in the replies to other servers current.
+    /// Logs problems about once a second, and after a snapshot that is too large. Keeps those in the replies to
+    /// other servers current.
     ///
     /// It needs no timer, since the surveys cause a step each second.
     fn check_health(&mut self) {
         let now = self.endpoint.context.io.now;
         let is_due = self.checks.is_due(now);
-        if !is_due && !self.endpoint.has_visitors() {
+        let limit = self.runner().map_or(0, |it| it.settings().config.max_snapshot_bytes);
+        let is_oversized = self.endpoint.context.io.outputs.iter().any(|output| {
+            matches!(output, Output::Event(hamok::Event::SnapshotTaken { bytes, .. }) if *bytes > limit)
+        });
+        if !is_due && !is_oversized && !self.endpoint.has_visitors() {
             return;
         }
         let Some(facts) = self.facts() else { return };
         self.endpoint.context.own.condition = Some(self.checks.condition(&facts));
         if is_due {
             self.checks.measured.record_disk_wait(self.storage.take_longest_wait(now));
+        }
+        if is_due || is_oversized {
             let lines = self.checks.lines(&facts, &self.members(), &self.endpoint.context);
             self.endpoint.context.io.outputs.extend(lines);
         }

@@ -106,7 +106,9 @@ impl Raft {
         let follower = Follower::new(None, 0, min_timeout, draw_timeout(&mut rng, min_timeout));
         let is_new = log.last().index.get() <= 1;
         let core = Core {
-            may_set_limit: is_new && config.newest_version >= LIMIT_FROM_VERSION,
+            may_set_limit: is_new
+                && config.newest_version >= LIMIT_FROM_VERSION
+                && config.has_first_limit(),
             me,
             config,
             hard,
