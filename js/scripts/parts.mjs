@@ -9,6 +9,7 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { build } from 'esbuild';
+import { withLinesOnly } from './source-maps.mjs';
 
 /** In the part `node`, these imports lead to other parts. */
 const OTHER_PARTS = { '../index.js': 'core', '../error.js': 'core', './engine.js': 'serverEngine' };
@@ -91,7 +92,7 @@ async function bundle(name, file, entry, { inject = [], engine, others = {} }) {
     name,
     file,
     code: code.text + rest,
-    map: map?.text,
+    map: map && withLinesOnly(map.text),
     builtins: [...builtins].sort(),
   };
 }

@@ -32,6 +32,9 @@ impl<'a> Run<'a> {
         }
         world.queue.push(SimTime::ZERO, SimEvent::DrawFaults(0));
         world.queue.push(SimTime::ZERO, SimEvent::CheckPhase);
+        if !self.workload.expects_full_state() {
+            self.world.options.state_limit = None;
+        }
         self.call(|workload, context| workload.on_start(context));
         let mut emitted = Vec::new();
         loop {

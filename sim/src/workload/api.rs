@@ -47,6 +47,12 @@ pub trait Workload {
         true
     }
 
+    /// Returns whether a run may have a [small limit](crate::Options::state_limit) for its state. The group then
+    /// refuses many writes.
+    fn expects_full_state(&self) -> bool {
+        false
+    }
+
     /// Returns the history of the clients, if it must be linearizable.
     fn history(&self) -> Option<&History> {
         None

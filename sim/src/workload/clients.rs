@@ -323,6 +323,10 @@ impl Workload for Clients {
             && self.application.is_idle()
     }
 
+    fn expects_full_state(&self) -> bool {
+        true
+    }
+
     fn history(&self) -> Option<&History> {
         Some(&self.history)
     }
