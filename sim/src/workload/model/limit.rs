@@ -17,7 +17,6 @@ use crate::coverage::counted;
 impl Draw<'_> {
     pub(super) fn limit(&mut self) -> Option<Operation> {
         (self.state.version >= 4 || self.rng.chance(100_000)).then_some(())?;
-        self.is_recent = true;
         let size = self.node.status().load.data_bytes;
         let (name, kind) = match self.below(8) {
             0 => (JOBS, CollectionKind::Jobs),
@@ -32,6 +31,7 @@ impl Draw<'_> {
                 return Some(self.new_limit(Some(size * percent / 100)));
             }
         };
+        self.is_recent = true;
         self.uses.push(("hamok", "clear_collection"));
         Some(pair(clear_collection(name, kind).ok()??, move |s| {
             let (len, event) = if name == JOBS {
