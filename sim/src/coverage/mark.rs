@@ -48,8 +48,6 @@ pub enum Mark {
     SessionExpired,
     /// A node refuses a request because a queue is full.
     Busy,
-    /// The group refuses a command because its state exceeds the limit.
-    RefusedByFullState,
     /// A call to an external store is repeated.
     RemoteCallRepeated,
     /// A process that holds or awaits a lock is cut off so long that other processes may hold its
@@ -67,6 +65,8 @@ pub enum Mark {
     DamagedNodeRejoins,
     /// A node learns that its disk was replaced by an older copy.
     OldCopyDetected,
+    /// The group refuses a command because its state exceeds the limit.
+    RefusedByFullState,
 }
 
 /// How often each situation was reached. Situations that were not reached are missing.
@@ -105,7 +105,6 @@ impl Mark {
         Self::DuplicateAnswered,
         Self::SessionExpired,
         Self::Busy,
-        Self::RefusedByFullState,
         Self::RemoteCallRepeated,
         Self::LocksUncertain,
         Self::OwnerEnded,
@@ -114,6 +113,7 @@ impl Mark {
         Self::WritesLost,
         Self::DamagedNodeRejoins,
         Self::OldCopyDetected,
+        Self::RefusedByFullState,
     ];
 
     /// Returns a short description.
