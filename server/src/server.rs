@@ -286,6 +286,9 @@ impl Server {
         self.check_health();
         let Some(running) = &mut self.running else { return Ok(()) };
         running.step(&mut self.endpoint, &mut self.storage)?;
+        // The step may have taken a snapshot that is too large.
+        self.check_health();
+        let Some(running) = &mut self.running else { return Ok(()) };
         let request = self.overview.state().request;
         if let (Some(Stop::Left), Phase::Running) = (request, &self.phase) {
             self.phase = Phase::Leaving(self.endpoint.context.io.now + MAX_LEAVE_TIME);
