@@ -9,18 +9,18 @@ use crate::writes::Workload;
 
 /// The instructions per write that are allowed for a transport and a number of outstanding writes.
 ///
-/// Each is 3 to 5 % above the measured value, since compilers differ. Lower them after an improvement.
+/// Each is up to 5 % above the measured value, since compilers differ. Lower them after an improvement.
 const LIMITS: [(Transport, u64, u64); 5] = [
-    (Transport::Structs, 1, 26_850),
-    (Transport::Structs, 16, 13_450),
-    (Transport::Structs, 256, 13_000),
-    (Transport::Wire, 1, 36_100),
-    (Transport::Wire, 256, 14_700),
+    (Transport::Structs, 1, 26_100),
+    (Transport::Structs, 16, 13_200),
+    (Transport::Structs, 256, 12_800),
+    (Transport::Wire, 1, 35_600),
+    (Transport::Wire, 256, 14_600),
 ];
 
 /// The same for a single call on other kinds of collections.
 const OF_KINDS: [(Kind, u64); 4] =
-    [(Kind::Queue, 27_600), (Kind::Record, 32_950), (Kind::Jobs, 68_900), (Kind::Lock, 50_500)];
+    [(Kind::Queue, 27_000), (Kind::Record, 32_600), (Kind::Jobs, 68_900), (Kind::Lock, 50_000)];
 
 /// Measures hamok, and returns an error if it exceeds a limit.
 pub(crate) fn check() -> Result<(), Box<dyn Error>> {

@@ -74,7 +74,7 @@ pub(crate) enum Command {
         #[arg(long, value_name = "COLLECTION")]
         without: Vec<String>,
     },
-    /// Show who leads, who is missing, how many more may fail, and all problems
+    /// Show the leader, the members, the spare voters and all problems
     Status {
         #[command(flatten)]
         server: Server,

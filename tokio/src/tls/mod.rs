@@ -189,7 +189,6 @@ impl Tls {
     }
 
     /// Returns the validity of each certificate that new connections use, the node's own first.
-    #[allow(dead_code, reason = "for the health of a server")]
     pub(crate) fn validities(&self) -> Arc<[Validity]> {
         self.endpoints().validities
     }
