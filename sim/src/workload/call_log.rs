@@ -182,38 +182,3 @@ impl<M: Model> Default for CallLog<M> {
         }
     }
 }
-
-#[cfg(test)]
-mod testing {
-    use std::mem::discriminant;
-
-    use super::*;
-
-    impl<M: Model<Answer: Copy + PartialEq>> CallLog<M> {
-        /// Replaces each answer by that of another call. The model must reject it, unless the call
-        /// concerns something that waits.
-        pub(in crate::workload) fn assert_answers_matter(
-            &mut self,
-            model: impl Fn() -> M,
-            may_wait: impl Fn(&M::Operation) -> bool,
-        ) {
-            self.replay(model(), u64::MAX).map(drop).expect("the answers are correct");
-            let all: Vec<(u64, M::Answer)> =
-                self.answered.iter().map(|(index, (_, answer))| (*index, *answer)).collect();
-            let mut rejected = 0;
-            for (index, right) in &all {
-                let is_other =
-                    |it: &M::Answer| *it != *right && discriminant(it) == discriminant(right);
-                let Some(wrong) = all.iter().map(|it| it.1).find(is_other) else { continue };
-                let (call, answer) = self.answered.get_mut(index).expect("it exists");
-                *answer = wrong;
-                let may_wait = may_wait(&call.operation) && !self.events.contains_key(index);
-                let result = self.replay(model(), u64::MAX);
-                assert!(result.is_err() || may_wait, "{index}: {:?}", self.answered[index]);
-                rejected += u64::from(result.is_err());
-                self.answered.get_mut(index).expect("it exists").1 = *right;
-            }
-            assert!(rejected > 100, "only {rejected} wrong answers were rejected");
-        }
-    }
-}

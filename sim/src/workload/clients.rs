@@ -11,7 +11,6 @@ use super::api::Workload;
 use super::application::Application;
 use super::client::{Activity, Client, NO_REQUEST, Next, RETRY, RunningCall};
 use super::context::Context;
-use super::emitter_tasks::{self, EmitterTasks};
 use super::event_copies::EventCopies;
 use super::exports::Exports;
 use super::rounds::PAUSE_ENDS;
@@ -30,7 +29,6 @@ pub struct Clients {
     last_values: LastValues,
     tally: Tally,
     violation: Option<Violation>,
-    emitters: EmitterTasks,
     event_copies: EventCopies,
     exports: Exports,
     tasks: Tasks,
@@ -237,7 +235,6 @@ impl Workload for Clients {
             let first = context.rng(Stream::Think, number, 0).between(0, FIRST_PAUSE);
             context.timer(number, PAUSE_ENDS, first);
         }
-        self.emitters.on_start(context);
         self.tasks.on_start(context);
         self.application.on_start(context);
         context.timer(OBSERVER, PAUSE_ENDS, COMPARISON_INTERVAL);
@@ -249,9 +246,6 @@ impl Workload for Clients {
         }
         if Tasks::contain(client) {
             return self.tasks.on_reply(context, (client, token), reply, &mut self.tally);
-        }
-        if let Some(node) = emitter_tasks::ROUNDS.node_of(client) {
-            return self.emitters.on_reply((node, token), reply, &mut self.tally);
         }
         if client == OBSERVER {
             return self.exports.on_reply(context, OBSERVER, token, reply, &mut self.tally);
@@ -270,10 +264,7 @@ impl Workload for Clients {
             return self.application.on_timer(context, client, token);
         }
         if Tasks::contain(client) {
-            return self.tasks.on_pause_ended(context, client, &mut self.tally);
-        }
-        if let Some(node) = emitter_tasks::ROUNDS.node_of(client) {
-            return self.emitters.on_timer(context, (node, token), &mut self.tally);
+            return self.tasks.on_timer(context, (client, token), &mut self.tally);
         }
         if client == OBSERVER {
             self.event_copies.compare(context);
@@ -297,7 +288,6 @@ impl Workload for Clients {
     }
 
     fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
-        self.emitters.on_event(context, node, event);
         self.event_copies.on_event(context, node, event);
         self.tasks.on_event(context, node, event);
         self.application.on_event(context, node, event);
@@ -306,7 +296,6 @@ impl Workload for Clients {
     fn on_phase(&mut self, context: &mut Context<'_>, phase: Phase) {
         self.tasks.on_phase(context, phase);
         if phase == Phase::Settled {
-            self.emitters.on_settled(context);
             self.application.on_settled(context);
         }
     }
@@ -317,10 +306,7 @@ impl Workload for Clients {
 
     fn is_idle(&self) -> bool {
         let idle = |client: &Client| !matches!(client.activity, Activity::Calling(_));
-        self.clients.iter().all(idle)
-            && self.emitters.is_idle()
-            && self.tasks.is_idle()
-            && self.application.is_idle()
+        self.clients.iter().all(idle) && self.tasks.is_idle() && self.application.is_idle()
     }
 
     fn expects_full_state(&self) -> bool {
@@ -339,7 +325,6 @@ impl Workload for Clients {
             self.violation.take(),
             self.event_copies.result().err(),
             self.exports.result().err(),
-            self.emitters.on_end(context).err(),
             self.application.on_end(context).err(),
         ];
         let mut violations = violations.into_iter().chain(self.tasks.violations(context)).flatten();

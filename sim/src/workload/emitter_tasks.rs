@@ -8,16 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::{Event, Failure, Identity, Membership, NodeId, Reply, Request};
 
 use super::context::Context;
-use super::rounds::{PAUSE_ENDS, Rounds};
+use super::rounds::{self, PAUSE_ENDS, Rounds};
 use crate::collections::CallResult;
 use crate::collections::emitter::{
     Deliveries, EVENTS, NAMES, PendingRequest, SentEvent, draw, publish,
 };
 use crate::history::{CallOutcome, Tally};
-use crate::observation::{Invariant, Violation};
+use crate::observation::{Invariant, Phase, Violation};
 use crate::setup::{SimTime, Stream};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(1 << 32, Stream::Emit);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Emit);
 
 /// The tasks of all nodes.
 #[derive(Debug, Default)]
@@ -46,11 +46,8 @@ struct Task {
     metadata: BTreeMap<&'static str, String>,
 }
 
-impl EmitterTasks {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if !context.plan().load.emitters {
-            return;
-        }
+impl rounds::Task for EmitterTasks {
+    fn on_start(&mut self, context: &mut Context<'_>) {
         for node in context.plan().node_ids() {
             self.tasks.insert(node, Task::default());
             let first = context.rng(Stream::Emit, node.get(), 0).between(0, FIRST_PAUSE);
@@ -58,21 +55,23 @@ impl EmitterTasks {
         }
     }
 
-    pub(super) fn on_timer(
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
+        if self.settled.is_some() {
+            self.publish_to_unreached(context, node, tally);
+        } else {
+            self.send_next(context, node, tally);
+        }
+        self.pause(context, node);
+    }
+
+    fn on_timer(
         &mut self,
         context: &mut Context<'_>,
         (node, token): (NodeId, u64),
         tally: &mut Tally,
     ) {
         let Some(task) = self.tasks.get_mut(&node) else { return };
-        if token == PAUSE_ENDS {
-            if self.settled.is_some() {
-                self.publish_to_unreached(context, node, tally);
-            } else {
-                self.send_next(context, node, tally);
-            }
-            self.pause(context, node);
-        } else if let Some(request) = token.checked_sub(IS_OVERDUE) {
+        if let Some(request) = token.checked_sub(IS_OVERDUE) {
             // A later phase may have stopped the publisher before its time limit.
             if context.status(node).map(|status| status.identity) == task.publisher {
                 self.check_answered(node, request);
@@ -83,8 +82,9 @@ impl EmitterTasks {
         }
     }
 
-    pub(super) fn on_reply(
+    fn on_reply(
         &mut self,
+        _: &mut Context<'_>,
         (node, token): (NodeId, u64),
         reply: Reply,
         tally: &mut Tally,
@@ -118,7 +118,10 @@ impl EmitterTasks {
     }
 
     /// The group has recovered: from now on, published events must reach all running subscribers.
-    pub(super) fn on_settled(&mut self, context: &Context<'_>) {
+    fn on_phase(&mut self, context: &Context<'_>, phase: Phase) {
+        if phase != Phase::Settled {
+            return;
+        }
         self.settled = Some(context.now());
         for (&node, task) in &mut self.tasks {
             let unreached =
@@ -128,12 +131,12 @@ impl EmitterTasks {
     }
 
     /// Returns whether published events have reached all subscribers.
-    pub(super) fn is_idle(&self) -> bool {
+    fn is_idle(&self) -> bool {
         self.tasks.values().all(|task| task.unreached.is_empty())
     }
 
     /// Checks an event that a node received.
-    pub(super) fn on_event(&mut self, context: &Context<'_>, node: NodeId, event: &Event) {
+    fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
         if let Event::Emitted(emission) = event
             && let Some(emitted) = EVENTS.emitted(emission)
         {
@@ -150,7 +153,7 @@ impl EmitterTasks {
     }
 
     /// Checks the subscriptions and the unreached subscribers at the end of the run.
-    pub(super) fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
+    fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
         for &id in self.tasks.keys() {
             let Some(node) = context.node(id) else { continue };
             let status = node.status();
@@ -169,7 +172,9 @@ impl EmitterTasks {
         self.check_unreached(context.now())?;
         self.violation.take().map_or(Ok(()), Err)
     }
+}
 
+impl EmitterTasks {
     /// Sends a drawn request, unless too many are pending.
     fn send_next(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         let task = self.tasks.get_mut(&node).expect("each node has a task");
@@ -339,6 +344,7 @@ const PAUSE: u64 = 1 << 40;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workload::rounds::Task as _;
 
     #[test]
     fn a_late_answer_to_a_publish_is_reported() {

@@ -10,13 +10,13 @@ use hamok::{Event, Map, MapEvent, NodeId, Outcome, Reply, Ticket, Ticks};
 use super::context::Context;
 use super::instant::Instant;
 use super::pending_call::{self, PendingCall};
-use super::rounds::Rounds;
+use super::rounds::{self, Rounds};
 use crate::coverage::Mark;
 use crate::history::Tally;
-use crate::observation::{Invariant, Violation};
+use crate::observation::{Invariant, Phase, Violation};
 use crate::setup::{SimTime, Stream, parts_of};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(1 << 33, Stream::Lease);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Lease);
 const LEASES: Map<String, String> = Map::new("leases");
 
 /// The tasks of all nodes.
@@ -54,20 +54,12 @@ enum AnyTicket {
     Flag(Ticket<bool>),
 }
 
-impl Leases {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if !context.plan().leases {
-            return;
-        }
+impl rounds::Task for Leases {
+    fn on_start(&mut self, context: &mut Context<'_>) {
         self.tasks = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(
-        &mut self,
-        context: &mut Context<'_>,
-        node: NodeId,
-        tally: &mut Tally,
-    ) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         let Some(task) = self.tasks.get_mut(&node) else { return };
         task.pending.on_round(context, node, tally);
         task.rounds += 1;
@@ -82,33 +74,13 @@ impl Leases {
         ROUNDS.pause(context, node, round);
     }
 
-    fn send(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
-        let task = self.tasks.get_mut(&node).expect("each node has a task");
-        let mut rng = context.rng(Stream::Lease, node.get(), task.rounds);
-        let number = rng.between(0, KEYS - 1);
-        let (key, value) = (format!("l{number}"), format!("{node}.{}", task.rounds));
-        let map = LEASES.expires_after(Ticks::new(lifetime(context, number)));
-        let of_value = |call| {
-            let (request, ticket) = parts_of(call);
-            (request, AnyTicket::Value(ticket))
-        };
-        let of_flag = |call| {
-            let (request, ticket) = parts_of(call);
-            (request, AnyTicket::Flag(ticket))
-        };
-        let (label, (request, ticket)) = match rng.between(0, 9) {
-            0..=2 => ("lease.set", of_value(map.set(&key, &value))),
-            3..=6 => ("lease.insert", of_value(map.insert(&key, &value))),
-            7 | 8 => ("lease.renew", of_flag(map.renew(&key))),
-            _ => ("lease.delete", of_flag(map.delete(&key))),
-        };
-        let sent = Instant::now(context);
-        self.written.insert(value, sent);
-        task.pending.begin(task.rounds, label, Request { key, sent, ticket }, tally);
-        context.request_here(ROUNDS.client_of(node), task.rounds, node, request);
-    }
-
-    pub(super) fn on_reply(&mut self, node: NodeId, token: u64, reply: Reply, tally: &mut Tally) {
+    fn on_reply(
+        &mut self,
+        _: &mut Context<'_>,
+        (node, token): (NodeId, u64),
+        reply: Reply,
+        tally: &mut Tally,
+    ) {
         let Some(task) = self.tasks.get_mut(&node) else { return };
         let Some((label, request)) = task.pending.take(token) else { return };
         let Request { key, sent, ticket } = request;
@@ -135,7 +107,7 @@ impl Leases {
     }
 
     /// Checks that an entry has not expired before its time.
-    pub(super) fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
+    fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
         let Event::Changed(change) = event else { return };
         let Some(Ok(MapEvent::Expired { key, value })) = LEASES.event(change) else { return };
         context.reached(Mark::EntryExpired);
@@ -153,7 +125,10 @@ impl Leases {
     }
 
     /// The group has recovered: all entries must expire.
-    pub(super) fn on_settled(&mut self, context: &Context<'_>) {
+    fn on_phase(&mut self, context: &Context<'_>, phase: Phase) {
+        if phase != Phase::Settled {
+            return;
+        }
         self.settled = Some(context.now());
         for (&node, task) in &mut self.tasks {
             task.left = entries_of_member(context, node);
@@ -161,11 +136,11 @@ impl Leases {
     }
 
     /// Returns whether all entries have expired.
-    pub(super) fn is_idle(&self) -> bool {
+    fn is_idle(&self) -> bool {
         self.tasks.values().all(|task| task.left == 0)
     }
 
-    pub(super) fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
+    fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
         let is_late = self.settled.is_some_and(|it| context.now().since(it) > EXPIRE_WITHIN);
         let late = self.tasks.iter().find(|(_, task)| is_late && task.left > 0);
         if let Some((&node, task)) = late {
@@ -173,6 +148,34 @@ impl Leases {
             return Err(EXPIRY.violated(Some(node), text));
         }
         self.violation.take().map_or(Ok(()), Err)
+    }
+}
+
+impl Leases {
+    fn send(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
+        let task = self.tasks.get_mut(&node).expect("each node has a task");
+        let mut rng = context.rng(Stream::Lease, node.get(), task.rounds);
+        let number = rng.between(0, KEYS - 1);
+        let (key, value) = (format!("l{number}"), format!("{node}.{}", task.rounds));
+        let map = LEASES.expires_after(Ticks::new(lifetime(context, number)));
+        let of_value = |call| {
+            let (request, ticket) = parts_of(call);
+            (request, AnyTicket::Value(ticket))
+        };
+        let of_flag = |call| {
+            let (request, ticket) = parts_of(call);
+            (request, AnyTicket::Flag(ticket))
+        };
+        let (label, (request, ticket)) = match rng.between(0, 9) {
+            0..=2 => ("lease.set", of_value(map.set(&key, &value))),
+            3..=6 => ("lease.insert", of_value(map.insert(&key, &value))),
+            7 | 8 => ("lease.renew", of_flag(map.renew(&key))),
+            _ => ("lease.delete", of_flag(map.delete(&key))),
+        };
+        let sent = Instant::now(context);
+        self.written.insert(value, sent);
+        task.pending.begin(task.rounds, label, Request { key, sent, ticket }, tally);
+        context.request_here(ROUNDS.client_of(node), task.rounds, node, request);
     }
 }
 

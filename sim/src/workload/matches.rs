@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 
 use super::context::Context;
 use super::pending_call::{self, PendingCall};
-use super::rounds::Rounds;
+use super::rounds::{self, Rounds};
 use crate::history::Tally;
 use crate::observation::{Invariant, Violation};
 use crate::setup::{Moment, Rng, Stream, parts_of};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(1 << 39, Stream::Match);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Match);
 const OLD_MATCHES: Map<u64, OldRules, Cbor> = Map::new("matches");
 const MATCHES: Map<u64, Rules, Cbor> = Map::new("matches");
 const SEATS: Map<(u64, u64), ()> = Map::new("match seats");
@@ -61,19 +61,12 @@ struct Rules {
     ranked: bool,
 }
 
-impl Matches {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if context.plan().transfers {
-            self.tasks = ROUNDS.start(context);
-        }
+impl rounds::Task for Matches {
+    fn on_start(&mut self, context: &mut Context<'_>) {
+        self.tasks = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(
-        &mut self,
-        context: &mut Context<'_>,
-        id: NodeId,
-        tally: &mut Tally,
-    ) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, id: NodeId, tally: &mut Tally) {
         let Some(task) = self.tasks.get_mut(&id) else { return };
         task.pending.on_round(context, id, tally);
         task.rounds += 1;
@@ -90,7 +83,13 @@ impl Matches {
         ROUNDS.pause(context, id, round);
     }
 
-    pub(super) fn on_reply(&mut self, id: NodeId, token: u64, reply: Reply, tally: &mut Tally) {
+    fn on_reply(
+        &mut self,
+        _: &mut Context<'_>,
+        (id, token): (NodeId, u64),
+        reply: Reply,
+        tally: &mut Tally,
+    ) {
         let task = self.tasks.get_mut(&id);
         let Some((label, ticket)) = task.and_then(|task| task.pending.take(token)) else { return };
         let mistake = match ticket {
@@ -111,12 +110,11 @@ impl Matches {
     }
 
     /// Checks the matches of a node after each change.
-    pub(super) fn on_event(&mut self, context: &Context<'_>, id: NodeId, event: &Event) {
+    fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
         let now = (id, context.moment());
         let is_changed =
             matches!(event, Event::Changed(it) if it.collection().starts_with("match"));
         if (is_changed || matches!(event, Event::SnapshotLoaded { .. }))
-            && !self.tasks.is_empty()
             && self.compared.replace(now) != Some(now)
             && let Some(node) = context.node(id)
             && let Some(text) = (0..=LAST_MATCH).find_map(|game| inconsistency(node, game))
@@ -125,7 +123,7 @@ impl Matches {
         }
     }
 
-    pub(super) fn on_end(&mut self) -> Result<(), Violation> {
+    fn on_end(&mut self, _: &Context<'_>) -> Result<(), Violation> {
         self.violation.take().map_or(Ok(()), Err)
     }
 }

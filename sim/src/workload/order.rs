@@ -9,12 +9,13 @@ use std::ops::Range;
 use hamok::{Event, Failure, Map, MapEvent, NodeId, Reply, RequestId, Ticket, Ticks};
 
 use super::context::Context;
-use super::rounds::Rounds;
+use super::rounds::{self, Rounds};
 use crate::coverage::counted;
+use crate::history::Tally;
 use crate::observation::Invariant;
 use crate::setup::{Rng, Stream, parts_of};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(15 << 36, Stream::Order);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Order);
 /// Each process run has a key: the id of its node, and the number of its start.
 const POSITIONS: Map<(u64, u64), u64> = Map::new("positions");
 /// Its deadline is so distant that the leader seldom appends the time.
@@ -46,14 +47,12 @@ struct Pending {
     ticket: Ticket<Option<u64>>,
 }
 
-impl Order {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if context.plan().options.order {
-            self.rounds = ROUNDS.start(context);
-        }
+impl rounds::Task for Order {
+    fn on_start(&mut self, context: &mut Context<'_>) {
+        self.rounds = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, _: &mut Tally) {
         let Some(round) = self.rounds.get_mut(&node) else { return };
         *round += 1;
         let round = *round;
@@ -65,6 +64,48 @@ impl Order {
         ROUNDS.pause(context, node, round);
     }
 
+    fn on_reply(
+        &mut self,
+        context: &mut Context<'_>,
+        (node, token): (NodeId, u64),
+        reply: Reply,
+        _: &mut Tally,
+    ) {
+        let Some(process) = self.processes.get_mut(&(node.get(), context.starts(node))) else {
+            return;
+        };
+        let Some(Pending { is_read, ticket, .. }) = process.pending.remove(&token) else { return };
+        match ticket.redeem(reply) {
+            Ok(seen) if is_read => {
+                let missed = seen.unwrap_or(0) + 1..token;
+                process.missed.extend(Some(missed).filter(|it| !it.is_empty()));
+            }
+            Ok(_) => drop(process.succeeded.insert(token)),
+            Err(Failure::NotExecuted(_)) => drop(process.not_executed.insert(token)),
+            Err(_) => {}
+        }
+        context.judge(IN_ORDER, Some(node), process.check(token));
+    }
+
+    fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
+        let Event::Changed(change) = event else { return };
+        let (key, old, new) = match POSITIONS.event(change) {
+            Some(Ok(MapEvent::Update { key, old, new })) => (key, old, new),
+            Some(Ok(MapEvent::Insert { key, value })) => (key, 0, value),
+            Some(_) | None => return,
+        };
+        let process = self.processes.entry(key).or_default();
+        process.applied.insert(new);
+        let result = if new > old {
+            process.check(new)
+        } else {
+            Err(format!("call {new} of node {} took effect after its call {old}", key.0))
+        };
+        context.judge(IN_ORDER, Some(node), result);
+    }
+}
+
+impl Order {
     fn call(&mut self, context: &mut Context<'_>, node: NodeId, round: u64, rng: &mut Rng) {
         let (client, key) = (ROUNDS.client_of(node), (node.get(), context.starts(node)));
         let (process, mut uses) = (self.processes.entry(key).or_default(), Vec::new());
@@ -95,46 +136,6 @@ impl Order {
             context.request_here(client, self.last, node, request);
         }
         context.used(&uses, IN_ORDER);
-    }
-
-    pub(super) fn on_reply(
-        &mut self,
-        context: &mut Context<'_>,
-        node: NodeId,
-        token: u64,
-        reply: Reply,
-    ) {
-        let Some(process) = self.processes.get_mut(&(node.get(), context.starts(node))) else {
-            return;
-        };
-        let Some(Pending { is_read, ticket, .. }) = process.pending.remove(&token) else { return };
-        match ticket.redeem(reply) {
-            Ok(seen) if is_read => {
-                let missed = seen.unwrap_or(0) + 1..token;
-                process.missed.extend(Some(missed).filter(|it| !it.is_empty()));
-            }
-            Ok(_) => drop(process.succeeded.insert(token)),
-            Err(Failure::NotExecuted(_)) => drop(process.not_executed.insert(token)),
-            Err(_) => {}
-        }
-        context.judge(IN_ORDER, Some(node), process.check(token));
-    }
-
-    pub(super) fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
-        let Event::Changed(change) = event else { return };
-        let (key, old, new) = match POSITIONS.event(change) {
-            Some(Ok(MapEvent::Update { key, old, new })) => (key, old, new),
-            Some(Ok(MapEvent::Insert { key, value })) => (key, 0, value),
-            Some(_) | None => return,
-        };
-        let process = self.processes.entry(key).or_default();
-        process.applied.insert(new);
-        let result = if new > old {
-            process.check(new)
-        } else {
-            Err(format!("call {new} of node {} took effect after its call {old}", key.0))
-        };
-        context.judge(IN_ORDER, Some(node), result);
     }
 }
 

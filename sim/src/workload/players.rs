@@ -10,13 +10,13 @@ use hamok::{Event, Lease, LeaseEvent, Leases, Map, NodeId, Reply, Ticket, Ticks}
 use super::context::Context;
 use super::instant::Instant;
 use super::pending_call;
-use super::rounds::Rounds;
+use super::rounds::{self, Rounds};
 use crate::coverage::Mark;
 use crate::history::{CallOutcome, Tally};
-use crate::observation::{Invariant, Violation};
+use crate::observation::{Invariant, Phase, Violation};
 use crate::setup::{SimTime, Stream, parts_of};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(1 << 38, Stream::Player);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Player);
 const LEASES: Leases<u64> = Leases::new("players");
 const SEATS: Map<u64, Lease> = Map::new("seats");
 
@@ -62,20 +62,12 @@ enum AnyTicket {
     Sit(Ticket<Option<Lease>>),
 }
 
-impl Players {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if !context.plan().leases {
-            return;
-        }
+impl rounds::Task for Players {
+    fn on_start(&mut self, context: &mut Context<'_>) {
         self.players = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(
-        &mut self,
-        context: &mut Context<'_>,
-        id: NodeId,
-        tally: &mut Tally,
-    ) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, id: NodeId, tally: &mut Tally) {
         let Some(player) = self.players.get_mut(&id) else { return };
         player.rounds += 1;
         let round = player.rounds;
@@ -94,6 +86,77 @@ impl Players {
         ROUNDS.pause(context, id, round);
     }
 
+    fn on_reply(
+        &mut self,
+        context: &mut Context<'_>,
+        (id, token): (NodeId, u64),
+        reply: Reply,
+        tally: &mut Tally,
+    ) {
+        let Some(player) = self.players.get_mut(&id) else { return };
+        let Some(call) = player.pending.take_if(|call| call.token == token) else { return };
+        let renewed = match call.ticket {
+            AnyTicket::Open(ticket) => ticket.redeem(reply).map(|lease| {
+                player.lease = Some(lease);
+                Some(lease)
+            }),
+            AnyTicket::Renew(lease, ticket) => ticket.redeem(reply).map(|is_open| {
+                player.lease = player.lease.filter(|_| is_open);
+                is_open.then_some(lease)
+            }),
+            AnyTicket::End(ticket) => ticket.redeem(reply).map(|_| None),
+            AnyTicket::Sit(ticket) => ticket.redeem(reply).map(|_| None),
+        };
+        pending_call::count(call.label, &renewed, tally);
+        if let Ok(Some(lease)) = renewed {
+            if id.get().is_multiple_of(3) {
+                let time = time(context, id).get() * context.plan().tick;
+                player.rests_until = context.now().plus(time * 9 / 10);
+            }
+            self.renewed.insert(lease, call.sent);
+            self.check_time(context, lease, id);
+        }
+    }
+
+    fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
+        let Event::Changed(change) = event else { return };
+        let Some(Ok(LeaseEvent::Ended { lease, value })) = LEASES.event(change) else { return };
+        context.reached(Mark::LeaseEnded);
+        self.ended.entry(lease).or_insert(Instant::now(context));
+        self.check_time(context, lease, NodeId::new(value));
+        let seats = context.node(node).map(|node| node.map(&SEATS));
+        if seats.is_some_and(|seats| seats.get(value) == Ok(Some(lease))) {
+            let text = format!("{lease} has ended, and its seat remains");
+            self.violation.get_or_insert_with(|| LASTING.violated(Some(node), text));
+        }
+    }
+
+    /// The group has recovered, and the players are silent from now on.
+    fn on_phase(&mut self, context: &Context<'_>, phase: Phase) {
+        if phase != Phase::Settled {
+            return;
+        }
+        self.settled = Some(context.now());
+        self.remaining = self.players.keys().map(|&id| (id, remaining(context, id))).collect();
+    }
+
+    /// Returns whether all leases have ended.
+    fn is_idle(&self) -> bool {
+        self.remaining.values().all(|remaining| *remaining == 0)
+    }
+
+    fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
+        let is_late = self.settled.is_some_and(|it| context.now().since(it) > END_WITHIN);
+        let late = self.remaining.iter().find(|(_, remaining)| is_late && **remaining > 0);
+        if let Some((&node, remaining)) = late {
+            let text = format!("{remaining} leases and seats of silent players have not ended");
+            return Err(LASTING.violated(Some(node), text));
+        }
+        self.violation.take().map_or(Ok(()), Err)
+    }
+}
+
+impl Players {
     fn send(&mut self, context: &mut Context<'_>, id: NodeId, tally: &mut Tally) {
         let player = self.players.get_mut(&id).expect("it exists");
         let mut rng = context.rng(Stream::Player, id.get(), player.rounds);
@@ -124,51 +187,6 @@ impl Players {
         context.request(ROUNDS.client_of(id), token, *rng.pick(&nodes), request);
     }
 
-    pub(super) fn on_reply(
-        &mut self,
-        context: &Context<'_>,
-        (id, token): (NodeId, u64),
-        reply: Reply,
-        tally: &mut Tally,
-    ) {
-        let Some(player) = self.players.get_mut(&id) else { return };
-        let Some(call) = player.pending.take_if(|call| call.token == token) else { return };
-        let renewed = match call.ticket {
-            AnyTicket::Open(ticket) => ticket.redeem(reply).map(|lease| {
-                player.lease = Some(lease);
-                Some(lease)
-            }),
-            AnyTicket::Renew(lease, ticket) => ticket.redeem(reply).map(|is_open| {
-                player.lease = player.lease.filter(|_| is_open);
-                is_open.then_some(lease)
-            }),
-            AnyTicket::End(ticket) => ticket.redeem(reply).map(|_| None),
-            AnyTicket::Sit(ticket) => ticket.redeem(reply).map(|_| None),
-        };
-        pending_call::count(call.label, &renewed, tally);
-        if let Ok(Some(lease)) = renewed {
-            if id.get().is_multiple_of(3) {
-                let time = time(context, id).get() * context.plan().tick;
-                player.rests_until = context.now().plus(time * 9 / 10);
-            }
-            self.renewed.insert(lease, call.sent);
-            self.check_time(context, lease, id);
-        }
-    }
-
-    pub(super) fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
-        let Event::Changed(change) = event else { return };
-        let Some(Ok(LeaseEvent::Ended { lease, value })) = LEASES.event(change) else { return };
-        context.reached(Mark::LeaseEnded);
-        self.ended.entry(lease).or_insert(Instant::now(context));
-        self.check_time(context, lease, NodeId::new(value));
-        let seats = context.node(node).map(|node| node.map(&SEATS));
-        if seats.is_some_and(|seats| seats.get(value) == Ok(Some(lease))) {
-            let text = format!("{lease} has ended, and its seat remains");
-            self.violation.get_or_insert_with(|| LASTING.violated(Some(node), text));
-        }
-    }
-
     /// Checks that a lease has not ended before the time that began with its last renewal.
     fn check_time(&mut self, context: &Context<'_>, lease: Lease, player: NodeId) {
         let (Some(&renewed), Some(&ended)) = (self.renewed.get(&lease), self.ended.get(&lease))
@@ -182,27 +200,6 @@ impl Players {
                 format!("{lease} ended {passed} µs after a renewal, and not after {time} µs");
             self.violation.get_or_insert_with(|| LASTING.violated(None, text));
         }
-    }
-
-    /// The group has recovered, and the players are silent from now on.
-    pub(super) fn on_settled(&mut self, context: &Context<'_>) {
-        self.settled = Some(context.now());
-        self.remaining = self.players.keys().map(|&id| (id, remaining(context, id))).collect();
-    }
-
-    /// Returns whether all leases have ended.
-    pub(super) fn is_idle(&self) -> bool {
-        self.remaining.values().all(|remaining| *remaining == 0)
-    }
-
-    pub(super) fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
-        let is_late = self.settled.is_some_and(|it| context.now().since(it) > END_WITHIN);
-        let late = self.remaining.iter().find(|(_, remaining)| is_late && **remaining > 0);
-        if let Some((&node, remaining)) = late {
-            let text = format!("{remaining} leases and seats of silent players have not ended");
-            return Err(LASTING.violated(Some(node), text));
-        }
-        self.violation.take().map_or(Ok(()), Err)
     }
 }
 

@@ -1,34 +1,70 @@
-//! The rounds of the tasks beside the nodes.
+//! The interface and the rounds of the tasks beside the nodes.
 
 use std::collections::BTreeMap;
 
-use hamok::NodeId;
+use hamok::{Event, NodeId, Reply};
 
 use super::context::Context;
+use crate::history::Tally;
+use crate::observation::{Phase, Violation};
 use crate::setup::Stream;
+
+/// One kind of task, with a client at each node. The methods are those of [`Workload`](super::Workload).
+pub(super) trait Task: Send + Sync {
+    fn on_start(&mut self, context: &mut Context<'_>);
+
+    /// The next round at this node begins.
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally);
+
+    /// `request` consists of the node and the token.
+    fn on_reply(
+        &mut self,
+        context: &mut Context<'_>,
+        request: (NodeId, u64),
+        reply: Reply,
+        tally: &mut Tally,
+    );
+
+    /// A timer with another token than [`PAUSE_ENDS`] expires.
+    fn on_timer(&mut self, _: &mut Context<'_>, _: (NodeId, u64), _: &mut Tally) {}
+
+    fn on_event(&mut self, _: &mut Context<'_>, _: NodeId, _: &Event) {}
+
+    fn on_phase(&mut self, _: &Context<'_>, _: Phase) {}
+
+    fn is_idle(&self) -> bool {
+        true
+    }
+
+    fn on_end(&mut self, _: &Context<'_>) -> Result<(), Violation> {
+        Ok(())
+    }
+}
 
 /// The rounds of one kind of task. There is a task for each node. In each round it may send a request,
 /// and then it pauses.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rounds {
-    /// The client number of a task is this plus the id of its node.
-    first_client: u64,
-    /// Determines the pauses.
+    /// Determines the pauses and the client numbers. No other kind of task may use it.
     stream: Stream,
 }
 
 impl Rounds {
-    pub(super) const fn new(first_client: u64, stream: Stream) -> Self {
-        Self { first_client, stream }
+    /// Each kind of task has this many client numbers. The first ones belong to the clients.
+    pub(super) const CLIENTS: u64 = 1 << 32;
+
+    pub(super) const fn new(stream: Stream) -> Self {
+        Self { stream }
     }
 
     /// Returns the node whose task has this client number.
     pub(super) fn node_of(self, client: u64) -> Option<NodeId> {
-        client.checked_sub(self.first_client).map(NodeId::new)
+        let node = NodeId::new(client % Self::CLIENTS);
+        (self.client_of(node) == client).then_some(node)
     }
 
     pub(super) fn client_of(self, node: NodeId) -> u64 {
-        self.first_client + node.get()
+        (self.stream as u64 + 1) * Self::CLIENTS + node.get()
     }
 
     /// Creates the tasks. Each begins after a random time.

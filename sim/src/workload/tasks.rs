@@ -1,10 +1,12 @@
-//! The tasks that each use one kind of collection. Most run in the processes of the nodes.
+//! The list of the tasks that run beside the clients. To add one, implement [`Task`] and extend [`list`].
 
+use std::fmt;
 use std::panic::AssertUnwindSafe;
 
 use hamok::{Event, NodeId, Reply};
 
 use super::context::Context;
+use super::emitter_tasks::{self, EmitterTasks};
 use super::jobs::{self, Workers};
 use super::leases::{self, Leases};
 use super::locks::{self, Locks};
@@ -12,44 +14,50 @@ use super::matches::{self, Matches};
 use super::model::{self, Model};
 use super::order::{self, Order};
 use super::players::{self, Players};
+use super::rounds::{PAUSE_ENDS, Rounds, Task};
 use super::scripts::{self, Scripts};
 use super::transfers::{self, Transfers};
 use super::versions::{self, Versions};
 use crate::history::Tally;
 use crate::observation::{Phase, Violation};
+use crate::setup::Plan;
 
-/// All tasks. Each has its own client numbers, in this order.
-#[derive(Debug, Default)]
-pub(super) struct Tasks {
-    leases: Leases,
-    locks: Locks,
-    workers: Workers,
-    transfers: Transfers,
-    versions: Versions,
-    players: Players,
-    matches: Matches,
-    model: AssertUnwindSafe<Model>,
-    scripts: AssertUnwindSafe<Scripts>,
-    order: AssertUnwindSafe<Order>,
+/// The tasks of this run.
+#[derive(Default)]
+pub(super) struct Tasks(AssertUnwindSafe<Vec<Entry>>);
+
+type Entry = (Rounds, Box<dyn Task>);
+
+/// Returns each kind of task if the plan has it.
+fn list(plan: &Plan) -> Vec<Option<Entry>> {
+    vec![
+        entry::<EmitterTasks>(emitter_tasks::ROUNDS, plan.load.emitters),
+        entry::<Leases>(leases::ROUNDS, plan.leases),
+        entry::<Locks>(locks::ROUNDS, plan.locks),
+        entry::<Workers>(jobs::ROUNDS, plan.jobs),
+        entry::<Transfers>(transfers::ROUNDS, plan.transfers),
+        entry::<Versions>(versions::ROUNDS, plan.transfers),
+        entry::<Players>(players::ROUNDS, plan.leases),
+        entry::<Matches>(matches::ROUNDS, plan.transfers),
+        entry::<Model>(model::ROUNDS, plan.options.model),
+        entry::<Scripts>(scripts::ROUNDS, plan.options.scripts),
+        entry::<Order>(order::ROUNDS, plan.options.order),
+    ]
+}
+
+fn entry<T: Task + Default + 'static>(rounds: Rounds, is_planned: bool) -> Option<Entry> {
+    is_planned.then(|| (rounds, Box::<T>::default() as Box<dyn Task>))
 }
 
 impl Tasks {
     /// Returns whether a task has this client number.
     pub(super) fn contain(client: u64) -> bool {
-        leases::ROUNDS.node_of(client).is_some()
+        client >= Rounds::CLIENTS
     }
 
     pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        self.leases.on_start(context);
-        self.locks.on_start(context);
-        self.workers.on_start(context);
-        self.transfers.on_start(context);
-        self.versions.on_start(context);
-        self.players.on_start(context);
-        self.matches.on_start(context);
-        self.model.on_start(context);
-        self.scripts.on_start(context);
-        self.order.on_start(context);
+        *self.0 = list(context.plan()).into_iter().flatten().collect();
+        self.all().for_each(|task| task.on_start(context));
     }
 
     pub(super) fn on_reply(
@@ -59,100 +67,53 @@ impl Tasks {
         reply: Reply,
         tally: &mut Tally,
     ) {
-        if let Some(node) = order::ROUNDS.node_of(client) {
-            self.order.on_reply(context, node, token, reply);
-        } else if let Some(node) = scripts::ROUNDS.node_of(client) {
-            self.scripts.on_reply(context, node, token, reply);
-        } else if let Some(node) = model::ROUNDS.node_of(client) {
-            self.model.on_reply(context, node, token, reply);
-        } else if let Some(node) = matches::ROUNDS.node_of(client) {
-            self.matches.on_reply(node, token, reply, tally);
-        } else if let Some(id) = players::ROUNDS.node_of(client) {
-            self.players.on_reply(context, (id, token), reply, tally);
-        } else if let Some(node) = versions::ROUNDS.node_of(client) {
-            self.versions.on_reply(node, token, reply, tally);
-        } else if let Some(node) = transfers::ROUNDS.node_of(client) {
-            self.transfers.on_reply(node, token, reply, tally);
-        } else if let Some(node) = jobs::ROUNDS.node_of(client) {
-            self.workers.on_reply(node, token, reply, tally);
-        } else if let Some(node) = locks::ROUNDS.node_of(client) {
-            self.locks.on_reply(node, token, reply, tally);
-        } else if let Some(node) = leases::ROUNDS.node_of(client) {
-            self.leases.on_reply(node, token, reply, tally);
-        }
+        let (task, node) = self.of(client);
+        task.on_reply(context, (node, token), reply, tally);
     }
 
-    pub(super) fn on_pause_ended(
+    pub(super) fn on_timer(
         &mut self,
         context: &mut Context<'_>,
-        client: u64,
+        (client, token): (u64, u64),
         tally: &mut Tally,
     ) {
-        if let Some(node) = order::ROUNDS.node_of(client) {
-            self.order.on_pause_ended(context, node);
-        } else if let Some(node) = scripts::ROUNDS.node_of(client) {
-            self.scripts.on_pause_ended(context, node);
-        } else if let Some(node) = model::ROUNDS.node_of(client) {
-            self.model.on_pause_ended(context, node);
-        } else if let Some(node) = matches::ROUNDS.node_of(client) {
-            self.matches.on_pause_ended(context, node, tally);
-        } else if let Some(id) = players::ROUNDS.node_of(client) {
-            self.players.on_pause_ended(context, id, tally);
-        } else if let Some(node) = versions::ROUNDS.node_of(client) {
-            self.versions.on_pause_ended(context, node, tally);
-        } else if let Some(node) = transfers::ROUNDS.node_of(client) {
-            self.transfers.on_pause_ended(context, node, tally);
-        } else if let Some(node) = jobs::ROUNDS.node_of(client) {
-            self.workers.on_pause_ended(context, node, tally);
-        } else if let Some(node) = locks::ROUNDS.node_of(client) {
-            self.locks.on_pause_ended(context, node, tally);
-        } else if let Some(node) = leases::ROUNDS.node_of(client) {
-            self.leases.on_pause_ended(context, node, tally);
+        let (task, node) = self.of(client);
+        if token == PAUSE_ENDS {
+            task.on_pause_ended(context, node, tally);
+        } else {
+            task.on_timer(context, (node, token), tally);
         }
     }
 
     pub(super) fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
-        if matches!(event, Event::Changed(_)) {
-            self.leases.on_event(context, node, event);
-            self.locks.on_event(context, event);
-            self.workers.on_event(context, event);
-            self.transfers.on_event(context, node, event);
-            self.versions.on_event(context, node, event);
-            self.players.on_event(context, node, event);
-            self.order.on_event(context, node, event);
-        }
-        self.matches.on_event(context, node, event);
-        self.model.on_event(context, node, event);
-        self.scripts.on_event(context, node, event);
+        self.all().for_each(|task| task.on_event(context, node, event));
     }
 
     pub(super) fn on_phase(&mut self, context: &Context<'_>, phase: Phase) {
-        self.model.on_phase(phase);
-        if phase != Phase::Settled {
-            return;
-        }
-        self.leases.on_settled(context);
-        self.locks.on_settled(context);
-        self.players.on_settled(context);
+        self.all().for_each(|task| task.on_phase(context, phase));
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.leases.is_idle()
-            && self.locks.is_idle()
-            && self.players.is_idle()
-            && self.model.is_idle()
+        self.0.iter().all(|(_, task)| task.is_idle())
     }
 
     /// Returns the first violation that each task has found.
-    pub(super) fn violations(&mut self, context: &Context<'_>) -> [Option<Violation>; 7] {
-        [
-            self.leases.on_end(context).err(),
-            self.locks.on_end(context).err(),
-            self.workers.on_end(context).err(),
-            self.transfers.on_end().err(),
-            self.versions.on_end().err(),
-            self.players.on_end(context).err(),
-            self.matches.on_end().err(),
-        ]
+    pub(super) fn violations(&mut self, context: &Context<'_>) -> Vec<Option<Violation>> {
+        self.all().map(|task| task.on_end(context).err()).collect()
+    }
+
+    fn all(&mut self) -> impl Iterator<Item = &mut Box<dyn Task>> {
+        self.0.iter_mut().map(|(_, task)| task)
+    }
+
+    fn of(&mut self, client: u64) -> (&mut Box<dyn Task>, NodeId) {
+        let found = self.0.iter_mut().find_map(|(it, task)| Some((task, it.node_of(client)?)));
+        found.expect("only the tasks of the run send requests and set timers")
+    }
+}
+
+impl fmt::Debug for Tasks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.0.iter().map(|(rounds, _)| rounds)).finish()
     }
 }

@@ -12,12 +12,12 @@ use hamok::{
 
 use super::context::Context;
 use super::pending_call::{self, PendingCall};
-use super::rounds::Rounds;
+use super::rounds::{self, Rounds};
 use crate::history::Tally;
 use crate::observation::{Invariant, Violation};
 use crate::setup::{Moment, Stream, parts_of};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(1 << 36, Stream::Payment);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Payment);
 const ACCOUNTS: Map<u64, i64> = Map::new("accounts");
 const ORDERS: Schedule<u64> = Schedule::new("standing orders");
 /// There is a map with this name, so the group refuses these calls.
@@ -38,20 +38,12 @@ struct Task {
     rounds: u64,
 }
 
-impl Transfers {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if !context.plan().transfers {
-            return;
-        }
+impl rounds::Task for Transfers {
+    fn on_start(&mut self, context: &mut Context<'_>) {
         self.tasks = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(
-        &mut self,
-        context: &mut Context<'_>,
-        node: NodeId,
-        tally: &mut Tally,
-    ) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         let Some(task) = self.tasks.get_mut(&node) else { return };
         task.pending.on_round(context, node, tally);
         task.rounds += 1;
@@ -77,14 +69,20 @@ impl Transfers {
         ROUNDS.pause(context, node, round);
     }
 
-    pub(super) fn on_reply(&mut self, node: NodeId, token: u64, reply: Reply, tally: &mut Tally) {
+    fn on_reply(
+        &mut self,
+        _: &mut Context<'_>,
+        (node, token): (NodeId, u64),
+        reply: Reply,
+        tally: &mut Tally,
+    ) {
         let task = self.tasks.get_mut(&node);
         let Some((label, ticket)) = task.and_then(|task| task.pending.take(token)) else { return };
         pending_call::count(label, &ticket.redeem(reply), tally);
     }
 
     /// Checks the accounts of a node after each change.
-    pub(super) fn on_event(&mut self, context: &Context<'_>, id: NodeId, event: &Event) {
+    fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
         let Event::Changed(change) = event else { return };
         let now = (id, context.moment());
         if change.collection() != hamok::Collection::name(&ACCOUNTS)
@@ -97,7 +95,7 @@ impl Transfers {
         }
     }
 
-    pub(super) fn on_end(&mut self) -> Result<(), Violation> {
+    fn on_end(&mut self, _: &Context<'_>) -> Result<(), Violation> {
         self.violation.take().map_or(Ok(()), Err)
     }
 }

@@ -9,12 +9,12 @@ use hamok::{Codec, Collection, EncodeError, Event, Map, Node, NodeId, Reply, Tic
 
 use super::context::Context;
 use super::pending_call::{self, PendingCall};
-use super::rounds::Rounds;
+use super::rounds::{self, Rounds};
 use crate::history::Tally;
 use crate::observation::{Invariant, Violation};
 use crate::setup::{Stream, parts_of};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(1 << 37, Stream::Version);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Version);
 const NUMBERS: Map<u64, u64> = Map::new("versions");
 const TEXTS: Map<u64, String> = Map::new("versions");
 const STORED: Map<Vec<u8>, Vec<u8>, Stored> = Map::new("versions");
@@ -41,21 +41,12 @@ enum AnyTicket {
     Text(Ticket<Option<String>>),
 }
 
-impl Versions {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        // These runs have tasks for everything.
-        if !context.plan().transfers {
-            return;
-        }
+impl rounds::Task for Versions {
+    fn on_start(&mut self, context: &mut Context<'_>) {
         self.tasks = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(
-        &mut self,
-        context: &mut Context<'_>,
-        node: NodeId,
-        tally: &mut Tally,
-    ) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         let Some(task) = self.tasks.get_mut(&node) else { return };
         task.pending.on_round(context, node, tally);
         task.rounds += 1;
@@ -77,7 +68,7 @@ impl Versions {
     }
 
     /// Checks the map of a node after each change.
-    pub(super) fn on_event(&mut self, context: &Context<'_>, id: NodeId, event: &Event) {
+    fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
         let Event::Changed(change) = event else { return };
         if change.collection() == STORED.name() && context.node(id).is_some_and(is_mixed) {
             let text = "the map contains numbers and texts";
@@ -86,7 +77,13 @@ impl Versions {
     }
 
     /// Some requests are always refused.
-    pub(super) fn on_reply(&mut self, node: NodeId, token: u64, reply: Reply, tally: &mut Tally) {
+    fn on_reply(
+        &mut self,
+        _: &mut Context<'_>,
+        (node, token): (NodeId, u64),
+        reply: Reply,
+        tally: &mut Tally,
+    ) {
         let task = self.tasks.get_mut(&node);
         let Some((label, ticket)) = task.and_then(|task| task.pending.take(token)) else { return };
         let result = match ticket {
@@ -96,7 +93,7 @@ impl Versions {
         pending_call::count(label, &result, tally);
     }
 
-    pub(super) fn on_end(&mut self) -> Result<(), Violation> {
+    fn on_end(&mut self, _: &Context<'_>) -> Result<(), Violation> {
         self.violation.take().map_or(Ok(()), Err)
     }
 }

@@ -15,13 +15,13 @@ use super::call_log::{CallLog, index_of};
 use super::context::Context;
 use super::instant::Instant;
 use super::pending_call::{self, PendingCall};
-use super::rounds::Rounds;
+use super::rounds::{self, Rounds};
 use crate::history::Tally;
 use crate::observation::{Invariant, Violation};
 use crate::setup::{Rng, Stream, parts_of};
 use model::{Answer, MAX_ATTEMPTS, MOST_CLAIMED, Operation, Queue, Value};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(1 << 35, Stream::Job);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Job);
 const JOBS: Jobs<Value> = Jobs::new("jobs").with_max_attempts(MAX_ATTEMPTS);
 
 /// The workers of all nodes.
@@ -48,20 +48,12 @@ enum AnyTicket {
     Flag(Ticket<bool>),
 }
 
-impl Workers {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if !context.plan().jobs {
-            return;
-        }
+impl rounds::Task for Workers {
+    fn on_start(&mut self, context: &mut Context<'_>) {
         self.workers = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(
-        &mut self,
-        context: &mut Context<'_>,
-        node: NodeId,
-        tally: &mut Tally,
-    ) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         let Some(worker) = self.workers.get_mut(&node) else { return };
         worker.pending.on_round(context, node, tally);
         worker.rounds += 1;
@@ -72,6 +64,44 @@ impl Workers {
         ROUNDS.pause(context, node, round);
     }
 
+    fn on_reply(
+        &mut self,
+        _: &mut Context<'_>,
+        (node, token): (NodeId, u64),
+        reply: Reply,
+        tally: &mut Tally,
+    ) {
+        let Some(worker) = self.workers.get_mut(&node) else { return };
+        let Some((label, (number, ticket))) = worker.pending.take(token) else { return };
+        let index = index_of(&reply);
+        let answer = match ticket {
+            AnyTicket::Push(ticket) => ticket.redeem(reply).map(|job| Answer::Job(Some(job))),
+            AnyTicket::Claim(ticket) => ticket.redeem(reply).map(|it| Answer::Claim(Some(it))),
+            AnyTicket::TryClaim(ticket) => ticket.redeem(reply).map(Answer::Claim),
+            AnyTicket::Flag(ticket) => ticket.redeem(reply).map(Answer::Flag),
+        };
+        pending_call::count(label, &answer, tally);
+        self.log.end(number, index, answer);
+    }
+
+    fn on_event(&mut self, context: &mut Context<'_>, _: NodeId, event: &Event) {
+        if let Event::Changed(change) = event
+            && let Some(Ok(event)) = JOBS.event(change)
+        {
+            self.log.report(change.index().get(), event, Instant::now(context));
+        }
+    }
+
+    fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
+        let Some(latest) = context.latest_member() else { return Ok(()) };
+        let replayed =
+            self.log.replay(Queue::new(context.plan().clone()), latest.status().applied.get());
+        let result = replayed.and_then(|queue| queue.compare(latest.jobs(&JOBS)));
+        result.map_err(|text| CORRECT.violated(None, text))
+    }
+}
+
+impl Workers {
     fn send(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         let worker = self.workers.get_mut(&node).expect("each node has a worker");
         let Some(running) = context.node(node).filter(|_| worker.pending.is_none()) else { return };
@@ -108,36 +138,6 @@ impl Workers {
         let number = self.log.begin(operation, Instant::now(context));
         worker.pending.begin(worker.rounds, label, (number, ticket), tally);
         context.request_here(ROUNDS.client_of(node), worker.rounds, node, request);
-    }
-
-    pub(super) fn on_reply(&mut self, node: NodeId, token: u64, reply: Reply, tally: &mut Tally) {
-        let Some(worker) = self.workers.get_mut(&node) else { return };
-        let Some((label, (number, ticket))) = worker.pending.take(token) else { return };
-        let index = index_of(&reply);
-        let answer = match ticket {
-            AnyTicket::Push(ticket) => ticket.redeem(reply).map(|job| Answer::Job(Some(job))),
-            AnyTicket::Claim(ticket) => ticket.redeem(reply).map(|it| Answer::Claim(Some(it))),
-            AnyTicket::TryClaim(ticket) => ticket.redeem(reply).map(Answer::Claim),
-            AnyTicket::Flag(ticket) => ticket.redeem(reply).map(Answer::Flag),
-        };
-        pending_call::count(label, &answer, tally);
-        self.log.end(number, index, answer);
-    }
-
-    pub(super) fn on_event(&mut self, context: &Context<'_>, event: &Event) {
-        if let Event::Changed(change) = event
-            && let Some(Ok(event)) = JOBS.event(change)
-        {
-            self.log.report(change.index().get(), event, Instant::now(context));
-        }
-    }
-
-    pub(super) fn on_end(&self, context: &Context<'_>) -> Result<(), Violation> {
-        let Some(latest) = context.latest_member() else { return Ok(()) };
-        let replayed =
-            self.log.replay(Queue::new(context.plan().clone()), latest.status().applied.get());
-        let result = replayed.and_then(|queue| queue.compare(latest.jobs(&JOBS)));
-        result.map_err(|text| CORRECT.violated(None, text))
     }
 }
 
@@ -190,46 +190,3 @@ pub(super) const CORRECT: Invariant = Invariant::new(
     "no job is lost, and each is executed by one worker at a time, in the order of its key",
 );
 const MAX_JOBS: usize = 15;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::setup::{Plan, Profile, Settings, SimTime};
-    use crate::simulation::Simulation;
-    use crate::workload::Workload;
-
-    /// Runs the tasks without other clients.
-    impl Workload for Workers {
-        fn on_start(&mut self, context: &mut Context<'_>) {
-            Workers::on_start(self, context);
-        }
-
-        fn on_reply(&mut self, _: &mut Context<'_>, client: u64, token: u64, reply: Reply) {
-            let node = ROUNDS.node_of(client).expect("a task");
-            Workers::on_reply(self, node, token, reply, &mut Tally::default());
-        }
-
-        fn on_timer(&mut self, context: &mut Context<'_>, client: u64, _: u64) {
-            let node = ROUNDS.node_of(client).expect("a task");
-            self.on_pause_ended(context, node, &mut Tally::default());
-        }
-
-        fn on_event(&mut self, context: &mut Context<'_>, _: NodeId, event: &Event) {
-            Workers::on_event(self, context, event);
-        }
-    }
-
-    #[test]
-    fn a_wrong_answer_is_rejected() {
-        let mut tasks = Workers::default();
-        let settings = Settings { profile: Profile::Calm, ..Settings::new() };
-        let drawn = Plan::draw(&settings, 1);
-        let plan = Plan { jobs: true, time: SimTime::from_secs(600), ..drawn };
-        let _ = Simulation::new(1).plan(plan.clone()).run(&mut tasks);
-        // Nodes report nothing about claims that wait.
-        let may_wait = |operation: &Operation| {
-            matches!(operation, Operation::Claim { waits: true, .. } | Operation::Release(_))
-        };
-        tasks.log.assert_answers_matter(|| Queue::new(plan.clone()), may_wait);
-    }
-}

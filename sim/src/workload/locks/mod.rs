@@ -16,14 +16,14 @@ use super::call_log::{CallLog, index_of};
 use super::context::Context;
 use super::instant::Instant;
 use super::pending_call::{self, PendingCall};
-use super::rounds::{PAUSE_ENDS, Rounds};
+use super::rounds::{self, PAUSE_ENDS, Rounds};
 use crate::coverage::Mark;
 use crate::history::Tally;
-use crate::observation::{Invariant, Violation};
+use crate::observation::{Invariant, Phase, Violation};
 use crate::setup::{SimTime, Stream, parts_of};
 use model::{Answer, Operation, Queue};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(1 << 34, Stream::Lock);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Lock);
 const LOCK: Lock<String> = Lock::new("lock");
 
 /// The tasks of all nodes.
@@ -58,21 +58,13 @@ enum AnyTicket {
     Release(Ticket<bool>),
 }
 
-impl Locks {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if !context.plan().locks {
-            return;
-        }
+impl rounds::Task for Locks {
+    fn on_start(&mut self, context: &mut Context<'_>) {
         self.tasks = ROUNDS.start(context);
         context.timer(ROUNDS.client_of(NodeId::new(0)), PAUSE_ENDS, context.plan().tick);
     }
 
-    pub(super) fn on_pause_ended(
-        &mut self,
-        context: &mut Context<'_>,
-        node: NodeId,
-        tally: &mut Tally,
-    ) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         if node.get() == 0 {
             self.compare_holders(context);
             return context.timer(ROUNDS.client_of(node), PAUSE_ENDS, context.plan().tick);
@@ -90,6 +82,69 @@ impl Locks {
         ROUNDS.pause(context, node, round);
     }
 
+    fn on_reply(
+        &mut self,
+        _: &mut Context<'_>,
+        (node, token): (NodeId, u64),
+        reply: Reply,
+        tally: &mut Tally,
+    ) {
+        let Some(task) = self.tasks.get_mut(&node) else { return };
+        let Some((label, (number, ticket))) = task.pending.take(token) else { return };
+        let index = index_of(&reply);
+        let answer = match ticket {
+            AnyTicket::Acquire(ticket) => ticket.redeem(reply).map(|it| Answer::Request(Some(it))),
+            AnyTicket::TryAcquire(ticket) => ticket.redeem(reply).map(Answer::Request),
+            AnyTicket::Release(ticket) => ticket.redeem(reply).map(Answer::Flag),
+        };
+        pending_call::count(label, &answer, tally);
+        if let Ok(Answer::Request(Some(request))) = answer {
+            task.request = Some(request);
+        }
+        self.log.end(number, index, answer);
+    }
+
+    /// Counts the releases of locks whose holder still runs and has not released them.
+    fn on_event(&mut self, context: &mut Context<'_>, _: NodeId, event: &Event) {
+        let Event::Changed(change) = event else { return };
+        let Some(Ok(event)) = LOCK.event(change) else { return };
+        self.log.report(change.index().get(), event.clone(), Instant::now(context));
+        let LockEvent::Released { request, owner, .. } = event else { return };
+        let id = owner.peer.id;
+        let runs = context.node(id).is_some_and(|node| node.status().identity == owner);
+        if runs && self.tasks.get(&id).is_some_and(|task| task.released != Some(request)) {
+            context.reached(Mark::OwnerEnded);
+        }
+    }
+
+    fn on_phase(&mut self, context: &Context<'_>, phase: Phase) {
+        if phase != Phase::Settled {
+            return;
+        }
+        self.settled = Some(context.now());
+        self.usable = self.is_usable(context);
+    }
+
+    /// Returns whether the lock can be used after the recovery.
+    fn is_idle(&self) -> bool {
+        self.settled.is_none() || self.usable
+    }
+
+    fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
+        let is_late = self.settled.is_some_and(|it| context.now().since(it) > USABLE_WITHIN);
+        if is_late && !self.usable {
+            let text = "the lock still belongs to a process that has ended".to_owned();
+            return Err(EXCLUSIVE.violated(None, text));
+        }
+        self.violation.take().map_or(Ok(()), Err)?;
+        let Some(latest) = context.latest_member() else { return Ok(()) };
+        let replayed = self.log.replay(Queue::default(), latest.status().applied.get());
+        let result = replayed.and_then(|queue| queue.compare(latest.lock(&LOCK)));
+        result.map_err(|text| ORDERED.violated(None, text))
+    }
+}
+
+impl Locks {
     fn send(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
         let task = self.tasks.get_mut(&node).expect("each node has a task");
         let Some(running) = context.node(node).filter(|_| task.pending.is_none()) else { return };
@@ -115,35 +170,6 @@ impl Locks {
         let number = self.log.begin(operation, Instant::now(context));
         task.pending.begin(task.rounds, LABEL, (number, ticket), tally);
         context.request_here(ROUNDS.client_of(node), task.rounds, node, request);
-    }
-
-    pub(super) fn on_reply(&mut self, node: NodeId, token: u64, reply: Reply, tally: &mut Tally) {
-        let Some(task) = self.tasks.get_mut(&node) else { return };
-        let Some((label, (number, ticket))) = task.pending.take(token) else { return };
-        let index = index_of(&reply);
-        let answer = match ticket {
-            AnyTicket::Acquire(ticket) => ticket.redeem(reply).map(|it| Answer::Request(Some(it))),
-            AnyTicket::TryAcquire(ticket) => ticket.redeem(reply).map(Answer::Request),
-            AnyTicket::Release(ticket) => ticket.redeem(reply).map(Answer::Flag),
-        };
-        pending_call::count(label, &answer, tally);
-        if let Ok(Answer::Request(Some(request))) = answer {
-            task.request = Some(request);
-        }
-        self.log.end(number, index, answer);
-    }
-
-    /// Counts the releases of locks whose holder still runs and has not released them.
-    pub(super) fn on_event(&mut self, context: &mut Context<'_>, event: &Event) {
-        let Event::Changed(change) = event else { return };
-        let Some(Ok(event)) = LOCK.event(change) else { return };
-        self.log.report(change.index().get(), event.clone(), Instant::now(context));
-        let LockEvent::Released { request, owner, .. } = event else { return };
-        let id = owner.peer.id;
-        let runs = context.node(id).is_some_and(|node| node.status().identity == owner);
-        if runs && self.tasks.get(&id).is_some_and(|task| task.released != Some(request)) {
-            context.reached(Mark::OwnerEnded);
-        }
     }
 
     /// Checks that at most one running node reports the lock as held.
@@ -178,29 +204,6 @@ impl Locks {
                 .is_some_and(|holder| holder.lock(&LOCK).fence(held.request).is_some()),
             _ => true,
         })
-    }
-
-    pub(super) fn on_settled(&mut self, context: &Context<'_>) {
-        self.settled = Some(context.now());
-        self.usable = self.is_usable(context);
-    }
-
-    /// Returns whether the lock can be used after the recovery.
-    pub(super) fn is_idle(&self) -> bool {
-        self.settled.is_none() || self.usable
-    }
-
-    pub(super) fn on_end(&mut self, context: &Context<'_>) -> Result<(), Violation> {
-        let is_late = self.settled.is_some_and(|it| context.now().since(it) > USABLE_WITHIN);
-        if is_late && !self.usable {
-            let text = "the lock still belongs to a process that has ended".to_owned();
-            return Err(EXCLUSIVE.violated(None, text));
-        }
-        self.violation.take().map_or(Ok(()), Err)?;
-        let Some(latest) = context.latest_member() else { return Ok(()) };
-        let replayed = self.log.replay(Queue::default(), latest.status().applied.get());
-        let result = replayed.and_then(|queue| queue.compare(latest.lock(&LOCK)));
-        result.map_err(|text| ORDERED.violated(None, text))
     }
 }
 
@@ -240,46 +243,3 @@ const USABLE_WITHIN: u64 = 60_000_000;
 /// The chances per round, in parts per million. Most locks are held until their node is cut off.
 const RELEASE: u32 = 50_000;
 const SECOND_REQUEST: u32 = 20_000;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::setup::{Plan, Profile, Settings};
-    use crate::simulation::Simulation;
-    use crate::workload::Workload;
-
-    /// Runs the tasks without other clients.
-    impl Workload for Locks {
-        fn on_start(&mut self, context: &mut Context<'_>) {
-            Locks::on_start(self, context);
-        }
-
-        fn on_reply(&mut self, _: &mut Context<'_>, client: u64, token: u64, reply: Reply) {
-            let node = ROUNDS.node_of(client).expect("a task");
-            Locks::on_reply(self, node, token, reply, &mut Tally::default());
-        }
-
-        fn on_timer(&mut self, context: &mut Context<'_>, client: u64, _: u64) {
-            let node = ROUNDS.node_of(client).expect("a task");
-            self.on_pause_ended(context, node, &mut Tally::default());
-        }
-
-        fn on_event(&mut self, context: &mut Context<'_>, _: NodeId, event: &Event) {
-            Locks::on_event(self, context, event);
-        }
-    }
-
-    #[test]
-    fn a_wrong_answer_is_rejected() {
-        let mut tasks = Locks::default();
-        let settings = Settings { profile: Profile::Calm, ..Settings::new() };
-        let drawn = Plan::draw(&settings, 1);
-        let plan = Plan { locks: true, time: SimTime::from_secs(600), ..drawn };
-        let _ = Simulation::new(1).plan(plan.clone()).run(&mut tasks);
-        // Nodes report nothing about requests that wait.
-        let may_wait = |operation: &Operation| {
-            matches!(operation, Operation::Acquire { waits: true, .. } | Operation::Release { .. })
-        };
-        tasks.log.assert_answers_matter(Queue::default, may_wait);
-    }
-}

@@ -20,7 +20,6 @@ mod transactions;
 mod views;
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use hamok::{Event, JobReceipt, Jobs, NodeId, Reply};
 
@@ -32,8 +31,9 @@ pub(super) use self::task::ROUNDS;
 use self::task::{Pending, Task};
 use super::context::Context;
 use super::instant::Instant;
-use super::rounds::PAUSE_ENDS;
+use super::rounds::{self, PAUSE_ENDS};
 use crate::coverage::counted;
+use crate::history::Tally;
 use crate::observation::Phase;
 use crate::setup::{Stream, request_of};
 
@@ -67,11 +67,8 @@ const FAMILIES: [&[Kind]; 8] = [
     &[|it| it.schedule()],
 ];
 
-impl Model {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if !context.plan().options.model {
-            return;
-        }
+impl rounds::Task for Model {
+    fn on_start(&mut self, context: &mut Context<'_>) {
         let mut rng = context.rng(Stream::Model, 0, 0);
         self.kinds =
             FAMILIES.into_iter().filter(|_| rng.chance(600_000)).flatten().copied().collect();
@@ -84,7 +81,7 @@ impl Model {
         self.tasks = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(&mut self, context: &mut Context<'_>, id: NodeId) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, id: NodeId, _: &mut Tally) {
         self.follow(context);
         let state = &self.follower.state;
         let is_running = |owner| match owner {
@@ -124,6 +121,49 @@ impl Model {
         ROUNDS.pause(context, id, round);
     }
 
+    fn on_reply(
+        &mut self,
+        context: &mut Context<'_>,
+        (id, token): (NodeId, u64),
+        reply: Reply,
+        _: &mut Tally,
+    ) {
+        self.follow(context);
+        self.note_renewals();
+        let Some(task) = self.tasks.get_mut(&id) else { return };
+        let result = task.on_reply((context, &mut self.follower), token, reply);
+        context.judge(PREDICTED, Some(id), result);
+    }
+
+    fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
+        self.follow(context);
+        let mut result = Ok(());
+        if let Event::Heartbeat { leader } = event {
+            if leader.peer.id == id && self.phase <= Some(Phase::Settled) {
+                self.note_renewals();
+                result = self.follower.timing.on_heartbeat(context, &self.follower.state, id);
+            }
+        } else if (self.is_changed || matches!(event, Event::SnapshotLoaded { .. }))
+            && let (Some(node), Some(status)) = (context.node(id), context.status(id))
+            && status.applied == self.follower.state.now.index
+        {
+            self.is_changed = false;
+            result = self.follower.state.compare(node, status);
+        }
+        context.judge(PREDICTED, Some(id), result);
+    }
+
+    fn on_phase(&mut self, _: &Context<'_>, phase: Phase) {
+        self.phase = Some(phase);
+        self.awaits_ends = phase == Phase::Settled;
+    }
+
+    fn is_idle(&self) -> bool {
+        !self.awaits_ends
+    }
+}
+
+impl Model {
     fn send(
         &mut self,
         context: &mut Context<'_>,
@@ -161,50 +201,6 @@ impl Model {
         task.begin((context, &mut self.follower), id, call.into_request(), (sent, renews));
     }
 
-    pub(super) fn on_reply(
-        &mut self,
-        context: &mut Context<'_>,
-        id: NodeId,
-        token: u64,
-        reply: Reply,
-    ) {
-        self.follow(context);
-        self.note_renewals();
-        let Some(task) = self.tasks.get_mut(&id) else { return };
-        let result = task.on_reply((context, &mut self.follower), token, reply);
-        context.judge(PREDICTED, Some(id), result);
-    }
-
-    pub(super) fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
-        if self.tasks.is_empty() {
-            return;
-        }
-        self.follow(context);
-        let mut result = Ok(());
-        if let Event::Heartbeat { leader } = event {
-            if leader.peer.id == id && self.phase <= Some(Phase::Settled) {
-                self.note_renewals();
-                result = self.follower.timing.on_heartbeat(context, &self.follower.state, id);
-            }
-        } else if (self.is_changed || matches!(event, Event::SnapshotLoaded { .. }))
-            && let (Some(node), Some(status)) = (context.node(id), context.status(id))
-            && status.applied == self.follower.state.now.index
-        {
-            self.is_changed = false;
-            result = self.follower.state.compare(node, status);
-        }
-        context.judge(PREDICTED, Some(id), result);
-    }
-
-    pub(super) fn on_phase(&mut self, phase: Phase) {
-        self.phase = Some(phase);
-        self.awaits_ends = phase == Phase::Settled && !self.tasks.is_empty();
-    }
-
-    pub(super) fn is_idle(&self) -> bool {
-        !self.awaits_ends
-    }
-
     fn note_renewals(&mut self) {
         for task in self.tasks.values() {
             if let Some(Pending::Read { renews: Some(lease), .. }) = task.pending {
@@ -229,12 +225,6 @@ impl Model {
                 }
             }
         }
-    }
-}
-
-impl fmt::Debug for Model {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Model").field("now", &self.follower.state.now).finish_non_exhaustive()
     }
 }
 

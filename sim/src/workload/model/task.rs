@@ -11,7 +11,7 @@ use crate::setup::{SimTime, Stream, parts_of, request_of};
 use crate::workload::context::Context;
 use crate::workload::rounds::Rounds;
 
-pub(crate) const ROUNDS: Rounds = Rounds::new(3 << 38, Stream::Model);
+pub(crate) const ROUNDS: Rounds = Rounds::new(Stream::Model);
 
 #[derive(Default)]
 pub(super) struct Task {

@@ -6,17 +6,17 @@ mod list;
 mod step;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt;
 
 use hamok::{CollectionKind, Event, Index, NodeId, Reply, Ticks, WaitsFor};
 
 use self::step::{Script, Step};
 use super::context::Context;
-use super::rounds::Rounds;
+use super::rounds::{self, Rounds};
+use crate::history::Tally;
 use crate::observation::Invariant;
 use crate::setup::{Plan, Stream};
 
-pub(super) const ROUNDS: Rounds = Rounds::new(7 << 37, Stream::Script);
+pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Script);
 
 pub(super) const EXPECTED: Invariant =
     Invariant::new("SC", "a split call is executed in parts, exactly as far as its outcome states");
@@ -35,14 +35,12 @@ struct Task {
     changed: (Index, u64),
 }
 
-impl Scripts {
-    pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        if context.plan().options.scripts {
-            self.0 = ROUNDS.start(context);
-        }
+impl rounds::Task for Scripts {
+    fn on_start(&mut self, context: &mut Context<'_>) {
+        self.0 = ROUNDS.start(context);
     }
 
-    pub(super) fn on_pause_ended(&mut self, context: &mut Context<'_>, id: NodeId) {
+    fn on_pause_ended(&mut self, context: &mut Context<'_>, id: NodeId, _: &mut Tally) {
         let Some(task) = self.0.get_mut(&id) else { return };
         task.rounds += 1;
         let (round, start) = (task.rounds, context.starts(id));
@@ -60,12 +58,12 @@ impl Scripts {
         ROUNDS.pause(context, id, round);
     }
 
-    pub(super) fn on_reply(
+    fn on_reply(
         &mut self,
         context: &mut Context<'_>,
-        id: NodeId,
-        token: u64,
+        (id, token): (NodeId, u64),
         reply: Reply,
+        _: &mut Tally,
     ) {
         let (Some(task), Some(node)) = (self.0.get_mut(&id), context.node(id)) else { return };
         let sent = task.sent.take_if(|sent| *sent == (token, context.starts(id)));
@@ -84,7 +82,7 @@ impl Scripts {
     }
 
     /// Checks that no command on a map exceeds the limit of keys.
-    pub(super) fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
+    fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
         let Some(Task { changed, .. }) = self.0.get_mut(&id) else { return };
         let Event::Changed(change) = event else { return changed.1 = 0 };
         if change.kind() == CollectionKind::Map && change.collection().starts_with("script") {
@@ -144,12 +142,6 @@ fn draw(context: &Context<'_>, id: NodeId, round: u64) -> Vec<Step> {
     };
     (if is_long { list::queue } else { *rng.pick(&list::SCRIPTS) })(&mut script);
     script.steps
-}
-
-impl fmt::Debug for Scripts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Scripts").field(&self.0.keys()).finish()
-    }
 }
 
 /// The share of rounds without a script, in parts per million. A script has several calls.
