@@ -29,22 +29,7 @@ impl PartialEq<CallResult> for Answer<'_> {
             (Self::Flag(ours), CallResult::Flag(theirs)) => ours == theirs,
             (Self::Count(ours), CallResult::Count(theirs)) => ours == theirs,
             (Self::Nothing, CallResult::Nothing) => true,
-            (
-                Self::Value(_)
-                | Self::Values(_)
-                | Self::Entries(_)
-                | Self::Keys(_)
-                | Self::Flag(_)
-                | Self::Count(_)
-                | Self::Nothing,
-                CallResult::Value(_)
-                | CallResult::Values(_)
-                | CallResult::Entries(_)
-                | CallResult::Keys(_)
-                | CallResult::Flag(_)
-                | CallResult::Count(_)
-                | CallResult::Nothing,
-            ) => false,
+            _ => false,
         }
     }
 }

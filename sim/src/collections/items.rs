@@ -7,7 +7,7 @@ use super::text::write_list;
 
 /// The values of a queue, from front to back.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Items<T>(VecDeque<T>);
+pub(crate) struct Items<T>(pub(super) VecDeque<T>);
 
 /// A change at the back or the front of a queue, or the removal of all values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,39 +36,8 @@ impl<T: PartialEq> Items<T> {
 }
 
 impl<'a> Items<&'a str> {
-    pub(super) fn front(&self) -> Option<&'a str> {
-        self.0.front().copied()
-    }
-
-    pub(super) fn len(&self) -> u64 {
-        self.0.len() as u64
-    }
-
     pub(super) fn iter(&self) -> impl Iterator<Item = &'a str> {
         self.0.iter().copied()
-    }
-
-    pub(super) fn add(&mut self, value: &'a str, on_change: &mut impl FnMut(QueueChange<&'a str>)) {
-        self.0.push_back(value);
-        on_change(QueueChange::Add { value });
-    }
-
-    pub(super) fn remove(
-        &mut self,
-        on_change: &mut impl FnMut(QueueChange<&'a str>),
-    ) -> Option<&'a str> {
-        let value = self.0.pop_front()?;
-        on_change(QueueChange::Remove { value });
-        Some(value)
-    }
-
-    pub(super) fn clear(&mut self, on_change: &mut impl FnMut(QueueChange<&'a str>)) -> u64 {
-        let removed = self.0.len() as u64;
-        if removed > 0 {
-            self.0.clear();
-            on_change(QueueChange::Clear);
-        }
-        removed
     }
 }
 

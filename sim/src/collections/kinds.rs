@@ -9,12 +9,12 @@ use std::str::FromStr;
 use hamok::Node;
 use serde::{Deserialize, Serialize};
 
+use super::access::{Access, Action, Returns};
 use super::answer::Answer;
 use super::call::ClientCall;
 use super::export::Exportable;
 use super::generator::{Drawn, Generator};
 use super::map::{self, MapOperation, TextMap};
-use super::operation::CollectionOperation;
 use super::queue::{self, QueueOperation, QueueOrder, TextQueue};
 use super::record::{self, RecordOperation, TextRecord};
 use super::remote_map::{self, ExecutionOrder};
@@ -171,75 +171,72 @@ impl Operation {
         }
     }
 
-    fn inner(&self) -> &dyn CollectionOperation {
+    fn access(&self) -> Access<'_> {
         match self {
-            Self::Map(operation) | Self::RemoteMap(operation) => operation,
-            Self::Queue(operation) => operation,
-            Self::Record(operation) => operation,
-        }
-    }
-
-    fn inner_mut(&mut self) -> &mut dyn CollectionOperation {
-        match self {
-            Self::Map(operation) | Self::RemoteMap(operation) => operation,
-            Self::Queue(operation) => operation,
-            Self::Record(operation) => operation,
+            Self::Map(operation) | Self::RemoteMap(operation) => operation.access(),
+            Self::Queue(operation) => operation.access(),
+            Self::Record(operation) => operation.access(),
         }
     }
 
     /// Returns the kind and the method, such as `queue.pop`.
     #[must_use]
     pub fn label(&self) -> String {
-        format!("{}.{}", self.kind(), self.inner().name())
+        format!("{}.{}", self.kind(), self.access().name)
     }
 
     /// Returns whether the operation only reads.
     #[must_use]
     pub fn is_read(&self) -> bool {
-        self.inner().is_read()
+        self.access().action == Action::Read
     }
 
     /// Returns the keys or fields that the operation uses, or `None` if it uses the whole
     /// collection.
     #[must_use]
     pub fn keys(&self) -> Option<Vec<&str>> {
-        self.inner().keys()
+        let access = self.access();
+        (self.kind() != Kind::Queue && access.returns != Returns::Count).then(|| access.used_keys())
     }
 
     /// Returns the values that the operation may write.
     #[must_use]
     pub fn values(&self) -> Vec<&str> {
-        self.inner().written().into_iter().map(|(_, value)| value).collect()
+        self.written().into_iter().map(|(_, value)| value).collect()
     }
 
     /// Returns the entries that the operation may write. Values in a queue have the key `""`.
     pub(crate) fn written(&self) -> Vec<(&str, &str)> {
-        self.inner().written()
+        self.access().written
     }
 
     /// Returns the values that the operation may write, for replacement.
     pub(crate) fn values_mut(&mut self) -> Vec<&mut String> {
-        self.inner_mut().written_mut()
+        match self {
+            Self::Map(operation) | Self::RemoteMap(operation) => operation.values_mut(),
+            Self::Queue(operation) => operation.values_mut(),
+            Self::Record(operation) => operation.values_mut(),
+        }
     }
 
     /// Returns the values that the operation compares with those in the collection.
     pub(crate) fn expected(&self) -> Vec<&str> {
-        self.inner().expected()
+        self.access().expected.into_iter().map(|(_, value)| value).collect()
     }
 
     /// Returns the entries that were in the collection if the operation returned `result`.
     pub(crate) fn observed<'a>(&'a self, result: &'a CallResult) -> Vec<(&'a str, &'a str)> {
-        self.inner().observed(result)
+        self.access().observed(result)
     }
 
     /// Returns an entry that is in the collection after the operation returned `result`.
     pub(crate) fn leaves<'a>(&'a self, result: &'a CallResult) -> Option<(&'a str, &'a str)> {
-        self.inner().leaves(result)
+        self.access().leaves(result)
     }
 
     /// Returns whether `result` has the type that this operation returns.
     pub(crate) fn returns(&self, result: &CallResult) -> bool {
-        self.inner().returns(result)
+        self.access().returns(result)
     }
 }
 
@@ -253,16 +250,12 @@ impl<'a> State<&'a str> {
         operation: &'a Operation,
         mut on_change: impl FnMut(Change<&'a str>),
     ) -> Answer<'a> {
-        let mut entry = |change| on_change(Change::Entry(change));
         match (self, operation) {
-            (Self::Entries(map), Operation::Map(operation) | Operation::RemoteMap(operation)) => {
-                map::apply(map, operation, &mut entry)
-            }
-            (Self::Entries(record), Operation::Record(operation)) => {
-                record::apply(record, operation, &mut entry)
+            (Self::Entries(entries), _) if operation.kind() != Kind::Queue => {
+                entries.apply(&operation.access(), |change| on_change(Change::Entry(change)))
             }
             (Self::Queue(queue), Operation::Queue(operation)) => {
-                queue::apply(queue, operation, &mut |change| on_change(Change::Queue(change)))
+                queue.apply(operation, |change| on_change(Change::Queue(change)))
             }
             (Self::Entries(_) | Self::Queue(_), _) => {
                 panic!("{operation} is for another kind of collection")
@@ -318,7 +311,11 @@ impl fmt::Display for Kind {
 
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.inner().fmt(f)
+        match self {
+            Self::Map(operation) | Self::RemoteMap(operation) => operation.fmt(f),
+            Self::Queue(operation) => operation.fmt(f),
+            Self::Record(operation) => operation.fmt(f),
+        }
     }
 }
 

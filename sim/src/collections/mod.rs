@@ -1,13 +1,14 @@
 //! The kinds of collections that clients use, one folder for each.
 //!
-//! A folder contains the operations of a kind as data (`operation`), its sequential model
-//! (`model`), the operations that clients send (`workload`), how nodes report and expose such a
-//! collection (`observed`), and the rules that only this kind has. `kinds` is the one list that
-//! contains every kind.
+//! A folder contains the operations of a kind as data (`operation`), the operations that clients
+//! send (`workload`), how nodes report and expose such a collection (`observed`), and the rules that
+//! only this kind has. `kinds` is the one list that contains every kind. Maps, remote maps and
+//! records have one sequential model (`entries`), and queues have another (`queue/model`).
 //!
 //! Begin with `kinds`, then read `map`. `emitter` has no operations with results to compare. It
 //! has a checker for deliveries instead.
 
+mod access;
 mod answer;
 mod call;
 pub(crate) mod emitter;
@@ -17,7 +18,6 @@ mod generator;
 mod items;
 mod kinds;
 mod map;
-mod operation;
 mod queue;
 mod record;
 mod remote_map;

@@ -46,29 +46,16 @@ pub(crate) fn pairs(words: &[String]) -> Vec<(String, String)> {
 /// Executes the operations of a table on one collection, and compares their results and changes. A
 /// copy that only applies the reported changes must end up equal.
 #[track_caller]
-pub(crate) fn assert_follows(kind: Kind, table: &[(Operation, CallResult, &str)]) {
-    let mut state = kind.empty();
-    let mut copy = kind.empty();
-    for (operation, result, changes) in table {
+pub(crate) fn assert_follows(kind: Kind, table: &[(&str, &str, &str)]) {
+    let operations: Vec<Operation> = table.iter().map(|row| parse(kind, row.0)).collect();
+    let (mut state, mut copy) = (kind.empty(), kind.empty());
+    for (operation, (_, returned, changes)) in operations.iter().zip(table) {
         let mut reported: Vec<Change<&str>> = Vec::new();
         let answer = state.apply(operation, |change| reported.push(change));
-        assert_eq!(&answer, result, "{operation}");
+        assert_eq!(answer, result(operation, returned), "{operation}");
         let shown: Vec<String> = reported.iter().map(ToString::to_string).collect();
         assert_eq!(shown.join("; "), *changes, "{operation}");
         assert!(reported.into_iter().all(|change| copy.apply_change(change)), "{operation}");
         assert_eq!(state, copy, "{operation}");
     }
-}
-
-/// Parses a table of operations, results and changes.
-pub(crate) fn table<'a>(
-    kind: Kind,
-    rows: &[(&str, &str, &'a str)],
-) -> Vec<(Operation, CallResult, &'a str)> {
-    let row = |&(text, returned, changes): &(&str, &str, &'a str)| {
-        let operation = parse(kind, text);
-        let result = result(&operation, returned);
-        (operation, result, changes)
-    };
-    rows.iter().map(row).collect()
 }

@@ -9,8 +9,8 @@
 //! - [`search()`] only uses what the clients saw, and searches for any valid order. Its budget can
 //!   be exhausted. The verdict is then unknown.
 //!
-//! Locks and jobs also change when time passes and when processes end. `workload/call_log.rs`
-//! compares their calls with sequential models, in the order of the log.
+//! Locks and jobs also change when time passes and when processes end. `workload/model` predicts the
+//! results of their calls, in the order of the log.
 //!
 //! Begin with [`check_file`], which the command `hamok-sim check` uses.
 

@@ -13,7 +13,8 @@ use super::random::Rng;
 #[non_exhaustive]
 pub struct Options {
     /// Tasks mix all calls with deadlines and owners, and a model predicts each result and event. They
-    /// replace the other tasks with deadlines and owners.
+    /// replace the other tasks with deadlines and owners. [`Plan::leases`](crate::Plan::leases) and
+    /// [`Plan::jobs`](crate::Plan::jobs) limit them to those calls.
     pub model: bool,
     /// Tasks make bulk calls and rare calls on collections that no other task uses.
     pub scripts: bool,

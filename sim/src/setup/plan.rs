@@ -70,13 +70,13 @@ pub struct Plan {
     /// The safety phase ends with the removal of the leader, interrupted by two failures.
     #[serde(default)]
     pub departure: bool,
-    /// Tasks beside the nodes write map entries that expire, and players have leases.
+    /// The run has [the model](Options::model), whose tasks use leases and write map entries that expire.
     #[serde(default)]
     pub leases: bool,
     /// Tasks beside the nodes use a lock. Clocks are at most 30 % too fast or too slow.
     #[serde(default)]
     pub locks: bool,
-    /// Workers beside the nodes execute jobs.
+    /// The run has [the model](Options::model), whose tasks push and execute jobs.
     #[serde(default)]
     pub jobs: bool,
     /// Tasks beside the nodes move money, and begin and end matches, in transactions.
@@ -134,10 +134,6 @@ impl Plan {
         }
         let departs = draws.rng(Stream::Departure, 0, 0).chance(DEPARTURES);
         plan.departure = departs && settings.profile != Profile::Calm && !plan.is_hostile();
-        let leases = draws.rng(Stream::Lease, 0, 0).chance(LEASES);
-        plan.leases = leases && settings.profile != Profile::Calm && !plan.is_hostile();
-        let jobs = draws.rng(Stream::Job, 0, 0).chance(JOBS);
-        plan.jobs = jobs && settings.profile != Profile::Calm && !plan.is_hostile();
         let transfers = draws.rng(Stream::Payment, 0, 0).chance(TRANSFERS);
         plan.transfers = transfers && settings.profile != Profile::Calm;
         let latest_format = draws.rng(Stream::Format, 0, 0).chance(LATEST_FORMAT);
@@ -153,6 +149,11 @@ impl Plan {
             // The group does not check the versions of a node that an administrator adds.
             plan.options.manual_admission &= !plan.upgrades;
             plan.options.clock_jumps *= u32::from(!settings.faults.contains_key(&Fault::ClockJump));
+            // The model would replace the tasks for locks and the application.
+            if !(plan.locks || plan.application || plan.options.scripts || plan.options.model) {
+                plan.leases = draws.rng(Stream::Lease, 0, 0).chance(LEASES);
+                plan.jobs = draws.rng(Stream::Job, 0, 0).chance(JOBS);
+            }
         }
         plan
     }
@@ -198,9 +199,9 @@ impl Plan {
     /// Puts options into effect.
     pub(crate) fn use_options(&mut self, options: Options) {
         self.options = options;
-        if options.model {
-            (self.leases, self.locks, self.jobs, self.transfers, self.application) =
-                Default::default();
+        self.options.model |= self.leases || self.jobs;
+        if self.options.model {
+            (self.locks, self.transfers, self.application) = Default::default();
         } else if self.locks && options.clock_jumps > 0 {
             self.faults.insert(Fault::ClockJump, options.clock_jumps);
         }
@@ -382,13 +383,13 @@ const DEPARTURES: u32 = 300_000;
 const APPLICATIONS: u32 = 200_000;
 /// The share of runs with [locks](Plan::locks), in parts per million.
 const LOCKS: u32 = 400_000;
-/// The share of runs with [jobs](Plan::jobs), in parts per million.
+/// The share of the remaining runs that have [jobs](Plan::jobs), in parts per million.
 const JOBS: u32 = 400_000;
 /// The share of runs that begin with the [latest format](Plan::latest_format), in parts per million.
 const LATEST_FORMAT: u32 = 500_000;
 /// The share of runs with [transfers](Plan::transfers), in parts per million.
 const TRANSFERS: u32 = 400_000;
-/// The share of runs with [leases](Plan::leases), in parts per million.
+/// The share of the remaining runs that have [leases](Plan::leases), in parts per million.
 const LEASES: u32 = 400_000;
 
 /// Returns the rates of the profile, replaced by those in the settings.

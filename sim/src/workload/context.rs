@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Config, Identity, Membership, Node, NodeId, Request, Status};
+use hamok::{Config, Entry, Identity, Membership, Node, NodeId, Request, Status};
 
 use crate::coverage::{Mark, Use};
 use crate::faults;
@@ -200,6 +200,11 @@ impl<'a> Context<'a> {
     /// Takes the next entry of the committed log, once a node has applied it.
     pub(crate) fn next_applied(&mut self) -> Option<AppliedEntry> {
         self.world.applied.entries.pop_front()
+    }
+
+    /// Returns the last entry that a node has appended.
+    pub(crate) fn last_entry(&self, id: NodeId) -> Option<&Entry> {
+        self.world.nodes[&id].issued.entries().last()
     }
 
     /// Perhaps crashes a node, in a run with crashes. Returns whether it did.

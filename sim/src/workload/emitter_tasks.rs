@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Event, Failure, Identity, Membership, NodeId, Reply, Request};
+use hamok::{Event, Failure, Identity, NodeId, Reply, Request};
 
 use super::context::Context;
-use super::rounds::{self, PAUSE_ENDS, Rounds};
+use super::rounds::{self, Rounds};
 use crate::collections::CallResult;
 use crate::collections::emitter::{
     Deliveries, EVENTS, NAMES, PendingRequest, SentEvent, draw, publish,
@@ -48,11 +48,7 @@ struct Task {
 
 impl rounds::Task for EmitterTasks {
     fn on_start(&mut self, context: &mut Context<'_>) {
-        for node in context.plan().node_ids() {
-            self.tasks.insert(node, Task::default());
-            let first = context.rng(Stream::Emit, node.get(), 0).between(0, FIRST_PAUSE);
-            context.timer(ROUNDS.client_of(node), PAUSE_ENDS, first);
-        }
+        self.tasks = ROUNDS.start(context);
     }
 
     fn on_pause_ended(&mut self, context: &mut Context<'_>, node: NodeId, tally: &mut Tally) {
@@ -61,7 +57,9 @@ impl rounds::Task for EmitterTasks {
         } else {
             self.send_next(context, node, tally);
         }
-        self.pause(context, node);
+        let task = self.tasks.get_mut(&node).expect("each node has a task");
+        task.pauses += 1;
+        ROUNDS.pause(context, node, task.pauses);
     }
 
     fn on_timer(
@@ -243,14 +241,6 @@ impl EmitterTasks {
         context.timer(ROUNDS.client_of(node), token, timeout);
     }
 
-    fn pause(&mut self, context: &mut Context<'_>, node: NodeId) {
-        let (low, high) = context.plan().load.think;
-        let task = self.tasks.get_mut(&node).expect("each node has a task");
-        task.pauses += 1;
-        let mut rng = context.rng(Stream::Emit, node.get(), task.pauses | PAUSE);
-        context.timer(ROUNDS.client_of(node), PAUSE_ENDS, rng.between(low, high.max(low)));
-    }
-
     /// Removes the receivers of a published event from the unreached subscribers.
     fn mark_reached(&mut self, node: NodeId, event: &'static str, received: &BTreeSet<NodeId>) {
         let task = self.tasks.get_mut(&node).expect("each node has a task");
@@ -300,13 +290,11 @@ impl EmitterTasks {
 /// Returns the members that run and are subscribed to an event, according to one node. Returns
 /// nothing if that node is not a member.
 fn running_subscribers(context: &Context<'_>, node: NodeId, event: &str) -> BTreeSet<NodeId> {
-    let Some(node) = context.node(node) else { return BTreeSet::new() };
-    let status = node.status();
-    if !matches!(status.membership, Membership::Voter | Membership::Learner) {
+    let (Some(status), Some(node)) = (context.status(node), context.member(node)) else {
         return BTreeSet::new();
-    }
+    };
     let is_running = |id: &NodeId| {
-        let peer = context.node(*id).map(|node| node.status().identity.peer);
+        let peer = context.status(*id).map(|status| status.identity.peer);
         peer.is_some_and(|peer| status.configuration.contains(peer))
     };
     let subscriptions = node.emitter(&EVENTS).subscriptions().filter_map(Result::ok);
@@ -319,7 +307,7 @@ fn running_subscribers(context: &Context<'_>, node: NodeId, event: &str) -> BTre
 /// A delayed acknowledgement from the time of the faults can double the election timeout.
 fn longest_publish(context: &Context<'_>, node: NodeId) -> u64 {
     let plan = context.plan();
-    let load = context.node(node).map(|node| node.status().load);
+    let load = context.status(node).map(|status| status.load);
     let earlier = load.map_or(0, |load| load.pending_events + load.offered_events);
     let round_trip = 2 * plan.latency.1 + plan.disk.1 + plan.tick;
     2 * (plan.knobs.election_timeout + 1) * plan.tick + (earlier + 2) * round_trip
@@ -337,9 +325,6 @@ const IS_OVERDUE: u64 = 1 << 40;
 const MAX_PENDING: usize = 4;
 /// The time limit for events after the recovery, in microseconds. Earlier events may delay them.
 const REACHES_ALL_WITHIN: u64 = 60_000_000;
-const FIRST_PAUSE: u64 = 6_000_000;
-/// Separates the draw of a pause from that of a request.
-const PAUSE: u64 = 1 << 40;
 
 #[cfg(test)]
 mod tests {

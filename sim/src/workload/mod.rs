@@ -6,28 +6,22 @@
 
 mod api;
 mod application;
-mod call_log;
 mod client;
 mod clients;
+mod consistency;
 mod context;
 mod emitter_tasks;
 mod event_copies;
 mod exports;
 mod instant;
-mod jobs;
-mod leases;
 mod locks;
-mod matches;
 mod model;
 mod order;
 mod pending_call;
-mod players;
 mod rounds;
 mod scripts;
 mod servers;
 mod tasks;
-mod transfers;
-mod versions;
 
 use crate::observation::Invariant;
 
@@ -40,18 +34,18 @@ pub use servers::{Servers, SimulatedNode};
 pub(crate) const INVARIANTS: [Invariant; 16] = [
     application::RELIABLE,
     clients::VALID_REPLIES,
+    consistency::matches::CONSISTENT,
+    consistency::transfers::ATOMIC,
+    consistency::versions::ONE_TYPE,
     emitter_tasks::DELIVERY,
     event_copies::EVENTS_COMPLETE,
     exports::ROUND_TRIP,
-    jobs::CORRECT,
-    leases::EXPIRY,
     locks::EXCLUSIVE,
-    locks::ORDERED,
-    matches::CONSISTENT,
+    model::EXPIRY,
+    model::JOBS_CORRECT,
+    model::LEASES_LAST,
+    model::LOCK_ORDERED,
     model::PREDICTED,
     order::IN_ORDER,
-    players::LASTING,
     scripts::EXPECTED,
-    transfers::ATOMIC,
-    versions::ONE_TYPE,
 ];

@@ -1,10 +1,14 @@
 //! The call of a task beside a node that has no reply yet.
 
-use hamok::{Failure, NodeId};
+use hamok::{Failure, NodeId, Reply, Request};
 
 use super::context::Context;
 use crate::collections::CallResult;
 use crate::history::{CallOutcome, Tally};
+use crate::setup::parts_of;
+
+/// Reads the result of a call from its reply.
+pub(super) type Redeem<T> = Box<dyn FnOnce(Reply) -> Result<T, Failure> + Send + Sync>;
 
 /// The pending call of a task, if any. A task waits for the reply before its next call, so tasks do
 /// not overload a slow group.
@@ -58,6 +62,15 @@ impl<T> Default for PendingCall<T> {
     fn default() -> Self {
         Self { start: 0, call: None }
     }
+}
+
+/// Returns the request of a call, and what reads and converts its result.
+pub(super) fn redeemed_by<R: 'static, T>(
+    call: hamok::Call<R>,
+    convert: impl FnOnce(R) -> T + Send + Sync + 'static,
+) -> (Request, Redeem<T>) {
+    let (request, ticket) = parts_of(call);
+    (request, Box::new(|reply| ticket.redeem(reply).map(convert)))
 }
 
 /// Counts the outcome of a call.

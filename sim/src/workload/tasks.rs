@@ -5,19 +5,14 @@ use std::panic::AssertUnwindSafe;
 
 use hamok::{Event, NodeId, Reply};
 
+use super::consistency::{self, Consistency};
 use super::context::Context;
 use super::emitter_tasks::{self, EmitterTasks};
-use super::jobs::{self, Workers};
-use super::leases::{self, Leases};
 use super::locks::{self, Locks};
-use super::matches::{self, Matches};
 use super::model::{self, Model};
 use super::order::{self, Order};
-use super::players::{self, Players};
 use super::rounds::{PAUSE_ENDS, Rounds, Task};
 use super::scripts::{self, Scripts};
-use super::transfers::{self, Transfers};
-use super::versions::{self, Versions};
 use crate::history::Tally;
 use crate::observation::{Phase, Violation};
 use crate::setup::Plan;
@@ -32,13 +27,8 @@ type Entry = (Rounds, Box<dyn Task>);
 fn list(plan: &Plan) -> Vec<Option<Entry>> {
     vec![
         entry::<EmitterTasks>(emitter_tasks::ROUNDS, plan.load.emitters),
-        entry::<Leases>(leases::ROUNDS, plan.leases),
         entry::<Locks>(locks::ROUNDS, plan.locks),
-        entry::<Workers>(jobs::ROUNDS, plan.jobs),
-        entry::<Transfers>(transfers::ROUNDS, plan.transfers),
-        entry::<Versions>(versions::ROUNDS, plan.transfers),
-        entry::<Players>(players::ROUNDS, plan.leases),
-        entry::<Matches>(matches::ROUNDS, plan.transfers),
+        entry::<Consistency>(consistency::ROUNDS, plan.transfers),
         entry::<Model>(model::ROUNDS, plan.options.model),
         entry::<Scripts>(scripts::ROUNDS, plan.options.scripts),
         entry::<Order>(order::ROUNDS, plan.options.order),

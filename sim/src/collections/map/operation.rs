@@ -4,8 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::collections::operation::{CollectionOperation, borrowed};
-use crate::collections::result::CallResult;
+use crate::collections::access::{Access, Action, Returns, borrowed};
 use crate::collections::text::{Pairs, Text};
 
 /// An operation on one map of text, replicated or in an external store.
@@ -70,175 +69,49 @@ pub enum MapOperation {
     ReadLen,
 }
 
-impl CollectionOperation for MapOperation {
-    fn name(&self) -> &'static str {
-        match self {
-            Self::Set { .. } => "set",
-            Self::SetAll { .. } => "set_all",
-            Self::Insert { .. } => "insert",
-            Self::InsertAll { .. } => "insert_all",
-            Self::UpdateIf { .. } => "update_if",
-            Self::Remove { .. } => "remove",
-            Self::RemoveAll { .. } => "remove_all",
-            Self::RemoveIf { .. } => "remove_if",
-            Self::Delete { .. } => "delete",
-            Self::DeleteAll { .. } => "delete_all",
-            Self::Clear => "clear",
-            Self::MoveIf { .. } => "move_if",
-            Self::Read { .. } => "read",
-            Self::ReadAll { .. } => "read_all",
-            Self::ReadLen => "read_len",
-        }
-    }
+impl MapOperation {
+    pub(in crate::collections) fn access(&self) -> Access<'_> {
+        use Returns::{Count, Entries, Found, Keys, Matched, Value};
 
-    fn is_read(&self) -> bool {
+        let [read, write, insert] = [Action::Read, Action::Write, Action::Insert]
+            .map(|action| move |name, returns| Access::new(name, action, returns));
         match self {
-            Self::Read { .. } | Self::ReadAll { .. } | Self::ReadLen => true,
-            Self::Set { .. }
-            | Self::SetAll { .. }
-            | Self::Insert { .. }
-            | Self::InsertAll { .. }
-            | Self::UpdateIf { .. }
-            | Self::Remove { .. }
-            | Self::RemoveAll { .. }
-            | Self::RemoveIf { .. }
-            | Self::Delete { .. }
-            | Self::DeleteAll { .. }
-            | Self::Clear
-            | Self::MoveIf { .. } => false,
-        }
-    }
-
-    fn keys(&self) -> Option<Vec<&str>> {
-        Some(match self {
-            Self::Set { key, .. }
-            | Self::Insert { key, .. }
-            | Self::UpdateIf { key, .. }
-            | Self::Remove { key }
-            | Self::RemoveIf { key, .. }
-            | Self::Delete { key }
-            | Self::Read { key } => vec![key],
-            Self::SetAll { entries } | Self::InsertAll { entries } => {
-                entries.iter().map(|(key, _)| key.as_str()).collect()
+            Self::Set { key, value } => write("set", Value).writing(vec![(key, value)]),
+            Self::SetAll { entries } => write("set_all", Entries).writing(borrowed(entries)),
+            Self::Insert { key, value } => insert("insert", Value).writing(vec![(key, value)]),
+            Self::InsertAll { entries } => insert("insert_all", Entries).writing(borrowed(entries)),
+            Self::UpdateIf { key, value, expected } => write("update_if", Matched)
+                .expecting(vec![(key, expected)])
+                .writing(vec![(key, value)]),
+            Self::Remove { key } => write("remove", Value).of([key]),
+            Self::RemoveAll { keys } => write("remove_all", Entries).of(keys),
+            Self::RemoveIf { key, expected } => {
+                write("remove_if", Matched).expecting(vec![(key, expected)]).of([key])
             }
-            Self::RemoveAll { keys } | Self::DeleteAll { keys } | Self::ReadAll { keys } => {
-                keys.iter().map(String::as_str).collect()
-            }
-            Self::MoveIf { key, target, .. } => vec![key, target],
-            Self::Clear | Self::ReadLen => return None,
-        })
-    }
-
-    fn written(&self) -> Vec<(&str, &str)> {
-        match self {
-            Self::Set { key, value }
-            | Self::Insert { key, value }
-            | Self::UpdateIf { key, value, .. }
-            | Self::MoveIf { target: key, value, .. } => vec![(key, value)],
-            Self::SetAll { entries } | Self::InsertAll { entries } => borrowed(entries),
-            Self::Remove { .. }
-            | Self::RemoveAll { .. }
-            | Self::RemoveIf { .. }
-            | Self::Delete { .. }
-            | Self::DeleteAll { .. }
-            | Self::Clear
-            | Self::Read { .. }
-            | Self::ReadAll { .. }
-            | Self::ReadLen => Vec::new(),
+            Self::Delete { key } => write("delete", Found).of([key]),
+            Self::DeleteAll { keys } => write("delete_all", Keys).of(keys),
+            Self::Clear => write("clear", Count),
+            Self::MoveIf { key, expected, target, value } => write("move_if", Matched)
+                .expecting(vec![(key, expected)])
+                .of([key])
+                .writing(vec![(target, value)]),
+            Self::Read { key } => read("read", Value).of([key]),
+            Self::ReadAll { keys } => read("read_all", Entries).of(keys),
+            Self::ReadLen => read("read_len", Count),
         }
     }
 
-    fn written_mut(&mut self) -> Vec<&mut String> {
-        match self {
-            Self::Set { value, .. }
-            | Self::Insert { value, .. }
-            | Self::UpdateIf { value, .. }
-            | Self::MoveIf { value, .. } => vec![value],
-            Self::SetAll { entries } | Self::InsertAll { entries } => {
-                entries.iter_mut().map(|(_, value)| value).collect()
-            }
-            Self::Remove { .. }
-            | Self::RemoveAll { .. }
-            | Self::RemoveIf { .. }
-            | Self::Delete { .. }
-            | Self::DeleteAll { .. }
-            | Self::Clear
-            | Self::Read { .. }
-            | Self::ReadAll { .. }
-            | Self::ReadLen => Vec::new(),
-        }
-    }
-
-    fn expected(&self) -> Vec<&str> {
-        match self {
-            Self::UpdateIf { expected, .. }
-            | Self::RemoveIf { expected, .. }
-            | Self::MoveIf { expected, .. } => vec![expected],
-            Self::Set { .. }
-            | Self::SetAll { .. }
-            | Self::Insert { .. }
-            | Self::InsertAll { .. }
-            | Self::Remove { .. }
-            | Self::RemoveAll { .. }
-            | Self::Delete { .. }
-            | Self::DeleteAll { .. }
-            | Self::Clear
-            | Self::Read { .. }
-            | Self::ReadAll { .. }
-            | Self::ReadLen => Vec::new(),
-        }
-    }
-
-    fn returns(&self, result: &CallResult) -> bool {
-        match self {
-            Self::Set { .. } | Self::Insert { .. } | Self::Remove { .. } | Self::Read { .. } => {
-                matches!(result, CallResult::Value(_))
-            }
-            Self::SetAll { .. }
-            | Self::InsertAll { .. }
-            | Self::RemoveAll { .. }
-            | Self::ReadAll { .. } => matches!(result, CallResult::Entries(_)),
-            Self::UpdateIf { .. }
-            | Self::RemoveIf { .. }
-            | Self::Delete { .. }
-            | Self::MoveIf { .. } => matches!(result, CallResult::Flag(_)),
-            Self::DeleteAll { .. } => matches!(result, CallResult::Keys(_)),
-            Self::Clear | Self::ReadLen => matches!(result, CallResult::Count(_)),
-        }
-    }
-
-    fn observed<'a>(&'a self, result: &'a CallResult) -> Vec<(&'a str, &'a str)> {
-        match (self, result) {
-            (_, CallResult::Entries(entries)) => borrowed(entries),
-            (
-                Self::Set { key, .. }
-                | Self::Insert { key, .. }
-                | Self::Remove { key }
-                | Self::Read { key },
-                CallResult::Value(Some(value)),
-            ) => vec![(key, value)],
-            (
-                Self::UpdateIf { key, expected, .. }
-                | Self::RemoveIf { key, expected }
-                | Self::MoveIf { key, expected, .. },
-                CallResult::Flag(true),
-            ) => vec![(key, expected)],
-            _ => Vec::new(),
-        }
-    }
-
-    fn leaves<'a>(&'a self, result: &'a CallResult) -> Option<(&'a str, &'a str)> {
-        match (self, result) {
-            (Self::Set { key, value }, _)
-            | (Self::Insert { key, value }, CallResult::Value(None))
-            | (
-                Self::UpdateIf { key, value, .. } | Self::MoveIf { target: key, value, .. },
-                CallResult::Flag(true),
-            )
-            | (Self::Insert { key, .. } | Self::Read { key }, CallResult::Value(Some(value))) => {
-                Some((key, value))
-            }
-            _ => None,
+    pub(in crate::collections) fn values_mut(&mut self) -> Vec<&mut String> {
+        if let Self::SetAll { entries } | Self::InsertAll { entries } = self {
+            entries.iter_mut().map(|(_, value)| value).collect()
+        } else if let Self::Set { value, .. }
+        | Self::Insert { value, .. }
+        | Self::UpdateIf { value, .. }
+        | Self::MoveIf { value, .. } = self
+        {
+            vec![value]
+        } else {
+            Vec::new()
         }
     }
 }

@@ -8,7 +8,6 @@ mod order;
 pub(crate) mod testing;
 mod workload;
 
-pub(crate) use model::apply;
 pub(crate) use observed::{contents, report};
 pub use operation::QueueOperation;
 pub(crate) use order::QueueOrder;

@@ -4,36 +4,43 @@ use super::operation::QueueOperation;
 use crate::collections::answer::Answer;
 use crate::collections::items::{Items, QueueChange};
 
-/// Executes one operation. Reports each change, in order.
-pub(crate) fn apply<'a>(
-    queue: &mut Items<&'a str>,
-    operation: &'a QueueOperation,
-    on_change: &mut impl FnMut(QueueChange<&'a str>),
-) -> Answer<'a> {
-    match operation {
-        QueueOperation::Push { value } => {
-            queue.add(value, on_change);
-            Answer::Nothing
+impl<'a> Items<&'a str> {
+    /// Executes one operation. Reports each change, in order.
+    pub(crate) fn apply(
+        &mut self,
+        operation: &'a QueueOperation,
+        mut on_change: impl FnMut(QueueChange<&'a str>),
+    ) -> Answer<'a> {
+        let len = self.0.len() as u64;
+        let mut pop =
+            || self.0.pop_front().inspect(|&value| on_change(QueueChange::Remove { value }));
+        match operation {
+            QueueOperation::Push { .. } | QueueOperation::PushAll { .. } => {
+                for (_, value) in operation.access().written {
+                    self.0.push_back(value);
+                    on_change(QueueChange::Add { value });
+                }
+                Answer::Nothing
+            }
+            QueueOperation::Pop => Answer::Value(pop()),
+            QueueOperation::PopMany { count } => {
+                Answer::Values((0..*count).map_while(|_| pop()).collect())
+            }
+            QueueOperation::Clear if len > 0 => {
+                self.0.clear();
+                on_change(QueueChange::Clear);
+                Answer::Count(len)
+            }
+            QueueOperation::Clear | QueueOperation::ReadLen => Answer::Count(len),
+            QueueOperation::ReadFront => Answer::Value(self.0.front().copied()),
         }
-        QueueOperation::PushAll { values } => {
-            values.iter().for_each(|value| queue.add(value, on_change));
-            Answer::Nothing
-        }
-        QueueOperation::Pop => Answer::Value(queue.remove(on_change)),
-        QueueOperation::PopMany { count } => {
-            let taken = (0..*count).map_while(|_| queue.remove(on_change));
-            Answer::Values(taken.collect())
-        }
-        QueueOperation::Clear => Answer::Count(queue.clear(on_change)),
-        QueueOperation::ReadFront => Answer::Value(queue.front()),
-        QueueOperation::ReadLen => Answer::Count(queue.len()),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::collections::Kind;
-    use crate::collections::testing::{assert_follows, table};
+    use crate::collections::testing::assert_follows;
 
     #[test]
     fn every_operation_returns_and_changes_what_the_documentation_says() {
@@ -56,6 +63,6 @@ mod tests {
             ("read_len", "0", ""),
             ("pop", "none", ""),
         ];
-        assert_follows(Kind::Queue, &table(Kind::Queue, &rows));
+        assert_follows(Kind::Queue, &rows);
     }
 }

@@ -4,8 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::collections::operation::CollectionOperation;
-use crate::collections::result::CallResult;
+use crate::collections::access::{Access, Action, Returns};
 use crate::collections::text::{Text, Texts};
 
 /// An operation on one queue of text.
@@ -38,45 +37,22 @@ pub enum QueueOperation {
     ReadLen,
 }
 
-impl CollectionOperation for QueueOperation {
-    fn name(&self) -> &'static str {
+impl QueueOperation {
+    pub(in crate::collections) fn access(&self) -> Access<'_> {
+        let write = |name, returns| Access::new(name, Action::Write, returns);
         match self {
-            Self::Push { .. } => "push",
-            Self::PushAll { .. } => "push_all",
-            Self::Pop => "pop",
-            Self::PopMany { .. } => "pop_many",
-            Self::Clear => "clear",
-            Self::ReadFront => "read_front",
-            Self::ReadLen => "read_len",
+            Self::Push { value } => write("push", Returns::Nothing).writing(vec![("", value)]),
+            Self::PushAll { values } => write("push_all", Returns::Nothing)
+                .writing(values.iter().map(|value| ("", value.as_str())).collect()),
+            Self::Pop => write("pop", Returns::Value),
+            Self::PopMany { .. } => write("pop_many", Returns::Values),
+            Self::Clear => write("clear", Returns::Count),
+            Self::ReadFront => Access::new("read_front", Action::Read, Returns::Value),
+            Self::ReadLen => Access::new("read_len", Action::Read, Returns::Count),
         }
     }
 
-    fn is_read(&self) -> bool {
-        match self {
-            Self::ReadFront | Self::ReadLen => true,
-            Self::Push { .. }
-            | Self::PushAll { .. }
-            | Self::Pop
-            | Self::PopMany { .. }
-            | Self::Clear => false,
-        }
-    }
-
-    fn keys(&self) -> Option<Vec<&str>> {
-        None
-    }
-
-    fn written(&self) -> Vec<(&str, &str)> {
-        match self {
-            Self::Push { value } => vec![("", value)],
-            Self::PushAll { values } => values.iter().map(|value| ("", value.as_str())).collect(),
-            Self::Pop | Self::PopMany { .. } | Self::Clear | Self::ReadFront | Self::ReadLen => {
-                Vec::new()
-            }
-        }
-    }
-
-    fn written_mut(&mut self) -> Vec<&mut String> {
+    pub(in crate::collections) fn values_mut(&mut self) -> Vec<&mut String> {
         match self {
             Self::Push { value } => vec![value],
             Self::PushAll { values } => values.iter_mut().collect(),
@@ -84,19 +60,6 @@ impl CollectionOperation for QueueOperation {
                 Vec::new()
             }
         }
-    }
-
-    fn returns(&self, result: &CallResult) -> bool {
-        match self {
-            Self::Push { .. } | Self::PushAll { .. } => matches!(result, CallResult::Nothing),
-            Self::Pop | Self::ReadFront => matches!(result, CallResult::Value(_)),
-            Self::PopMany { .. } => matches!(result, CallResult::Values(_)),
-            Self::Clear | Self::ReadLen => matches!(result, CallResult::Count(_)),
-        }
-    }
-
-    fn observed<'a>(&'a self, result: &'a CallResult) -> Vec<(&'a str, &'a str)> {
-        result.values().into_iter().map(|value| ("", value)).collect()
     }
 }
 

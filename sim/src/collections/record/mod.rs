@@ -1,7 +1,6 @@
 //! Records.
 
 mod instance;
-mod model;
 mod observed;
 mod operation;
 #[cfg(test)]
@@ -9,7 +8,6 @@ pub(crate) mod testing;
 mod workload;
 
 pub(crate) use instance::TextRecord;
-pub(crate) use model::apply;
 pub(crate) use observed::{contents, report};
 pub use operation::RecordOperation;
 pub(crate) use workload::{NAMES, draw};

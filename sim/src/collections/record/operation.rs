@@ -4,8 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::collections::operation::{CollectionOperation, borrowed};
-use crate::collections::result::CallResult;
+use crate::collections::access::{Access, Action, Returns, borrowed};
 use crate::collections::text::{Pairs, Text};
 
 /// An operation on one record with text fields.
@@ -67,67 +66,32 @@ pub enum RecordOperation {
     },
 }
 
-impl CollectionOperation for RecordOperation {
-    fn name(&self) -> &'static str {
-        match self {
-            Self::Set { .. } => "set",
-            Self::Insert { .. } => "insert",
-            Self::UpdateIf { .. } => "update_if",
-            Self::Delete { .. } => "delete",
-            Self::Clear => "clear",
-            Self::Read { .. } => "read",
-            Self::ReadInstance { .. } => "read_instance",
-            Self::InsertInstance { .. } => "insert_instance",
-            Self::UpdateInstanceIf { .. } => "update_instance_if",
-        }
-    }
+impl RecordOperation {
+    pub(in crate::collections) fn access(&self) -> Access<'_> {
+        use Returns::{Count, Entries, Found, Matched, Value};
 
-    fn is_read(&self) -> bool {
+        let [read, write, insert] = [Action::Read, Action::Write, Action::Insert]
+            .map(|action| move |name, returns| Access::new(name, action, returns));
         match self {
-            Self::Read { .. } | Self::ReadInstance { .. } => true,
-            Self::Set { .. }
-            | Self::Insert { .. }
-            | Self::UpdateIf { .. }
-            | Self::Delete { .. }
-            | Self::Clear
-            | Self::InsertInstance { .. }
-            | Self::UpdateInstanceIf { .. } => false,
-        }
-    }
-
-    fn keys(&self) -> Option<Vec<&str>> {
-        Some(match self {
-            Self::Set { field, .. }
-            | Self::Insert { field, .. }
-            | Self::UpdateIf { field, .. }
-            | Self::Delete { field }
-            | Self::Read { field } => vec![field],
-            Self::ReadInstance { fields } => fields.iter().map(String::as_str).collect(),
+            Self::Set { field, value } => write("set", Value).writing(vec![(field, value)]),
+            Self::Insert { field, value } => insert("insert", Value).writing(vec![(field, value)]),
+            Self::UpdateIf { field, value, expected } => write("update_if", Matched)
+                .expecting(vec![(field, expected)])
+                .writing(vec![(field, value)]),
+            Self::Delete { field } => write("delete", Found).of([field]),
+            Self::Clear => write("clear", Count),
+            Self::Read { field } => read("read", Value).of([field]),
+            Self::ReadInstance { fields } => read("read_instance", Entries).of(fields),
             Self::InsertInstance { entries } => {
-                entries.iter().map(|(field, _)| field.as_str()).collect()
+                insert("insert_instance", Entries).writing(borrowed(entries))
             }
-            Self::UpdateInstanceIf { entries, expected } => {
-                entries.iter().chain(expected).map(|(field, _)| field.as_str()).collect()
-            }
-            Self::Clear => return None,
-        })
-    }
-
-    fn written(&self) -> Vec<(&str, &str)> {
-        match self {
-            Self::Set { field, value }
-            | Self::Insert { field, value }
-            | Self::UpdateIf { field, value, .. } => vec![(field, value)],
-            Self::InsertInstance { entries } | Self::UpdateInstanceIf { entries, .. } => {
-                borrowed(entries)
-            }
-            Self::Delete { .. } | Self::Clear | Self::Read { .. } | Self::ReadInstance { .. } => {
-                Vec::new()
-            }
+            Self::UpdateInstanceIf { entries, expected } => write("update_instance_if", Matched)
+                .expecting(borrowed(expected))
+                .writing(borrowed(entries)),
         }
     }
 
-    fn written_mut(&mut self) -> Vec<&mut String> {
+    pub(in crate::collections) fn values_mut(&mut self) -> Vec<&mut String> {
         match self {
             Self::Set { value, .. } | Self::Insert { value, .. } | Self::UpdateIf { value, .. } => {
                 vec![value]
@@ -138,64 +102,6 @@ impl CollectionOperation for RecordOperation {
             Self::Delete { .. } | Self::Clear | Self::Read { .. } | Self::ReadInstance { .. } => {
                 Vec::new()
             }
-        }
-    }
-
-    fn expected(&self) -> Vec<&str> {
-        match self {
-            Self::UpdateIf { expected, .. } => vec![expected],
-            Self::UpdateInstanceIf { expected, .. } => {
-                expected.iter().map(|(_, value)| value.as_str()).collect()
-            }
-            Self::Set { .. }
-            | Self::Insert { .. }
-            | Self::Delete { .. }
-            | Self::Clear
-            | Self::Read { .. }
-            | Self::ReadInstance { .. }
-            | Self::InsertInstance { .. } => Vec::new(),
-        }
-    }
-
-    fn returns(&self, result: &CallResult) -> bool {
-        match self {
-            Self::Set { .. } | Self::Insert { .. } | Self::Read { .. } => {
-                matches!(result, CallResult::Value(_))
-            }
-            Self::UpdateIf { .. } | Self::Delete { .. } | Self::UpdateInstanceIf { .. } => {
-                matches!(result, CallResult::Flag(_))
-            }
-            Self::Clear => matches!(result, CallResult::Count(_)),
-            Self::ReadInstance { .. } | Self::InsertInstance { .. } => {
-                matches!(result, CallResult::Entries(_))
-            }
-        }
-    }
-
-    fn observed<'a>(&'a self, result: &'a CallResult) -> Vec<(&'a str, &'a str)> {
-        match (self, result) {
-            (_, CallResult::Entries(entries)) => borrowed(entries),
-            (
-                Self::Set { field, .. } | Self::Insert { field, .. } | Self::Read { field },
-                CallResult::Value(Some(value)),
-            ) => vec![(field, value)],
-            (Self::UpdateIf { field, expected, .. }, CallResult::Flag(true)) => {
-                vec![(field, expected)]
-            }
-            (Self::UpdateInstanceIf { expected, .. }, CallResult::Flag(true)) => borrowed(expected),
-            _ => Vec::new(),
-        }
-    }
-
-    fn leaves<'a>(&'a self, result: &'a CallResult) -> Option<(&'a str, &'a str)> {
-        match (self, result) {
-            (Self::Set { field, value }, _)
-            | (Self::Insert { field, value }, CallResult::Value(None))
-            | (Self::UpdateIf { field, value, .. }, CallResult::Flag(true))
-            | (Self::Insert { field, .. } | Self::Read { field }, CallResult::Value(Some(value))) => {
-                Some((field, value))
-            }
-            _ => None,
         }
     }
 }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{EntryContent, Index, Lease, LeaseEvent, Sequence, SessionId};
+use hamok::{EntryContent, Index, Lease, LeaseEvent, MapEvent, Sequence, SessionId};
 
+use super::mistake::{EXPIRY, JOBS_CORRECT, LEASES_LAST, LOCK_ORDERED, Mistake, PREDICTED};
 use super::state::{Answer, Changed, Effect, State};
 use super::timing::Timing;
 use super::views::same;
@@ -12,11 +13,6 @@ use crate::observation::Invariant;
 use crate::workload::context::Context;
 use crate::workload::instant::Instant;
 use crate::world::AppliedEntry;
-
-pub(crate) const PREDICTED: Invariant = Invariant::new(
-    "RF",
-    "results, events and local reads equal those of a model, and nothing is early or late",
-);
 
 #[derive(Default)]
 pub(super) struct Follower {
@@ -46,7 +42,7 @@ impl Follower {
         &mut self,
         context: &mut Context<'_>,
         AppliedEntry { entry, changes, expired, full }: AppliedEntry,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, Mistake> {
         self.expired.extend(expired);
         let state = &mut self.state;
         (state.now.index, state.now.has_armed) = (entry.id().index, false);
@@ -81,10 +77,21 @@ impl Follower {
             context.reached(Mark::RefusedByFullState);
         }
         if state.version < 4 && (full.is_some() || state.limit.is_some()) {
-            return Err(format!("a limit in format version {}; entry {entry}", state.version));
+            return Err(
+                format!("a limit in format version {}; entry {entry}", state.version).into()
+            );
         }
-        same("the events", state.reported.drain(..), state.expected.drain(..))
-            .map_err(|text| format!("{text}; entry {entry} {:?}", call.unwrap_or_default()))?;
+        for event in &state.expected {
+            if let Changed::Map(_, MapEvent::Expired { .. }) = event {
+                context.reached(Mark::EntryExpired);
+            } else if let Changed::Lease(LeaseEvent::Ended { .. }) = event {
+                context.reached(Mark::LeaseEnded);
+            }
+        }
+        let invariant = first_difference(state).map_or(PREDICTED, Changed::invariant);
+        same("the events", state.reported.drain(..), state.expected.drain(..)).map_err(|text| {
+            Mistake(invariant, format!("{text}; entry {entry} {:?}", call.unwrap_or_default()))
+        })?;
         Ok(has_changed)
     }
 
@@ -126,4 +133,22 @@ impl SentCall {
     pub(super) fn methods(&self) -> Vec<&'static str> {
         self.uses.iter().map(|(_, method)| *method).filter(|it| *it != "with_timeout").collect()
     }
+}
+
+impl Changed {
+    fn invariant(&self) -> Invariant {
+        match self {
+            Self::Map(_, MapEvent::Expired { .. }) => EXPIRY,
+            Self::Lock(_) => LOCK_ORDERED,
+            Self::Lease(_) => LEASES_LAST,
+            Self::Jobs(_) => JOBS_CORRECT,
+            Self::Map(..) | Self::Queue(_) | Self::Schedule(_) => PREDICTED,
+        }
+    }
+}
+
+/// Returns the first event in which the model and the node differ.
+fn first_difference(State { expected, reported, .. }: &State) -> Option<&Changed> {
+    let equal = expected.iter().zip(reported).take_while(|(ours, theirs)| ours == theirs).count();
+    expected.get(equal).or(reported.get(equal))
 }

@@ -59,7 +59,10 @@ impl Draw<'_> {
 
     /// Draws a call that cannot be part of a transaction.
     pub(super) fn job_claim(&mut self) -> Option<Operation> {
-        let (jobs, time, limit) = (Jobs::<i64>::new(JOBS), self.ticks(), self.below(4).into());
+        // A long attempt outlasts the process of its worker.
+        let long = Ticks::new(self.knobs.election_timeout * self.rng.between(1, 20));
+        let time = if self.below(2) == 0 { long } else { self.ticks() };
+        let (jobs, limit) = (Jobs::<i64>::new(JOBS), self.below(4).into());
         let owner = self.process;
         let claim =
             Claim { owner, limit: usize::max(limit, 1), time: time.get(), jobs: Vec::new() };
@@ -70,7 +73,7 @@ impl Draw<'_> {
                     s.drop_collection(JOBS, Changed::Jobs(JobsEvent::Dropped))
                 }));
             }
-            1..12 if self.state.claims.0.len() < 4 => {
+            1..12 if self.state.claims.0.len() < 6 => {
                 pair(counted!(self.uses, jobs.claim(limit, time)), move |s| s.claim(claim.clone()))
             }
             _ => pair(counted!(self.uses, jobs.try_claim(limit, time)), move |s| {

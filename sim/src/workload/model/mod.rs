@@ -9,6 +9,7 @@ mod follower;
 mod jobs;
 mod limit;
 mod maps;
+mod mistake;
 mod owners;
 mod ranges;
 mod removal;
@@ -21,11 +22,12 @@ mod views;
 
 use std::collections::BTreeMap;
 
-use hamok::{Event, JobReceipt, Jobs, NodeId, Reply};
+use hamok::{EntryContent, Event, JobReceipt, Jobs, NodeId, Reply};
 
 use self::draw::{Draw, Operation};
-pub(super) use self::follower::PREDICTED;
 use self::follower::{Follower, SentCall};
+use self::mistake::Mistake;
+pub(super) use self::mistake::{EXPIRY, JOBS_CORRECT, LEASES_LAST, LOCK_ORDERED, PREDICTED};
 use self::table::Owner;
 pub(super) use self::task::ROUNDS;
 use self::task::{Pending, Task};
@@ -35,7 +37,7 @@ use super::rounds::{self, PAUSE_ENDS};
 use crate::coverage::counted;
 use crate::history::Tally;
 use crate::observation::Phase;
-use crate::setup::{Stream, request_of};
+use crate::setup::{Plan, Stream, request_of};
 
 #[derive(Default)]
 pub(super) struct Model {
@@ -61,17 +63,25 @@ const FAMILIES: [&[Kind]; 8] = [
     &[|it| it.whole_map()],
     &[|it| it.crowd(), |it| it.process_end()],
     &[|it| it.lock(), |it| it.lock(), |it| it.process_end()],
-    &[|it| it.lease(), |it| it.lease()],
-    &[|it| it.job_push(), |it| it.job_claim(), |it| it.job_attempt(), |it| it.job_change()],
+    LEASE_CALLS,
+    JOB_CALLS,
     &[|it| it.transaction(), |it| it.transaction()],
     &[|it| it.schedule()],
 ];
+const LEASE_CALLS: &[Kind] = &[|it| it.lease(), |it| it.lease()];
+const JOB_CALLS: &[Kind] =
+    &[|it| it.job_push(), |it| it.job_claim(), |it| it.job_attempt(), |it| it.job_change()];
 
 impl rounds::Task for Model {
     fn on_start(&mut self, context: &mut Context<'_>) {
         let mut rng = context.rng(Stream::Model, 0, 0);
-        self.kinds =
-            FAMILIES.into_iter().filter(|_| rng.chance(600_000)).flatten().copied().collect();
+        let Plan { leases, jobs, .. } = *context.plan();
+        let mut families = Vec::from_iter(leases.then_some(LEASE_CALLS));
+        families.extend(jobs.then_some(JOB_CALLS));
+        if families.is_empty() {
+            families.extend(FAMILIES.into_iter().filter(|_| rng.chance(600_000)));
+        }
+        self.kinds = families.concat();
         self.kinds.push(FAMILIES[0][0]);
         self.rests = rng.chance(200_000);
         if context.plan().options.state_limit.is_some() {
@@ -106,7 +116,12 @@ impl rounds::Task for Model {
         let is_active = context.node(id).is_some() && !rests && !context.is_quiet();
         let may_send = cleans_up || is_active && context.happens(Stream::Model, id.get(), round);
         if task.proceed(context, id, may_send) {
-            self.send(context, id, (cleans_up, lifts_limit));
+            let kinds = self.kinds.clone();
+            self.send(context, id, |draw| match cleans_up {
+                true if lifts_limit => draw.new_limit(None),
+                true => Draw::schedule_drop(),
+                false => draw.retry(|draw| draw.any(&kinds)?(draw)),
+            });
         }
         if is_active && context.rng(Stream::Model, id.get(), round | 1 << 41).chance(10_000) {
             let mut uses = Vec::new();
@@ -132,7 +147,7 @@ impl rounds::Task for Model {
         self.note_renewals();
         let Some(task) = self.tasks.get_mut(&id) else { return };
         let result = task.on_reply((context, &mut self.follower), token, reply);
-        context.judge(PREDICTED, Some(id), result);
+        judge(context, Some(id), result);
     }
 
     fn on_event(&mut self, context: &mut Context<'_>, id: NodeId, event: &Event) {
@@ -142,6 +157,7 @@ impl rounds::Task for Model {
             if leader.peer.id == id && self.phase <= Some(Phase::Settled) {
                 self.note_renewals();
                 result = self.follower.timing.on_heartbeat(context, &self.follower.state, id);
+                self.renew_too_late(context, id);
             }
         } else if (self.is_changed || matches!(event, Event::SnapshotLoaded { .. }))
             && let (Some(node), Some(status)) = (context.node(id), context.status(id))
@@ -150,7 +166,7 @@ impl rounds::Task for Model {
             self.is_changed = false;
             result = self.follower.state.compare(node, status);
         }
-        context.judge(PREDICTED, Some(id), result);
+        judge(context, Some(id), result);
     }
 
     fn on_phase(&mut self, _: &Context<'_>, phase: Phase) {
@@ -168,7 +184,7 @@ impl Model {
         &mut self,
         context: &mut Context<'_>,
         id: NodeId,
-        (cleans_up, lifts_limit): (bool, bool),
+        operation: impl FnOnce(&mut Draw<'_>) -> Operation,
     ) {
         let (Some(node), Some(task)) = (context.node(id), self.tasks.get_mut(&id)) else { return };
         let Follower { state, leases, .. } = &self.follower;
@@ -190,15 +206,28 @@ impl Model {
             is_recent: false,
             renews: None,
         };
-        let Operation { call, effect } = match cleans_up {
-            true if lifts_limit => draw.new_limit(None),
-            true => Draw::schedule_drop(),
-            false => draw.retry(|draw| draw.any(&self.kinds)?(draw)),
-        };
+        let Operation { call, effect } = operation(&mut draw);
         let Draw { uses, is_recent, renews, .. } = draw;
         let (sent, answers) = (Instant::now(context), Vec::new());
         let sent = SentCall { effect, sent, uses, is_recent, is_excluded: false, answers };
         task.begin((context, &mut self.follower), id, call.into_request(), (sent, renews));
+    }
+
+    /// Renews a lease at the leader that has just appended its end.
+    fn renew_too_late(&mut self, context: &mut Context<'_>, id: NodeId) {
+        let state = &self.follower.state;
+        let last = context.last_entry(id).filter(|entry| entry.id().index > state.now.index);
+        if let Some(EntryContent::End { leases, .. }) = last.and_then(|entry| entry.content())
+            && let Some(&lease) = leases.first().filter(|lease| state.is_open(**lease))
+            && let Some(task) = self.tasks.get_mut(&id).filter(|_| !context.is_quiet())
+        {
+            task.rounds += 1;
+            let may_send =
+                context.node(id).is_some() && context.happens(Stream::Model, id.get(), task.rounds);
+            if task.proceed(context, id, may_send) {
+                self.send(context, id, |draw| draw.renewal(lease));
+            }
+        }
     }
 
     fn note_renewals(&mut self) {
@@ -213,8 +242,8 @@ impl Model {
     fn follow(&mut self, context: &mut Context<'_>) {
         while let Some(entry) = context.next_applied() {
             let result = self.follower.apply(context, entry);
-            if result != Ok(true) {
-                context.judge(PREDICTED, None, result.map(drop));
+            if !matches!(result, Ok(true)) {
+                judge(context, None, result.map(drop));
                 continue;
             }
             self.is_changed = true;
@@ -225,6 +254,12 @@ impl Model {
                 }
             }
         }
+    }
+}
+
+fn judge(context: &mut Context<'_>, id: Option<NodeId>, result: Result<(), Mistake>) {
+    if let Err(Mistake(invariant, text)) = result {
+        context.judge(invariant, id, Err(text));
     }
 }
 

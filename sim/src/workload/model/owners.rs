@@ -2,7 +2,9 @@
 
 use std::convert::identity;
 
-use hamok::{Collection, Identity, LeaseEvent, Leases, Lock, LockEvent, LockRequest, Refusal};
+use hamok::{
+    Collection, Identity, Lease, LeaseEvent, Leases, Lock, LockEvent, LockRequest, Refusal,
+};
 
 use super::draw::{Draw, Operation, pair, pair_by};
 use super::removal::BUDGET;
@@ -73,11 +75,19 @@ impl Draw<'_> {
                 _ => Err(Refusal::LeasesOpen),
             }),
             _ => {
+                // A third of the leases is only renewed when it is too late.
                 let lease = self.any(self.leases)?;
-                self.renews = Some(lease);
-                pair(counted!(self.uses, leases.renew(lease)), move |s| s.is_open(lease))
+                self.state.leases.get(lease).is_none_or(|ticks| ticks % 3 > 0).then_some(())?;
+                self.renewal(lease)
             }
         })
+    }
+
+    pub(super) fn renewal(&mut self, lease: Lease) -> Operation {
+        let leases = Leases::<u64>::new(LEASES);
+        let leases = counted!(self.uses, leases.with_timeout(self.timeout()));
+        self.renews = Some(lease);
+        pair(counted!(self.uses, leases.renew(lease)), move |s| s.is_open(lease))
     }
 
     pub(super) fn lease_end(&mut self) -> Option<Operation> {

@@ -6,7 +6,8 @@ use hamok::{
 };
 
 use super::draw::Decode;
-use super::follower::{Follower, PREDICTED, SentCall};
+use super::follower::{Follower, SentCall};
+use super::mistake::{Mistake, PREDICTED, invariant_of};
 use crate::setup::{SimTime, Stream, parts_of, request_of};
 use crate::workload::context::Context;
 use crate::workload::rounds::Rounds;
@@ -116,7 +117,7 @@ impl Task {
         (context, follower): (&mut Context<'_>, &mut Follower),
         token: u64,
         reply: Reply,
-    ) -> Result<(), String> {
+    ) -> Result<(), Mistake> {
         let awaited = self.awaited.take_if(|(awaited, _)| *awaited == token);
         let Some(pending) = awaited.and_then(|_| self.pending.take()) else { return Ok(()) };
         // The model lacks entries that only a stopped node has applied.
@@ -131,7 +132,7 @@ impl Task {
                 let Outcome::Refused { reason: Refusal::OutsideWindow { .. }, .. } =
                     reply.outcome()
                 else {
-                    return Err(format!("a call outside the window: {reply}"));
+                    return Err(format!("a call outside the window: {reply}").into());
                 };
                 self.was_refused = true;
             }
@@ -152,7 +153,7 @@ impl Task {
                     token.is_multiple_of(8).then(|| Pending::Command { id, request, result });
             }
             (Pending::Command { result: Ok(first), .. }, Some(_)) if first != *reply.outcome() => {
-                return Err(format!("a repeated call: {reply}, and not {first}"));
+                return Err(format!("a repeated call: {reply}, and not {first}").into());
             }
             (pending @ Pending::Command { id, .. }, None) => {
                 self.pending = self.on_failure(follower, id, &reply)?.then_some(pending);
@@ -196,11 +197,13 @@ fn compare(
     position: Option<usize>,
     decode: Decode<Reply>,
     reply: &Reply,
-) -> Result<String, String> {
+) -> Result<String, Mistake> {
     let found = decode(reply);
     let expected = position.map(|at| call.answers[at].1.clone().map_err(hamok::Failure::Refused));
     if expected.as_ref() == Some(&found) {
         return Ok(found.unwrap_or_default());
     }
-    Err(format!("the result: {found:?} instead of {expected:?}; {:?}: {reply}", call.methods()))
+    let text =
+        format!("the result: {found:?} instead of {expected:?}; {:?}: {reply}", call.methods());
+    Err(Mistake(invariant_of(&call.uses), text))
 }

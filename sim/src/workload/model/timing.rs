@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{Identity, Index, Lease, NodeId, Role, Status, Term, Ticks};
 
+use super::mistake::{EXPIRY, LEASES_LAST, Mistake, PREDICTED};
 use super::state::State;
 use super::table::Owner;
 use crate::workload::context::Context;
@@ -45,7 +46,7 @@ impl Timing {
         self.armed = self.armed.into_iter().chain([(sent, time)]).min_by_key(limit);
     }
 
-    pub(super) fn on_time(&mut self, context: &Context<'_>, state: &State) -> Result<(), String> {
+    pub(super) fn on_time(&mut self, context: &Context<'_>, state: &State) -> Result<(), Mistake> {
         self.advanced = state.now.index;
         let Some(armed) = self.armed else { return Ok(()) };
         let excess =
@@ -53,7 +54,8 @@ impl Timing {
         if excess == 0 {
             return Ok(());
         }
-        Err(format!("too early: deadlines set at time {} pass {excess} µs early", armed.1))
+        let text = format!("too early: deadlines set at time {} pass {excess} µs early", armed.1);
+        Err(Mistake(EXPIRY, text))
     }
 
     pub(super) fn on_opened(
@@ -73,7 +75,7 @@ impl Timing {
         context: &Context<'_>,
         lease: Lease,
         renewal: Option<Instant>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Mistake> {
         let Some(LeaseTimes { ticks, renewed, ended }) = self.leases.get_mut(&lease) else {
             return Ok(());
         };
@@ -82,8 +84,9 @@ impl Timing {
             None => _ = ended.get_or_insert(Instant::now(context)),
         }
         match ended.map(|ended| renewed.longest_until(ended.max(*renewed), context.plan())) {
-            Some(passed) if passed < *ticks * context.plan().tick => Err(format!(
-                "too early: {lease} of {ticks} ticks ended {passed} µs after a renewal"
+            Some(passed) if passed < *ticks * context.plan().tick => Err(Mistake(
+                LEASES_LAST,
+                format!("too early: {lease} of {ticks} ticks ended {passed} µs after a renewal"),
             )),
             _ => Ok(()),
         }
@@ -100,7 +103,7 @@ impl Timing {
         context: &Context<'_>,
         state: &State,
         id: NodeId,
-    ) -> Result<(), String> {
+    ) -> Result<(), Mistake> {
         let is_latest = |it: &&Status| it.role == Role::Leader && it.term >= self.leader.0;
         let Some(status) = context.status(id).filter(is_latest) else { return Ok(()) };
         let (now, interval) = (context.ticks(id), context.plan().knobs.heartbeat_interval);
@@ -127,7 +130,12 @@ impl Timing {
         self.duties = duties.map(|it| (it, self.duties.get(&it).copied().unwrap_or(now))).collect();
         match self.duties.iter().find(|((_, limit), since)| now - **since > *limit) {
             Some(((duty, limit), _)) => {
-                Err(format!("too late: {id} had {limit} ticks for {duty:?}"))
+                let invariant = match duty {
+                    Duty::AppendTimeAfter(_) => EXPIRY,
+                    Duty::End(Owner::Lease(_)) => LEASES_LAST,
+                    Duty::End(Owner::Process(_)) => PREDICTED,
+                };
+                Err(Mistake(invariant, format!("too late: {id} had {limit} ticks for {duty:?}")))
             }
             None => Ok(()),
         }

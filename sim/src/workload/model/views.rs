@@ -6,6 +6,7 @@ use hamok::{
     JobCounts, JobState, Jobs, Leases, Lock, Map, Node, Queue, Record, Schedule, Status, Ticks,
 };
 
+use super::mistake::{JOBS_CORRECT, LEASES_LAST, LOCK_ORDERED, Mistake};
 use super::state::{JOBS, Key, LEASES, LOCK, MAPS, QUEUE, RECORD, SCHEDULE, State};
 use super::table::Owner;
 use super::transactions::{FIELD, Unit};
@@ -30,7 +31,7 @@ pub(super) fn same<T: Debug + PartialEq>(
 }
 
 impl State {
-    pub(super) fn compare(&self, node: &Node, status: &Status) -> Result<(), String> {
+    pub(super) fn compare(&self, node: &Node, status: &Status) -> Result<(), Mistake> {
         same("the time", [status.time.get()], [self.now.time])?;
         let names = node.collections().map(|it| it.name);
         let mut names = Vec::from_iter(names.filter(|it| it.starts_with("model") && *it != LOCK));
@@ -51,10 +52,12 @@ impl State {
         same(SCHEDULE, schedule.keys().flatten(), self.schedule.keys())?;
         let open =
             self.leases.0.iter().filter(|it| it.owner.is_some()).map(|it| (it.key, it.value));
-        same(LEASES, node.leases(&Leases::<u64>::new(LEASES)).iter().flatten(), open)?;
+        same(LEASES, node.leases(&Leases::<u64>::new(LEASES)).iter().flatten(), open)
+            .map_err(|text| Mistake(LEASES_LAST, text))?;
         self.compare_sizes(node, status)?;
-        self.compare_lock(node, status)?;
-        self.compare_jobs(node, Owner::Process(status.identity))
+        self.compare_lock(node, status).map_err(|text| Mistake(LOCK_ORDERED, text))?;
+        let me = Owner::Process(status.identity);
+        self.compare_jobs(node, me).map_err(|text| Mistake(JOBS_CORRECT, text))
     }
 
     fn compare_lock(&self, node: &Node, status: &Status) -> Result<(), String> {
@@ -74,6 +77,11 @@ impl State {
         let expected =
             self.jobs.0.iter().map(|it| (it.key, it.value.state.clone(), it.value.attempts));
         same(JOBS, jobs.iter().map(|it| (it.id, it.state, it.attempts)), expected)?;
+        let running =
+            self.jobs.0.iter().filter(|it| matches!(it.value.state, JobState::Claimed(_)));
+        let mut keys = Vec::from_iter(running.filter_map(|it| it.value.ordering_key));
+        keys.sort_unstable();
+        same("two attempts with one key", keys.windows(2).find(|it| it[0] == it[1]), None)?;
         let count = |is_in: fn(&JobState) -> bool| {
             self.jobs.0.iter().filter(|job| is_in(&job.value.state)).count()
         };
