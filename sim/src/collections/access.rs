@@ -6,7 +6,7 @@ use super::result::CallResult;
 ///
 /// Keys are the keys of a map or the fields of a record. Values without a key, as in a queue, have
 /// the key `""`.
-pub(super) struct Access<'a> {
+pub(crate) struct Access<'a> {
     /// The name of the method.
     pub(super) name: &'static str,
     pub(super) action: Action,
@@ -22,7 +22,7 @@ pub(super) struct Access<'a> {
 pub(super) type Entry<'a> = (&'a str, &'a str);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Action {
+pub(crate) enum Action {
     Read,
     /// It removes and overwrites values.
     Write,
@@ -32,7 +32,7 @@ pub(super) enum Action {
 
 /// The type of a result. Most describe the entries that the operation has found.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Returns {
+pub(crate) enum Returns {
     Value,
     Values,
     Entries,

@@ -70,7 +70,7 @@ pub enum MapOperation {
 }
 
 impl MapOperation {
-    pub(in crate::collections) fn access(&self) -> Access<'_> {
+    pub(crate) fn access(&self) -> Access<'_> {
         use Returns::{Count, Entries, Found, Keys, Matched, Value};
 
         let [read, write, insert] = [Action::Read, Action::Write, Action::Insert]
@@ -101,7 +101,7 @@ impl MapOperation {
         }
     }
 
-    pub(in crate::collections) fn values_mut(&mut self) -> Vec<&mut String> {
+    pub(crate) fn values_mut(&mut self) -> Vec<&mut String> {
         if let Self::SetAll { entries } | Self::InsertAll { entries } = self {
             entries.iter_mut().map(|(_, value)| value).collect()
         } else if let Self::Set { value, .. }

@@ -38,7 +38,7 @@ pub enum QueueOperation {
 }
 
 impl QueueOperation {
-    pub(in crate::collections) fn access(&self) -> Access<'_> {
+    pub(crate) fn access(&self) -> Access<'_> {
         let write = |name, returns| Access::new(name, Action::Write, returns);
         match self {
             Self::Push { value } => write("push", Returns::Nothing).writing(vec![("", value)]),
@@ -52,7 +52,7 @@ impl QueueOperation {
         }
     }
 
-    pub(in crate::collections) fn values_mut(&mut self) -> Vec<&mut String> {
+    pub(crate) fn values_mut(&mut self) -> Vec<&mut String> {
         match self {
             Self::Push { value } => vec![value],
             Self::PushAll { values } => values.iter_mut().collect(),

@@ -67,7 +67,7 @@ pub enum RecordOperation {
 }
 
 impl RecordOperation {
-    pub(in crate::collections) fn access(&self) -> Access<'_> {
+    pub(crate) fn access(&self) -> Access<'_> {
         use Returns::{Count, Entries, Found, Matched, Value};
 
         let [read, write, insert] = [Action::Read, Action::Write, Action::Insert]
@@ -91,7 +91,7 @@ impl RecordOperation {
         }
     }
 
-    pub(in crate::collections) fn values_mut(&mut self) -> Vec<&mut String> {
+    pub(crate) fn values_mut(&mut self) -> Vec<&mut String> {
         match self {
             Self::Set { value, .. } | Self::Insert { value, .. } | Self::UpdateIf { value, .. } => {
                 vec![value]
