@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hamok::{Configuration, GroupId, Index, NodeId, Peer, RequestId, Status};
+use hamok::{Configuration, GroupId, Index, NodeId, Peer, RequestId, Role, Status, Term};
 
 use crate::observation::{Invariant, Violation};
 use crate::setup::SimTime;
@@ -18,6 +18,8 @@ pub(crate) struct GroupHistory {
     latest: Option<(GroupId, Index, Arc<Configuration>)>,
     /// All incarnations that were members in a committed configuration.
     members: BTreeSet<Peer>,
+    /// The last configuration that the leader of each term has appended, and its index.
+    appended: BTreeMap<Term, (Index, Arc<Configuration>)>,
     /// The incarnations that were asked to leave by themselves. They need not have succeeded.
     leavers: BTreeSet<Peer>,
     /// The highest format version of the group.
@@ -39,8 +41,17 @@ impl GroupHistory {
     /// Updates the members and the version from a node's status. Returns true if the group was
     /// upgraded.
     pub(crate) fn update(&mut self, status: &Status) -> bool {
+        // A leader may append the next configuration in the step that commits the former one.
+        if let Some((index, former)) = self.appended.get(&status.term)
+            && *index <= status.committed
+        {
+            self.members.extend(former.peers());
+        }
         if is_configuration_committed(status) {
             self.members.extend(status.configuration.peers());
+        } else if status.role == Role::Leader {
+            let latest = (status.configuration_index, Arc::clone(&status.configuration));
+            self.appended.insert(status.term, latest);
         }
         let upgraded = self.version > 0 && status.version > self.version;
         self.version = self.version.max(status.version);
@@ -167,6 +178,25 @@ mod tests {
             let found = steps.find_map(|step| group.removed_without_request(now, &step.after));
             assert_eq!(found, (!is_valid).then_some(removed), "completed at {completed:?} s");
         }
+    }
+
+    #[test]
+    fn a_configuration_counts_although_the_next_one_follows_in_the_step_that_commits_it() {
+        let leader = |nodes| {
+            let recording = Recording::of_change(nodes, |_| Vec::new());
+            let mut all = recording.nodes().values().filter_map(|node| node.status.clone());
+            all.find(|status| status.role == Role::Leader).expect("there is a leader")
+        };
+        let (mut group, mut status) = (GroupHistory::default(), leader(3));
+        let peer = status.configuration.peers().last().expect("there are three");
+        status.configuration_index = status.committed.next();
+        group.update(&status);
+        assert!(!group.was_member(peer));
+        status.configuration = leader(1).configuration;
+        status.committed = status.configuration_index;
+        status.configuration_index = status.committed.next();
+        group.update(&status);
+        assert!(group.was_member(peer));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use hamok::Membership::{Learner, Voter};
 use hamok::{
     AdminRequest, Envelope, Event, Input, Node, NodeId, Outcome, Output, Reply, Request, Role,
     Status, Stored,
@@ -361,9 +362,12 @@ impl World {
     }
 
     /// The administrator gets the reply of a node that was asked to join. The node may have refused,
-    /// or may have had no opportunity to send a message.
+    /// or may have had no opportunity to send a message. A node that is a member by its own log stops
+    /// asking, although the leader may be removing it.
     pub(super) fn on_join_reply(&mut self, node: NodeId, reply: &Reply) {
-        if matches!(reply.outcome(), Outcome::NotExecuted(_)) {
+        let membership = self.nodes[&node].status.as_ref().map(|status| status.membership);
+        let is_member = matches!(membership, Some(Voter | Learner));
+        if is_member || matches!(reply.outcome(), Outcome::NotExecuted(_)) {
             self.machine(node).rejoins = false;
         }
     }
