@@ -8,6 +8,7 @@ export function run<R>(
   driver: Driver,
   timeout: number | undefined,
   make: () => Call<R>,
+  origin?: number,
 ): Promise<R> {
   return new Promise((resolve, failed) => {
     // The closures must not keep the request, since very many calls may wait.
@@ -22,7 +23,7 @@ export function run<R>(
     const after = prepare?.();
     // If `begin` throws, nothing else handles its failure.
     after?.catch(() => {});
-    driver.begin('call', [timeout, request], { done, failed, after });
+    driver.begin('call', [timeout, request], { done, failed, after, origin });
   });
 }
 

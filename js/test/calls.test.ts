@@ -96,6 +96,26 @@ test('the subscriptions of an emitter are observed, exported and imported', asyn
   );
 });
 
+test('a subscription needs no metadata, even if that has a type', async (t) => {
+  const group = await Group.of(t, 1);
+  const chat = group.leader.createEmitter<{ say: [] }, { name: string }>({ emitterId: 'e' });
+  await chat.subscribe('say', () => {});
+  assert.deepEqual(
+    chat.subscriptions.map((it) => it.metadata),
+    [undefined],
+  );
+});
+
+test('a call on a stopped node fails once, also before the initial contents exist', async (t) => {
+  const group = await Group.of(t, 1);
+  const node = group.leader;
+  node.stop();
+  const map = node.createMap({ mapId: 'm', baseMap: [[1, 1]] });
+  await assert.rejects(map.set(2, 2), { code: 'Stopped' });
+  // An unhandled rejection fails the test.
+  await group.pass(100);
+});
+
 test('a wrong argument is refused by its name, and changes nothing', async (t) => {
   const group = await Group.of(t, 1);
   const node = group.leader;

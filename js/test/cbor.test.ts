@@ -231,26 +231,62 @@ test('Rust reads the deepest values, dates, sets and maps that TypeScript writes
     assert.equal(native('reads', name, hex), 'true', name);
 });
 
-test('the examples of RFC 8949 that are not in the preferred form of this package are read', () => {
+test('the 82 examples of RFC 8949 and RFC 7049 are read if they have a JavaScript value', () => {
   const date = new Date('2013-03-21T20:04:00Z');
+  const [nested, letters] = [[1, [2, 3], [4, 5]], { a: 'A', b: 'B', c: 'C', d: 'D', e: 'E' }];
+  const numbers = Array.from({ length: 25 }, (_, i) => i + 1);
+  const items = '0102030405060708090a0b0c0d0e0f101112131415161718181819';
   // prettier-ignore
   const examples: Record<string, unknown> = {
-    c249010000000000000000: 2n ** 64n, c349010000000000000000: -(2n ** 64n) - 1n,
+    '00': 0, '01': 1, '0a': 10, 17: 23, 1818: 24, 1819: 25, 1864: 100, '1903e8': 1000, '1a000f4240': 1e6,
+    '1b000000e8d4a51000': 1e12, '1bffffffffffffffff': 2n ** 64n - 1n, c249010000000000000000: 2n ** 64n,
+    '3bffffffffffffffff': -(2n ** 64n), c349010000000000000000: -(2n ** 64n) - 1n,
+    20: -1, 29: -10, 3863: -100, '3903e7': -1000,
     f90000: 0, f98000: -0, f93c00: 1, f93e00: 1.5, f97bff: 65_504, f90001: 2 ** -24, f90400: 2 ** -14,
-    f9c400: -4, f97c00: Infinity, f97e00: NaN, f9fc00: -Infinity, fa47c35000: 100_000,
-    c11a514b67b0: date, c1fb41d452d9ec200000: new Date(+date + 500),
+    f9c400: -4, f97c00: Infinity, f97e00: NaN, f9fc00: -Infinity,
+    fa47c35000: 100_000, fa7f7fffff: 2 ** 128 - 2 ** 104, fa7f800000: Infinity, fa7fc00000: NaN,
+    faff800000: -Infinity, fb3ff199999999999a: 1.1, fb7e37e43c8800759c: 1e300, fbc010666666666666: -4.1,
+    fb7ff0000000000000: Infinity, fb7ff8000000000000: NaN, fbfff0000000000000: -Infinity,
+    f4: false, f5: true, f6: null, f7: undefined,
+    c074323031332d30332d32315432303a30343a30305a: date, c11a514b67b0: date,
+    c1fb41d452d9ec200000: new Date(+date + 500),
     d74401020304: Uint8Array.of(1, 2, 3, 4), d818456449455446: new TextEncoder().encode('dIETF'),
     d82076687474703a2f2f7777772e6578616d706c652e636f6d: 'http://www.example.com',
+    40: Uint8Array.of(), 4401020304: Uint8Array.of(1, 2, 3, 4),
+    60: '', 6161: 'a', 6449455446: 'IETF', '62225c': '"\\', '62c3bc': 'ü', '63e6b0b4': '水',
+    '64f0908591': '\u{10151}',
+    80: [], 83010203: [1, 2, 3], '8301820203820405': nested, [`9819${items}`]: numbers,
+    a0: {}, a201020304: new Map([[1, 2], [3, 4]]), a26161016162820203: { a: 1, b: [2, 3] },
+    '826161a161626163': ['a', { b: 'c' }], a56161614161626142616361436164614461656145: letters,
     '5f42010243030405ff': Uint8Array.of(1, 2, 3, 4, 5), '7f657374726561646d696e67ff': 'streaming',
-    '9f018202039f0405ffff': [1, [2, 3], [4, 5]], bf6346756ef563416d7421ff: { Fun: true, Amt: -2 },
+    '9fff': [], '9f018202039f0405ffff': nested, '9f01820203820405ff': nested,
+    '83018202039f0405ff': nested, '83019f0203ff820405': nested, [`9f${items}ff`]: numbers,
+    bf61610161629f0203ffff: { a: 1, b: [2, 3] }, '826161bf61626163ff': ['a', { b: 'c' }],
+    bf6346756ef563416d7421ff: { Fun: true, Amt: -2 },
   };
+  const simpleValues = { f0: 16, f818: 24, f8ff: 255 };
+  assert.equal(Object.keys({ ...examples, ...simpleValues }).length, 82);
   for (const [hex, value] of Object.entries(examples)) {
     assert.deepEqual(cbor.any.decode(bytesOf(hex)), value, hex);
   }
-  for (const hex of ['f0', 'f8ff', 'c48221196ab3']) {
-    assert.throws(() => cbor.any.decode(bytesOf(hex)), /is not supported/);
+  for (const [hex, value] of Object.entries(simpleValues)) {
+    const message = `the simple value ${value} is not supported`;
+    assert.throws(() => cbor.any.decode(bytesOf(hex)), { message });
   }
+  assert.throws(() => cbor.any.decode(bytesOf('c48221196ab3')), /the tag 4 is not supported/);
   assert.throws(() => cbor.any.decode(bytesOf('c06161')), /date is invalid/);
+});
+
+test('short and long strings are UTF-8, whatever their last character is', () => {
+  for (const length of [0, 23, 24, 64, 65, 128, 129, 255, 256]) {
+    for (const last of ['', '\x7f', '\x80', '\u0100', '🎲']) {
+      const text = 'x'.repeat(length) + last;
+      const [encoded, expected] = [cbor.any.encode(text), cbor.bytes.encode(Buffer.from(text))];
+      // Only the major type differs.
+      expected[0]! += 0x20;
+      assert.deepEqual([encoded, cbor.any.decode(encoded)], [expected, text]);
+    }
+  }
 });
 
 test('a codec returns a Buffer, and the first Buffer without it causes a warning', (t) => {

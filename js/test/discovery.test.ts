@@ -133,6 +133,27 @@ test('a node that has met a group founds none, even if it is cut off', async (t)
   assert.equal(network.groupIds.size, 1);
 });
 
+test('all founders may found a group after the one that they have met has ended', async (t) => {
+  const [network, a, b] = await joined(t, 2);
+  const [beacons, late] = [record(a, 'message'), network.addMany(2)];
+  network.part = new Set(late);
+  const joins = late.map((node) => node.join({ maxRetry: 1 }));
+  await network.until(() => beacons.some(([, , to]) => to === '*'));
+  const [, beacon] = beacons.find(([, , to]) => to === '*')!;
+  for (const node of late) node.accept(beacon as Uint8Array);
+  for (const node of [a, b]) node.stop();
+  await network.run(Promise.all(joins.map((join) => assert.rejects(join, /a group exists/))));
+  await network.join(late, { founders: 2 });
+});
+
+test('join refuses more founders than the listed peers allow', async (t) => {
+  const group = new Group(t);
+  const nodes = [group.add(), group.add()];
+  const refusal = { code: 'InvalidArgument', message: /founders must be at most/ };
+  await assert.rejects(group.run(nodes[0]!.join({ founders: 3 })), refusal);
+  await group.run(Promise.all(nodes.map((node) => node.join({ founders: 2 }))));
+});
+
 test('a lone node names what it waits for, and founds alone only if asked to', async (t) => {
   const network = new Network(t);
   const node = network.add();

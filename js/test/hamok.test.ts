@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { HamokConfig } from 'hamok';
 import { Hamok, createHamokJsonBinaryCodec, inspectLog, setHamokLogLevel } from 'hamok';
 import { Group, MemoryStorage, record } from './support/group.js';
 
@@ -290,6 +291,29 @@ test('close gives up on writes without a majority', async (t) => {
   const [begun, failed] = [group.now, assert.rejects(write, { code: 'Closed' })];
   await group.run(Promise.all([node.close(), failed]));
   assert(Math.abs(group.now - begun - 5000) <= 200, `${group.now - begun}`);
+});
+
+const slowDisk = (): HamokConfig => ({
+  storage: { load: () => undefined, write: () => new Promise((it) => setTimeout(it, 300)) },
+});
+
+test('close does not wait for later calls', async (t) => {
+  const group = await Group.of(t, 1, slowDisk);
+  const [node, begun] = [group.leader, group.now];
+  const map = node.createMap({ mapId: 'm' });
+  const writeForEver = async () => {
+    for (;;) await map.set(1, 1);
+  };
+  const failed = assert.rejects(writeForEver(), { code: 'Closed' });
+  await group.run(Promise.all([node.close(), failed]));
+  assert(group.now - begun < 2000, `${group.now - begun}`);
+});
+
+test('close waits for all parts of an earlier call, however long they take', async (t) => {
+  const group = await Group.of(t, 1, slowDisk);
+  const map = group.leader.createMap({ mapId: 'm', maxOutboundMessageKeys: 1 });
+  const parts = map.setAll(Array.from({ length: 30 }, (_, key) => [key, 0]));
+  await group.run(Promise.all([parts, group.leader.close()]));
 });
 
 test('ready and waitUntilLeader wait from before the start', async (t) => {

@@ -192,6 +192,16 @@ test('a subscription that the program has ended does not return after a rejoin',
   );
 });
 
+test('an entry that renew has given an expiry ends without an error', async (t) => {
+  const group = await Group.of(t, 1);
+  const map = group.leader.createMap({ mapId: 'm' });
+  const events = record(map, 'error', 'expire');
+  await map.set('ada', 1, { owned: true });
+  await map.renew('ada', { expiresInMs: 100 });
+  await group.pass(2000);
+  assert.deepEqual(events, [['expire', 'ada', 1]]);
+});
+
 /** Wraps objects by the rule of `reactive` in Vue. */
 function reactive<T>(value: T): T {
   if (!/^\[object (Object|Array)]$/.test(Object.prototype.toString.call(value))) return value;

@@ -194,16 +194,22 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     return run(this.driver, this.timeout, make);
   }
 
+  /** @internal Returns {@link run} for a method with several calls. Closing the node waits for all. */
+  protected series(): <R>(make: () => Call<R>) => Promise<R> {
+    const origin = this.driver.nextTask;
+    return (make) => run(this.driver, this.timeout, make, origin);
+  }
+
   /** @internal Executes one call for each `limit` items, and returns their results. */
   protected async runParts<R>(
     items: Value[][],
     limit: number,
     make: (part: Value[]) => Call<R>,
   ): Promise<R[]> {
-    const results: R[] = [];
+    const [run, results] = [this.series(), [] as R[]];
     for (let done = 0; done === 0 || done < items.length; done += limit) {
       try {
-        results.push(await this.run(() => make(items.slice(done, done + limit).flat())));
+        results.push(await run(() => make(items.slice(done, done + limit).flat())));
       } catch (cause) {
         const { outcome, message: reason } = cause as HamokError;
         if (done === 0 && (outcome !== 'executed' || items.length <= limit)) throw cause;

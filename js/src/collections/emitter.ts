@@ -150,11 +150,13 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
   /**
    * Adds a listener, and subscribes this node. Every node can read the metadata, which replaces that
    * of an earlier call. If the node is removed and joins again, it subscribes again.
+   *
+   * Without metadata, the nodes read `undefined`, also if `M` does not include it.
    */
   async subscribe<E extends Name<T>>(
     event: E,
     listener: (...args: T[E]) => unknown,
-    ...[metadata]: undefined extends M ? [metadata?: M] : [metadata: M]
+    metadata?: M,
   ): Promise<void> {
     requireFunction('listener', listener);
     await this.#subscribe(event, this.#metadata.encode(metadata as M), listener as never);

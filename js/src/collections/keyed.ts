@@ -223,14 +223,15 @@ export abstract class Keyed<
   async #changeIf(method: string, key: K, old: V, value: () => Value[], options?: Options) {
     const encoded = this.key.encode(key);
     const args = [...this.modifiers(options), encoded, ...value()];
+    const run = this.series();
     const change = (expected: Uint8Array) =>
-      this.run(() => this.call(method, [...args, expected], same<boolean>));
+      run(() => this.call(method, [...args, expected], same<boolean>));
     if (this.equalValues === this.value.equals) {
       return change(this.value.expected(old, this.stored(encoded)));
     }
     const first = (found: Pair[]) => found[0]?.[1];
     return changeIf(
-      () => this.run(() => this.call('readAll', [...this.modifiers(), [encoded]], first)),
+      () => run(() => this.call('readAll', [...this.modifiers(), [encoded]], first)),
       (stored) => this.equalValues(this.value.decode(stored), old),
       change,
     );

@@ -259,7 +259,8 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
    * starts. The index has a copy of each key, and remains until the map is dropped.
    */
   async buildIndex(): Promise<void> {
-    while (await this.run(() => this.call('buildIndex', this.modifiers(), same<boolean>)));
+    const run = this.series();
+    while (await run(() => this.call('buildIndex', this.modifiers(), same<boolean>)));
   }
 
   /** Selects the entries whose keys begin with these elements. `keyCodec` must be a `cbor.tuple`. */

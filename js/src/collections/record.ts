@@ -167,11 +167,12 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
   async updateIf<K extends Key<T>>(key: K, value: T[K], oldValue: T[K]): Promise<boolean> {
     const coder = this.#coder(key);
     const args = [key, coder.encode(value)];
+    const run = this.series();
     const change = (expected: Uint8Array) =>
-      this.run(() => this.call('updateIf', [...args, expected], same<boolean>));
+      run(() => this.call('updateIf', [...args, expected], same<boolean>));
     if (this.#comparesBytes) return change(this.#expected(key, oldValue));
     return changeIf(
-      () => this.run(() => this.call('read', [key], same<Uint8Array | undefined>)),
+      () => run(() => this.call('read', [key], same<Uint8Array | undefined>)),
       (stored) => this.equalValues(coder.decode(stored), oldValue),
       change,
     );
@@ -188,16 +189,17 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
     const missing = (Object.keys(oldValue) as Key<T>[]).filter(
       (key) => oldValue[key] === undefined,
     );
+    const run = this.series();
     const change = (stored: Value[]) => {
       const conditions = [
         ...expected.map(([key], i) => this.condition('equals', key, stored[i])),
         ...missing.map((key) => this.conditions.lacks(key)),
       ];
       const { request, prepare } = callOf({ conditions, calls });
-      return this.run(() => new Call(request, Array.isArray, prepare));
+      return run(() => new Call(request, Array.isArray, prepare));
     };
     if (this.#comparesBytes) return change(expected.map((field) => this.#expected(...field)));
-    const read = (key: string) => this.run(() => this.call('read', [key], same<Value>));
+    const read = (key: string) => run(() => this.call('read', [key], same<Value>));
     const matches = (stored: Value[]) =>
       expected.every(
         ([key, value], i) =>

@@ -128,7 +128,8 @@ export class Backlog {
     lane.bytes -= call.bytes;
     if (!error || !NO_RESPONSE.test(error.code)) {
       lane.progress = this.#now;
-      if (this.#finishing && id <= this.#finishing.last) this.#finishing.progress = this.#now;
+      if (this.#finishing && isUpTo(this.#finishing.last, call))
+        this.#finishing.progress = this.#now;
     }
     if (lane.waiting.first || this.#finishing) this.#requestTurn();
     return call.task;
@@ -191,9 +192,9 @@ export class Backlog {
     if (this.#failing.first) await new Promise<void>((it) => this.#onRejected.push(it));
   }
 
-  /** Waits until no call is pending, or until none up to `last` has got a response for a while. */
+  /** Waits until the calls up to `last` have ended, or none of them has got a response for a while. */
   async finish(last: number, patience: number): Promise<void> {
-    if (!this.#isRunning || this.#isIdle()) return;
+    if (!this.#isRunning || !this.#hasCallUpTo(last)) return;
     await new Promise<void>((resolve) => {
       const earlier = this.#finishing;
       const end = () => {
@@ -207,8 +208,9 @@ export class Backlog {
     });
   }
 
-  #isIdle(): boolean {
-    return this.#sent.size === 0 && this.#waitingBytes === 0;
+  #hasCallUpTo(last: number): boolean {
+    const matches = (call: Call) => isUpTo(last, call);
+    return this.#sent.some(matches) || this.#lanes.some((lane) => lane.waiting.some(matches));
   }
 
   #hasPortion(): boolean {
@@ -304,7 +306,8 @@ export class Backlog {
     this.#follow();
     this.#reject();
     this.#refill();
-    if (this.#isIdle()) this.#finishing?.end();
+    // By now, a method with several calls has made its next one.
+    if (this.#finishing && !this.#hasCallUpTo(this.#finishing.last)) this.#finishing.end();
   };
 
   #updateTimer(): void {
@@ -367,6 +370,8 @@ export class Backlog {
     for (const resolve of this.#onRejected.splice(0)) resolve();
   }
 }
+
+const isUpTo = (last: number, { id, task }: Call): boolean => (task.origin ?? id) <= last;
 
 /** A request begins with the kind of a collection, its name and a method. */
 function laneOf(request: Value[]): 0 | 1 | 2 {

@@ -88,6 +88,11 @@ export class Driver {
     return this.#scheduler.isActive && !this.#end;
   }
 
+  /** The id that the next task gets. */
+  get nextTask(): number {
+    return this.#lastTask + 1;
+  }
+
   /** Throws once the node has closed or failed. */
   requireOpen(): void {
     if (this.#end) throw new HamokError(this.#end.code, this.#end.message);
@@ -117,8 +122,8 @@ export class Driver {
   }
 
   /**
-   * Waits until no call is pending, or the node stops. It gives up when the calls that were made so
-   * far have got no response for this time.
+   * Waits until the calls that were made so far have ended, or the node stops. It gives up when they
+   * have got no response for this time.
    */
   finishCalls(patienceInMs: number): Promise<void> {
     return this.#backlog.finish(this.#lastTask, patienceInMs);

@@ -23,6 +23,10 @@ export class Queue<T extends Linked<T>> {
     other.first = other.#last = undefined;
   }
 
+  some(matches: (item: T) => boolean): boolean {
+    return someFrom(this.first, matches);
+  }
+
   shift(): T | undefined {
     const item = this.first;
     if (!item) return undefined;
@@ -40,13 +44,11 @@ const BUCKETS = 1024;
  * collector would keep all short-lived items until a full collection.
  */
 export class Table<T extends Linked<T>> {
-  size = 0;
   readonly #buckets = new Array<T | undefined>(BUCKETS).fill(undefined);
 
   add(item: T): void {
     item.next = this.#buckets[item.id % BUCKETS];
     this.#buckets[item.id % BUCKETS] = item;
-    this.size++;
   }
 
   take(id: number): T | undefined {
@@ -56,8 +58,11 @@ export class Table<T extends Linked<T>> {
     if (!item) return undefined;
     if (before) before.next = item.next;
     else this.#buckets[id % BUCKETS] = item.next;
-    this.size--;
     return item;
+  }
+
+  some(matches: (item: T) => boolean): boolean {
+    return this.#buckets.some((first) => someFrom(first, matches));
   }
 
   /** Returns the ids in ascending order. */
@@ -66,4 +71,12 @@ export class Table<T extends Linked<T>> {
     for (let item of this.#buckets) for (; item; item = item.next) ids.push(item.id);
     return ids.sort((a, b) => a - b);
   }
+}
+
+function someFrom<T extends Linked<T>>(
+  item: T | undefined,
+  matches: (item: T) => boolean,
+): boolean {
+  while (item && !matches(item)) item = item.next;
+  return item !== undefined;
 }

@@ -10,4 +10,6 @@ export interface Task {
   outlastsStop?: boolean;
   /** A call waits for this promise, and fails with its error. Later calls wait, too. */
   after?: Promise<void> | undefined;
+  /** If one method makes several calls in turn: the id of its first call. */
+  origin?: number | undefined;
 }

@@ -48,6 +48,17 @@ test('with timers once per second, a lock passes on promptly after each long pau
   }
 });
 
+test('with timers once per second, a waiting call times out in time', async (t) => {
+  Object.assign(globalThis, { document: { hidden: true } });
+  t.after(() => Reflect.deleteProperty(globalThis, 'document'));
+  const group = new Group(t);
+  let hasFailed = false;
+  const call = group.add().createMap({ mapId: 'map' }).set('key', 1);
+  const failed = assert.rejects(call, { code: 'TimedOut' }).then(() => (hasFailed = true));
+  assert.equal(await hide(group, () => hasFailed), 6);
+  await failed;
+});
+
 test('a wall clock that gains slowly ends no guard, but short naps that add up do', async (t) => {
   const { group, one } = await tabs(t);
   const guard = await group.run(one.acquire());
