@@ -9,10 +9,12 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import zlib from 'node:zlib';
 import { compress } from 'lzma1';
+import { tsImport } from 'tsx/esm/api';
 import { notices } from './notices.mjs';
 import { write, writeCode } from './parts.mjs';
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
+const { splitLocals } = await tsImport('../src/engine/locals.ts', import.meta.url);
 const { HAMOK_WASM, HAMOK_SERVER_WASM } = process.env;
 // An engine that is not optimized is several times as large, and is only used during development.
 const effort = (wasm, highest) => (wasm.length < 5e6 ? highest : 1);
@@ -44,14 +46,14 @@ function pack(name, file, compress) {
   const [wasm, copy, packed] = [
     fs.readFileSync(file),
     `build/${name}.wasm`,
-    `build/${name}.packed`,
+    `build/${name}.split.packed`,
   ];
   if (!fs.existsSync(packed) || !wasm.equals(fs.readFileSync(copy))) {
     fs.mkdirSync('build', { recursive: true });
     fs.rmSync(packed, { force: true });
     // The test that replays simulated runs reads it, too.
     fs.writeFileSync(copy, wasm);
-    fs.writeFileSync(packed, compress(wasm));
+    fs.writeFileSync(packed, compress(splitLocals(wasm)));
   }
   return fs.readFileSync(packed);
 }
@@ -70,7 +72,8 @@ function compile(profile, ...features) {
     ' ',
   );
   const env = { CARGO_TARGET_DIR: target, CARGO_ENCODED_RUSTFLAGS: flags };
-  run('cargo', ['build', ...options, ...features], env);
+  // Cargo omits link-time optimization if it also builds the `rlib`, which only the example needs.
+  run('cargo', ['rustc', '--lib', '--crate-type=cdylib', ...options, ...features], env);
   return path.join(target, `wasm32-unknown-unknown/${profile}/hamok_js.wasm`);
 }
 

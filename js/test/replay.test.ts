@@ -6,6 +6,7 @@ import type { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { brotliDecompressSync } from 'node:zlib';
 import { Instance } from '../src/engine/instance.js';
+import { joinLocals } from '../src/engine/locals.js';
 import { Lzma } from '../src/engine/lzma.js';
 import { type Value, readValues } from '../src/engine/values.js';
 import { nativeProgram } from './support/native.js';
@@ -19,9 +20,10 @@ function shippedModules(): WebAssembly.Module[] {
     Buffer.from(/const ENGINE = `([^`]*)`/.exec(`${read(name)}`)![1]!, 'base64');
   const lzma = new Lzma(packedIn('dist/engine.js'));
   lzma.decode(Infinity);
-  const server = brotliDecompressSync(packedIn('dist/server-engine.js'));
-  assert(read('build/engine.wasm').equals(lzma.output) && read('build/server.wasm').equals(server));
-  return [new WebAssembly.Module(lzma.output), new WebAssembly.Module(server)];
+  const small = joinLocals(lzma.output);
+  const server = joinLocals(brotliDecompressSync(packedIn('dist/server-engine.js')));
+  assert(read('build/engine.wasm').equals(small) && read('build/server.wasm').equals(server));
+  return [new WebAssembly.Module(small), new WebAssembly.Module(server)];
 }
 
 /** `engine/examples/native/record.rs` has the format. */

@@ -1,22 +1,25 @@
+import { joinLocals } from './locals.js';
+
 /** A WebAssembly module that is compiled once, when it is first needed. */
 export interface PackedEngine {
   compile(): WebAssembly.Module;
   compileInBackground(): Promise<WebAssembly.Module>;
 }
 
+/** Both functions return what `splitLocals` has made of the module. */
 export function packedEngine(
-  unpack: () => BufferSource,
-  unpackInBackground: () => Promise<BufferSource>,
+  unpack: () => Uint8Array,
+  unpackInBackground: () => Promise<Uint8Array>,
 ): PackedEngine {
   let compiled: WebAssembly.Module | undefined;
   let compiling: Promise<WebAssembly.Module> | undefined;
   const compileLater = async (): Promise<WebAssembly.Module> => {
     const bytes = await unpackInBackground();
-    const module = compiled ?? (await WebAssembly.compile(bytes));
+    const module = compiled ?? (await WebAssembly.compile(joinLocals(bytes)));
     return (compiled ??= module);
   };
   return {
-    compile: () => (compiled ??= new WebAssembly.Module(unpack())),
+    compile: () => (compiled ??= new WebAssembly.Module(joinLocals(unpack()))),
     compileInBackground: async () => compiled ?? (compiling ??= compileLater()),
   };
 }

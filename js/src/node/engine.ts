@@ -8,9 +8,11 @@ import { packedEngine } from '../engine/packed.js';
 declare const ENGINE: string;
 
 const packed = (): Buffer => Buffer.from(ENGINE, 'base64');
+/** The module fits into one buffer. With the default, it would be copied from 200 pieces. */
+const OPTIONS = { chunkSize: 4 << 20 };
 
 export const { compile, compileInBackground: serverEngine } = packedEngine(
-  () => brotliDecompressSync(packed()),
-  () => promisify(brotliDecompress)(packed()),
+  () => brotliDecompressSync(packed(), OPTIONS),
+  () => promisify(brotliDecompress)(packed(), OPTIONS),
 );
 export { serverEngine as compileInBackground };
