@@ -4,13 +4,17 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Up to this length, a loop is faster than a call of the runtime. */
-const SHORT = 32;
+const SHORT = 128;
+/** To create a view takes longer than to copy this many bytes. */
+const MAX_KEPT_VIEW = 512;
 
 /** A buffer that grows. */
 export class ByteWriter {
   bytes = new Uint8Array(256);
   view = new DataView(this.bytes.buffer);
   length = 0;
+  /** The short results of {@link content}, by their length. */
+  #views: Uint8Array[] = [];
 
   /** Makes room for `count` further bytes, and returns their position. It may replace `bytes`. */
   reserve(count: number): number {
@@ -30,10 +34,22 @@ export class ByteWriter {
     this.bytes.set(bytes, at);
   }
 
-  /** Appends a string for which {@link utf8} has returned `undefined`. */
-  ascii(text: string): void {
-    const at = this.reserve(text.length);
-    for (let i = 0; i < text.length; i++) this.bytes[at + i] = text.charCodeAt(i);
+  /** Appends a short string in ASCII. Returns false, and appends nothing, for any other string. */
+  ascii(text: string): boolean {
+    const { length } = text;
+    if (length > SHORT) return false;
+    const at = this.reserve(length);
+    const { bytes } = this;
+    let all = 0;
+    for (let i = 0; i < length; i++) all |= bytes[at + i] = text.charCodeAt(i);
+    if (all > 127) this.length = at;
+    return all <= 127;
+  }
+
+  /** Returns a view of the bytes, which is valid until the next change. */
+  content(): Uint8Array {
+    if (this.length > MAX_KEPT_VIEW) return this.bytes.subarray(0, this.length);
+    return (this.#views[this.length] ??= this.bytes.subarray(0, this.length));
   }
 
   /** Empties the buffer, and releases the memory of a large one. */
@@ -46,28 +62,30 @@ export class ByteWriter {
     const bytes = new Uint8Array(capacity);
     bytes.set(this.bytes.subarray(0, kept));
     this.bytes = bytes;
+    this.#views = [];
     this.view = new DataView(bytes.buffer);
   }
 }
 
-/** Encodes a string. Returns `undefined` for a short one that consists of ASCII. */
-export function utf8(text: string): Uint8Array | undefined {
-  let isPlain = text.length <= 4 * SHORT;
-  for (let i = 0; isPlain && i < text.length; i++) isPlain = text.charCodeAt(i) < 128;
-  if (isPlain) return undefined;
+export function utf8(text: string): Uint8Array {
   // UTF-8 would replace it, so that different keys became equal.
   if (/\p{Surrogate}/u.test(text)) throw invalid('a string', 'without a lone surrogate', text);
   return encoder.encode(text);
 }
 
+/** An array of each short length, for the characters of a string. */
+const codesByLength = Array.from({ length: SHORT + 1 }, (_, length) =>
+  Array.from({ length }, () => 0),
+);
+
 export function textOf(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start > SHORT) return decoder.decode(bytes.subarray(start, end));
-  let text = '';
-  for (let i = start; i < end; i++) {
-    if (bytes[i]! > 127) return decoder.decode(bytes.subarray(start, end));
-    text += String.fromCharCode(bytes[i]!);
+  if (end - start <= SHORT) {
+    const codes = codesByLength[end - start]!;
+    let all = 0;
+    for (let i = 0; i < codes.length; i++) all |= codes[i] = bytes[start + i]!;
+    if (all <= 127) return String.fromCharCode(...codes);
   }
-  return text;
+  return decoder.decode(bytes.subarray(start, end));
 }
 
 /** Compares in lexicographic order. */

@@ -15,8 +15,12 @@ const noContext: Context = (action) => action();
 export function currentContext(): Context {
   if (!Resource) return noContext;
   const captured = new Resource('hamok');
-  // With a resource for each call, `enterWith` in one call does not affect the next one.
-  return (action) => captured.runInAsyncScope(() => new Resource('hamok').runInAsyncScope(action));
+  return (action) => captured.runInAsyncScope(isolated, undefined, action) as never;
+}
+
+/** With a resource for each call, `enterWith` in one call does not affect the next one. */
+function isolated(action: () => unknown): unknown {
+  return new Resource!('hamok').runInAsyncScope(action);
 }
 
 function findResource(): typeof AsyncResource | undefined {

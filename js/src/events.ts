@@ -14,6 +14,8 @@ interface Entry {
   since: number;
 }
 
+const NONE: readonly Listener[] = [];
+
 /**
  * The methods of the `EventEmitter` of Node.js, with types and for browsers, too.
  *
@@ -144,7 +146,7 @@ export class EventEmitter<Events extends EventMap<Events>> {
   /** @internal Calls the listeners that were added before this position. */
   protected emitAt(position: number, event: keyof Events, args: unknown[]): boolean {
     const entries = this.#entries.get(event);
-    for (const listener of this.#internal.get(event) ?? []) callListener(listener, this, args);
+    for (const listener of this.#internal.get(event) ?? NONE) callListener(listener, this, args);
     if (!entries && event === 'error') log('error', ...args);
     for (const entry of entries ?? []) {
       if (entry.since >= position) continue;

@@ -193,7 +193,7 @@ export class Hamok<AppData = Record<string, unknown>> extends EventEmitter<Hamok
   accept(message: Uint8Array): void {
     if (!isBytes(message)) throw invalid('message', 'a Uint8Array', message);
     if (isBeacon(message)) this.#membership.discovery.accept(message);
-    else if (this.#driver.isRunning) this.#driver.command(['receive', message]);
+    else if (this.#driver.isRunning) this.#driver.command(message);
   }
 
   /**

@@ -92,11 +92,15 @@ impl Engine {
     }
 
     /// Executes encoded commands, and adds the encoded outputs to `to`. Returns the time until the
-    /// next call.
+    /// next call. A command is a list, or the bytes of a message from another node.
     pub fn run(&mut self, now: u64, mut commands: &[u8], to: &mut Vec<u8>) -> u64 {
         self.clock.set(now);
         self.remote_calls.expire(now, &mut self.inputs);
-        while let Some(command) = Value::read(&mut commands) {
+        loop {
+            while let Some(message) = Value::read_bytes(&mut commands) {
+                self.receive(message);
+            }
+            let Some(command) = Value::read(&mut commands) else { break };
             if let Err(error) = Arguments::of(command).and_then(|it| self.execute(it)) {
                 self.tasks.mail.send(&list!["group", list!["error", error]]);
             }
@@ -108,13 +112,14 @@ impl Engine {
         if is_settled { wait.min(remote) } else { 0 }
     }
 
+    fn receive(&mut self, message: &[u8]) {
+        // The network may damage a message, as it may lose one.
+        let envelopes = Bundle::decode(message).unwrap_or_default().into_iter();
+        self.inputs.extend(envelopes.filter(|it| it.to() == self.id).map(Input::Receive));
+    }
+
     fn execute(&mut self, mut from: Arguments) -> Result<(), Error> {
         match from.text()?.as_str() {
-            "receive" => {
-                // The network may damage a message, as it may lose one.
-                let envelopes = Bundle::decode(&from.bytes()?).unwrap_or_default().into_iter();
-                self.inputs.extend(envelopes.filter(|it| it.to() == self.id).map(Input::Receive));
-            }
             #[cfg(feature = "server")]
             "server" => {
                 let Machine::Server(server) = &mut self.machine else {
@@ -186,7 +191,10 @@ impl Engine {
 
     fn carry_out(&mut self, output: Output) {
         let output = match output {
-            Output::Send(envelope) => list!["send", Data(envelope.encode()), envelope.to()],
+            Output::Send(envelope) => {
+                let items = [Value::Bytes(envelope.encode()), envelope.to().into()];
+                return self.tasks.mail.send_named("send", &items);
+            }
             Output::Persist(write) => {
                 let Some(writes) = &mut self.writes else {
                     return self.inputs.push(Input::Persisted(write.id()));

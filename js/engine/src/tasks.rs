@@ -82,10 +82,10 @@ impl Tasks {
                 continue;
             };
             self.remove(id);
-            self.mail.send(&match result {
-                Ok(value) => list!["done", id, value],
-                Err(error) => list!["failed", id, error],
-            });
+            match result {
+                Ok(value) => self.mail.send_named("done", &[id.into(), value]),
+                Err(error) => self.mail.send(&list!["failed", id, error]),
+            }
         }
     }
 }
@@ -93,6 +93,11 @@ impl Tasks {
 impl Mail {
     pub(crate) fn send(&self, output: &Value) {
         output.write(&mut self.0.borrow_mut().outputs);
+    }
+
+    /// Like `send` with a list that begins with `name`, but faster.
+    pub(crate) fn send_named(&self, name: &str, items: &[Value]) {
+        Value::write_named(name, items, &mut self.0.borrow_mut().outputs);
     }
 
     /// Moves the encoded outputs to the end of `to`.

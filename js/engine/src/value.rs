@@ -1,4 +1,4 @@
-//! The values that pass between TypeScript and the engine. `js/src/values.ts` is the other side.
+//! The values that pass between TypeScript and the engine. `js/src/engine/values.ts` is the other side.
 //!
 //! A value is a tag, followed by a 64-bit float or by a length of 32 bits and the content. Numbers are
 //! little-endian. Ids are decimal text, since a float has only 53 bits.
@@ -56,10 +56,6 @@ impl Value {
 
     /// Adds the encoding to `to`.
     pub fn write(&self, to: &mut Vec<u8>) {
-        let mut begin = |tag: u8, length: usize| {
-            let [a, b, c, d] = u32::try_from(length).expect("memory has 32 bits").to_le_bytes();
-            to.extend_from_slice(&[tag, a, b, c, d]);
-        };
         match self {
             Self::Nothing => to.push(NOTHING),
             Self::Flag(flag) => to.push(if *flag { TRUE } else { FALSE }),
@@ -67,38 +63,38 @@ impl Value {
                 to.push(NUMBER);
                 to.extend_from_slice(&number.to_le_bytes());
             }
-            Self::Bytes(bytes) => {
-                begin(BYTES, bytes.len());
-                to.extend_from_slice(bytes);
-            }
-            Self::Text(text) => {
-                begin(TEXT, text.len());
-                to.extend_from_slice(text.as_bytes());
-            }
+            Self::Bytes(bytes) => write_content(BYTES, bytes, to),
+            Self::Text(text) => write_content(TEXT, text.as_bytes(), to),
             Self::List(items) => {
-                begin(LIST, items.len());
+                write_head(LIST, items.len(), to);
                 items.iter().for_each(|item| item.write(to));
             }
         }
     }
 
+    /// Adds the encoding of a list that begins with `name`, without allocating that list.
+    pub(crate) fn write_named(name: &str, items: &[Self], to: &mut Vec<u8>) {
+        write_head(LIST, 1 + items.len(), to);
+        write_content(TEXT, name.as_bytes(), to);
+        items.iter().for_each(|item| item.write(to));
+    }
+
+    /// Removes one value from the beginning of `from` if it is a `Uint8Array`.
+    pub(crate) fn read_bytes<'a>(from: &mut &'a [u8]) -> Option<&'a [u8]> {
+        *from = from.strip_prefix(&[BYTES])?;
+        read_content(from)
+    }
+
     /// Removes one value from the beginning of `from`.
     pub fn read(from: &mut &[u8]) -> Option<Self> {
-        fn length(from: &mut &[u8]) -> Option<usize> {
-            usize::try_from(u32::from_le_bytes(from.split_off(..4)?.try_into().ok()?)).ok()
-        }
-        fn content(from: &mut &[u8]) -> Option<Vec<u8>> {
-            let length = length(from)?;
-            from.split_off(..length).map(<[u8]>::to_vec)
-        }
         Some(match *from.split_off_first()? {
             NOTHING => Self::Nothing,
             tag @ (FALSE | TRUE) => Self::Flag(tag == TRUE),
             NUMBER => Self::Number(f64::from_le_bytes(from.split_off(..8)?.try_into().ok()?)),
-            BYTES => Self::Bytes(content(from)?),
-            TEXT => Self::Text(String::from_utf8(content(from)?).ok()?),
+            BYTES => Self::Bytes(read_content(from)?.to_vec()),
+            TEXT => Self::Text(String::from_utf8(read_content(from)?.to_vec()).ok()?),
             LIST => {
-                let length = length(from)?;
+                let length = read_length(from)?;
                 let mut items = Vec::with_capacity(length.min(from.len()));
                 for _ in 0..length {
                     items.push(Self::read(from)?);
@@ -108,6 +104,25 @@ impl Value {
             _ => return None,
         })
     }
+}
+
+fn write_head(tag: u8, length: usize, to: &mut Vec<u8>) {
+    let [a, b, c, d] = u32::try_from(length).expect("memory has 32 bits").to_le_bytes();
+    to.extend_from_slice(&[tag, a, b, c, d]);
+}
+
+fn write_content(tag: u8, content: &[u8], to: &mut Vec<u8>) {
+    write_head(tag, content.len(), to);
+    to.extend_from_slice(content);
+}
+
+fn read_length(from: &mut &[u8]) -> Option<usize> {
+    usize::try_from(u32::from_le_bytes(from.split_off(..4)?.try_into().ok()?)).ok()
+}
+
+fn read_content<'a>(from: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = read_length(from)?;
+    from.split_off(..length)
 }
 
 /// The items of a list, which are taken from its beginning. Missing ones are `undefined`.

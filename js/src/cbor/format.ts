@@ -46,7 +46,7 @@ export class Writer extends ByteWriter {
   head(major: number, argument: number | bigint): void {
     if (argument < 24) return this.byte((major << 5) | Number(argument));
     const size = argument < 0x100 ? 1 : argument < 0x1_0000 ? 2 : argument < 2 ** 32 ? 4 : 8;
-    this.byte((major << 5) | (24 + Math.log2(size)));
+    this.byte((major << 5) | (24 + 31 - Math.clz32(size)));
     const at = this.reserve(size);
     if (size === 1) this.view.setUint8(at, Number(argument));
     else if (size === 2) this.view.setUint16(at, Number(argument));
@@ -76,10 +76,13 @@ export class Writer extends ByteWriter {
   }
 
   text(text: string): void {
+    const start = this.length;
+    this.head(TEXT, text.length);
+    if (this.ascii(text)) return;
     const bytes = utf8(text);
-    this.head(TEXT, (bytes ?? text).length);
-    if (bytes) this.append(bytes);
-    else this.ascii(text);
+    this.length = start;
+    this.head(TEXT, bytes.length);
+    this.append(bytes);
   }
 
   byteString(bytes: Uint8Array): void {
@@ -143,6 +146,7 @@ export class Reader {
     if (this.peek() >> 5 !== major) throw this.mismatch(KINDS[major]!);
     const info = this.#bytes[this.at++]! & 31;
     if (info < 24) return info;
+    if (info === 24) return this.#bytes[this.#skip(1)]!;
     if (info > 27) throw new TypeError('the value is malformed');
     const view = this.#fixed(1 << (info - 24));
     if (info < 27) return view.getUint32(0) >>> (32 - (8 << (info - 24)));

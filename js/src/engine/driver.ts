@@ -144,6 +144,7 @@ export class Driver {
     await this.adapter.close().finally(() => this.#scheduler.stop());
   }
 
+  /** Queues a command: a list, or the bytes of a message from another node. */
   command(command: Value): void {
     if (this.#end) return;
     const before = this.#commands.length;

@@ -58,7 +58,7 @@ export class Instance {
     if (this.#crash) throw this.#crash;
     try {
       const at = this.#exports.input(input.length) >>> 0;
-      this.#memory().set(input.bytes.subarray(0, input.length), at);
+      this.#memory().set(input.content(), at);
       return action(now);
     } catch (cause) {
       const message = `the engine has crashed: ${this.#panic() ?? messageOf(cause)}`;

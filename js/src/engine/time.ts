@@ -36,6 +36,7 @@ export class Clock {
 /** A longer series of microtasks lets other code run. */
 const MAX_BUSY = 20;
 const MAX_WAIT = 60_000;
+const RESOLVED = Promise.resolve();
 
 /** Calls a function soon or at a time, but never synchronously. */
 export class Scheduler {
@@ -44,6 +45,8 @@ export class Scheduler {
   #isQueued = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #due = Infinity;
+  /** When the last run has begun. */
+  #ranAt = 0;
 
   constructor(run: () => void) {
     this.#run = run;
@@ -67,8 +70,8 @@ export class Scheduler {
     if (this.#isQueued || !this.#isActive) return;
     this.#isQueued = true;
     // Nodes in one process could otherwise exchange messages forever, without a turn of the event loop.
-    if (performance.now() > this.#due + MAX_BUSY) nextTurn(this.#onTurn);
-    else void Promise.resolve().then(this.#onMicrotask);
+    if (this.#ranAt > this.#due + MAX_BUSY) nextTurn(this.#onTurn);
+    else void RESOLVED.then(this.#onMicrotask);
   }
 
   /** Runs when the event loop has read all sockets. */
@@ -80,6 +83,7 @@ export class Scheduler {
 
   /** Runs at the latest after this time. */
   after(now: number, wait: number): void {
+    this.#ranAt = now;
     if (!this.#isActive) return;
     if (wait === 0 && !this.#isQueued) return this.afterTurn();
     const delay = Math.min(Math.ceil(wait), MAX_WAIT);

@@ -18,11 +18,13 @@ const MAX_WORD = 32;
 
 export function writeValue(to: ByteWriter, value: Value): void {
   if (typeof value === 'string') {
-    if (writeWord(to, value)) return;
+    const start = to.length;
+    begin(to, TEXT, value.length);
+    if (to.ascii(value)) return;
     const bytes = utf8(value);
-    begin(to, TEXT, (bytes ?? value).length);
-    if (bytes) to.append(bytes);
-    else to.ascii(value);
+    to.length = start;
+    begin(to, TEXT, bytes.length);
+    to.append(bytes);
   } else if (typeof value === 'number') {
     const at = to.reserve(9);
     to.bytes[at] = NUMBER;
@@ -52,19 +54,6 @@ function begin(to: ByteWriter, tag: number, length: number): void {
   const at = to.reserve(5);
   to.bytes[at] = tag;
   to.view.setUint32(at + 1, length, true);
-}
-
-/** Writes a short text in one pass. Returns false, and writes nothing, unless it is a word. */
-function writeWord(to: ByteWriter, text: string): boolean {
-  if (text.length > MAX_WORD) return false;
-  const at = to.reserve(5 + text.length);
-  const { bytes } = to;
-  let all = 0;
-  for (let i = 0; i < text.length; i++) all |= bytes[at + 5 + i] = text.charCodeAt(i);
-  bytes[at] = TEXT;
-  to.view.setUint32(at + 1, text.length, true);
-  if (all > 127) to.length = at;
-  return all <= 127;
 }
 
 /** Reads the values between two positions. They share no memory with `bytes`. */
