@@ -67,6 +67,8 @@ pub enum Mark {
     OldCopyDetected,
     /// The group refuses a command because its state exceeds the limit.
     RefusedByFullState,
+    /// A collection with more than 4,096 entries changes while its snapshot is written.
+    LargeSnapshotOverlapped,
 }
 
 /// How often each situation was reached. Situations that were not reached are missing.
@@ -86,7 +88,7 @@ pub struct Reached {
 
 impl Mark {
     /// All situations.
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 28] = [
         Self::VoteLogBehind,
         Self::VoteAlreadyGiven,
         Self::LeaderWithUncommittedEntries,
@@ -114,6 +116,7 @@ impl Mark {
         Self::DamagedNodeRejoins,
         Self::OldCopyDetected,
         Self::RefusedByFullState,
+        Self::LargeSnapshotOverlapped,
     ];
 
     /// Returns a short description.
@@ -141,6 +144,7 @@ impl Mark {
             Self::SessionExpired => "session expired",
             Self::Busy => "request refused: queue full",
             Self::RefusedByFullState => "command refused: state full",
+            Self::LargeSnapshotOverlapped => "large collection changed during a snapshot",
             Self::RemoteCallRepeated => "external call repeated",
             Self::LocksUncertain => "locks uncertain",
             Self::OwnerEnded => "lock taken from a running process",

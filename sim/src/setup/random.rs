@@ -149,6 +149,7 @@ pub enum Stream {
     Restart = 126,
     Reaction = 127,
     Order = 140,
+    Large = 170,
 }
 
 impl Draws {
@@ -253,6 +254,7 @@ impl RandomEvent {
                 | Stream::Player
                 | Stream::Version
                 | Stream::Order
+                | Stream::Large
         )
     }
 }
@@ -286,9 +288,13 @@ impl Rng {
         self.between(floor, floor.saturating_mul(2)).clamp(low, high)
     }
 
+    /// Returns a number in `0..end`, or 0 if `end` is 0.
+    pub(crate) fn below(&mut self, end: usize) -> usize {
+        usize::try_from(self.between(0, (end as u64).saturating_sub(1))).expect("it is below `end`")
+    }
+
     pub(crate) fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
-        let position = self.between(0, (from.len() as u64).saturating_sub(1));
-        &from[usize::try_from(position).expect("a position in a slice fits")]
+        &from[self.below(from.len())]
     }
 }
 

@@ -14,6 +14,7 @@ mod emitter_tasks;
 mod event_copies;
 mod exports;
 mod instant;
+mod large;
 mod locks;
 mod model;
 mod order;
@@ -31,7 +32,7 @@ pub use context::Context;
 pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
-pub(crate) const INVARIANTS: [Invariant; 16] = [
+pub(crate) const INVARIANTS: [Invariant; 17] = [
     application::RELIABLE,
     clients::VALID_REPLIES,
     consistency::matches::CONSISTENT,
@@ -40,6 +41,7 @@ pub(crate) const INVARIANTS: [Invariant; 16] = [
     emitter_tasks::DELIVERY,
     event_copies::EVENTS_COMPLETE,
     exports::ROUND_TRIP,
+    large::COMPLETE,
     locks::EXCLUSIVE,
     model::EXPIRY,
     model::JOBS_CORRECT,

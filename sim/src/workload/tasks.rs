@@ -8,6 +8,7 @@ use hamok::{Event, NodeId, Reply};
 use super::consistency::{self, Consistency};
 use super::context::Context;
 use super::emitter_tasks::{self, EmitterTasks};
+use super::large;
 use super::locks::{self, Locks};
 use super::model::{self, Model};
 use super::order::{self, Order};
@@ -46,6 +47,7 @@ impl Tasks {
     }
 
     pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
+        large::run(context);
         *self.0 = list(context.plan()).into_iter().flatten().collect();
         self.all().for_each(|task| task.on_start(context));
     }
