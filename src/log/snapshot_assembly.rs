@@ -180,4 +180,19 @@ mod tests {
         incoming.receive(1, &expected.chunk(1).unwrap());
         assert_eq!(incoming.receive(2, &other.chunk(2).unwrap()), ChunkOutcome::Corrupt);
     }
+
+    #[test]
+    fn only_the_chunks_shortly_after_a_gap_are_kept() {
+        let whole = outgoing(at(9, 2), &[b"chunk".as_slice(); 200]);
+        let chunk = |number| whole.chunk(number).unwrap();
+        let mut incoming = IncomingSnapshot::begin(whole.id(), &chunk(0), 1_000).unwrap();
+        for gap in [1, 1 + MAX_AHEAD, 1 + 2 * MAX_AHEAD] {
+            for number in (1..=200).rev().filter(|number| *number != gap) {
+                assert_eq!(incoming.receive(number, &chunk(number)), ChunkOutcome::Incomplete(gap));
+            }
+            let next = gap + MAX_AHEAD;
+            assert_eq!(incoming.receive(gap, &chunk(gap)), ChunkOutcome::Incomplete(next));
+            assert_eq!(incoming.bytes(), 5 * (next - 1));
+        }
+    }
 }

@@ -308,6 +308,7 @@ mod tests {
     use super::*;
     use crate::config::SessionLimits;
     use crate::log::testing::{at, snapshot};
+    use crate::tables::testing::Draws;
     use crate::types::{
         Bytes, Configuration, FILE_VERSION, Incarnation, NodeId, WriteId, checksum,
     };
@@ -649,13 +650,61 @@ mod tests {
         assert_eq!(stored.apply(&beyond), Err(RestoreError::OutOfOrder { record: 0 }));
     }
 
+    /// Returns a file with these bodies and correct checksums.
+    fn framed(bodies: &[Vec<u8>]) -> Vec<u8> {
+        let frames = bodies.iter().flat_map(|body| {
+            let mut header = vec![FILE_VERSION];
+            header.extend((body.len() as u32).to_le_bytes());
+            header.extend(checksum(FILE_VERSION, body));
+            header.extend(checksum(FILE_VERSION, &header));
+            [header, body.clone(), vec![0xff]]
+        });
+        frames.flatten().collect()
+    }
+
+    /// Returns whether a node starts with this data. If so, lets it run for a while.
+    fn starts(stored: Stored) -> bool {
+        let config = crate::Config::new(peer().id, peer().incarnation, crate::Bootstrap::Found);
+        let Ok(mut node) = crate::Node::restore(config, stored) else { return false };
+        for output in node.step(crate::Input::Tick(crate::Ticks::new(1))) {
+            if let crate::Output::Persist(write) = output {
+                let _ = node.step(crate::Input::Persisted(write.id()));
+            }
+        }
+        let _ = node.step(crate::Input::Tick(crate::Ticks::new(100)));
+        true
+    }
+
+    /// Random files fail at their first checksum. So arbitrary bytes replace parts of valid records, and the
+    /// checksums are computed afterwards.
+    #[test]
+    fn decode_accepts_arbitrary_bytes() {
+        let first = LogSlice::new(EntryId::ZERO, [(Term::new(1), founding())]).unwrap();
+        let rest = [Record::Append(first), command(1, b"xy"), Record::Truncate(Index::new(1))];
+        let files = [[&image()[..2], &rest].concat(), image()];
+        let (mut draws, mut outcomes) = (Draws::new(0), [0; 4]);
+        let mut below = |end: usize| draws.below(end as u64) as usize;
+        for records in files.iter().cycle().take(4_000) {
+            let mut bodies = Vec::from_iter(records.iter().flat_map(postcard::to_allocvec));
+            assert!(Stored::decode(&framed(&bodies)).is_ok());
+            for _ in 0..=below(2) {
+                let body = &mut bodies[below(records.len())];
+                let at = below(body.len() + 1);
+                let (removed, added) = [(1, 1), (1, 1), (below(4), below(12)), (99, 40)][below(4)];
+                let bytes = (0..added).map(|_| [0, 255, below(8), below(256)][below(4)] as u8);
+                body.splice(at..body.len().min(at + removed), bytes);
+            }
+            outcomes[match Stored::decode(&framed(&bodies)) {
+                Ok(stored) => usize::from(starts(stored)),
+                Err(RestoreError::Damaged { .. }) => 2,
+                Err(_) => 3,
+            }] += 1;
+        }
+        assert!(outcomes.iter().all(|count| *count >= 20), "an outcome is rare: {outcomes:?}");
+    }
+
     proptest::proptest! {
         #![proptest_config(proptest::prelude::ProptestConfig::with_cases(2000))]
-
-        #[test]
-        fn decode_accepts_arbitrary_bytes(bytes: Vec<u8>) {
-            let _ = Stored::decode(&bytes);
-        }
 
         /// Lost and reordered records either result in a working node or in an error.
         #[test]
@@ -672,35 +721,7 @@ mod tests {
                 Record::Truncate(Index::new(1)),
             ];
             let records = picks.into_iter().map(|pick| records[pick].clone()).collect();
-            let Ok(stored) = Stored::decode(&write(1, true, records).encode()) else {
-                return Ok(());
-            };
-            let config = crate::Config::new(peer().id, peer().incarnation, crate::Bootstrap::Found);
-            if let Ok(mut node) = crate::Node::restore(config, stored) {
-                for output in node.step(crate::Input::Tick(crate::Ticks::new(1))) {
-                    if let crate::Output::Persist(write) = output {
-                        let _ = node.step(crate::Input::Persisted(write.id()));
-                    }
-                }
-                let _ = node.step(crate::Input::Tick(crate::Ticks::new(100)));
-            }
-        }
-
-        /// Arbitrary records with correct checksums.
-        #[test]
-        fn decode_accepts_arbitrary_records(bodies: Vec<(u8, Vec<u8>)>) {
-            let mut file = Vec::new();
-            for (kind, mut body) in bodies {
-                body.insert(0, kind % 5);
-                let mut header = vec![FILE_VERSION];
-                header.extend((body.len() as u32).to_le_bytes());
-                header.extend(checksum(FILE_VERSION, &body));
-                header.extend(checksum(FILE_VERSION, &header));
-                file.extend(header);
-                file.extend(body);
-                file.push(0xff);
-            }
-            let _ = Stored::decode(&file);
+            let _ = Stored::decode(&write(1, true, records).encode()).map(starts);
         }
     }
 }

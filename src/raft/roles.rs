@@ -198,7 +198,10 @@ impl DuplicateFilter {
 
 #[cfg(test)]
 mod tests {
+    use alloc::collections::BTreeSet;
+
     use super::*;
+    use crate::tables::testing::Draws;
 
     #[test]
     fn each_number_of_a_life_is_new_once() {
@@ -212,5 +215,21 @@ mod tests {
         assert!(filter.insert(Life::new(2), 5), "each life has its own numbers");
         assert!(!filter.insert(Life::FIRST, 9001), "the first life has ended");
         assert!(!filter.insert(Life::new(2), 5));
+    }
+
+    #[test]
+    fn the_filter_equals_a_plain_set_around_the_end_of_its_window() {
+        let (mut filter, mut plain) = (DuplicateFilter::new(Life::FIRST), BTreeSet::new());
+        let mut draws = Draws::new(0);
+        for _ in 0..20_000 {
+            let highest = plain.last().copied().unwrap_or(0);
+            let distance = [0, 64, WINDOW - 2][draws.below(3) as usize] + draws.below(5);
+            let is_later = draws.below(2 + distance / 8) == 0;
+            let number =
+                if is_later { highest + distance } else { highest.saturating_sub(distance) };
+            let is_new = number + WINDOW > highest && plain.insert(number);
+            assert_eq!(filter.insert(Life::FIRST, number), is_new, "{number} after {highest}");
+        }
+        assert!(plain.last() > Some(&(10 * WINDOW)));
     }
 }

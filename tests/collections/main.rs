@@ -22,5 +22,6 @@ mod removed_values;
 mod restored_ids;
 mod schedules;
 mod state_limit;
+mod thresholds;
 mod transactions;
 mod values;

@@ -68,3 +68,48 @@ impl Case {
         Self { subject: subject.into(), ..self }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Cluster, Queue, Ticks, take_snapshot};
+
+    use super::*;
+    use crate::health::state;
+
+    /// Returns whether a server that accepts snapshots of this size reports `state_too_large`.
+    fn is_too_large(cluster: &Cluster, max_snapshot_bytes: u64) -> bool {
+        let facts = Facts {
+            status: cluster.node(1).status(),
+            now: Duration::ZERO,
+            address: String::new(),
+            max_snapshot_bytes,
+            expected_servers: 1,
+            is_lobby: false,
+            serves_operators: false,
+            election_timeout: Duration::ZERO,
+        };
+        state::cases(&facts, &[]).any(|it| it.problem.kind() == ProblemKind::StateTooLarge)
+    }
+
+    #[test]
+    fn a_state_is_too_large_exactly_if_its_snapshot_is() -> Result<(), Box<dyn std::error::Error>> {
+        const VALUES: Queue<Vec<u8>> = Queue::new("values");
+
+        for (count, bytes) in [(3, 10_001), (301, 1), (77, 333)] {
+            let mut cluster = Cluster::with_config(1, |it| it.trailing_log_bytes = 0)?;
+            for _ in 0..2 {
+                cluster.call(VALUES.push_all(vec![vec![0; bytes]; count]))?;
+                assert!(is_too_large(&cluster, (count * bytes) as u64), "before its snapshot");
+                cluster.call(take_snapshot())?;
+                cluster.advance(Ticks::new(1));
+                let size = cluster.node(1).stored().snapshot().ok_or("no snapshot")?.bytes();
+                assert!(is_too_large(&cluster, size - 1) && !is_too_large(&cluster, size));
+                cluster.call(VALUES.clear())?;
+                cluster.call(take_snapshot())?;
+                cluster.advance(Ticks::new(1));
+                assert!(!is_too_large(&cluster, size / 2), "after its data is removed");
+            }
+        }
+        Ok(())
+    }
+}

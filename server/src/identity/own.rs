@@ -108,3 +108,28 @@ impl Own {
         recent.map(|(card, _)| card)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_latest_visitors_and_claimants_are_kept() {
+        let (mut own, mut plain) = (Own::new(NodeId::new(1), Profile::default()), Vec::new());
+        for step in 0..400_u64 {
+            let (address, now) = ((step * step % 199).to_string(), Duration::ZERO);
+            let is_new = !plain.iter().take(MAX_VISITORS).any(|it| *it == address);
+            plain.retain(|it| *it != address);
+            plain.insert(0, address.clone());
+            let card =
+                Card { id: own.id, address, has_group: false, members: Vec::new(), profile: None };
+            assert_eq!(own.record_visit(&card, now), is_new);
+            own.record_claim(&card);
+            let latest = plain.iter().take(MAX_VISITORS);
+            assert!(own.visitors(now).map(|it| &it.address).eq(latest.clone()));
+            assert!(own.claimants.iter().map(|it| &it.address).eq(latest));
+        }
+        assert!(plain.len() > MAX_VISITORS);
+        assert_eq!(own.visitors(VISITOR_TIME).count(), 0);
+    }
+}

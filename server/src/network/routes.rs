@@ -55,3 +55,19 @@ impl Route {
         ATTEMPT_DELAY + self.round_trip
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_routes_are_bounded_and_the_latest_is_known() {
+        let mut routes = Routes::default();
+        for number in 0..2 * MAX_ROUTES + 3 {
+            let address = number.to_string();
+            routes.on_resolved(&address, vec![address.clone()]);
+            assert_eq!(routes.known(&address).targets, [address]);
+            assert_eq!(routes.0.len(), number % MAX_ROUTES + 1);
+        }
+    }
+}

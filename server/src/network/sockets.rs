@@ -283,3 +283,29 @@ pub(super) fn release_memory(buffer: &mut BytesMut) {
 pub(super) fn timed_out() -> Cause {
     Cause::Unreachable("timed out".into())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frames_arrive_in_parts_and_only_those_of_a_handshake_are_small() {
+        let sizes = [MAX_HANDSHAKE_BYTES, KEPT_BYTES].into_iter().flat_map(|it| it - 5..it + 2);
+        for (size, has_envelopes) in sizes.flat_map(|size| [(size, false), (size, true)]) {
+            let (mut io, mut bytes) = (Io::new([0; 32]), BytesMut::new());
+            let socket = io.adopt(Connection(1));
+            io.state(&socket).has_envelopes = has_envelopes;
+            write_frame(&vec![7; size], &mut bytes);
+            let is_allowed = has_envelopes || size <= MAX_HANDSHAKE_BYTES;
+            for _ in 0..2 {
+                io.on_received(Connection(1), &bytes[..size + 3]);
+                assert_eq!(io.take_frame(&socket).ok(), is_allowed.then_some(None), "{size}");
+                io.on_received(Connection(1), &[7]);
+                io.end_step(SLICE);
+                assert_eq!(io.check(&socket).is_ok(), is_allowed, "{size}");
+                let frame = io.take_frame(&socket).ok().flatten();
+                assert!(frame.as_deref() == is_allowed.then_some(&bytes[4..]), "{size}");
+            }
+        }
+    }
+}

@@ -64,8 +64,12 @@ impl Manual {
 
 /// Returns the writes of a node that sets `count` values of `bytes` bytes. Its log holds 12 of them.
 fn writes(count: u64, bytes: usize) -> Vec<Write> {
+    writes_within(count, bytes, 12 * bytes as u64)
+}
+
+fn writes_within(count: u64, bytes: usize, max_log_bytes: u64) -> Vec<Write> {
     let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
-    config.max_log_bytes = 12 * bytes as u64;
+    config.max_log_bytes = max_log_bytes;
     let (mut node, text) = (Node::new(config).expect("it is valid"), "x".repeat(bytes));
     let requests = (1..=count).map(|number| {
         let (request, _) = TEXTS.set(number % 10, &text).into_parts().expect("a string is valid");
@@ -121,6 +125,19 @@ fn waiting_writes_share_one_write_and_one_sync() {
     });
     assert!(matches!(operations[..], [Operation::Write { .. }, Operation::Sync(File::Log)]));
     assert!(matches!(outcomes[..], [Outcome::Persisted { .. }]), "{outcomes:?}");
+}
+
+#[test]
+fn a_sync_covers_at_most_1024_writes_and_none_is_lost() {
+    let (mut folder, writes) = (Manual::open(), writes_within(2_051, 1, 1 << 30));
+    let mut count = 0;
+    for (batch, syncs) in [(&writes[..1_024], 1), (&writes[1_024..2_049], 2)] {
+        let outcomes = folder.perform(batch.iter().cloned().map(Job::Write), |_| None);
+        let persisted = outcomes.iter().filter(|it| matches!(it, Outcome::Persisted { .. }));
+        assert_eq!(persisted.count(), syncs);
+        count += batch.len();
+        assert!(stored_in(folder.root.path()) == applied(&writes[..count]));
+    }
 }
 
 #[test]

@@ -178,4 +178,27 @@ mod tests {
         let queue = queue(1_000, 60_000);
         assert!(queue.waiting.iter().map(|it| it.bytes.capacity()).sum::<usize>() < 2 << 20);
     }
+
+    #[test]
+    fn a_full_queue_drops_messages_until_one_is_written() {
+        let (mut io, envelope) = (Io::new([0; 32]), envelope());
+        let bundle = Bundle::with_buffer(&envelope, Vec::new());
+        let (may_overtake, size) = (bundle.may_overtake(), bundle.into_bytes().len());
+        let kind = usize::from(may_overtake);
+        for (room, accepted) in [(3 * size - 1, 2), (3 * size, 3), (3 * size + 1, 3)] {
+            let mut queue = Queue::new(Duration::ZERO);
+            // The messages of the other kind do not count.
+            queue.bytes = MAX_BYTES;
+            queue.bytes[kind] -= room;
+            for dropped in [5 - accepted, 4] {
+                for _ in 0..5 {
+                    queue.add(&mut io, &envelope, Ticks::ZERO);
+                    queue.end_bundle(&mut io);
+                }
+                assert_eq!((queue.waiting.len(), io.outputs.drain(..).len()), (accepted, dropped));
+                let message = queue.take().expect("some are waiting");
+                queue.on_written(message);
+            }
+        }
+    }
 }

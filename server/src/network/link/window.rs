@@ -48,3 +48,26 @@ impl Window {
         (MIN_BYTES + self.arrived).min(MAX_BYTES)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_follows_the_recent_arrivals_between_its_bounds() {
+        let round_trip = Duration::from_millis(7);
+        let (mut window, mut plain) = (Window::new(round_trip), Vec::new());
+        let mut sizes = Vec::new();
+        for step in 0..700_usize {
+            let now = Duration::from_millis(step as u64);
+            // The rate rises, falls, and then stays at zero.
+            let bytes = step.min(600_usize.saturating_sub(step)) * 401;
+            window.on_arrived(bytes, now);
+            plain.push(bytes);
+            let recent: usize = plain.iter().rev().take(7 + 50 + 1).sum();
+            sizes.push(window.size(now));
+            assert_eq!(sizes[step], (MIN_BYTES + recent).min(MAX_BYTES), "{step}");
+        }
+        assert_eq!([sizes[0], sizes[300], sizes[699]], [MIN_BYTES, MAX_BYTES, MIN_BYTES]);
+    }
+}
