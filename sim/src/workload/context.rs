@@ -9,7 +9,7 @@ use crate::faults;
 use crate::history::Tally;
 use crate::observation::Invariant;
 use crate::recording::Place;
-use crate::setup::{Fault, Moment, PastRuns, Plan, Rates, Rng, SimTime, Stream};
+use crate::setup::{Fault, Moment, PastRuns, Plan, Rates, Rng, SimTime, Stream, request_of};
 use crate::world::{AppliedEntry, Requester, SimEvent, World};
 
 /// The access of a workload to the simulated nodes.
@@ -213,6 +213,17 @@ impl<'a> Context<'a> {
         let rate = if world.healed || world.plan.rate(Fault::Crash) == 0 { 0 } else { 500_000 };
         world.draws.chance(rate, Stream::Restart, id.get(), world.now.micros())
             && world.crash(id, Some(downtime))
+    }
+
+    /// Perhaps crashes a follower and transfers the leadership to it, in a run with both faults. The leader then
+    /// appends nothing for an election timeout.
+    pub(crate) fn transfer_in_vain(&mut self, leader: NodeId) {
+        let (downtime, has_transfers) =
+            (self.plan().longest_election(), self.plan().rate(Fault::Transfer) > 0);
+        let target = self.plan().founders().find(|id| *id != leader && self.member(*id).is_some());
+        if has_transfers && target.is_some_and(|id| self.restart(id, downtime)) {
+            self.world.request_as_admin(leader, request_of(hamok::transfer_leadership(target)));
+        }
     }
 
     /// Ends the run after an error, unless the invariant is switched off.

@@ -17,6 +17,11 @@ impl Instant {
         Self { at: context.now(), jumps: context.clock_jumps() }
     }
 
+    /// Returns the microseconds of real time since then.
+    pub(super) fn elapsed(self, context: &Context<'_>) -> u64 {
+        context.now().since(self.at)
+    }
+
     /// Returns the most microseconds that a clock can have counted from this time until `later`.
     pub(super) fn longest_until(self, later: Self, plan: &Plan) -> u64 {
         let has_drift = plan.rate(Fault::Drift) > 0;

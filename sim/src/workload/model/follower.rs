@@ -28,6 +28,8 @@ pub(super) struct Follower {
 pub(super) struct SentCall {
     pub(super) effect: Effect,
     pub(super) sent: Instant,
+    /// The last entry that was applied by then.
+    pub(super) after: Index,
     pub(super) uses: Vec<Use>,
     pub(super) is_recent: bool,
     /// A node has answered that it will never be executed.
@@ -101,7 +103,7 @@ impl Follower {
         context: &mut Context<'_>,
         (session, sequence): (SessionId, Sequence),
         answered_below: Sequence,
-    ) -> Result<Option<Vec<&'static str>>, String> {
+    ) -> Result<Option<Vec<&'static str>>, Mistake> {
         let is_valid = sequence >= answered_below && !self.expired.contains(&session);
         let Some(call) = self.calls.get_mut(&(session, sequence)).filter(|_| is_valid) else {
             return Ok(None);
@@ -114,12 +116,13 @@ impl Follower {
         let (state, methods) = (&mut self.state, call.methods());
         if call.is_excluded || call.is_recent && state.version < 3 {
             let reason = if call.is_excluded { "its reply" } else { "the format version" };
-            return Err(format!("executed despite {reason}: {methods:?} at {}", state.now.index));
+            let text = format!("executed despite {reason}: {methods:?} at {}", state.now.index);
+            return Err(text.into());
         }
         call.answers.push((state.now.index, state.execute_within_limit(&call.effect)));
         context.used(&call.uses, PREDICTED);
         if state.now.has_armed {
-            self.timing.on_armed(context, call.sent, state.now.time);
+            self.timing.on_armed(context, (call.sent, call.after), state.now.time)?;
         }
         if let [Changed::Lease(LeaseEvent::Opened { lease, value })] = state.expected[..] {
             self.leases.push(lease);

@@ -158,6 +158,7 @@ impl rounds::Task for Model {
                 self.note_renewals();
                 result = self.follower.timing.on_heartbeat(context, &self.follower.state, id);
                 self.renew_too_late(context, id);
+                self.disturb_owners(context, id);
             }
         } else if (self.is_changed || matches!(event, Event::SnapshotLoaded { .. }))
             && let (Some(node), Some(status)) = (context.node(id), context.status(id))
@@ -208,8 +209,9 @@ impl Model {
         };
         let Operation { call, effect } = operation(&mut draw);
         let Draw { uses, is_recent, renews, .. } = draw;
-        let (sent, answers) = (Instant::now(context), Vec::new());
-        let sent = SentCall { effect, sent, uses, is_recent, is_excluded: false, answers };
+        let (sent, after, answers) = (Instant::now(context), state.now.index, Vec::new());
+        renews.into_iter().for_each(|lease| self.follower.timing.on_renewing(lease));
+        let sent = SentCall { effect, sent, after, uses, is_recent, is_excluded: false, answers };
         task.begin((context, &mut self.follower), id, call.into_request(), (sent, renews));
     }
 
@@ -227,6 +229,30 @@ impl Model {
             if task.proceed(context, id, may_send) {
                 self.send(context, id, |draw| draw.renewal(lease));
             }
+        }
+    }
+
+    /// Causes faults at the moments when they matter to leases and workers.
+    fn disturb_owners(&self, context: &mut Context<'_>, leader: NodeId) {
+        let Follower { state, timing, .. } = &self.follower;
+        let mut rng = context.rng(Stream::Model, leader.get(), context.now().micros() | 1 << 42);
+        if state.leases.0.iter().any(|it| timing.ends_soon(context, it.key)) && rng.chance(300_000)
+        {
+            context.transfer_in_vain(leader);
+        }
+        // The jobs of the one worker must not go to the claim of the other one.
+        let worker = |waits: bool| {
+            let claims = state.claims.0.iter().filter(|it| it.value.jobs.is_empty() == waits);
+            claims
+                .map(|it| it.value.owner)
+                .find(|it| it.peer.id != leader && context.identity(it.peer.id) == Some(*it))
+        };
+        if let (Some(busy), Some(waiting)) = (worker(false), worker(true))
+            && busy != waiting
+            && rng.chance(30_000)
+            && context.restart(busy.peer.id, DOWNTIME)
+        {
+            context.restart(waiting.peer.id, DOWNTIME);
         }
     }
 

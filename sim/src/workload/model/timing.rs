@@ -29,6 +29,8 @@ pub(super) struct Timing {
 struct LeaseTimes {
     ticks: u64,
     renewed: Instant,
+    /// Whether a task has sent a renewal. It may arrive much later.
+    is_renewing: bool,
     /// When the leader has ended it.
     ended: Option<Instant>,
 }
@@ -40,10 +42,24 @@ enum Duty {
 }
 
 impl Timing {
-    /// A call has set a deadline.
-    pub(super) fn on_armed(&mut self, context: &Context<'_>, sent: Instant, time: u64) {
+    /// A call has set a deadline. It was sent when the log was applied up to `after`.
+    pub(super) fn on_armed(
+        &mut self,
+        context: &Context<'_>,
+        (sent, after): (Instant, Index),
+        time: u64,
+    ) -> Result<(), Mistake> {
         let limit = |armed: &(Instant, u64)| latest_time(context, *armed);
         self.armed = self.armed.into_iter().chain([(sent, time)]).min_by_key(limit);
+        if self.advanced > after {
+            return Ok(());
+        }
+        // The next leader would count ticks from before the call.
+        let text = format!(
+            "too early: a deadline counts from entry {}, which is older than its call",
+            self.advanced
+        );
+        Err(Mistake(EXPIRY, text))
     }
 
     pub(super) fn on_time(&mut self, context: &Context<'_>, state: &State) -> Result<(), Mistake> {
@@ -66,7 +82,8 @@ impl Timing {
         sent: Instant,
     ) {
         let ticks = ticks.max(2 * context.plan().knobs.election_timeout);
-        self.leases.insert(lease, LeaseTimes { ticks, renewed: sent, ended: None });
+        self.leases
+            .insert(lease, LeaseTimes { ticks, renewed: sent, is_renewing: false, ended: None });
     }
 
     /// A renewal that was sent at this time has succeeded. With `None`, the leader has ended the lease.
@@ -76,7 +93,7 @@ impl Timing {
         lease: Lease,
         renewal: Option<Instant>,
     ) -> Result<(), Mistake> {
-        let Some(LeaseTimes { ticks, renewed, ended }) = self.leases.get_mut(&lease) else {
+        let Some(LeaseTimes { ticks, renewed, ended, .. }) = self.leases.get_mut(&lease) else {
             return Ok(());
         };
         match renewal {
@@ -94,7 +111,18 @@ impl Timing {
 
     /// A renewal may reach the leader now.
     pub(super) fn on_renewing(&mut self, lease: Lease) {
+        self.leases.entry(lease).and_modify(|times| times.is_renewing = true);
         self.duties.retain(|(duty, _), _| *duty != Duty::End(Owner::Lease(lease)));
+    }
+
+    /// Returns whether a lease that was never renewed has half an election timeout left, by this heartbeat.
+    pub(super) fn ends_soon(&self, context: &Context<'_>, lease: Lease) -> bool {
+        let (knobs, tick) = (&context.plan().knobs, context.plan().tick);
+        self.leases.get(&lease).is_some_and(|times| {
+            let first = times.ticks - knobs.election_timeout / 2;
+            let age = times.renewed.elapsed(context) / tick;
+            !times.is_renewing && (first..first + knobs.heartbeat_interval).contains(&age)
+        })
     }
 
     /// Checks at a heartbeat that a leader without other work has done what is due.
@@ -152,8 +180,9 @@ impl Timing {
         let knobs = &context.plan().knobs;
         let checks = 3 * knobs.heartbeat_interval + 1;
         let limit = |owner| match owner {
-            Owner::Lease(lease) if is_calm && state.is_open(lease) => {
-                Some(self.leases.get(&lease)?.ticks + checks)
+            Owner::Lease(lease) if state.is_open(lease) => {
+                let times = self.leases.get(&lease)?;
+                (is_calm || !times.is_renewing).then_some(times.ticks + checks)
             }
             Owner::Process(process) if !state.ended.contains(&process) => {
                 let status = context.status(process.peer.id);
