@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::lines::{Colour, Lines, Seconds};
 use super::result::{Format, Style};
+use super::{human, json};
 use crate::exploration::{Exploration, ExplorationReport, ExplorationVerdict};
 
 /// The result of an exploration.
@@ -40,10 +41,7 @@ impl ExplorationResult<'_> {
                 lines.add_coloured(Colour::Yellow, "INCOMPLETE", text);
             }
             ExplorationVerdict::Violated { violation, path } => {
-                let rule = format!("of the rule: {}", violation.invariant.name);
-                lines.add_coloured(Colour::Red, "VIOLATION", rule);
-                let node = violation.node.map_or(String::new(), |node| format!("{node}: "));
-                lines.add("", format_args!("{node}{}", violation.text));
+                human::add_violation(&mut lines, violation);
                 for (number, step) in (1..).zip(path) {
                     lines.add(&format!("event {number}"), &step.event);
                     step.effects.iter().for_each(|effect| lines.add("", format!("  {effect}")));
@@ -65,13 +63,7 @@ impl ExplorationResult<'_> {
             ExplorationVerdict::Complete => ("complete", Value::Null, Value::Null),
             ExplorationVerdict::Incomplete => ("incomplete", Value::Null, Value::Null),
             ExplorationVerdict::Violated { violation, path } => {
-                let violation = json!({
-                    "code": violation.invariant.code,
-                    "invariant": violation.invariant.name,
-                    "node": violation.node.map(hamok::NodeId::get),
-                    "text": violation.text,
-                });
-                ("violated", violation, json!(path))
+                ("violated", json::violation(violation), json!(path))
             }
         };
         json!({

@@ -82,15 +82,15 @@ pub(super) fn swarm(result: &SwarmResult<'_>, style: Style) -> String {
 pub(super) fn add_verdict(lines: &mut Lines, report: &Report) {
     match &report.verdict {
         RunVerdict::Passed => lines.add_coloured(Colour::Green, "passed", "no violation"),
-        RunVerdict::Violated(violation) => {
-            let Violation { invariant, node, text } = violation;
-            let rule = format_args!("of the rule: {}", invariant.name).to_string();
-            lines.add_coloured(Colour::Red, "VIOLATION", rule);
-            let node = node.map_or(String::new(), |node| format!("{node}: "));
-            lines.add("", format_args!("{node}{text}"));
-        }
+        RunVerdict::Violated(violation) => add_violation(lines, violation),
         RunVerdict::Unknown(reason) => lines.add_coloured(Colour::Yellow, "unknown", reason),
     }
+}
+
+pub(super) fn add_violation(lines: &mut Lines, Violation { invariant, node, text }: &Violation) {
+    lines.add_coloured(Colour::Red, "VIOLATION", format_args!("of the rule: {}", invariant.name));
+    let node = node.map_or(String::new(), |node| format!("{node}: "));
+    lines.add("", format_args!("{node}{text}"));
 }
 
 /// Describes a smaller run with the same failure.

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::result::{RunResult, SwarmResult};
 use crate::coverage::Mark;
+use crate::observation::Violation;
 use crate::simulation::{Report, RunSize, RunVerdict, SeedResult, Shrunk};
 
 /// Returns the result of one run.
@@ -14,16 +15,7 @@ pub(super) fn run(result: &RunResult<'_>) -> String {
     let coverage = &report.coverage;
     let (verdict, violation, unknown) = match verdict {
         RunVerdict::Passed => ("passed", Value::Null, Value::Null),
-        RunVerdict::Violated(violation) => (
-            "violated",
-            json!({
-                "code": violation.invariant.code,
-                "invariant": violation.invariant.name,
-                "node": violation.node.map(hamok::NodeId::get),
-                "text": violation.text,
-            }),
-            Value::Null,
-        ),
+        RunVerdict::Violated(violation) => ("violated", self::violation(violation), Value::Null),
         RunVerdict::Unknown(reason) => ("unknown", Value::Null, json!(reason)),
     };
     let checks: Vec<&str> = invariants.iter().map(|invariant| invariant.code).collect();
@@ -71,6 +63,11 @@ pub(super) fn swarm(result: &SwarmResult<'_>) -> String {
         "files": files,
         "smaller": shrunk.map(smaller),
     }))
+}
+
+pub(super) fn violation(Violation { invariant, node, text }: &Violation) -> Value {
+    let node = node.map(hamok::NodeId::get);
+    json!({ "code": invariant.code, "invariant": invariant.name, "node": node, "text": text })
 }
 
 fn smaller(shrunk: &Shrunk) -> Value {
