@@ -48,8 +48,9 @@ impl Model for Contents {
             let range = self.map.range((Ascending(from), Ascending(0))..);
             let expected = range.rev().skip(rank).take(limit.min(1_024));
             assert_same(page.entries, expected.map(|(key, it)| (*key, it.1)));
-        } else if rng.chance(800_000) {
-            self.is_indexed = !group.call(MAP.build_index());
+        } else if !grows || rng.chance(100_000) {
+            let calls = if grows { 99 } else { *rng.pick(&[1, 1, 99]) };
+            self.is_indexed = (0..calls).any(|_| !group.call(MAP.build_index()));
         }
     }
 
