@@ -79,6 +79,7 @@ impl Group {
             is_idle && learner.status().ready && learner.status().applied == leader.status().applied
         });
         self.is_connected = false;
+        assert_eq!(self.learner.status().digest, self.leader.status().digest, "the digests");
         assert_eq!(self.sum, self.learner.map(&MAP).values().flatten().sum::<i64>(), "the events");
     }
 
