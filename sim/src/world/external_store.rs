@@ -7,11 +7,14 @@
 use std::collections::BTreeMap;
 
 use hamok::{
-    Bytes, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome, RemoteQuery,
-    RemoteResult, RemoteRow, RemoteVerdict, StoreError,
+    Bytes, GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome,
+    RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError, Term,
 };
 
 use crate::setup::{Draws, Fault, Plan, Stream};
+
+/// The name of a map that another group has written.
+pub(crate) const FOREIGN: &str = "foreign";
 
 /// The external store.
 #[derive(Debug, Default)]
@@ -66,6 +69,11 @@ impl ExternalStore {
     /// Executes a call and returns its result. If `fails` is true, the store rejects the operation.
     pub(crate) fn execute(&mut self, call: &RemoteCall, fails: bool) -> RemoteResult {
         let table = self.tables.entry(call.map().to_owned()).or_default();
+        if call.map() == FOREIGN && table.row.is_none() {
+            let (group, term, last) = (GroupId::new(0), Term::new(1_000), Index::new(5));
+            let outcome = RemoteOutcome::Done(RemoteAnswer::Nothing);
+            table.row = Some(RemoteRow { group, term, last, outcome });
+        }
         match call.action() {
             RemoteAction::Execute { fence, operation } => match fence.judge(table.row.as_ref()) {
                 RemoteVerdict::Execute => {

@@ -36,6 +36,7 @@ pub use counts::Counts;
 pub(crate) use events::{Requester, SimEvent};
 #[cfg(test)]
 pub(crate) use external_store::ExternalStore;
+pub(crate) use external_store::FOREIGN;
 pub(crate) use fault::{FaultEffect, GroupRequest, PauseKind, ScheduledFault};
 pub(crate) use link::{Endpoint, Link};
 pub(crate) use panics::catch_panic;

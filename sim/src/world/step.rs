@@ -174,12 +174,11 @@ impl World {
                 }
             }
         }
-        // Where silent members are removed, half of the leaders also give their seats to new voters.
         if self.plan.knobs.remove_after.is_some()
-            && id.get() % 2 == 1
             && let Some(status) = state.status.as_ref().filter(|it| it.role == Role::Leader)
         {
-            node.set_replaceable(status.configuration.peers().map(|peer| (peer, Ticks::FOREVER)));
+            let mark = |peer| Some((peer, crate::observation::replaceable(&state.config, peer)?));
+            node.set_replaceable(status.configuration.peers().filter_map(mark));
         }
         let outputs = &mut self.spare_outputs;
         match catch_panic(|| node.step_all(inputs.iter().cloned(), outputs)) {

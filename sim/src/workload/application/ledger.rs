@@ -21,13 +21,18 @@ pub(super) struct Ledger {
     pub(super) clock_jumps: u64,
     /// The processes that may still push jobs or request the lock.
     pub(super) busy: BTreeSet<Identity>,
+    /// The latest process of each node.
+    pub(super) processes: BTreeMap<NodeId, Identity>,
     /// By the value of the job: whether its push has succeeded, if that is known.
     pub(super) pushes: Vec<Option<bool>>,
     pub(super) executions: BTreeMap<JobClaim, Execution>,
     pub(super) last_fence: Option<Fence>,
     jobs: BTreeMap<usize, JobId>,
     grants: BTreeMap<(JobId, Index), JobClaim>,
+    owners: BTreeMap<JobClaim, (Identity, SimTime)>,
     ends: BTreeMap<JobClaim, (End, SimTime)>,
+    /// How often the code of a job has continued after the end of its attempt.
+    late_steps: BTreeMap<JobClaim, u64>,
     /// By node and second.
     disturbed: BTreeSet<(NodeId, u64)>,
     /// What needs a disturbance between two times.
@@ -98,11 +103,14 @@ impl Ledger {
         }
     }
 
-    /// Checks that a job whose code runs has not returned to the queue.
-    pub(super) fn on_running(&mut self, claim: JobClaim) {
+    /// Checks that a job whose code runs has not returned to the queue. Its worker may not have noticed
+    /// that, but no extension succeeds then. So the job has at most `grace` further steps.
+    pub(super) fn on_running(&mut self, claim: JobClaim, grace: u64) {
         let end = self.ends.get(&claim).map(|(end, _)| end.clone());
         let is_lost = self.has_good_clocks && end == Some(End::Failed(JobFailure::ProcessEnded));
-        let may_run = !is_lost && end != Some(End::Released);
+        let late_steps = self.late_steps.entry(claim).or_default();
+        *late_steps += u64::from(end.is_some());
+        let may_run = !is_lost && end != Some(End::Released) && *late_steps <= grace;
         self.require(may_run, format_args!("a job runs after its attempt has ended: {end:?}"));
     }
 
@@ -117,7 +125,8 @@ impl Ledger {
                 return self
                     .require(first == job, format_args!("a retry has pushed {first} and {job}"));
             }
-            JobsEvent::Claimed { claim, jobs, .. } => {
+            JobsEvent::Claimed { claim, jobs, owner } => {
+                self.owners.entry(claim).or_insert((owner, self.now));
                 return self.grants.extend(jobs.iter().map(|job| ((*job, index), claim)));
             }
             JobsEvent::Completed { job } => (claim_of(job), End::Completed),
@@ -144,7 +153,13 @@ impl Ledger {
             match (is_expected(result, end), execution) {
                 (Some(false), _) => return Err(text()),
                 (None, Some(it)) => self.suspicions.push((it.node, it.begun, *at, text())),
-                (Some(true), _) | (None, None) => {}
+                // A job that never began needs a process that has ended, or was disturbed.
+                (None, None) => {
+                    let (owner, granted) = self.owners[claim];
+                    let runs = self.processes.get(&owner.peer.id) == Some(&owner);
+                    self.suspicions.extend(runs.then(|| (owner.peer.id, granted, *at, text())));
+                }
+                (Some(true), _) => {}
             }
         }
         let is_timed = |from| {

@@ -25,6 +25,8 @@ const LONG: Duration = Duration::from_secs(10);
 const STUCK_AFTER: Duration = Duration::from_secs(15);
 const STUCK: Duration = Duration::from_secs(22);
 const STEP: Duration = Duration::from_millis(250);
+/// The steps in half of an attempt, for which a worker trusts an extension.
+const GRACE: u64 = (ATTEMPT.as_millis() / 2 / STEP.as_millis()) as u64 + 2;
 
 #[derive(Clone)]
 pub(super) struct App {
@@ -88,6 +90,7 @@ impl Program for App {
         let it = Server { app: self.clone(), node, shutdowns: 0.into(), has_blocked: false.into() };
         Box::pin(async move {
             let process = it.node.status().identity;
+            it.app.ledger().processes.insert(process.peer.id, process);
             let users = async {
                 it.app.ledger().busy.insert(process);
                 join4(it.push(), it.lock(), it.lock(), it.shut_down()).await;
@@ -213,7 +216,7 @@ impl Server {
             0 => self.block().await,
             1..4 => {
                 for _ in 0..LONG.as_millis() / STEP.as_millis() {
-                    self.app.ledger().on_running(claim);
+                    self.app.ledger().on_running(claim, GRACE);
                     self.node.sleep(STEP).await;
                 }
             }
