@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use super::pending::{PendingCommand, PendingKind, RequestKey};
 use super::table::{OwnSession, Requests};
+use crate::commands::Refusal;
 use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::raft::Raft;
 use crate::replica::{Effect, ORDERED_FROM_VERSION, ReplicatedState};
@@ -150,8 +151,9 @@ impl Requests {
             *self.pending.get(&key)?.command()?;
         // A command outside its session's window is refused and does not use up its number. The
         // application may reuse the number while a restarted node still has to apply the first
-        // command. A refusal therefore completes only a request whose id is equal in all parts.
-        let is_refused = matches!(outcome, Outcome::Refused { .. });
+        // command. This refusal therefore completes only a request whose id is equal in all parts.
+        let is_refused =
+            matches!(outcome, Outcome::Refused { reason: Refusal::OutsideWindow { .. }, .. });
         // Once a command waits for a remote operation, its other proposals have no meaning: they may
         // fail because the session was dropped.
         if (!is_refused || expected == Some(command)) && remote_operation.is_none() {
