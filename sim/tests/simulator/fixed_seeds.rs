@@ -23,13 +23,6 @@ fn runs_with_drawn_faults_pass() {
     }
 }
 
-/// After an outage, the leader once ended all leases with one command, which was too large.
-#[test]
-fn many_leases_end_together() {
-    let (report, _) = run(103_544, Profile::Swarm, None);
-    assert!(report.passed(), "{report}");
-}
-
 #[test]
 fn groups_of_any_size_survive_storms() {
     for nodes in 1..=7 {

@@ -1,146 +1,481 @@
-//! Seeds that have shown a bug in the library or in the simulator.
+//! Situations that have shown a bug in the library or in the simulator.
+//!
+//! Each test makes its situation likely, and runs seeds until one reaches it. All of these runs must pass.
 
-use hamok_sim::{Options, Plan, Profile, Settings, Simulation};
+use std::cell::Cell;
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
 
+use hamok::{
+    Bootstrap, Call, CollectionKind, Config, Entry, EntryContent, Envelope, Event, Input,
+    JobFailure, Jobs, JobsEvent, Leases, LogPart, Map, MemberRole, Membership, NextRole, Node,
+    NodeId, NotExecuted, Outcome, Output, Queue, Refusal, Request, RequestId, Role, Sequence,
+    SessionId, Ticks,
+};
+use hamok_sim::{
+    Checker, Clients, Cluster, Fault, Invariant, Moment, Options, Phase, Plan, Profile, Settings,
+    SimTime, Simulation, Step, Violation, checkers,
+};
+
+/// A step, with what a mark needs to recognize its situation.
+struct Seen<'a> {
+    step: &'a Step<'a>,
+    cluster: &'a Cluster<'a>,
+    phase: Phase,
+    /// The last step that a crash of its node has followed.
+    crashed: Option<u64>,
+}
+
+struct Watch<M> {
+    mark: M,
+    phase: Phase,
+    last: Option<(NodeId, u64)>,
+    crashed: Option<u64>,
+    is_reached: Rc<Cell<bool>>,
+}
+
+impl<M: FnMut(&Seen<'_>) -> bool> Checker for Watch<M> {
+    fn invariant(&self) -> Invariant {
+        Invariant::APPLICATION
+    }
+
+    fn on_phase(&mut self, _: &Cluster<'_>, phase: Phase, _: Moment) {
+        self.phase = phase;
+    }
+
+    fn on_crash(&mut self, _: &Cluster<'_>, node: NodeId) {
+        self.crashed = self.last.filter(|it| it.0 == node).map(|it| it.1);
+    }
+
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+        let seen = Seen { step, cluster, phase: self.phase, crashed: self.crashed };
+        self.is_reached.set(self.is_reached.get() || (self.mark)(&seen));
+        self.last = Some((step.node, step.moment.step));
+        Ok(())
+    }
+}
+
+impl Seen<'_> {
+    fn events(&self) -> impl Iterator<Item = &Event> {
+        self.step
+            .outputs
+            .iter()
+            .filter_map(|it| if let Output::Event(it) = it { Some(it) } else { None })
+    }
+
+    fn outcomes(&self) -> impl Iterator<Item = &Outcome> {
+        let outputs = self.step.outputs.iter();
+        outputs.filter_map(|it| if let Output::Reply(it) = it { Some(it.outcome()) } else { None })
+    }
+
+    fn sent(&self, kind: &str) -> impl Iterator<Item = &Envelope> {
+        let outputs = self.step.outputs.iter();
+        let envelopes =
+            outputs.filter_map(|it| if let Output::Send(it) = it { Some(it) } else { None });
+        envelopes.filter(move |it| it.kind() == kind)
+    }
+
+    fn leads(&self) -> bool {
+        self.step.before.role == Role::Leader && self.step.after.role == Role::Leader
+    }
+
+    /// Returns the contents of the entries that a leader appends.
+    fn appended(&self) -> impl Iterator<Item = EntryContent> {
+        let entries = self.cluster.node(self.step.node).issued.entries().iter().rev();
+        entries
+            .take_while(|it| self.leads() && it.id().index > self.step.before.last.index)
+            .filter_map(Entry::content)
+    }
+
+    /// Returns whether a leader keeps a proposal for later, to restore the order.
+    fn sorts_proposals(&self) -> bool {
+        let proposals = self.step.received().filter(|it| it.kind() == "Propose").count();
+        let drops = self.step.after.counters.drops != self.step.before.counters.drops;
+        self.leads() && !drops && self.sent("ProposeReply").count() < proposals
+    }
+}
+
+/// Runs a group with only these faults, at these rates.
 #[track_caller]
-fn assert_passes(profile: Profile, seed: u64, change: fn(&mut Plan)) {
+fn assert_reaches(
+    faults: &[(Fault, u32)],
+    change: fn(&mut Plan),
+    mark: impl FnMut(&Seen<'_>) -> bool + Clone + 'static,
+) {
     let mut settings = Settings::new();
-    settings.profile = profile;
-    let mut plan = Plan::draw(&settings, seed);
-    change(&mut plan);
-    let (report, _) = Simulation::new(seed).plan(plan).run_clients();
-    assert!(report.passed(), "{report}");
+    (settings.profile, settings.time, settings.operations) =
+        (Profile::Calm, SimTime::from_secs(30), 0);
+    settings.faults.extend(faults.iter().copied());
+    for seed in 0..SEEDS {
+        let (mut plan, is_reached) = (Plan::draw(&settings, seed), Rc::new(Cell::new(false)));
+        plan.options = Options::default();
+        change(&mut plan);
+        let (mark, phase, mut all) = (mark.clone(), Phase::Safety, checkers::all());
+        all.push(Box::new(Watch {
+            mark,
+            phase,
+            last: None,
+            crashed: None,
+            is_reached: is_reached.clone(),
+        }));
+        let report = Simulation::new(seed).plan(plan).run_checked(&mut Clients::new(), all);
+        assert!(report.passed(), "{report}");
+        if is_reached.get() {
+            return println!("seed {seed} has reached the situation");
+        }
+    }
+    panic!("none of {SEEDS} seeds has reached the situation");
 }
 
-fn without_options(plan: &mut Plan) {
-    plan.options = Options::default();
+const SEEDS: u64 = 100;
+const OFTEN: u32 = 200_000;
+const ALWAYS: u32 = 900_000;
+const CHURN: [(Fault, u32); 2] = [(Fault::RemoveNode, 400_000), (Fault::AddNode, ALWAYS)];
+
+fn with_five_voters(plan: &mut Plan) {
+    (plan.nodes, plan.clients) = (5, 1);
 }
 
-fn with_fewer_faults(plan: &mut Plan) {
-    (plan.options.hanging_disks, plan.options.reactions) = (false, false);
+fn with_short_log(plan: &mut Plan) {
+    let knobs = &mut plan.knobs;
+    (knobs.max_log_entries, knobs.trailing_log_bytes, knobs.snapshot_chunk_bytes) = (10, 0, 64);
+}
+
+fn with_ordered_calls(plan: &mut Plan) {
+    (plan.options.order, plan.application, plan.latency) = (true, true, (500, 100_000));
 }
 
 /// A promotion waited until a voter was silent, but `idle_ticks` did not announce that time.
 #[test]
 fn a_leader_announces_when_a_seat_becomes_free() {
-    assert_passes(Profile::Swarm, 254, |plan| {
-        (plan.latest_format, plan.options) = Default::default()
+    let change = |plan: &mut Plan| {
+        with_five_voters(plan);
+        plan.knobs.remove_after = Some(100);
+    };
+    assert_reaches(&[CHURN[0], CHURN[1], (Fault::Crash, 80_000)], change, |it| {
+        let Step { before, after, inputs, .. } = it.step;
+        let loses_seat = MemberRole::Outgoing { next: NextRole::Absent };
+        after.counters.promotions > before.counters.promotions
+            && matches!(inputs, [Input::Tick(_)])
+            && after.configuration.members().any(|(_, member)| member.role == loses_seat)
     });
 }
 
 /// The leader's disk is still slow after the recovery, so the leader rightly transfers its leadership.
 #[test]
 fn the_last_stage_waits_for_delayed_writes() {
-    assert_passes(Profile::Swarm, 49, without_options);
+    assert_reaches(
+        &[(Fault::SlowDisk, OFTEN)],
+        |plan| plan.options.hanging_disks = true,
+        |it| {
+            it.phase == Phase::Settled
+                && it.leads()
+                && it.step.after.committed.since(it.step.after.durable) > 3
+        },
+    );
 }
 
 #[test]
 fn one_command_and_its_time_entry_may_exceed_the_limit_of_uncommitted_bytes() {
-    assert_passes(Profile::Swarm, 62, |plan| {
-        (plan.application, plan.options) = (true, Options::default())
+    let change =
+        |plan: &mut Plan| (plan.application, plan.knobs.max_uncommitted_bytes) = (true, 150);
+    assert_reaches(&[], change, |it| {
+        it.step.after.load.uncommitted_bytes > 150
+            && matches!(
+                it.appended().collect::<Vec<_>>()[..],
+                [EntryContent::Call { .. }, EntryContent::Time(_)]
+            )
     });
 }
 
-/// Only one node applies the completion of a job, and it crashes between its snapshot and its events.
+/// Only one node applies a change, and it crashes between its snapshot and its events.
 #[test]
 fn workloads_see_changes_that_only_a_snapshot_contains() {
-    assert_passes(Profile::Radioactive, 1487, without_options);
+    let change = |plan: &mut Plan| {
+        (plan.nodes, plan.options.model, plan.knobs.max_log_entries) = (1, true, 1);
+        plan.longest_fault = 100_000;
+    };
+    let mut step = u64::MAX;
+    assert_reaches(&[(Fault::CrashMidway, 100_000)], change, move |it| {
+        let has_crashed = it.crashed == Some(step);
+        if it.step.replaced.is_some() && it.events().any(|it| matches!(it, Event::Changed(_))) {
+            step = it.step.moment.step;
+        }
+        has_crashed
+    });
 }
 
-/// The leader keeps no entries, so a follower needs hundreds of chunks, which began before the transfer.
+/// The leader keeps no entries, so a follower needs many chunks.
 #[test]
 fn a_write_that_waits_for_a_snapshot_is_no_fault_of_a_transfer() {
-    assert_passes(Profile::Swarm, 3937, without_options);
+    let change = |plan: &mut Plan| {
+        with_short_log(plan);
+        (plan.knobs.max_inflight_messages, plan.clients, plan.time) = (1, 0, SimTime::from_secs(3));
+    };
+    assert_reaches(&[], change, |it| {
+        it.phase == Phase::Transfer && it.sent("InstallSnapshot").next().is_some()
+    });
 }
 
 #[test]
 fn an_old_chunk_of_a_snapshot_does_not_make_a_node_ready() {
-    assert_passes(Profile::Swarm, 69, with_fewer_faults);
-}
-
-#[test]
-fn a_node_may_halt_if_its_upgrade_is_undone_at_the_last_moment() {
-    assert_passes(Profile::Swarm, 852, with_fewer_faults);
+    assert_reaches(&[(Fault::Crash, OFTEN), (Fault::Duplicate, OFTEN)], with_short_log, |it| {
+        let is_old = |part| matches!(part, LogPart::SnapshotChunk { last, .. } if last.index <= it.step.before.committed);
+        let is_accepted = it.step.after.counters.drops == it.step.before.counters.drops;
+        !it.step.before.ready
+            && is_accepted
+            && it.step.received().filter_map(Envelope::log_part).any(is_old)
+    });
 }
 
 #[test]
 fn a_node_that_restarts_during_its_admission_announces_its_metadata() {
-    assert_passes(Profile::Swarm, 881, with_fewer_faults);
+    let change = |plan: &mut Plan| {
+        (plan.spares, plan.options.metadata, plan.clients, plan.longest_fault) =
+            (3, true, 1, 300_000);
+    };
+    assert_reaches(&[CHURN[0], CHURN[1], (Fault::CrashMidway, 50_000)], change, |it| {
+        let (after, own) = (it.step.after, &it.cluster.node(it.step.node).config.metadata);
+        let has_old_metadata =
+            after.configuration.member(after.identity.peer).is_some_and(|it| it.metadata != *own);
+        after.membership == Membership::Learner
+            && after.identity.life.number() > 1
+            && has_old_metadata
+    });
 }
 
 #[test]
 fn a_jump_of_the_leaders_clock_may_end_the_attempts_of_other_nodes() {
-    assert_passes(Profile::Swarm, 899, with_fewer_faults);
+    let (jobs, mut jumped) = (Jobs::<usize>::new("application jobs"), SimTime::ZERO);
+    assert_reaches(
+        &[(Fault::ClockJump, 400_000)],
+        |plan| plan.application = true,
+        move |it| {
+            if it.step.before.role == Role::Leader
+                && matches!(it.step.inputs, [Input::Tick(it)] if it.get() > 50)
+            {
+                jumped = it.step.moment.at;
+            }
+            let times_out = |event: &Event| {
+                let event =
+                    if let Event::Changed(change) = event { jobs.event(change) } else { None };
+                matches!(event, Some(Ok(JobsEvent::Returned { failure: JobFailure::TimedOut, .. })))
+            };
+            it.step.moment.at.since(jumped) < 3_000_000 && it.events().any(times_out)
+        },
+    );
 }
 
 #[test]
 fn a_script_ends_after_a_partial_call() {
-    assert_passes(Profile::Swarm, 2058, |plan| plan.options.reactions = false);
+    let change = |plan: &mut Plan| {
+        (plan.options.scripts, plan.options.max_keys, plan.options.max_values) = (true, 4, 4);
+        plan.latency = (20_000, 80_000);
+    };
+    assert_reaches(&[], change, |it| it.outcomes().any(|it| matches!(it, Outcome::Partial { .. })));
 }
 
 #[test]
 fn a_leader_stays_in_a_joint_configuration_while_its_successor_campaigns() {
-    assert_passes(Profile::Storm, 3566, |_| {});
+    let change = |plan: &mut Plan| {
+        with_five_voters(plan);
+        (plan.latency, plan.options.low_priorities) = ((20_000, 200_000), true);
+    };
+    assert_reaches(&[CHURN[0], CHURN[1], (Fault::Transfer, ALWAYS)], change, |it| {
+        let after = it.step.after;
+        after.configuration.is_joint()
+            && after.committed >= after.configuration_index
+            && after.transferring_to.is_some()
+    });
 }
 
+/// The leader appends a configuration whose new voters do not respond, and steps down at its next check.
 #[test]
 fn a_leader_has_an_election_timeout_to_check_the_quorum_of_a_new_configuration() {
-    assert_passes(Profile::Storm, 2563, |_| {});
+    let mut appended = None;
+    assert_reaches(
+        &[CHURN[0], CHURN[1], (Fault::IsolateOnChange, 500_000)],
+        with_five_voters,
+        move |it| {
+            let Step { before, after, node, .. } = *it.step;
+            if it.leads() && before.configuration_index != after.configuration_index {
+                appended = Some((node, after.term));
+            }
+            let resigns = before.role == Role::Leader && after.role != Role::Leader;
+            resigns
+                && appended == Some((node, after.term))
+                && after.committed < after.configuration_index
+        },
+    );
 }
 
 #[test]
 fn a_leader_with_a_slow_disk_may_transfer_its_leadership() {
-    assert_passes(Profile::Swarm, 3897, |_| {});
+    let change = |plan: &mut Plan| {
+        (plan.options.hanging_disks, plan.knobs.max_uncommitted_bytes) = (true, 3_000)
+    };
+    assert_reaches(&[(Fault::SlowDisk, OFTEN)], change, |it| {
+        it.phase == Phase::Safety
+            && it.events().any(|it| matches!(it, Event::TransferStarted { .. }))
+    });
 }
 
 #[test]
 fn a_leader_cannot_know_of_a_restart_while_the_first_write_hangs() {
-    assert_passes(Profile::Storm, 1552, |_| {});
-    assert_passes(Profile::Storm, 1753, |_| {});
+    let change = |plan: &mut Plan| {
+        (plan.options.hanging_disks, plan.locks, plan.knobs.lock_timeout, plan.nodes) =
+            (true, true, 20, 5);
+    };
+    assert_reaches(&[(Fault::SlowDisk, 100_000), (Fault::Crash, 100_000)], change, |it| {
+        let is_starting = |ended: &hamok::Identity| {
+            let status = it.cluster.node(ended.peer.id).status.as_ref();
+            status
+                .is_some_and(|it| it.identity.life > ended.life && it.counters.envelopes_sent == 0)
+        };
+        it.appended().any(|it| matches!(it, EntryContent::End { processes, .. } if processes.iter().any(is_starting)))
+    });
 }
 
 #[test]
 fn a_publisher_may_be_stopped_before_its_time_limit() {
-    assert_passes(Profile::Storm, 1800, |_| {});
+    assert_reaches(
+        &[(Fault::Stop, OFTEN)],
+        |plan| plan.load.emitters = true,
+        |it| it.step.before.load.pending_events > 0 && it.events().any(|it| *it == Event::Stopped),
+    );
 }
 
+/// The leader once ended all leases with one command, which was too large.
 #[test]
 fn a_leader_ends_many_leases_with_several_commands() {
-    assert_passes(Profile::Swarm, 103_544, without_options);
+    let leases = Leases::<()>::new("leases");
+    let mut cluster =
+        hamok::Cluster::with_config(1, |it| it.max_entry_bytes = 200).expect("it is valid");
+    for _ in 0..300 {
+        cluster.call(leases.open((), Ticks::new(50))).expect("it is a correct call");
+    }
+    let (open, before) = (cluster.node(1).leases(&leases).iter().count(), cluster.node(1).status());
+    cluster.advance(Ticks::new(300));
+    let after = cluster.node(1).status();
+    assert_eq!((open, cluster.node(1).leases(&leases).iter().count()), (300, 0));
+    // An entry with time and a command follow each other. One command has room for fewer than 100 leases.
+    assert!(after.last.index.since(before.last.index) > 6, "{after:?}");
+}
+
+/// A retry acknowledges more results than its first copy. The node ignored the refusal of that copy,
+/// and the session had dropped the result before the next one.
+#[test]
+fn the_refusal_of_an_earlier_copy_completes_a_retry() {
+    let mut config = Config::latest(NodeId::new(1), 1.into(), Bootstrap::Found);
+    config.sessions.max_reply_bytes = 1;
+    let (mut node, mut ids) = (Node::new(config).expect("it is valid"), (0..).map(RequestId::new));
+    let mut outcomes = |requests: Vec<Request>| {
+        let requests = requests.into_iter().zip(&mut ids).map(|(it, id)| Input::Request(id, it));
+        let mut inputs = VecDeque::from_iter(requests.chain(vec![Input::Tick(Ticks::new(1)); 25]));
+        let mut outcomes = Vec::new();
+        while let Some(input) = inputs.pop_front() {
+            for output in node.step(input) {
+                if let Output::Persist(write) = output {
+                    inputs.push_back(Input::Persisted(write.id()));
+                } else if let Output::Reply(reply) = output {
+                    outcomes.push(reply.outcome().clone());
+                }
+            }
+        }
+        outcomes
+    };
+    outcomes(Vec::new());
+    outcomes(vec![request(Map::<u8, u8>::new("map").set(0, 0))]);
+    let [Outcome::Done { index, .. }] = outcomes(vec![request(hamok::open_session())])[..] else {
+        panic!("the session opens")
+    };
+    let pop = |below| {
+        let (number, below) = (Sequence::new(2), Sequence::new(below));
+        request(Queue::<u8>::new("map").pop().in_session(SessionId::new(index), number, below))
+    };
+    let reason = Refusal::WrongKind { actual: CollectionKind::Map };
+    let refused = Outcome::Refused { index: index.next(), reason };
+    assert_eq!(outcomes(vec![pop(1), pop(2)]), [refused.clone(), refused]);
+}
+
+fn request<R>(call: Call<R>) -> Request {
+    call.into_parts().expect("it can be encoded").0
 }
 
 /// All nodes repeated all of their commands in new sessions, which expired behind each other's entries.
 #[test]
 fn commands_without_a_timeout_complete_although_sessions_are_short() {
-    assert_passes(Profile::Swarm, 5, |_| {});
+    let change = |plan: &mut Plan| {
+        with_ordered_calls(plan);
+        (plan.nodes, plan.knobs.session_lifetime_entries) = (5, 20);
+    };
+    assert_reaches(&[(Fault::IsolateLeader, OFTEN)], change, |it| {
+        let expires = it.events().any(|it| matches!(it, Event::SessionExpired { .. }));
+        expires && it.step.after.load.pending_requests > 5 && it.sent("Propose").next().is_some()
+    });
 }
 
 /// The first of many repeated commands was always outside the leader's window of message numbers.
 #[test]
 fn many_ordered_commands_complete_at_a_slow_leader() {
-    assert_passes(Profile::Swarm, 438, |_| {});
+    let change = |plan: &mut Plan| {
+        with_ordered_calls(plan);
+        (plan.clients, plan.load.sessionless, plan.load.timeout) = (30, 1_000_000, 500_000);
+    };
+    assert_reaches(&[(Fault::IsolateLeader, OFTEN)], change, |it| it.sent("Propose").count() > 32);
 }
 
 /// Checker AD expected a separate reply to each copy of a request.
 #[test]
 fn one_refusal_answers_all_copies_of_a_request() {
-    assert_passes(Profile::Swarm, 273, |_| {});
+    let (mut last, mut copied) = (BTreeMap::new(), BTreeMap::new());
+    assert_reaches(&[CHURN[1], (Fault::Drop, OFTEN)], with_five_voters, move |it| {
+        for text in it.sent("Admin").map(Envelope::to_string) {
+            copied.insert(it.step.node, last.insert(it.step.node, text.clone()) == Some(text));
+        }
+        let is_declined =
+            |it: &Outcome| matches!(it, Outcome::NotExecuted(NotExecuted::Declined(_)));
+        copied.get(&it.step.node) == Some(&true) && !it.leads() && it.outcomes().any(is_declined)
+    });
 }
 
 /// An entry with time was in transit when the run looked at a group that had recovered.
 #[test]
 fn a_distant_deadline_does_not_count_as_a_disagreement() {
-    assert_passes(Profile::Swarm, 1806, |_| {});
+    assert_reaches(&[], with_ordered_calls, |it| {
+        it.phase == Phase::Settled
+            && matches!(it.appended().collect::<Vec<_>>()[..], [EntryContent::Time(_)])
+    });
 }
 
 /// A leader that sorted proposals appended copies, and commands that were skipped after a gap.
 #[test]
 fn an_overloaded_group_works_off_its_ordered_commands() {
-    assert_passes(Profile::Swarm, 1993, |_| {});
+    let change = |plan: &mut Plan| {
+        with_ordered_calls(plan);
+        plan.knobs.max_uncommitted_bytes = 500;
+    };
+    assert_reaches(&[(Fault::Drop, 50_000)], change, |it| {
+        it.sorts_proposals() && it.step.after.counters.refused_busy > 0
+    });
 }
 
 /// Before the upgrade to format version 4, a command was overtaken. The leader took its repetitions for copies.
 #[test]
 fn a_command_that_was_overtaken_before_an_upgrade_completes() {
-    assert_passes(Profile::Storm, 388, |_| {});
+    let change = |plan: &mut Plan| {
+        with_ordered_calls(plan);
+        (plan.latest_format, plan.upgrades, plan.options.older_format) = (false, true, Some(3));
+        plan.time = SimTime::from_secs(50);
+    };
+    let (mut highest, mut overtaken) = (BTreeMap::new(), Vec::new());
+    assert_reaches(&[(Fault::Drop, 50_000)], change, move |it| {
+        it.appended().any(|content| {
+            let EntryContent::Call { session, sequence, .. } = content else { return false };
+            let is_late = highest.insert(session, sequence) > Some(sequence);
+            let is_ordered = it.step.after.version >= 4;
+            overtaken.extend((is_late && !is_ordered).then_some(session));
+            is_ordered && overtaken.contains(&session)
+        })
+    });
 }
