@@ -6,13 +6,16 @@
 use std::collections::BTreeMap;
 
 use hamok::{
-    AdminRefusal, AdminRequest, ChangeRefusal, Configuration, Envelope, Event, Identity, Index,
-    MemberChange, MemberRole, NextRole, NodeId, NotExecuted, Outcome, Peer, Priority, RequestId,
-    Role, Term,
+    AdminRefusal, AdminRequest, ChangeRefusal, Configuration, Event, Index, MemberChange,
+    MemberRole, NodeId, NotExecuted, Outcome, Peer, Priority, RequestId, Role, Term, Unknown,
 };
 
+use super::admin_queue::{Waiting, numbered};
 use super::committed_members::CommittedMembers;
-use super::steps::{elections, envelopes, events, replies, requests, stays_leader};
+use super::reasons::unexplained_change;
+use super::steps::{
+    changes, earliest_tick, elections, envelopes, events, replies, requests, stays_leader,
+};
 use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
 
 #[derive(Debug, Default)]
@@ -24,15 +27,6 @@ pub(super) struct Administration {
     /// The latest term with a leader, and that leader.
     elected: Option<(Term, NodeId)>,
     waiting: BTreeMap<NodeId, Waiting>,
-}
-
-/// The requests that a leader may still execute.
-#[derive(Debug, Default)]
-struct Waiting {
-    /// The latest requests of the other nodes: the sender, the number and, until the answer, the text.
-    received: Vec<(Identity, u64, String)>,
-    /// The leader's own requests that have ended with an unknown outcome.
-    abandoned: Vec<AdminRequest>,
 }
 
 #[derive(Debug)]
@@ -52,6 +46,14 @@ struct Asked {
     current: Vec<NodeId>,
     /// Whether a later request of its node to join or leave has replaced it.
     is_replaced: bool,
+    /// The earliest tick of its timeout.
+    deadline: u64,
+    /// The last tick in which its node has sent a request to a leader, and the number of such messages.
+    sent: (u64, u64),
+    /// Whether its node has had no other such request since the call.
+    is_alone: bool,
+    /// Whether a transfer has failed since, whose target may have been asked to campaign.
+    may_be_unknown: bool,
 }
 
 impl Checker for Administration {
@@ -69,21 +71,29 @@ impl Checker for Administration {
     }
 
     fn subject(&self) -> Subject {
-        Subject::CALL | Subject::COMMIT | Subject::UNUSUAL
+        Subject::CALL | Subject::LEADER | Subject::COMMIT | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
         for (id, request) in requests(step) {
-            let Some(request) = request.administration().cloned() else { continue };
-            self.on_call(step, id, request);
+            let Some(asked) = request.administration().cloned() else { continue };
+            let timeout =
+                request.demand().timeout.unwrap_or(cluster.node(step.node).config.request_timeout);
+            self.on_call(
+                step,
+                id,
+                asked,
+                earliest_tick(cluster, step).saturating_add(timeout.get()),
+            );
         }
         self.members.update(cluster, step);
         self.elected = self.elected.max(elections(step).last().map(|term| (term, step.node)));
         self.check_causes(cluster, step)?;
-        self.observe(step);
+        self.observe(cluster, step);
         for reply in replies(step) {
             let Some(asked) = self.pending.remove(&(step.node, reply.id())) else { continue };
-            if !asked.allows(reply.outcome(), &self.members, step.after.identity.peer) {
+            let is_true = asked.allows(reply.outcome(), &self.members, step.after.identity.peer);
+            if !is_true || !asked.may_time_out(reply.outcome(), cluster, step) {
                 return Err(INVARIANT.violated(Some(step.node), format!("{reply}, to {asked:?}")));
             }
             if let (Outcome::Unknown(_), Some(waiting)) =
@@ -97,7 +107,7 @@ impl Checker for Administration {
 }
 
 impl Administration {
-    fn on_call(&mut self, step: &Step<'_>, id: RequestId, request: AdminRequest) {
+    fn on_call(&mut self, step: &Step<'_>, id: RequestId, request: AdminRequest, deadline: u64) {
         if matches!(request, AdminRequest::Join { .. } | AdminRequest::Leave) {
             let earlier = self.pending.iter_mut().filter(|((node, _), _)| *node == step.node);
             earlier.for_each(|(_, asked)| asked.is_replaced |= asked.request != request);
@@ -111,6 +121,10 @@ impl Administration {
             members_at: self.members.last_index(),
             current: Vec::from_iter(self.elected.map(|(_, leader)| leader)),
             is_replaced: false,
+            deadline,
+            sent: (0, 0),
+            is_alone: true,
+            may_be_unknown: false,
         };
         self.pending.insert((step.node, id), asked);
     }
@@ -126,45 +140,61 @@ impl Administration {
         }
         let waiting = self.waiting.entry(step.node).or_default();
         waiting.add_received(step);
-        let own = self.pending.iter().filter(|((node, _), _)| *node == step.node);
-        let own = own.map(|(_, asked)| &asked.request).chain(&waiting.abandoned);
-        let is_requested = |word: &str, is_cause: &dyn Fn(&AdminRequest) -> bool| {
-            own.clone().any(is_cause)
-                || waiting.received.iter().any(|(.., text)| text.split(' ').any(|it| it == word))
-        };
-        for id in removed_on_request(step) {
-            let removes = |request: &AdminRequest| {
-                *request == AdminRequest::Leave && id == step.node
-                    || matches!(request, AdminRequest::Change(all) if all.contains(&MemberChange::Remove(id)))
-            };
-            if !is_requested(&format!("-{id}"), &removes) {
-                let text = format!("{id} is removed, but no request for this may still run");
+        let own = self.pending.iter().filter(|((node, _), _)| *node == step.node).map(|it| it.1);
+        let is_requested =
+            |words: &str| waiting.contains(own.clone().map(|it| &it.request), step.node, words);
+        for change @ [old, new] in changes(step) {
+            if let Some(peer) = unexplained_change(step, change, &is_requested) {
+                let text = format!("no request or rule changes {peer} from {old} to {new}");
                 return Err(INVARIANT.violated(Some(step.node), text));
             }
         }
-        if !is_requested("transfer", &|it| matches!(it, AdminRequest::Transfer(_))) {
+        if step.after.counters.transfers_started > step.before.counters.transfers_started
+            && !is_requested("transfer")
+        {
             check_transfer_has_cause(cluster, step)?;
         }
         waiting.drop_ended(step);
+        let is_answered = |id| replies(step).any(|it| it.id() == id);
+        let has_own = self.pending.iter().any(|((node, id), it)| {
+            *node == step.node && it.needs_only_leader() && !is_answered(*id)
+        });
+        if waiting.is_neglected(step, has_own) {
+            return Err(INVARIANT.violated(
+                Some(step.node),
+                "a request waits, although the leader is free and has a quorum",
+            ));
+        }
         Ok(())
     }
 
-    fn observe(&mut self, step: &Step<'_>) {
+    fn observe(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) {
         let (before, after) = (&step.before.counters, &step.after.counters);
+        if self.pending.is_empty()
+            && step.before.transferring_to.or(step.after.transferring_to).is_none()
+        {
+            return;
+        }
         let has_asked = self.has_asked.entry(step.node).or_default();
         let failed = after.transfers_failed - before.transfers_failed;
         let is_harmless = failed > 1 || failed == 1 && !*has_asked;
+        let is_uncertain = failed > 1 || failed == 1 && *has_asked;
         *has_asked &= after.transfers_started == before.transfers_started;
         *has_asked |= failed == 0 && envelopes(step).any(|it| it.kind() == "TimeoutNow");
         let is_alone = self.pending.keys().filter(|(node, _)| *node == step.node).count() == 1;
         for ((node, _), asked) in &mut self.pending {
             asked.may_be_declined |= is_harmless;
+            asked.may_be_unknown |= is_uncertain;
             if let Some((_, leader)) = self.elected.filter(|it| asked.current.last() != Some(&it.1))
             {
                 asked.current.push(leader);
             }
             if *node != step.node {
                 continue;
+            }
+            asked.is_alone &= is_alone;
+            for _ in envelopes(step).filter(|it| it.kind() == "Admin") {
+                asked.sent = (cluster.node(step.node).ticks, asked.sent.1 + 1);
             }
             for envelope in envelopes(step).filter(|it| is_alone && it.kind() == "Admin") {
                 let number = Some(numbered(envelope).0);
@@ -181,61 +211,39 @@ impl Administration {
     }
 }
 
-impl Waiting {
-    fn add_received(&mut self, step: &Step<'_>) {
-        for envelope in step.received().filter(|it| it.kind() == "Admin") {
-            let (from, (number, text)) = (envelope.from(), numbered(envelope));
-            let is_late = |it: &(Identity, u64, String)| it.0 == from && it.1 >= number;
-            if !self.received.iter().any(|it| is_late(it) && it.2.is_empty()) {
-                self.received.push((from, number, text));
-            }
-        }
-    }
-
-    /// Drops the requests that the step has answered or replaced.
-    fn drop_ended(&mut self, step: &Step<'_>) {
-        for envelope in envelopes(step).filter(|it| it.kind() == "AdminReply") {
-            let (to, number) = (envelope.receiver(), numbered(envelope).0);
-            let answered = self.received.iter_mut().filter(|it| Some(it.0) == to && it.1 == number);
-            answered.for_each(|(.., text)| text.clear());
-        }
-        // A dropped message replaces no request, and a batch does not show which one was dropped.
-        if !events(step).any(|event| matches!(event, Event::EnvelopeDropped { .. })) {
-            for envelope in step.received().filter(|it| it.kind() == "Admin") {
-                let (from, number) = (envelope.from(), numbered(envelope).0);
-                self.received.retain(|it| it.0 != from || it.1 >= number);
-            }
-        }
-    }
-}
-
-/// Returns the number and the text of an admin request or of its reply.
-fn numbered(envelope: &Envelope) -> (u64, String) {
-    let text = envelope.to_string();
-    let parts = text.rsplit_once(" #").and_then(|(_, rest)| rest.split_once(' '));
-    let (number, text) = parts.expect("it has a number and a text");
-    (number.parse().expect("it is a number"), text.to_owned())
-}
-
-/// Returns the nodes whose removal a leader begins, unless it replaces them or they are silent.
-fn removed_on_request(step: &Step<'_>) -> Vec<NodeId> {
-    let Step { before, after, .. } = step;
-    let stays = |members: &Configuration, id| {
-        let leaves = MemberRole::Outgoing { next: NextRole::Removed };
-        members.members().any(|(peer, member)| peer.id == id && member.role != leaves)
-            || members.absent().any(|peer| peer.id == id)
-    };
-    if !stays_leader(step)
-        || before.configuration_index == after.configuration_index
-        || before.counters.promotions != after.counters.promotions
-    {
-        return Vec::new();
-    }
-    let ids = before.configuration.peers().map(|peer| peer.id);
-    ids.filter(|&id| stays(&before.configuration, id) && !stays(&after.configuration, id)).collect()
-}
-
 impl Asked {
+    /// Whether nothing on its node delays the request.
+    fn needs_only_leader(&self) -> bool {
+        self.is_alone && !matches!(self.request, AdminRequest::Join { .. })
+    }
+
+    /// A request times out at its deadline, if its node has kept asking. It ends earlier as unknown after a
+    /// transfer that may still succeed, or after a refusal if another copy may have run.
+    fn may_time_out(&self, outcome: &Outcome, cluster: &Cluster<'_>, step: &Step<'_>) -> bool {
+        if !matches!(
+            outcome,
+            Outcome::Unknown(Unknown::TimedOut) | Outcome::NotExecuted(NotExecuted::TimedOut)
+        ) {
+            return true;
+        }
+        let (node, is_transfer) =
+            (cluster.node(step.node), matches!(self.request, AdminRequest::Transfer(_)));
+        if node.ticks >= self.deadline {
+            let interval = node.config.election_timeout.get() * if is_transfer { 3 } else { 1 };
+            return !self.needs_only_leader()
+                || step.before.leader.is_none_or(|leader| leader == step.node)
+                || earliest_tick(cluster, step) <= self.sent.0 + interval + 1;
+        }
+        let copies =
+            self.sent.1 + self.leaders.iter().filter(|it| **it == step.node).count() as u64;
+        let is_refused = step.before.role == Role::Leader
+            || step
+                .received()
+                .any(|it| it.kind() == "AdminReply" && numbered(it).1.starts_with("refused"));
+        let is_own = matches!(self.request, AdminRequest::Join { .. } | AdminRequest::Leave);
+        is_transfer && self.may_be_unknown || is_refused && (copies > 1 || is_own)
+    }
+
     fn allows(&self, outcome: &Outcome, members: &CommittedMembers, me: Peer) -> bool {
         if let Outcome::NotExecuted(reason) = outcome {
             let mut since = members.since(self.members_at);
@@ -290,7 +298,22 @@ impl Asked {
                 members.incarnations(id).next().is_none()
                     || matches!(request, AdminRequest::Change(changes) if removes(changes))
             }
-            _ => true,
+            (
+                AdminRefusal::Change(ChangeRefusal::TooManyMembers),
+                AdminRequest::Change(changes),
+            ) => changes.len() + members.peers().count() > 63,
+            (
+                AdminRefusal::Change(ChangeRefusal::MetadataTooLong { bytes }),
+                AdminRequest::Change(changes),
+            ) => {
+                let has_length = |it: &_| matches!(it, MemberChange::Add { metadata, .. } if metadata.len() as u64 == bytes);
+                bytes > 1024 && changes.iter().any(has_length)
+            }
+            // Checker SI has the silences.
+            (AdminRefusal::NoResponsiveMajority, request) => {
+                !matches!(request, AdminRequest::Transfer(_))
+            }
+            _ => false,
         }
     }
 }
@@ -311,9 +334,10 @@ fn fulfils(members: &Configuration, change: &MemberChange) -> bool {
         matches!(role, Some(MemberRole::Learner { promote: false, .. }))
     };
     match change {
-        MemberChange::Add { peer, voter, .. } => {
-            members.contains(*peer) && !(*voter && stays_learner(*peer))
-        }
+        MemberChange::Add { peer, metadata, voter, replaces } => members.member(*peer).is_some_and(|it| {
+            let forgets = matches!(it.role, MemberRole::Learner { replaces: stored, .. } if replaces.or(stored) != stored);
+            it.metadata == *metadata && !forgets && !(*voter && stays_learner(*peer))
+        }),
         MemberChange::Remove(id) => members.peers().chain(members.absent()).all(|it| it.id != *id),
         MemberChange::Promote(id) => members.incarnations(*id).any(|it| !stays_learner(it)),
         MemberChange::Demote(id) => members.incarnations(*id).all(stays_learner),
@@ -324,8 +348,7 @@ fn fulfils(members: &Configuration, change: &MemberChange) -> bool {
 /// Without a request, only a leader that is unsuited or has a slow disk starts a transfer.
 fn check_transfer_has_cause(cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
     let Step { before, after, .. } = step;
-    let is_needless = after.counters.transfers_started > before.counters.transfers_started
-        && stays_leader(step)
+    let is_needless = stays_leader(step)
         && step.received().next().is_none()
         && cluster.node(step.node).config.priority == Priority::Normal
         && after.configuration.is_voter(after.identity.peer)

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Index, NodeId, NotExecuted, Outcome, RequestId, Term, Ticks, Unknown, WaitsFor};
+use hamok::{Index, NodeId, RequestId, Term, Ticks};
 
 use super::committed_log::CommittedLog;
+use super::committed_members::CommittedMembers;
+use super::reasons::{self, Asked, Queues, Replied, Sessions};
 use super::steps::{earliest_tick, replies, requests};
 use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
 use crate::setup::FastMap;
@@ -15,24 +17,18 @@ pub(super) struct Answers {
     /// The highest commit index of any node.
     committed: Index,
     nodes: FastMap<NodeId, Process>,
+    sessions: Sessions,
+    members: CommittedMembers,
+    queues: Queues,
 }
 
 #[derive(Debug, Default)]
 struct Process {
-    pending: FastMap<RequestId, Asked>,
+    calls: reasons::Process,
     /// The last ticks for their replies.
     deadlines: BTreeSet<(u64, RequestId)>,
     /// What was committed at the start, and the term of the first leader since.
     started: (Index, Option<Term>),
-}
-
-#[derive(Debug)]
-struct Asked {
-    /// The earliest and the latest tick of its timeout.
-    deadline: (u64, u64),
-    /// What a read must include.
-    reads: Option<Index>,
-    is_command: bool,
 }
 
 impl Checker for Answers {
@@ -50,36 +46,46 @@ impl Checker for Answers {
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
-        let (node, after) = (|| cluster.node(step.node), step.after);
+        let (node, after) = (cluster.node(step.node), step.after);
         let process = self.nodes.entry(step.node).or_default();
         let violated = |text| Err(INVARIANT.violated(Some(step.node), text));
-        for (id, request) in requests(step) {
-            let (node, demand) = (node(), request.demand());
-            let timeout = demand.timeout.unwrap_or(node.config.request_timeout).get();
-            let deadline = [earliest_tick(cluster, step), node.ticks];
-            let deadline = deadline.map(|tick| tick.saturating_add(timeout)).into();
-            // A read of no keys is answered at once.
-            let is_read = demand.waits_for == Some(WaitsFor::Group)
-                && !demand.is_command
-                && request.administration().is_none()
-                && replies(step).all(|reply| reply.id() != id);
-            let (reads, is_command) = (is_read.then_some(self.committed), demand.is_command);
-            process.pending.insert(id, Asked { deadline, reads, is_command });
-            process.deadlines.extend((deadline.1 < u64::MAX).then_some((deadline.1, id)));
-        }
+        process.add_calls(cluster, step, self.committed);
         if after.committed > self.committed {
             self.committed = after.committed;
             self.log.update(cluster, step);
+            self.members.update(cluster, step);
         }
+        self.sessions.update(cluster, step).or_else(violated)?;
+        self.queues.update(step, &node.config);
+        process.calls.update(step, node.ticks);
         for reply in replies(step) {
-            let Some(asked) = process.pending.swap_remove(&reply.id()) else { continue };
-            process.deadlines.remove(&(asked.deadline.1, reply.id()));
-            if !asked.allows(reply.outcome(), step, node().ticks) {
-                return violated(format!("{reply}, at tick {} to {asked:?}", node().ticks));
+            let (id, ticks) = (reply.id(), (earliest_tick(cluster, step), node.ticks));
+            let Some(asked) = process.calls.pending.get(&id) else { continue };
+            let (sessions, members, queues) = (&self.sessions, &self.members, &self.queues);
+            let (config, committed, process) = (&node.config, self.committed, &process.calls);
+            let replied = Replied {
+                id,
+                asked,
+                step,
+                config,
+                ticks,
+                committed,
+                process,
+                sessions,
+                members,
+                queues,
+            };
+            if !replied.is_explained(reply.outcome()) {
+                return violated(format!("{reply}, at tick {} to {asked:?}", node.ticks));
             }
         }
+        for id in replies(step).map(hamok::Reply::id) {
+            let Some(asked) = process.calls.pending.swap_remove(&id) else { continue };
+            process.deadlines.remove(&(asked.deadline.1, id));
+        }
+        process.calls.update_disk(step, || earliest_tick(cluster, step));
         if let Some((deadline, id)) = process.deadlines.first()
-            && after.idle_ticks > Ticks::new(deadline.saturating_sub(node().ticks).max(1))
+            && after.idle_ticks > Ticks::new(deadline.saturating_sub(node.ticks).max(1))
         {
             return violated(format!("it is idle beyond the timeout of {id}, at tick {deadline}"));
         }
@@ -98,33 +104,26 @@ impl Checker for Answers {
     }
 }
 
-impl Asked {
-    fn allows(&self, outcome: &Outcome, step: &Step<'_>, now: u64) -> bool {
-        match outcome {
-            Outcome::Done { index, .. } | Outcome::Refused { index, .. } => {
-                let is_local = self.is_command || self.reads.is_some();
-                self.reads <= Some(*index) && (!is_local || *index <= step.after.applied)
-            }
-            Outcome::Partial { reason, .. } => self.allows(reason, step, now),
-            Outcome::NotExecuted(NotExecuted::TimedOut | NotExecuted::NoLeader) => {
-                now >= self.deadline.0
-            }
-            Outcome::NotExecuted(NotExecuted::NoGroup) => {
-                now >= self.deadline.0 && step.before.group.is_none()
-            }
-            Outcome::NotExecuted(NotExecuted::Halted) => step.before.halted || step.after.halted,
-            Outcome::NotExecuted(NotExecuted::TooLarge { bytes, limit }) => bytes > limit,
-            Outcome::NotExecuted(NotExecuted::GroupTooOld { needed, .. }) => {
-                step.before.version < *needed
-            }
-            Outcome::Unknown(Unknown::TimedOut) if self.is_command => now >= self.deadline.0,
-            Outcome::Unknown(_) => self.reads.is_none(),
-            Outcome::NotExecuted(_) => true,
+impl Process {
+    fn add_calls(&mut self, cluster: &Cluster<'_>, step: &Step<'_>, committed: Index) {
+        let node = cluster.node(step.node);
+        for (id, request) in requests(step) {
+            let (demand, calls) = (request.demand(), &mut self.calls);
+            let timeout = demand.timeout.unwrap_or(node.config.request_timeout).get();
+            let deadline = [earliest_tick(cluster, step), node.ticks];
+            let deadline: (u64, u64) = deadline.map(|tick| tick.saturating_add(timeout)).into();
+            let called = (step.moment.step, committed, step.before.applied);
+            calls.commands += u64::from(demand.is_command);
+            let (number, refused_busy) = (calls.commands, step.before.counters.refused_busy);
+            let asked =
+                Asked { request: request.clone(), demand, deadline, called, number, refused_busy };
+            calls.pending.insert(id, asked);
+            self.deadlines.extend((deadline.1 < u64::MAX).then_some((deadline.1, id)));
         }
     }
 }
 
 const INVARIANT: Invariant = Invariant::new(
     "AN",
-    "timeouts are punctual, and reads and ready nodes have what was committed",
+    "each outcome of a call and each end of a session has a cause, and ready nodes have what was committed",
 );

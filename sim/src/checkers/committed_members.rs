@@ -5,7 +5,7 @@ use hamok::{Configuration, Index, MemberRole, Peer};
 use crate::observation::{Cluster, Step};
 
 #[derive(Debug, Default)]
-pub(super) struct CommittedMembers {
+pub(crate) struct CommittedMembers {
     committed: Index,
     all: Vec<(Index, Configuration)>,
 }

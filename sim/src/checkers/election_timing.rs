@@ -1,23 +1,39 @@
-//! Checks that a follower neither starts nor supports an election soon after a heartbeat, even during faults.
+//! Checks what lets a follower start or support an election, even during faults.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use hamok::{Event, Input, NodeId, Priority, Role};
+use hamok::{Event, Input, NodeId, Peer, Priority, Role, VoteRefusal};
 
-use super::steps::{earliest_tick, envelopes, events};
+use super::steps::{earliest_tick, envelopes, events, is_quorum};
 use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::setup::FastMap;
 
-/// The tick at which each follower got the last heartbeat of its current leader.
 #[derive(Debug, Default)]
-pub(super) struct ElectionTiming(BTreeMap<NodeId, u64>);
+pub(super) struct ElectionTiming(FastMap<NodeId, Follower>);
+
+/// The ticks are `None` once the follower was informed that the process of its leader has ended.
+#[derive(Debug, Default)]
+struct Follower {
+    /// The last heartbeat of its current leader, and the last message of any kind.
+    heartbeat: Option<u64>,
+    contact: Option<u64>,
+    /// The last vote that it has granted.
+    vote: Option<u64>,
+    pre_votes: BTreeSet<Peer>,
+}
 
 impl Checker for ElectionTiming {
     fn invariant(&self) -> Invariant {
         INVARIANT
     }
 
+    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+        self.0.swap_remove(&node);
+        Ok(())
+    }
+
     fn subject(&self) -> Subject {
-        Subject::HEARTBEAT | Subject::UNUSUAL
+        Subject::MESSAGE | Subject::UNUSUAL
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
@@ -25,29 +41,93 @@ impl Checker for ElectionTiming {
         if before.role == Role::Leader {
             return Ok(());
         }
+        let follower = self.0.entry(id).or_default();
         let is_same = (before.term, before.leader) == (after.term, after.leader);
-        let has_ended = step.inputs.iter().any(|input| matches!(input, Input::PeerEnded(_)));
-        let campaigns = after.role == Role::PreCandidate && step.received().next().is_none();
-        let grants = is_same && envelopes(step).any(|it| it.kind() == "PreVoteGranted");
-        if (campaigns || grants)
-            && !has_ended
-            && let Some(heard) = self.0.get(&id).filter(|_| before.leader.is_some())
+        let has_ended = step
+            .inputs
+            .iter()
+            .any(|it| matches!(it, Input::PeerEnded(ended) if Some(*ended) == before.leader));
+        let has_contact = step.received().any(|it| Some(it.from().peer.id) == after.leader);
+        follower.contact =
+            if has_contact { Some(cluster.node(id).ticks) } else { follower.contact };
+        follower.heartbeat.take_if(|_| has_ended);
+        if let Some(text) = follower
+            .early_pre_vote(cluster, step, is_same)
+            .or_else(|| follower.election_without_cause(step))
+            .or_else(|| follower.campaign_after_vote(cluster, step))
         {
-            let node = cluster.node(id);
-            let factor = if campaigns && node.config.priority == Priority::Low { 3 } else { 1 };
-            if node.ticks - heard < factor * node.config.election_timeout.get() {
-                let what = if campaigns { "started" } else { "granted" };
-                let text =
-                    format!("it {what} a pre-vote {} ticks after a heartbeat", node.ticks - heard);
-                return Err(INVARIANT.violated(Some(id), text));
+            return Err(INVARIANT.violated(Some(id), text));
+        }
+        for event in events(step).filter(|_| is_same && !has_contact) {
+            let timeout = || cluster.node(id).config.election_timeout.get();
+            if let Event::VoteRefused { reason: VoteRefusal::LeaderAlive { .. }, .. } = event
+                && follower.contact.is_none_or(|at| earliest_tick(cluster, step) >= at + timeout())
+            {
+                return Err(INVARIANT.violated(
+                    Some(id),
+                    "it refuses a vote for a leader that is silent or has ended",
+                ));
             }
         }
-        if !is_same || has_ended {
-            self.0.remove(&id);
-        } else if events(step).any(|event| matches!(event, Event::Heartbeat { .. })) {
-            self.0.insert(id, earliest_tick(cluster, step));
+        follower.contact.take_if(|_| has_ended && !has_contact);
+        if !is_same {
+            follower.heartbeat = None;
+        } else if !has_ended && events(step).any(|event| matches!(event, Event::Heartbeat { .. })) {
+            follower.heartbeat = Some(earliest_tick(cluster, step));
         }
         Ok(())
+    }
+}
+
+impl Follower {
+    fn early_pre_vote(
+        &self,
+        cluster: &Cluster<'_>,
+        step: &Step<'_>,
+        is_same: bool,
+    ) -> Option<String> {
+        let heard = self.heartbeat.filter(|_| step.before.leader.is_some())?;
+        let campaigns = step.after.role == Role::PreCandidate && step.received().next().is_none();
+        let grants = is_same && envelopes(step).any(|it| it.kind() == "PreVoteGranted");
+        let node = (campaigns || grants).then(|| cluster.node(step.node))?;
+        let factor = if campaigns && node.config.priority == Priority::Low { 3 } else { 1 };
+        let (what, ticks) = (if campaigns { "started" } else { "granted" }, node.ticks - heard);
+        (ticks < factor * node.config.election_timeout.get())
+            .then(|| format!("it {what} a pre-vote {ticks} ticks after a heartbeat"))
+    }
+
+    /// A voter gives the candidate an election timeout (Raft, Figure 2).
+    fn campaign_after_vote(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Option<String> {
+        let refuses =
+            |it: &Event| matches!(it, Event::VoteRefused { .. } | Event::EnvelopeDropped { .. });
+        if step.received().any(|it| it.kind() == "RequestVote") && !events(step).any(refuses) {
+            self.vote =
+                Some(earliest_tick(cluster, step)).filter(|_| step.after.role == Role::Follower);
+        }
+        self.vote.take_if(|_| step.before.leader.or(step.after.leader).is_some());
+        let (voted, node) = (
+            self.vote.take_if(|_| step.after.role == Role::PreCandidate)?,
+            cluster.node(step.node),
+        );
+        (node.ticks < voted + node.config.election_timeout.get())
+            .then(|| "it started a pre-vote soon after it had voted".to_owned())
+    }
+
+    fn election_without_cause(&mut self, step: &Step<'_>) -> Option<String> {
+        let Step { before, after, .. } = step;
+        let starts = after.counters.elections_started > before.counters.elections_started;
+        if !starts && after.role != Role::PreCandidate {
+            self.pre_votes.clear();
+            return None;
+        }
+        let grants = step.received().filter(|it| it.kind() == "PreVoteGranted");
+        self.pre_votes.extend(grants.map(|it| it.from().peer).chain([after.identity.peer]));
+        let has_quorum = [before, after]
+            .iter()
+            .any(|it| is_quorum(&it.configuration, |it| self.pre_votes.contains(&it)));
+        let is_asked = step.received().any(|it| it.kind() == "TimeoutNow");
+        (starts && !has_quorum && !is_asked)
+            .then(|| "it started an election without a quorum of pre-votes".to_owned())
     }
 }
 

@@ -28,6 +28,7 @@ use super::liveness::Liveness;
 use super::log_matching::LogMatching;
 use super::needless_elections::NeedlessElections;
 use super::needless_snapshots::NeedlessSnapshots;
+use super::reasons::Events;
 use super::rejoin_stability::RejoinStability;
 use super::repeated_parts::RepeatedParts;
 use super::resource_limits::ResourceLimits;
@@ -86,6 +87,7 @@ pub fn all() -> Vec<Box<dyn Checker>> {
         Box::new(GroupTime::default()),
         Box::new(SilentMembers::default()),
         Box::new(StaleAcknowledgements),
+        Box::new(Events::default()),
     ];
     checkers.extend(collection_rules::checkers());
     checkers

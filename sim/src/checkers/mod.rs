@@ -8,6 +8,7 @@
 //! Rules that concern one kind of collection are in [`collections`](crate::collections).
 
 mod acknowledgement_durability;
+mod admin_queue;
 mod administration;
 mod admissions;
 mod answers;
@@ -40,6 +41,7 @@ mod liveness;
 mod log_matching;
 mod needless_elections;
 mod needless_snapshots;
+mod reasons;
 mod rejoin_stability;
 mod repeated_parts;
 mod reported_changes;

@@ -2,11 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{AdminRequest, Config, Counters, EntryContent, Event, Identity, NodeId, Peer};
+use hamok::MemberRole::{Incoming, Learner, Outgoing, Voter};
+use hamok::{
+    AdminRequest, Config, Configuration, Counters, EntryContent, Event, Identity, NextRole, NodeId,
+    Output, Peer, Priority, Ticks,
+};
 
 use super::contacts::{Contacts, Leader};
-use super::steps::{appended, earliest_tick, events, requests};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::steps::{appended, changes, earliest_tick, events, is_quorum, requests};
+use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation, replaceable};
 
 #[derive(Debug, Default)]
 pub(super) struct SilentMembers {
@@ -47,19 +51,29 @@ impl Checker for SilentMembers {
                 self.named.extend(to);
             }
         }
+        if let Some(leader) = self.contacts.resigned(cluster, step) {
+            let timeout = cluster.node(step.node).config.election_timeout.get();
+            let is_active = |it| it == step.after.identity.peer || leader.is_active(it, timeout);
+            if is_quorum(&step.before.configuration, is_active) {
+                return Err(INVARIANT
+                    .violated(Some(step.node), "it stepped down, although a quorum replies"));
+            }
+        }
         let Some(leader) = self.contacts.update(cluster, step) else { return Ok(()) };
         let (before, after) = (&step.before.counters, &step.after.counters);
         let (config, earliest) = (&cluster.node(step.node).config, earliest_tick(cluster, step));
         let decision = Decision { step, config, leader, earliest };
         let mut mistake = None;
         if after.changes_started == before.changes_started + 1 {
-            mistake = decision.early_removal().or_else(|| decision.early_upgrade(&self.versions));
+            mistake = decision.early_upgrade(&self.versions);
             mistake = mistake.or_else(|| decision.change_without_majority());
         } else if after.transfers_started > before.transfers_started {
-            mistake = decision.silent_successor(&self.named);
+            mistake = decision.worse_successor(cluster, &self.named);
         } else if step.received().next().is_none() {
             mistake = decision.late_removal();
         }
+        mistake = changes(step).find_map(|it| decision.early_removal(it)).or(mistake);
+        mistake = mistake.or_else(|| decision.false_report());
         // Only a tick ends processes.
         let entries = appended(cluster, step).take_while(|_| step.received().next().is_none());
         for content in entries.flatten().filter_map(hamok::Entry::content) {
@@ -83,23 +97,86 @@ impl Decision<'_> {
         self.leader.longest_silence(peer) < self.config.election_timeout.get()
     }
 
-    fn early_removal(&self) -> Option<String> {
-        let Step { before, after, .. } = self.step;
-        let limit = if after.counters.demotions > before.counters.demotions {
-            self.config.demote_after
-        } else if after.counters.silent_removals > before.counters.silent_removals {
-            self.config.remove_after
-        } else {
-            return None;
+    /// Returns the silence after which a member is removed without a successor.
+    fn removal_limit(&self, peer: Peer) -> Option<Ticks> {
+        let seat = replaceable(self.config, peer).map(|it| it.max(self.config.election_timeout));
+        self.config.remove_after.into_iter().chain(seat).min()
+    }
+
+    /// Judges the members that lose their role for silence, and the seats that new voters take.
+    fn early_removal(&self, [old, new]: [&Configuration; 2]) -> Option<String> {
+        let (before, after) = (&self.step.before.counters, &self.step.after.counters);
+        let role = |members: &Configuration, peer| members.member(peer).map(|it| it.role);
+        let promoted: Vec<Peer> =
+            new.peers().filter(|it| role(new, *it) == Some(Incoming)).collect();
+        let needs_seat = |it: &&Peer| {
+            matches!(role(old, **it), Some(Learner { replaces: None, .. }))
+                && old.incarnations(it.id).count() == 1
         };
-        let (old, new) = (&before.configuration, &after.configuration);
-        let peer = self.others().find(|peer| old.member(*peer) != new.member(*peer))?;
-        let silence = self.leader.longest_silence(peer);
-        if limit.is_none_or(|limit| silence < limit.get()) {
-            return Some(format!("{peer} lost its role after only {silence} ticks of silence"));
+        let mut seats = promoted.iter().filter(needs_seat).count();
+        let is_single = after.changes_started == before.changes_started + 1;
+        for peer in old.peers().filter(|it| !old.is_joint() && role(old, *it) != role(new, *it)) {
+            let limit = match role(new, peer) {
+                Some(Outgoing { next: NextRole::Absent }) if seats > 0 => {
+                    seats -= 1;
+                    replaceable(self.config, peer).map(|_| self.config.election_timeout)
+                }
+                Some(Outgoing { next: NextRole::Absent }) => {
+                    self.removal_limit(peer).filter(|_| promoted.is_empty())
+                }
+                Some(Outgoing { next: NextRole::Learner { promote: true } }) => {
+                    self.config.demote_after
+                }
+                _ if new.absent().any(|it| it == peer) => self.removal_limit(peer),
+                _ if is_single && after.demotions > before.demotions => self.config.demote_after,
+                _ if is_single && after.silent_removals > before.silent_removals => {
+                    self.removal_limit(peer)
+                }
+                Some(Outgoing { .. })
+                    if old.peers().chain(old.absent()).any(|it| it.id == peer.id && it != peer) =>
+                {
+                    // It may have lost its seat, and is not absent because it has a later incarnation.
+                    return None;
+                }
+                _ => continue,
+            };
+            let silence = self.leader.longest_silence(peer);
+            if limit.is_none_or(|limit| silence < limit.get())
+                || peer == self.step.after.identity.peer
+            {
+                return Some(format!("{peer} lost its role after only {silence} ticks of silence"));
+            }
+            if promoted.is_empty()
+                && old.is_voter(peer)
+                && old.voters().count() as u64 <= self.config.min_voters
+            {
+                return Some(format!("{new} has fewer than {} voters", self.config.min_voters));
+            }
         }
-        let is_needed = old.is_voter(peer) && old.voters().count() as u64 <= self.config.min_voters;
-        is_needed.then(|| format!("{new} has fewer than {} voters", self.config.min_voters))
+        let is_free =
+            |it: &Peer| role(new, *it) == Some(Voter) && replaceable(self.config, *it).is_some();
+        let free = self.others().filter(is_free).find(|it| seats > 0 && self.is_silent(*it))?;
+        Some(format!("no new voter of {new} takes the seat of the silent {free}"))
+    }
+
+    /// Returns an event or a refusal that claims a silence which there was not.
+    fn false_report(&self) -> Option<String> {
+        let timeout = self.config.election_timeout.get();
+        let is_false = |output: &&Output| match output {
+            Output::Event(Event::PeerUnresponsive { peer }) => {
+                self.leader.is_active(*peer, timeout)
+            }
+            Output::Send(envelope) if envelope.kind() == "AdminReply" => {
+                envelope.to_string().contains("no majority")
+                    && !self.leader.had_silence(self.others(), timeout)
+            }
+            Output::Event(_)
+            | Output::Send(_)
+            | Output::Persist(_)
+            | Output::Reply(_)
+            | Output::Remote(_) => false,
+        };
+        self.step.outputs.iter().find(is_false).map(|it| format!("the members reply, but: {it}"))
     }
 
     /// A requested change that only takes votes away could neither complete nor be reverted, if most
@@ -123,7 +200,7 @@ impl Decision<'_> {
     /// A leader with nothing else to do acts in the step that sends its regular heartbeats.
     fn late_removal(&self) -> Option<String> {
         let (Config { demote_after, remove_after, .. }, before) = (self.config, self.step.before);
-        let of_voters = demote_after.iter().chain(remove_after).min()?;
+        demote_after.or(*remove_after)?;
         let members = &before.configuration;
         let is_free = before.fence.is_some()
             && before.transferring_to.is_none()
@@ -136,8 +213,12 @@ impl Decision<'_> {
         let mut silent = self.others().filter(|peer| !self.responds(*peer));
         let peer = silent.next().filter(|_| silent.next().is_none())?;
         let is_spare = members.voters().count() as u64 > self.config.min_voters;
-        let limit =
-            if members.is_voter(peer) { is_spare.then_some(*of_voters) } else { *remove_after };
+        let of_voters = demote_after.iter().copied().chain(self.removal_limit(peer)).min();
+        let limit = if members.is_voter(peer) {
+            of_voters.filter(|_| is_spare)
+        } else {
+            self.removal_limit(peer)
+        };
         let silence = self.leader.shortest_silence(peer, self.earliest);
         (silence > limit?.get()).then(|| format!("{peer} keeps its role after {silence} ticks"))
     }
@@ -155,13 +236,23 @@ impl Decision<'_> {
         Some(format!("the versions were raised to {new:?}, but {peer} is silent or older"))
     }
 
-    fn silent_successor(&self, named: &BTreeSet<NodeId>) -> Option<String> {
+    fn worse_successor(&self, cluster: &Cluster<'_>, named: &BTreeSet<NodeId>) -> Option<String> {
         let to = self.step.after.transferring_to.filter(|to| !named.contains(to))?;
         let is_voter =
             |peer: &Peer| self.step.after.configuration.new_voters().any(|it| it == *peer);
         let is_silent = self.others().filter(|it| it.id == to).all(|it| self.is_silent(it));
-        let better = self.others().filter(is_voter).find(|it| is_silent && self.responds(*it))?;
-        Some(format!("it has chosen the silent {to} as its successor, and not {better}"))
+        let is_low =
+            |id| cluster.nodes.get(&id).is_some_and(|it| it.config.priority == Priority::Low);
+        let is_better = |it: &Peer| {
+            is_silent && self.responds(*it)
+                || is_low(to)
+                    && !is_low(it.id)
+                    && self.leader.is_active(*it, self.config.election_timeout.get())
+        };
+        let better = self.others().filter(is_voter).find(is_better)?;
+        Some(format!(
+            "it has chosen the silent or low-priority {to} as its successor, and not {better}"
+        ))
     }
 
     fn early_end(

@@ -72,6 +72,17 @@ pub(super) fn stays_leader(step: &Step<'_>) -> bool {
     leads(step.before.role) && leads(step.after.role) && step.before.term == step.after.term
 }
 
+/// Returns each configuration that a leader appends in a step, after the one before it.
+pub(super) fn changes<'a>(step: &'a Step<'a>) -> impl Iterator<Item = [&'a Configuration; 2]> {
+    let appends =
+        step.before.configuration_index != step.after.configuration_index && stays_leader(step);
+    let mut last: &Configuration = &step.before.configuration;
+    events(step).take_while(move |_| appends).filter_map(move |event| {
+        let Event::MembersChanged { configuration } = event else { return None };
+        Some([std::mem::replace(&mut last, configuration), configuration])
+    })
+}
+
 /// Returns the requests among the inputs of a step.
 pub(super) fn requests<'a>(step: &Step<'a>) -> impl Iterator<Item = (RequestId, &'a Request)> {
     step.inputs.iter().filter_map(|input| {

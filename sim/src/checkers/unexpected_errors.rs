@@ -69,7 +69,9 @@ mod tests {
     use hamok::{NodeId, Output, ProtocolViolation};
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{
+        RecordedEvent, RecordedStep, Recording, assert_accepts, assert_reports,
+    };
 
     #[test]
     fn a_correct_group_is_accepted() {
@@ -125,6 +127,21 @@ mod tests {
             &outdated(false),
             "before the restart was accepted",
         );
+    }
+
+    #[test]
+    fn a_node_may_halt_if_its_upgrade_is_undone_at_the_last_moment() {
+        let (index, version) = (hamok::Index::new(9), hamok::GroupVersion::Schema(1));
+        let mut recording = Recording::correct().with_change(|step| {
+            step.outputs.push(Output::Event(Event::VersionUnsupported { index, version }));
+            true
+        });
+        assert_reports(UnexpectedErrors::default(), &recording, "schema");
+        let RecordedEvent::Start(id, nodes) = &mut recording.events[0] else {
+            panic!("a node starts")
+        };
+        nodes.get_mut(id).expect("it exists").config.schema_version = 1;
+        assert_eq!(recording.replay(&mut UnexpectedErrors::default()), Ok(()));
     }
 
     #[test]

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hamok::{
-    MemberChange, Membership, NodeId, Peer, Request, Role, Status, change_members, join, leave,
-    transfer_leadership,
+    Incarnation, MemberChange, Membership, NodeId, Peer, Request, RequestId, Role, Status,
+    change_members, join, leave, transfer_leadership,
 };
 
 use crate::setup::Rng;
@@ -21,6 +21,7 @@ pub(super) fn request_change(world: &mut World, request: GroupRequest, mut rng: 
     let request = match request {
         GroupRequest::Remove if rng.chance(300_000) => return leave_together(world, &mut rng),
         GroupRequest::Remove => removal(world, receiver, &mut rng),
+        GroupRequest::Add if rng.chance(150_000) => Some((receiver, mistake(&ids, &mut rng))),
         GroupRequest::Add => addition(world, receiver, &mut rng),
         GroupRequest::Transfer => {
             let to = rng.chance(600_000).then(|| *rng.pick(&ids));
@@ -29,6 +30,21 @@ pub(super) fn request_change(world: &mut World, request: GroupRequest, mut rng: 
     };
     let Some((receiver, request)) = request else { return false };
     world.request_as_admin(receiver, request)
+}
+
+/// Draws a request that the group must decline as a whole, whoever its members are.
+fn mistake(ids: &[NodeId], rng: &mut Rng) -> Request {
+    let (known, unknown) = (*rng.pick(ids), NodeId::new(u64::MAX));
+    let (peer, metadata) =
+        (Peer { id: known, incarnation: Incarnation::new(0) }, vec![0; 1025].into());
+    request_of(change_members(match rng.between(0, 5) {
+        0 => return request_of(transfer_leadership(Some(unknown))),
+        1 => vec![MemberChange::Demote(known), MemberChange::Promote(unknown)],
+        2 => vec![MemberChange::Remove(known), MemberChange::Demote(unknown)],
+        3 => ids.iter().copied().map(MemberChange::Remove).collect(),
+        4 => vec![MemberChange::Remove(known); 127],
+        _ => vec![MemberChange::Add { peer, metadata, voter: true, replaces: None }],
+    }))
 }
 
 /// Returns a node that leads, although a later leader exists.
@@ -131,7 +147,7 @@ fn running_voter(world: &World, id: NodeId) -> Option<Peer> {
     voter.map(|status| status.identity.peer)
 }
 
-/// Draws a request that adds a voter. Either the node asks to join, or a member is asked to add it.
+/// Draws a request that adds a member. Either the node asks to join, or a member is asked to add it.
 fn addition(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeId, Request)> {
     let leader = world.leader()?;
     let configuration = Arc::clone(&leader.configuration);
@@ -144,7 +160,7 @@ fn addition(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeI
         return None;
     }
     let (peer, membership) = *rng.pick(&candidates);
-    if configuration.contains(peer) {
+    if configuration.contains(peer) && (world.plan.options.metadata || rng.chance(700_000)) {
         let change = MemberChange::Promote(peer.id);
         return Some((receiver, request_of(change_members([change]))));
     }
@@ -157,7 +173,18 @@ fn addition(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeI
         return None; // It asks by itself.
     }
     let metadata = peer.id.get().to_le_bytes().as_slice().into();
-    let change = MemberChange::Add { peer, metadata, voter: true, replaces: None };
+    let voters: Vec<NodeId> = configuration.new_voters().map(|peer| peer.id).collect();
+    // A late request for a learner removes a later incarnation, and a replacement may wait for any time.
+    let (leaving, kind) = (*rng.pick(&voters), rng.between(0, 3));
+    let leaving =
+        [Some(peer.id), Some(leaving).filter(|id| *id != peer.id), None, None][kind as usize];
+    let leaving = leaving.filter(|id| can_remove(world, &voters, &[*id].into()));
+    if let Some(id) = leaving {
+        world.group.add_removal(world.now.plus(NEVER), id);
+        world.group.on_request(receiver, RequestId::new(0));
+    }
+    let (voter, replaces) = (leaving != Some(peer.id), leaving.filter(|id| *id != peer.id));
+    let change = MemberChange::Add { peer, metadata, voter, replaces };
     Some((receiver, request_of(change_members([change]))))
 }
 
@@ -174,8 +201,11 @@ fn request_of_candidate(world: &mut World, peer: Peer, rng: &mut Rng) -> Option<
     }
     // A suspended node may lose the request.
     machine.rejoins |= machine.pause.is_none();
-    machine.rejoins.then(|| (peer.id, request_of(join(true))))
+    machine.rejoins.then(|| (peer.id, request_of(join(rng.chance(700_000)))))
 }
+
+/// Longer than any run, in microseconds.
+const NEVER: u64 = 1 << 40;
 
 #[cfg(test)]
 mod tests {

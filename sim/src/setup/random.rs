@@ -150,6 +150,7 @@ pub enum Stream {
     Reaction = 127,
     Order = 140,
     Large = 170,
+    Mistake = 180,
 }
 
 impl Draws {
@@ -251,6 +252,7 @@ impl RandomEvent {
                 | Stream::Match
                 | Stream::Model
                 | Stream::Script
+                | Stream::Mistake
                 | Stream::Player
                 | Stream::Version
                 | Stream::Order

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Failure, NotExecuted, Sequence, SessionId, Ticket, Unknown};
+use hamok::{Failure, NotExecuted, Refusal, Sequence, SessionId, Ticket, Unknown};
 
 use crate::collections::ClientOperation;
 use crate::history::{CallId, CallOutcome};
@@ -92,9 +92,12 @@ impl RunningCall {
                 self.uncertain.remove(&token);
                 Next::Complete(CallOutcome::NotExecuted)
             }
-            Failure::Refused(_) | Failure::Store(_) => {
-                Next::Complete(CallOutcome::Refused { index })
-            }
+            Failure::Refused(
+                Refusal::OutsideWindow { .. }
+                | Refusal::RemoteQueueFull { .. }
+                | Refusal::StateFull { .. },
+            )
+            | Failure::Store(_) => Next::Complete(CallOutcome::Refused { index }),
             Failure::NotExecuted(NotExecuted::TooLarge { .. }) => {
                 self.uncertain.remove(&token);
                 Next::GiveUp
@@ -115,8 +118,8 @@ impl RunningCall {
             Failure::WrongReply => {
                 Next::Violation(format!("the result of {} has the wrong type", self.id))
             }
-            Failure::Partial { .. } | _ => {
-                Next::Violation(format!("{} failed in an unexpected way", self.id))
+            Failure::Refused(_) | Failure::Partial { .. } | _ => {
+                Next::Violation(format!("{} failed without a cause: {failure}", self.id))
             }
         }
     }

@@ -16,6 +16,7 @@ mod exports;
 mod instant;
 mod large;
 mod locks;
+mod mistakes;
 mod model;
 mod order;
 mod pending_call;
@@ -32,7 +33,7 @@ pub use context::Context;
 pub use servers::{Servers, SimulatedNode};
 
 /// The invariants that the simulator's own clients check.
-pub(crate) const INVARIANTS: [Invariant; 17] = [
+pub(crate) const INVARIANTS: [Invariant; 18] = [
     application::RELIABLE,
     clients::VALID_REPLIES,
     consistency::matches::CONSISTENT,
@@ -43,6 +44,7 @@ pub(crate) const INVARIANTS: [Invariant; 17] = [
     exports::ROUND_TRIP,
     large::COMPLETE,
     locks::EXCLUSIVE,
+    mistakes::REJECTED,
     model::EXPIRY,
     model::JOBS_CORRECT,
     model::LEASES_LAST,

@@ -10,6 +10,7 @@ use super::context::Context;
 use super::emitter_tasks::{self, EmitterTasks};
 use super::large;
 use super::locks::{self, Locks};
+use super::mistakes::{self, Mistakes};
 use super::model::{self, Model};
 use super::order::{self, Order};
 use super::rounds::{PAUSE_ENDS, Rounds, Task};
@@ -33,6 +34,10 @@ fn list(plan: &Plan) -> Vec<Option<Entry>> {
         entry::<Model>(model::ROUNDS, plan.options.model),
         entry::<Scripts>(scripts::ROUNDS, plan.options.scripts),
         entry::<Order>(order::ROUNDS, plan.options.order),
+        entry::<Mistakes>(
+            mistakes::ROUNDS,
+            !plan.options.model && plan.options != Default::default(),
+        ),
     ]
 }
 

@@ -38,7 +38,7 @@ fn assert_detects(code: &str, text: &str, change: Change) {
     let violation = (0..20).find_map(|seed| {
         let mut plan = Plan::draw(&settings, seed);
         (plan.knobs.remove_after, plan.options.model) = (Some(20), true);
-        plan.knobs.lock_timeout = 20;
+        (plan.knobs.lock_timeout, plan.knobs.max_pending_requests) = (20, 4);
         let own = checkers::all().into_iter().filter(|it| it.invariant().code == code);
         let misled = own.map(|checker| Box::new(Misled(checker, change)) as _).collect();
         let report = Simulation::new(seed).plan(plan).run_checked(&mut Clients::new(), misled);
@@ -78,6 +78,53 @@ fn a_timeout_that_is_early_or_late() {
     assert_detects("AN", "to Asked", |node, _| node.config.request_timeout = Ticks::new(60));
     assert_detects("AN", "beyond the timeout", |node, _| {
         node.config.request_timeout = Ticks::new(40)
+    });
+}
+
+#[test]
+fn a_session_that_expires_at_the_wrong_entry() {
+    assert_detects("AN", "ended the sessions", |node, _| {
+        node.config.sessions.lifetime_entries = 50
+    });
+}
+
+#[test]
+fn a_busy_node_without_a_full_queue() {
+    assert_detects("AN", "busy", |node, _| node.config.max_pending_requests += 1);
+}
+
+#[test]
+fn a_change_of_the_members_that_nobody_has_requested() {
+    assert_detects("AD", "no request or rule", |_, inputs| {
+        inputs
+            .iter_mut()
+            .filter(|it| matches!(it, Input::Receive(it) if it.kind() == "Admin" && it.to_string().contains("change")))
+            .for_each(|it| *it = Input::Resumed);
+    });
+}
+
+#[test]
+fn a_seat_of_a_voter_that_is_not_replaceable() {
+    assert_detects("SI", "lost its role", |node, _| node.config.id = NodeId::new(2));
+}
+
+#[test]
+fn an_event_without_its_cause() {
+    assert_detects("EC", "StorageFailed", |_, inputs| {
+        inputs
+            .iter_mut()
+            .filter(|it| matches!(it, Input::PersistFailed(_)))
+            .for_each(|it| *it = Input::Resumed);
+    });
+}
+
+#[test]
+fn an_early_election_after_the_end_of_another_node() {
+    assert_detects("EN", "pre-vote", |node, inputs| {
+        inputs
+            .iter_mut()
+            .filter(|it| matches!(it, Input::PeerEnded(_)))
+            .for_each(|it| *it = Input::PeerEnded(node.id));
     });
 }
 

@@ -11,6 +11,8 @@ mod group_loss;
 mod library;
 mod machine_replacement;
 mod matchmaking;
+mod mistakes;
 mod page;
+mod reasons;
 mod regressions;
 mod servers;

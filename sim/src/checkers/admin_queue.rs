@@ -1,0 +1,107 @@
+//! The requests of administrators that a leader may still execute.
+
+use std::collections::BTreeSet;
+
+use hamok::{AdminRequest, Envelope, Event, Identity, MemberRole, NodeId, Peer};
+
+use super::steps::{envelopes, events, is_quorum};
+use crate::observation::Step;
+
+#[derive(Debug, Default)]
+pub(super) struct Waiting {
+    /// The latest requests of the other nodes: the sender, the number and, until the answer, the text.
+    received: Vec<(Identity, u64, String)>,
+    /// Those that the leader has certainly accepted.
+    accepted: BTreeSet<(Identity, u64)>,
+    /// The leader's own requests that have ended with an unknown outcome.
+    pub(super) abandoned: Vec<AdminRequest>,
+    /// A round of heartbeats that has begun after the leader could execute them, and who has replied to it.
+    round: Option<(u64, BTreeSet<Peer>)>,
+}
+
+impl Waiting {
+    pub(super) fn add_received(&mut self, step: &Step<'_>) {
+        for envelope in step.received().filter(|it| it.kind() == "Admin") {
+            let (from, (number, text)) = (envelope.from(), numbered(envelope));
+            let is_late = |it: &(Identity, u64, String)| it.0 == from && it.1 >= number;
+            if !self.received.iter().any(|it| is_late(it) && it.2.is_empty()) {
+                self.received.push((from, number, text));
+                self.accepted.extend((!drops(step)).then_some((from, number)));
+                self.round = None;
+            }
+        }
+    }
+
+    /// Returns whether the text of a request has these words. `own` are the pending ones of the leader.
+    pub(super) fn contains<'a>(
+        &'a self,
+        own: impl Iterator<Item = &'a AdminRequest>,
+        leader: NodeId,
+        words: &str,
+    ) -> bool {
+        let own = own.chain(&self.abandoned).map(|request| match request {
+            AdminRequest::Change(changes) => changes.iter().map(|it| format!("{it} ")).collect(),
+            AdminRequest::Join { voter: true } => format!("promote {leader}"),
+            AdminRequest::Leave => format!("-{leader}"),
+            AdminRequest::Transfer(_) => "transfer".to_owned(),
+            AdminRequest::Join { .. } | _ => String::new(),
+        });
+        let mut texts = own.chain(self.received.iter().map(|it| it.2.clone()));
+        texts.any(|text| format!(" {text} ").contains(&format!(" {words} ")))
+    }
+
+    /// Drops the requests that the step has answered or replaced.
+    pub(super) fn drop_ended(&mut self, step: &Step<'_>) {
+        for envelope in envelopes(step).filter(|it| it.kind() == "AdminReply") {
+            let (to, number) = (envelope.receiver(), numbered(envelope).0);
+            let answered = self.received.iter_mut().filter(|it| Some(it.0) == to && it.1 == number);
+            answered.for_each(|(.., text)| text.clear());
+            self.accepted.retain(|it| (Some(it.0), it.1) != (to, number));
+        }
+        // A dropped message replaces no request, and a batch does not show which one was dropped.
+        for envelope in step.received().filter(|it| it.kind() == "Admin" && !drops(step)) {
+            let (from, number) = (envelope.from(), numbered(envelope).0);
+            self.received.retain(|it| it.0 != from || it.1 >= number);
+        }
+    }
+
+    /// Returns whether a request still waits, although no change was in progress for a whole round of heartbeats.
+    pub(super) fn is_neglected(&mut self, step: &Step<'_>, has_own: bool) -> bool {
+        let (after, members) = (step.after, &step.after.configuration);
+        let is_promoted = |role| matches!(role, MemberRole::Learner { promote: true, .. });
+        let is_free = (has_own || !self.accepted.is_empty())
+            && after.fence.is_some()
+            && after.transferring_to.is_none()
+            && after.committed >= after.configuration_index
+            && members.is_voter(after.identity.peer)
+            && !members.members().any(|(_, it)| is_promoted(it.role))
+            && !members.is_joint()
+            && super::steps::requests(step).all(|(_, it)| it.administration().is_none());
+        let Some((round, replied)) = self.round.as_mut().filter(|_| is_free) else {
+            let sent = envelopes(step).filter(|it| is_free && it.kind() == "Heartbeat").last();
+            self.round = sent.map(|it| (round_of(it) + 1, [after.identity.peer].into()));
+            return false;
+        };
+        let replies = step.received().filter(|it| it.kind() == "HeartbeatReply" && !drops(step));
+        replied.extend(replies.filter(|it| round_of(it) >= *round).map(|it| it.from().peer));
+        replied.len() > 1 && is_quorum(members, |it| replied.contains(&it))
+    }
+}
+
+/// Returns the number and the text of an admin request or of its reply.
+pub(super) fn numbered(envelope: &Envelope) -> (u64, String) {
+    let text = envelope.to_string();
+    let parts = text.rsplit_once(" #").and_then(|(_, rest)| rest.split_once(' '));
+    let (number, text) = parts.expect("it has a number and a text");
+    (number.parse().expect("it is a number"), text.to_owned())
+}
+
+fn round_of(envelope: &Envelope) -> u64 {
+    let text = envelope.to_string();
+    let round = text.split(' ').skip_while(|word| *word != "round").nth(1);
+    round.and_then(|it| it.parse().ok()).expect("it has a round")
+}
+
+fn drops(step: &Step<'_>) -> bool {
+    events(step).any(|event| matches!(event, Event::EnvelopeDropped { .. }))
+}

@@ -1,0 +1,17 @@
+//! What explains each failure, each event and each change of the members.
+//!
+//! `sim/REASONS.md` has a row for each variant, and the build fails without it. A run rejects a variant that
+//! these files do not list.
+
+mod busy;
+mod calls;
+mod events;
+mod members;
+mod queues;
+mod sessions;
+
+pub(super) use calls::{Asked, Process, Replied};
+pub(super) use events::Events;
+pub(super) use members::unexplained_change;
+pub(super) use queues::Queues;
+pub(super) use sessions::Sessions;
