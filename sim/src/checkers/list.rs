@@ -43,7 +43,7 @@ use super::vote_uniqueness::VoteUniqueness;
 use super::voter_caught_up::VoterCaughtUp;
 use crate::observation::{Checker, Invariant};
 use crate::workload;
-use crate::world::PROMISE;
+use crate::world::{BACKLOGS, BACKUP, BUNDLES, PROMISE};
 
 /// Returns all checkers for one run.
 #[must_use]
@@ -98,8 +98,10 @@ pub fn all() -> Vec<Box<dyn Checker>> {
 #[must_use]
 pub fn invariants() -> Vec<Invariant> {
     let of_checkers = all().into_iter().map(|checker| checker.invariant());
-    let mut invariants: Vec<Invariant> =
-        of_checkers.chain(workload::INVARIANTS).chain([Invariant::SERVICE, PROMISE]).collect();
+    let mut invariants: Vec<Invariant> = of_checkers
+        .chain(workload::INVARIANTS)
+        .chain([Invariant::SERVICE, PROMISE, BACKUP, BUNDLES, BACKLOGS])
+        .collect();
     invariants.sort_by_key(|invariant| invariant.code);
     invariants
 }

@@ -54,6 +54,14 @@ pub struct Options {
     pub older_format: Option<u8>,
     /// [`Config::state_limit`] in a run with the model, whose tasks then also change the limit.
     pub state_limit: Option<u64>,
+    /// Backups are taken and restored.
+    pub backups: bool,
+    /// All envelopes are also packed into [bundles](hamok::Bundle).
+    pub bundles: bool,
+    /// Nodes get [reports of backlogs](hamok::Node::report_backlog), also wrong ones.
+    pub backlogs: bool,
+    /// The external store also returns outdated reads, long errors, and results of the wrong kind.
+    pub odd_store: bool,
 }
 
 impl Options {
@@ -85,6 +93,10 @@ impl Options {
             order: rng.chance(400_000),
             older_format: *rng.pick(&[None, Some(3)]),
             state_limit: (tasks < 3).then(|| rng.magnitude(2_000, 20_000)),
+            backups: rng.chance(if tasks < 6 { 800_000 } else { 300_000 }),
+            bundles: rng.chance(100_000),
+            backlogs: rng.chance(200_000),
+            odd_store: rng.chance(500_000),
         }
     }
 

@@ -151,6 +151,8 @@ pub enum Stream {
     Order = 140,
     Large = 170,
     Mistake = 180,
+    Backup = 190,
+    Transport = 191,
 }
 
 impl Draws {

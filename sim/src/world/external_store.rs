@@ -2,15 +2,18 @@
 //!
 //! The store is correct: it follows [`RemoteFence::judge`](hamok::RemoteFence::judge). Faults affect
 //! the calls. A call or its answer can be lost or slow, and the store can reject a call permanently.
+//! A replica of the store can lag behind, and a faulty adapter can return the wrong kind of result.
 //! A call continues when its node crashes or loses the leadership.
 
 use std::collections::BTreeMap;
 
 use hamok::{
-    Bytes, GroupId, Index, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation, RemoteOutcome,
-    RemoteQuery, RemoteResult, RemoteRow, RemoteVerdict, StoreError, Term,
+    Bytes, GroupId, Index, NodeId, RemoteAction, RemoteAnswer, RemoteCall, RemoteOperation,
+    RemoteOutcome, RemoteQuery, RemoteRefusal, RemoteResult, RemoteRow, RemoteVerdict, StoreError,
+    Term,
 };
 
+use crate::observation::{Invariant, Violation};
 use crate::setup::{Draws, Fault, Plan, Stream};
 
 /// The name of a map that another group has written.
@@ -20,10 +23,12 @@ pub(crate) const FOREIGN: &str = "foreign";
 #[derive(Debug, Default)]
 pub(crate) struct ExternalStore {
     tables: BTreeMap<String, Table>,
+    /// Earlier states of the tables.
+    replica: BTreeMap<String, Table>,
     calls: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Table {
     row: Option<RemoteRow>,
     entries: BTreeMap<Bytes, Bytes>,
@@ -37,6 +42,8 @@ pub(crate) struct CallDelivery {
     /// The microseconds from there until the answer is back.
     pub(crate) returns: u64,
     pub(crate) fault: Option<Fault>,
+    /// Selects the unusual behaviour of the store, if it shows one.
+    pub(crate) oddity: Option<u64>,
 }
 
 impl ExternalStore {
@@ -49,6 +56,7 @@ impl ExternalStore {
             arrives: rng.between(100, 20_000),
             returns: rng.between(100, 20_000),
             fault: None,
+            oddity: (plan.options.odd_store && !healed && rng.chance(250_000)).then(|| rng.raw()),
         };
         let faults = [
             (Fault::RemoteDown, Stream::RemoteDown),
@@ -68,20 +76,43 @@ impl ExternalStore {
 
     /// Executes a call and returns its result. If `fails` is true, the store rejects the operation.
     pub(crate) fn execute(&mut self, call: &RemoteCall, fails: bool) -> RemoteResult {
-        let table = self.tables.entry(call.map().to_owned()).or_default();
+        self.execute_as(call, fails, None)
+    }
+
+    pub(super) fn execute_as(
+        &mut self,
+        call: &RemoteCall,
+        fails: bool,
+        oddity: Option<u64>,
+    ) -> RemoteResult {
+        let mut table = self.tables.entry(call.map().to_owned()).or_default();
         if call.map() == FOREIGN && table.row.is_none() {
             let (group, term, last) = (GroupId::new(0), Term::new(1_000), Index::new(5));
             let outcome = RemoteOutcome::Done(RemoteAnswer::Nothing);
             table.row = Some(RemoteRow { group, term, last, outcome });
         }
+        // Clients read these maps only linearizably.
+        if oddity.is_some() && call.map().starts_with("far-") {
+            let replica = self.replica.entry(call.map().to_owned()).or_default();
+            if matches!(call.action(), RemoteAction::Read(_)) {
+                table = replica
+            } else {
+                replica.clone_from(table)
+            }
+        }
+        let error = |text: &str| {
+            StoreError::new(&format!("{text}{}", "€".repeat(oddity.unwrap_or(0) as usize % 500)))
+        };
         match call.action() {
             RemoteAction::Execute { fence, operation } => match fence.judge(table.row.as_ref()) {
                 RemoteVerdict::Execute => {
                     let outcome = match fails {
-                        true => RemoteOutcome::Failed(StoreError::new("the disk is full")),
+                        true => RemoteOutcome::Failed(error("the disk is full")),
                         false => RemoteOutcome::Done(table.run(operation)),
                     };
-                    table.row = Some(fence.row(outcome.clone()));
+                    // An adapter stores the outcome as bytes.
+                    let stored = RemoteOutcome::decode(&outcome.encode()).expect("it is intact");
+                    table.row = Some(fence.row(stored));
                     RemoteResult::Completed(outcome)
                 }
                 RemoteVerdict::Repeat(outcome) => {
@@ -95,7 +126,7 @@ impl ExternalStore {
             RemoteAction::Read(query) => {
                 let row = table.row.as_ref().map(|row| (row.group, row.last));
                 let outcome = match fails {
-                    true => RemoteOutcome::Failed(StoreError::new("too many readers")),
+                    true => RemoteOutcome::Failed(error("too many readers")),
                     false => RemoteOutcome::Done(table.read(query)),
                 };
                 RemoteResult::Read { row, outcome }
@@ -105,6 +136,50 @@ impl ExternalStore {
     }
 }
 
+impl CallDelivery {
+    /// Returns what the node gets if this result is lost: nothing, or a result that no such call can have.
+    pub(super) fn in_place_of(self, result: RemoteResult) -> RemoteResult {
+        let wrong = [RemoteAnswer::Values(vec![None; 99]), RemoteAnswer::Flags(vec![true; 99])];
+        let Some(oddity) = self.oddity else { return RemoteResult::Unanswered };
+        let outcome = RemoteOutcome::Done(wrong[oddity as usize % 2].clone());
+        match (result, oddity % 3) {
+            (RemoteResult::Read { row, .. }, 1..) => RemoteResult::Read { row, outcome },
+            (RemoteResult::Completed(outcome), 0) => RemoteResult::Read { row: None, outcome },
+            (_, _) => RemoteResult::Completed(outcome),
+        }
+    }
+}
+
+/// Checks the verdicts on a call for the rows that a store has after a failover, or from another group.
+pub(super) fn check_verdicts(node: NodeId, call: &RemoteCall) -> Result<(), Violation> {
+    use RemoteVerdict::{Execute, Refuse, Repeat};
+    let RemoteAction::Execute { fence, .. } = call.action() else { return Ok(()) };
+    let own = fence.row(RemoteOutcome::Done(RemoteAnswer::Count(7)));
+    let (later, other) = (Term::new(fence.term.get() + 1), GroupId::new(!fence.group.get()));
+    let row = |group, term, last| Some(RemoteRow { group, term, last, ..own.clone() });
+    let gap = |last| Refuse(RemoteRefusal::OutOfOrder { last });
+    let unless_adopted = |verdict| if fence.adopt { Execute } else { verdict };
+    let behind = |last| if last == fence.previous { Execute } else { unless_adopted(gap(last)) };
+    let stale = Refuse(RemoteRefusal::StaleTerm { highest: later });
+    let cases = [
+        (None, behind(Index::ZERO)),
+        (row(own.group, Term::new(1), Index::new(1)), behind(Index::new(1))),
+        (row(own.group, own.term, own.last.next()), gap(own.last.next())),
+        (Some(own.clone()), Repeat(own.outcome.clone())),
+        (row(own.group, later, own.last), stale.clone()),
+        (row(own.group, later, fence.previous), stale),
+        (
+            row(other, later, own.last),
+            unless_adopted(Refuse(RemoteRefusal::OtherGroup { group: other })),
+        ),
+    ];
+    let wrong = cases.iter().find(|(row, verdict)| fence.judge(row.as_ref()) != *verdict);
+    let text = wrong.map(|(row, verdict)| format!("{row:?} does not yield {verdict:?}: {call}"));
+    text.map_or(Ok(()), |it| Err(VERDICTS.violated(Some(node), it)))
+}
+
+const VERDICTS: Invariant =
+    Invariant::new("RM", "a fence permits only the next operation of the current leader");
 /// The maximum delay of a slow call or answer. It exceeds an election, but does not delay the
 /// recovery after the faults.
 const LONGEST_DELAY: u64 = 6_000_000;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Index, IndexMut};
 
-use hamok::{Input, Node, NodeId, Request, RequestId, Ticks, cancel};
+use hamok::{Envelope, Input, Node, NodeId, Request, RequestId, Ticks, cancel};
 
 use super::clock::Clock;
 use super::disk::Disk;
@@ -44,6 +44,18 @@ pub(crate) struct Machine {
     pub(crate) progress: u64,
     /// The latest tick in which the node has sent a message that arrived.
     pub(super) arrived: u64,
+    pub(super) backlogs: Vec<Backlog>,
+}
+
+/// The messages of a node that wait for a slow link.
+#[derive(Debug)]
+pub(super) struct Backlog {
+    pub(super) to: NodeId,
+    pub(super) since: Ticks,
+    pub(super) until: SimTime,
+    /// The entries and events among them, since the last step that may repeat them. `None` in such a step,
+    /// and before the first report.
+    pub(super) sent: Option<Vec<Envelope>>,
 }
 
 /// The machines of a run. Their nodes have the ids from 1 on.
@@ -89,6 +101,7 @@ impl Machine {
             elections: 0,
             progress: 0,
             arrived: 0,
+            backlogs: Vec::new(),
         }
     }
 
@@ -109,6 +122,7 @@ impl Machine {
         self.collected.clear();
         self.wake = None;
         self.pending.clear();
+        self.backlogs.clear();
         self.requests = 0;
         self.rejoins = false;
     }

@@ -5,6 +5,7 @@
 //! takes a step (`step`) and how it starts and crashes (`lifecycle`).
 
 mod applied;
+mod backups;
 mod clock;
 mod counts;
 mod cuts;
@@ -28,13 +29,15 @@ mod state;
 mod steady_load;
 mod step;
 mod trace_hash;
+mod transport;
 mod writes;
 
 pub(crate) use applied::{AppliedEntry, Full};
+pub(crate) use backups::BACKUP;
 pub(crate) use clock::{Clock, FASTEST, NOMINAL};
 pub use counts::Counts;
 pub(crate) use events::{Requester, SimEvent};
-#[cfg(test)]
+#[cfg(any(test, feature = "command"))]
 pub(crate) use external_store::ExternalStore;
 pub(crate) use external_store::FOREIGN;
 pub(crate) use fault::{FaultEffect, GroupRequest, PauseKind, ScheduledFault};
@@ -47,3 +50,4 @@ pub(crate) use recorder::Recorder;
 pub(crate) use state::testing;
 pub(crate) use state::{ClientGate, StopReason, World};
 pub(crate) use step::check_torn_write;
+pub(crate) use transport::{BACKLOGS, BUNDLES};

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use hamok::Membership::{Learner, Voter};
 use hamok::{
-    AdminRequest, Envelope, Event, Input, Node, NodeId, Outcome, Output, Reply, Request, Role,
-    Status, Stored,
+    AdminRequest, Bundle, Envelope, Event, Input, Node, NodeId, Outcome, Output, Reply, Request,
+    Role, Status, Stored,
 };
 
 use super::applied::AppliedLog;
+use super::backups::Backup;
 use super::clock::Clock;
 use super::counts::Counts;
 use super::events::{EventQueue, Message, Requester, SimEvent};
@@ -56,6 +57,10 @@ pub(crate) struct World {
     pub(crate) observer: Observer,
     pub(crate) group: GroupHistory,
     pub(crate) external_store: ExternalStore,
+    pub(super) backup: Option<Backup>,
+    /// The step after which a backup begins or is completed.
+    pub(super) backup_due: u64,
+    pub(super) bundles: Bundles,
     /// The sum of all jumps of clocks, in microseconds.
     pub(crate) clock_jumps: u64,
     /// The number of overlapping periods in which clients send nothing.
@@ -111,6 +116,9 @@ pub(crate) enum StopReason {
     Violated(Violation, Moment),
 }
 
+/// The open bundles with their envelopes: by sender, and then by receiver and whether they may overtake.
+type Bundles = BTreeMap<(NodeId, Option<(NodeId, bool)>), (Bundle, Vec<Envelope>)>;
+
 impl World {
     /// Returns a world in which no node has started.
     pub(crate) fn new(mut plan: Plan, draws: Draws, checkers: Vec<Box<dyn Checker>>) -> Self {
@@ -145,6 +153,9 @@ impl World {
             observer: Observer::default(),
             group: GroupHistory::default(),
             external_store: ExternalStore::default(),
+            backup: None,
+            backup_due: 100,
+            bundles: Bundles::new(),
             clock_jumps: 0,
             quiet_periods: 0,
             bursts: 0,
@@ -217,6 +228,12 @@ impl World {
         let delivery = self.network.send(&self.plan, &self.draws, self.now, link);
         if let Some(recorder) = &mut self.recorder {
             recorder.send_envelope(from, envelope, &delivery);
+        }
+        if self.plan.options.bundles {
+            self.pack(from, envelope);
+        }
+        if self.plan.options.backlogs && !self.healed {
+            self.track_backlog(from, envelope, delivery);
         }
         let (exchanged, sent) = (self.exchanged + 1, self.counts.steps);
         let tick = Some(self.nodes[&from].ticks);

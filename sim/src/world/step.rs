@@ -8,14 +8,15 @@ use hamok::{
     Stored, Ticks, Write,
 };
 
+use super::backups::{BACKUP, Backup};
 use super::events::SimEvent;
-use super::external_store::CallDelivery;
+use super::external_store::{CallDelivery, check_verdicts};
 use super::members::is_configuration_committed;
 use super::panics::catch_panic;
 use super::state::{StopReason, World};
 use crate::observation::{Cluster, Invariant, NodeState, Step, Violation};
 use crate::recording::Place;
-use crate::setup::{Fault, Moment};
+use crate::setup::{Fault, Moment, Stream};
 
 impl World {
     /// Passes an input to a node, after the ticks that are due, or lets its program collect it.
@@ -119,11 +120,18 @@ impl World {
             RemoteResult::Unanswered
         } else {
             let fails = fault == Some(Fault::RemoteFails);
-            let result = self.external_store.execute(call, fails);
+            let result = self.external_store.execute_as(call, fails, delivery.oddity);
             let checked =
                 self.checkers.iter_mut().try_for_each(|checker| checker.on_call(call, &result));
-            self.report(checked);
-            if fault == Some(Fault::RemoteAnswerLost) { RemoteResult::Unanswered } else { result }
+            let is_judged = self.plan.checks("RM");
+            self.report(
+                checked.and_then(|()| if is_judged { check_verdicts(id, call) } else { Ok(()) }),
+            );
+            if fault == Some(Fault::RemoteAnswerLost) {
+                delivery.in_place_of(result)
+            } else {
+                result
+            }
         };
         let event =
             SimEvent::RemoteResult { node: id, start, call: call.id(), result: Box::new(result) };
@@ -149,6 +157,7 @@ impl World {
         if self.stopped.is_some() {
             return;
         }
+        self.prepare_step(id, inputs);
         let machine = &mut self.machines[id];
         let Some(node) = &mut machine.node else { return };
         self.counts.steps += 1;
@@ -196,6 +205,35 @@ impl World {
         self.carry_out_all(id, &mut outputs);
         self.spare_outputs = outputs;
         self.stop_if_too_long();
+    }
+
+    /// Does what a server does between two steps of its node.
+    fn prepare_step(&mut self, id: NodeId, inputs: &[Input]) {
+        if self.plan.options.backlogs {
+            self.report_backlogs(id, inputs);
+        }
+        let is_due = self.plan.options.backups && self.counts.steps >= self.backup_due;
+        if is_due && self.plan.checks(BACKUP.code) {
+            self.continue_backup(id);
+        }
+    }
+
+    /// Begins a backup of a node, or completes the one that has begun.
+    fn continue_backup(&mut self, id: NodeId) {
+        let (steps, former) = (self.counts.steps, self.backup.take());
+        let mut rng = self.draws.rng(Stream::Backup, steps, 0);
+        let pause = if former.is_some() { steps + 5_000 } else { 2_000 };
+        self.backup_due = steps + rng.between(1, pause);
+        let node = self.machines[id].node.as_ref();
+        let id = former.as_ref().map_or(id, |it| it.status.identity.peer.id);
+        let result = catch_panic(|| match former {
+            Some(backup) => backup.complete(&mut rng).map(|()| None),
+            None => node.map_or(Ok(None), |node| Backup::begin(node, &mut rng)),
+        });
+        match result.and_then(|it| it) {
+            Ok(backup) => self.backup = backup,
+            Err(text) => self.report(Err(BACKUP.violated(Some(id), text))),
+        }
     }
 
     /// Updates the state of the node, and passes the step to the checkers.

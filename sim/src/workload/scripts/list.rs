@@ -3,16 +3,17 @@
 use std::ops::Range;
 
 use hamok::{
-    Ascending, Collection, Emitter, Failure, Fields, Map, Node, NotExecuted, Page, Queue, Record,
-    RemoteMap, Ticks, UncheckedRecord,
+    Ascending, Cbor, Collection, Emitter, Failure, Fields, Map, Node, NotExecuted, Page, Queue,
+    Record, RemoteMap, Ticks, UncheckedRecord,
 };
 use serde::{Deserialize, Serialize};
 
 use super::step::{Script, equal, returns};
 use crate::coverage::counted;
 
-pub(super) const SCRIPTS: [fn(&mut Script); 9] = [
+pub(super) const SCRIPTS: [fn(&mut Script); 10] = [
     map,
+    counters,
     queue,
     record,
     unchecked_record,
@@ -55,6 +56,19 @@ fn map(s: &mut Script) {
     returns!(s, map.drop_collection(), true);
 }
 
+/// The group adds these numbers in the encoding of TypeScript. Its length changes at powers of 256.
+fn counters(s: &mut Script) {
+    let map = Map::<u8, i64, Cbor>::named(s.name.clone()).expect(SHORT);
+    let edge = [24, 1 << 8, 1 << 16, 1 << 32][s.count as usize % 4];
+    returns!(s, map.set(1, edge - 1), None);
+    returns!(s, map.add(1, 1), Some(edge));
+    returns!(s, map.add_within(1, -2 * edge - 1, -edge..=edge), None);
+    returns!(s, map.add(1, -2 * edge - 1), Some(-edge - 1));
+    returns!(s, map.add(1, i64::MIN), None);
+    returns!(s, map.read(1), Some(-edge - 1));
+    returns!(s, map.drop_collection(), true);
+}
+
 pub(super) fn queue(s: &mut Script) {
     let queue = Queue::<u64>::named(s.name.clone()).expect(SHORT);
     let queue = counted!(s.uses, queue.with_timeout(s.timeout));
@@ -88,6 +102,8 @@ fn record(s: &mut Script) {
     let (handle, field) = (record.clone(), counted!(s.uses, record.field("f")));
     returns!(s, record.create(&Wide { f: 6, ..Wide::default() }), true);
     returns!(s, record.read(&field), Some(6_u8));
+    let (local, instance) = (record.clone(), Wide { f: 6, ..Wide::default() });
+    s.reads(move |node| node.record(&local).instance().ok(), Some(instance));
     returns!(s, record.clear(), 6);
     let call = counted!(s.uses, record.insert_instance(&Wide::default()));
     let read = move |node: &Node| node.record(&handle).len() as u64;
@@ -138,7 +154,13 @@ fn ranges(s: &mut Script) {
             1 => counted!(s.uses, map.prefix2_range(1, Ascending(0), ..=255)),
             _ => counted!(s.uses, map.prefix3_range(1, Ascending(0), Ascending(0), -1..257)),
         };
+        let (local, later) = ((map.clone(), range.clone()), 2..2 + rank);
         s.expect(range.rev().read_rank(keys[1]), Ok(Some(rank)));
+        let read = move |node: &Node| {
+            let view = node.map(&local.0).range(&local.1).ok()?;
+            Some(Vec::from_iter(view.iter_after(keys[1]).ok()?.flatten().map(|it| it.0)))
+        };
+        s.reads(read, Some(keys[later].to_vec()));
     }
     returns!(s, map.drop_collection(), true);
 }

@@ -79,6 +79,20 @@ impl Script {
         self.push(request, Box::new(check));
     }
 
+    /// Adds a local read of the node, after it has applied all earlier steps.
+    pub(super) fn reads<S: Value>(
+        &mut self,
+        read: impl Fn(&Node) -> S + Send + Sync + 'static,
+        expected: S,
+    ) {
+        let (request, ticket) = parts_of(hamok::sync());
+        let check = move |reply, node: &Node| match ticket.redeem(reply) {
+            Ok(_) => equal("the view", &read(node), &expected).map(|()| Some(Vec::new())),
+            Err(failure) => tolerate(&failure),
+        };
+        self.push(request, Box::new(check));
+    }
+
     /// Adds a call whose result determines further steps.
     pub(super) fn then<R: 'static>(
         &mut self,
