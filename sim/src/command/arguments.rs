@@ -57,6 +57,12 @@ pub(super) enum Command {
     /// Check whether a recorded history is linearizable
     #[command(after_help = "Example: hamok-sim check history.jsonl --kind queue")]
     Check(CheckArguments),
+    /// Check that the simulator uses each public item of the library, or that sim/USAGE.md has a reason
+    Usage {
+        /// Update the lists of items first. The counts remain
+        #[arg(long)]
+        write: bool,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -278,9 +284,9 @@ pub(super) enum FormatArgument {
 /// The options for [`Settings`].
 #[derive(Debug, Args)]
 pub(super) struct SettingsArguments {
-    /// The fault rates and the configuration
-    #[arg(long, value_enum, default_value = "swarm")]
-    profile: ProfileArgument,
+    /// The fault rates and the configuration [default: swarm; with many seeds, also deployments]
+    #[arg(long, value_enum)]
+    profile: Option<ProfileArgument>,
     /// The number of founding nodes [default: drawn, or 3]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(1..=63))]
     nodes: Option<u64>,
@@ -347,7 +353,7 @@ impl ExploreArguments {
 impl SettingsArguments {
     pub(super) fn settings(&self) -> Settings {
         let mut settings = Settings::new();
-        settings.profile = match self.profile {
+        settings.profile = match self.profile.unwrap_or(ProfileArgument::Swarm) {
             ProfileArgument::Calm => Profile::Calm,
             ProfileArgument::Storm => Profile::Storm,
             ProfileArgument::Radioactive => Profile::Radioactive,
@@ -371,7 +377,12 @@ impl SettingsArguments {
     }
 
     pub(super) fn is_deployments(&self) -> bool {
-        matches!(self.profile, ProfileArgument::Deployments)
+        matches!(self.profile, Some(ProfileArgument::Deployments))
+    }
+
+    /// Whether no profile and no setting is given. A swarm then also runs deployments.
+    pub(super) fn is_default(&self) -> bool {
+        self.profile.is_none() && self.settings() == Settings::new()
     }
 
     /// Returns the names of the faults and invariants that are switched off.

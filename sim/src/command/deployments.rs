@@ -3,47 +3,48 @@
 use hamok_sim::reports::{Style, SwarmResult};
 use hamok_sim::{Settings, Stopwatch, Swarm, SwarmReport, deployments};
 
-use super::arguments::{OutputArguments, RunArguments, SwarmArguments};
+use super::arguments::{OutputArguments, RunArguments, RunOutputArguments, SwarmArguments};
 use super::output::{Error, Exit, RealTime, coloured, print};
-use super::swarms::run_in_threads;
+use super::saved_deployments::save;
+use super::swarms::{SAVED, run_in_threads};
 
 pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
-    let RunArguments { seed, settings, output } = arguments;
-    let has_files = output.save.is_some() || output.history.is_some() || output.show.html.is_some();
-    check_options(&settings.settings(), has_files)?;
-    if output.show.trace {
-        print(&deployments::run(*seed, output.output.verbose).trace)?;
+    check_options(arguments.settings.settings() != Settings::new())?;
+    run_seed(arguments.seed, &arguments.output)
+}
+
+pub(super) fn run_seed(seed: u64, arguments: &RunOutputArguments) -> Result<Exit, Error> {
+    let RunOutputArguments { save, history, show, output, .. } = arguments;
+    check_options(save.is_some() || history.is_some() || show.html.is_some())?;
+    if show.trace {
+        print(&deployments::run(seed, output.verbose).trace)?;
     }
-    let (seeds, time) = (*seed..seed.saturating_add(1), RealTime::start());
+    let (seeds, time) = (seed..seed.saturating_add(1), RealTime::start());
     let swarm = Swarm { settings: Settings::new(), seeds, shard: (0, 1), fail_fast: false };
     let report = deployments::swarm(&swarm, &time, &|| true, &|| {});
-    print_result(&report, time.micros(), &output.output)
+    print_result(&report, time.micros(), output)
 }
 
 pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
     let has_coverage = arguments.require_coverage || arguments.usage.is_some();
-    check_options(&arguments.settings.settings(), has_coverage)?;
-    let (_, report, wall) = run_in_threads(arguments, |swarm, time, go_on, bar| {
+    check_options(has_coverage || arguments.settings.settings() != Settings::new())?;
+    let (_, report, wall) = run_in_threads(arguments, &|swarm, time, go_on, bar| {
         deployments::swarm(swarm, time, go_on, &|| bar.inc(1))
     })?;
     print_result(&report, wall, &arguments.output)
 }
 
-fn check_options(settings: &Settings, has_others: bool) -> Result<(), Error> {
-    if has_others || *settings != Settings::new() {
-        let text = "the profile `deployments` has no options for settings, files or coverage";
-        return Err(Error::usage(text));
-    }
-    Ok(())
+fn check_options(has_others: bool) -> Result<(), Error> {
+    let text = "the profile `deployments` has no options for settings, files or coverage";
+    if has_others { Err(Error::usage(text)) } else { Ok(()) }
 }
 
 fn print_result(report: &SwarmReport, wall: u64, output: &OutputArguments) -> Result<Exit, Error> {
-    let result = SwarmResult { report, wall, files: &[], shrunk: None, requires_coverage: false };
+    let saved = report.failures.iter().take(SAVED).map(|failure| save(&output.out, failure));
+    let files = &saved.collect::<Result<Vec<_>, _>>()?.concat();
+    let result = SwarmResult { report, wall, files, shrunk: None, requires_coverage: false };
     // The details are about the other profiles.
-    print(&result.render(Style {
-        format: output.format.into(),
-        colour: coloured(),
-        verbose: false,
-    }))?;
+    let style = Style { format: output.format.into(), colour: coloured(), verbose: false };
+    print(&result.render(style))?;
     Ok(Exit::of_swarm(report))
 }

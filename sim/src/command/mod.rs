@@ -8,6 +8,7 @@ mod failures;
 mod output;
 mod power;
 mod runs;
+mod saved_deployments;
 mod showing;
 mod swarms;
 mod usage;
@@ -41,6 +42,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Explore(arguments) => explorations::explore(&arguments),
         Command::Power(arguments) => power::power(&arguments),
         Command::Check(arguments) => check(&arguments),
+        Command::Usage { write } => usage::report(None, write),
     };
     match result {
         Ok(exit) => exit.into(),
@@ -53,6 +55,9 @@ pub(crate) fn main() -> ExitCode {
 
 fn replay(arguments: &ReplayArguments) -> Result<Exit, output::Error> {
     let path = &arguments.file;
+    if let Some(seed) = saved_deployments::saved_seed(path) {
+        return deployments::run_seed(seed, &arguments.output);
+    }
     let schedule = read_schedule(path)?;
     let command = format!("hamok-sim replay {}", path.display());
     let report = runs::simulate((schedule.simulation(), Some(path)), &command, &arguments.output)?;
@@ -80,6 +85,9 @@ fn shrink(arguments: &ShrinkArguments) -> Result<Exit, output::Error> {
 }
 
 fn read_schedule(path: &Path) -> Result<Schedule, output::Error> {
+    if saved_deployments::saved_seed(path).is_some() {
+        return Err(output::Error::usage("a deployment cannot be shrunk; use `replay --trace`"));
+    }
     let file = File::open(path).map_err(|error| output::Error::file(path, &error))?;
     Schedule::read(BufReader::new(file)).map_err(|error| output::Error::file(path, &error))
 }

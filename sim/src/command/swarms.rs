@@ -3,16 +3,26 @@
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
+use hamok_sim::deployments::{has_failed, mixed_swarm};
 use hamok_sim::reports::{Style, SwarmResult};
 use hamok_sim::{RunVerdict, Shrunk, Simulation, Stopwatch, Swarm, SwarmReport};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::arguments::{SwarmArguments, micros};
 use super::output::{Error, Exit, RealTime, coloured, print};
-use super::{failures, usage};
+use super::{failures, saved_deployments, usage};
 
 pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
-    let (swarm, report, wall) = run_in_threads(arguments, |swarm, time, go_on, bar| {
+    let (swarm, report, wall) = run_in_threads(arguments, &|swarm, time, go_on, bar| {
+        if arguments.settings.is_default() {
+            return mixed_swarm(swarm, time, go_on, &|report| {
+                report
+                    .failures
+                    .iter()
+                    .for_each(|it| bar.println(format!("seed {}: {}", it.seed, it.text)));
+                bar.inc(1);
+            });
+        }
         swarm.run(time, go_on, &|report| {
             if let RunVerdict::Violated(violation) = &report.verdict {
                 bar.println(format!("seed {}: {violation}", report.seed));
@@ -27,20 +37,20 @@ pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
     let (format, verbose) = (arguments.output.format.into(), arguments.output.verbose);
     print(&result.render(Style { format, colour: coloured(), verbose }))?;
     let exit = Exit::of_swarm(&report);
-    let gaps = match &arguments.usage {
-        Some(mode) => usage::check(&report.usage, mode == "write")?,
-        None => Vec::new(),
-    };
-    gaps.iter().for_each(|gap| eprintln!("hamok-sim: {gap}"));
-    let is_covered =
-        gaps.is_empty() && (!requires_coverage || report.coverage.missing().next().is_none());
+    let usage =
+        arguments.usage.as_ref().map(|it| usage::report(Some(&report.usage), it == "write"));
+    let is_covered = usage.transpose()?.is_none_or(|it| it == Exit::Pass)
+        && (!requires_coverage || report.coverage.missing().next().is_none());
     Ok(if exit == Exit::Pass && !is_covered { Exit::NotReached } else { exit })
 }
+
+type Run<'a> =
+    dyn Fn(&Swarm, &RealTime, &(dyn Fn() -> bool + Sync), &ProgressBar) -> SwarmReport + Sync + 'a;
 
 /// Calls `run` with the threads, the time limit and the progress bar. Also returns the real time.
 pub(super) fn run_in_threads(
     arguments: &SwarmArguments,
-    run: fn(&Swarm, &RealTime, &(dyn Fn() -> bool + Sync), &ProgressBar) -> SwarmReport,
+    run: &Run<'_>,
 ) -> Result<(Swarm, SwarmReport, u64), Error> {
     let swarm = Swarm {
         settings: arguments.settings.settings(),
@@ -68,6 +78,10 @@ fn save_failures(
     let (mut files, mut shrunk) = (Vec::new(), None);
     let (folder, steps) = (&arguments.output.out, arguments.shrinking.shrink_steps);
     for failure in report.failures.iter().take(SAVED) {
+        if has_failed(failure) {
+            files.extend(saved_deployments::save(folder, failure)?);
+            continue;
+        }
         let simulation = Simulation::new(failure.seed).settings(swarm.settings.clone());
         let (report, clients) = simulation.run_clients();
         files.extend(failures::save(folder, &report, clients.history())?);
@@ -91,4 +105,4 @@ fn progress_bar(seeds: u64) -> ProgressBar {
 }
 
 /// The maximum number of failing seeds that are saved.
-const SAVED: usize = 10;
+pub(super) const SAVED: usize = 10;

@@ -24,9 +24,10 @@ enum Fault {
     FullDisk,
     HungDisk,
     NoDescriptors,
+    FailedSync,
 }
 
-const FAULTS: [Fault; 18] = {
+const FAULTS: [Fault; 19] = {
     use Fault::*;
     [
         Outage,
@@ -47,6 +48,7 @@ const FAULTS: [Fault; 18] = {
         FullDisk,
         HungDisk,
         NoDescriptors,
+        FailedSync,
     ]
 };
 
@@ -74,6 +76,10 @@ impl Deployment<'_> {
         self.faults = 0;
         self.pass(self.calm_at.saturating_sub(self.world.now()), true);
         self.repair();
+        // The error of a disk may not have reached its server yet.
+        if self.machines.iter().any(|it| it.has_bad_disk) {
+            self.world.run_for(Duration::from_millis(500));
+        }
         self.world.note("the faults have ended");
         self.supervise(1_000_000);
     }
@@ -135,6 +141,7 @@ impl Deployment<'_> {
             | Fault::PowerCutOfAll
             | Fault::FullDisk
             | Fault::HungDisk
+            | Fault::FailedSync
             | Fault::NoDescriptors => {
                 return self.inject_on_disk(fault, n, pid, time);
             }
@@ -166,6 +173,9 @@ impl Deployment<'_> {
         } else if let Fault::NoDescriptors = fault {
             world.folders[folder.0].set_out_of_descriptors(true);
             Box::new(move |world| world.folders[folder.0].set_out_of_descriptors(false))
+        } else if let Fault::FailedSync = fault {
+            world.folders[folder.0].set_failing_sync(true);
+            Box::new(move |world| world.folders[folder.0].set_failing_sync(false))
         } else if let Fault::Kill = fault {
             return world.kill(pid);
         } else {

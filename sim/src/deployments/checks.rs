@@ -1,7 +1,7 @@
 //! The rules of a deployment, and the checks of those that hold after every step.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use hamok_server::{Handle, Server};
@@ -20,7 +20,9 @@ pub(super) const STOPS: Invariant = Invariant::new("SP", "a server only stops fo
 pub(super) const COPIES: Invariant =
     Invariant::new("CP", "a copy takes no seat while its original is reachable");
 const GUARDS: Invariant = Invariant::new("MX", "at most one guard of a lock is valid");
-const STREAMS: Invariant = Invariant::new("SO", "messages arrive at most once, and in order");
+pub(super) const REPORTS: Invariant = Invariant::new("HR", "the reports of a server are true");
+pub(super) const STREAMS: Invariant =
+    Invariant::new("SO", "messages arrive at most once, and in order");
 const LIMITS: Invariant = Invariant::new("BM", "buffers, connections and steps are bounded");
 
 #[derive(Debug, Default)]
@@ -51,6 +53,10 @@ impl Checks {
             let mut streams = streams.lock().expect("a panic ends the run");
             if is_sent { streams.on_sent(envelope) } else { streams.on_received(pid, envelope) }
         });
+    }
+
+    pub(super) fn streams(&self) -> MutexGuard<'_, Streams> {
+        self.streams.lock().expect("a panic ends the run")
     }
 
     pub(super) fn on_started(&mut self, pid: usize, process: &mut Process, handle: Handle) {
@@ -109,7 +115,7 @@ impl Checks {
     /// If a proxy has swallowed frames, both ends of a stream count differently, and the next connection repeats
     /// messages. A member that exists twice mixes two streams.
     pub(super) fn check_streams(&self, has_swallowed: bool) -> Result<(), Violation> {
-        let error = self.streams.lock().expect("a panic ends the run").error.take();
+        let error = self.streams().error.take();
         let error = error.filter(|_| !has_swallowed && !self.is_forked);
         error.map_or(Ok(()), |text| Err(STREAMS.violated(None, text)))
     }

@@ -21,6 +21,10 @@ pub(super) struct Deployment<'a> {
     pub(super) strangers: Vec<Pid>,
     /// The group in which the servers were last ready.
     pub(super) group: Option<GroupId>,
+    /// The group that the operator has given up. The servers keep this setting.
+    pub(super) lost_group: Option<GroupId>,
+    /// The number of servers that have ended without a successor, and may still have a seat.
+    pub(super) departures: usize,
     /// The name of the lobby, once it is founded.
     lobby: Option<String>,
     /// The kinds of faults that occur now, one per bit.
@@ -114,10 +118,22 @@ impl<'a> Deployment<'a> {
         world.note(format_args!("{plan:?}"));
         world.set_links(|link| *link = plan.link);
         world.run_workload();
-        let (machines, strangers, repairs, lobby) = Default::default();
-        let (group, faults, calm_at) = (None, 0, Duration::ZERO);
-        let mut it =
-            Self { world, rng, plan, machines, strangers, group, lobby, faults, calm_at, repairs };
+        let (machines, strangers, repairs, lobby, group, lost_group, departures, faults, calm_at) =
+            Default::default();
+        let mut it = Self {
+            world,
+            rng,
+            plan,
+            machines,
+            strangers,
+            group,
+            lost_group,
+            departures,
+            lobby,
+            faults,
+            calm_at,
+            repairs,
+        };
         (0..plan.size).for_each(|_| _ = it.add(None));
         if plan.seeds == Seeds::Invitation {
             let spec = it.spec(0);
@@ -197,6 +213,7 @@ impl<'a> Deployment<'a> {
                 (config.max_log_entries, config.trailing_log_bytes) = (30, 500);
             }
         });
+        (spec.settings.recover, spec.settings.has_remote_store) = (self.lost_group, true);
         spec.settings.is_voter = machine.is_voter;
         spec.settings.rejoins_if_damaged = machine.is_damaged || self.world.checks.is_forked;
         spec.speed = self.rng.between(950, 1_050) as u32;

@@ -8,8 +8,9 @@
 //! | `spec.rs`, `process.rs` | a server, its clock and its tasks |
 //! | `workload.rs`, `streams.rs`, `checks.rs` | the application, and the rules that hold in every step |
 //! | `world.rs`, `faults.rs`, `script.rs` | a [`World`], which tests and random runs control |
-//! | `deployment.rs`, `chaos.rs`, `operator.rs`, `verdict.rs`, `run.rs` | a random run |
+//! | `deployment.rs`, `chaos.rs`, `operator.rs`, `verdict.rs`, `calm.rs`, `run.rs` | a random run |
 
+mod calm;
 mod chaos;
 mod checks;
 mod deployment;
@@ -33,6 +34,6 @@ pub use self::faults::Cut;
 pub use self::names::Names;
 pub use self::network::{Host, Link};
 pub use self::proxy::{Damage, Dialect};
-pub use self::run::{Run, run, swarm};
+pub use self::run::{Run, has_failed, mixed_swarm, run, swarm};
 pub use self::spec::{FolderId, Spec};
 pub use self::world::{Pid, World};

@@ -41,6 +41,8 @@ pub struct Host {
     pub sent: usize,
     /// What all names lead to on this host, in place of their usual targets.
     pub resolves_to: Option<Vec<String>>,
+    /// Whether it has the certificate of an operator.
+    pub(super) is_operator: bool,
     pub(super) target: String,
     pub(super) listener: Option<usize>,
     pub(super) dialect: Dialect,
@@ -232,7 +234,9 @@ impl Network {
         let dialect = dialect.filter(|_| hosts[0] != hosts[1]).unwrap_or_default();
         [id, id.other()].iter().for_each(|it| self.ends[it.0].proxy.dialect = dialect);
         self.notify(id, Input::Accepted(connection, origin));
-        self.notify(id, Input::Opened(connection, Access::Member));
+        let access =
+            if self.hosts[hosts[1]].is_operator { Access::Operator } else { Access::Member };
+        self.notify(id, Input::Opened(connection, access));
         Some((process, connection, id))
     }
 

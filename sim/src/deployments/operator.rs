@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use hamok::{Peer, ProblemKind};
-use hamok_server::Error;
+use hamok_server::{Command, Error, Input};
 
 use super::checks::COPIES;
 use super::deployment::{Deployment, Seeds};
 use super::faults::Cut;
 use super::proxy::Dialect;
 use super::spec::Spec;
+use super::workload::KEYS;
 use super::world::Pid;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,8 +94,11 @@ impl Deployment<'_> {
                 let n = self.add(None);
                 self.machines[n].is_voter = operation == Add;
             }
-            Leave | Surge => _ = self.machines.remove(n),
-            MoveForStranger => self.add_stranger(&former),
+            Leave | Surge => self.departures += usize::from(self.machines.remove(n).is_voter),
+            MoveForStranger => {
+                let stranger = self.start_idle(Spec::new(&former, &[]));
+                self.strangers.push(stranger);
+            }
             LoseDisk => _ = folder.map(|it| self.world.folders[it.0].wipe()),
             LoseLog => _ = folder.map(|it| self.world.folders[it.0].remove_log()),
             DamageLog => {
@@ -110,10 +114,12 @@ impl Deployment<'_> {
         }
     }
 
-    fn add_stranger(&mut self, address: &str) {
+    /// Starts a server without an application.
+    pub(super) fn start_idle(&mut self, spec: Spec) -> Pid {
         let workload = self.world.checks.workload.take();
-        self.strangers.push(self.world.start(Spec::new(address, &[])));
+        let pid = self.world.start(spec);
         self.world.checks.workload = workload;
+        pid
     }
 
     /// Whether the other machines are a majority of the voters.
@@ -132,10 +138,13 @@ impl Deployment<'_> {
         if self.world.has_node(pid) && (leaves || self.rng.chance(400_000)) {
             self.world.note_of(pid, if leaves { "leaves" } else { "shuts down" });
             // The supervisor checks the result.
-            self.world.spawn(pid, async move |node| match leaves {
-                true => drop(node.leave().await),
-                false => drop(node.shutdown().await),
-            });
+            if leaves {
+                self.world.spawn(pid, async |node| drop(node.leave().await));
+            } else if self.rng.chance(250_000) {
+                self.world.pass(pid, Input::Command(Command::Stop));
+            } else {
+                self.world.spawn(pid, async |node| drop(node.shutdown().await));
+            }
             let end = self.world.now() + self.time(100, 8_000);
             while self.world.now() < end && self.machines[n].pid.is_some() {
                 self.pass(Duration::from_millis(50), false);
@@ -175,9 +184,7 @@ impl Deployment<'_> {
             None if !self.world.has_node(copy) => true,
             None => cut.is_some() && self.world.status(copy).counters.envelopes_received == 0,
         };
-        if !is_refused {
-            self.world.fail(COPIES.violated(None, format!("process {} was not refused", copy.0)));
-        }
+        self.world.require(is_refused, COPIES, format_args!("process {} was not refused", copy.0));
         self.world.kill(copy);
     }
 
@@ -221,6 +228,24 @@ impl Deployment<'_> {
         self.supervise(1_000_000);
         // No survivor can prevent it while it is unreachable, or sends no profile.
         self.faults != 0 || hides_survivors || self.plan.dialect == Dialect::FirstRelease
+    }
+
+    /// Wipes all servers but the first, and recovers the group from that one. It keeps what it has applied.
+    pub(super) fn recover_from_first(&mut self) {
+        let (pids, workload) = (self.pids(), self.world.checks.workload.as_ref());
+        let ledger = workload.expect("a deployment has one").ledger.clone();
+        let mut keys = ledger.borrow().keys.clone();
+        self.world
+            .node(pids[0])
+            .read(|it| keys.retain(|key| it.map(&KEYS).contains_key(key) == Ok(true)));
+        self.world.note("the operator: recovers the group from its first server");
+        self.world.stop(pids[0]);
+        for machine in &mut self.machines[1..] {
+            machine.pid.take().inspect(|pid| self.world.kill(*pid));
+            machine.folder.inspect(|it| self.world.folders[it.0].wipe());
+        }
+        (ledger.borrow_mut().keys, self.lost_group) = (keys, self.group.take());
+        self.machines[0].is_voter = true;
     }
 
     /// Kills at least half of the players of a lobby. The others recover it once they report the loss.

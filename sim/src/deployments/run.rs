@@ -6,6 +6,7 @@ use std::mem::take;
 use std::time::Duration;
 
 use super::deployment::{Deployment, Seeds};
+use super::proxy::Dialect;
 use super::world::World;
 use crate::checkers::same_trace;
 use crate::observation::{Invariant, Violation};
@@ -47,7 +48,7 @@ pub fn swarm(
         let Run { violation, hash, ended, .. } = run(seed, false);
         let (wall, code) =
             (stopwatch.micros() - began, violation.as_ref().map(|it| it.invariant.code));
-        let command = format!("hamok-sim run --seed {seed} --profile deployments --trace");
+        let command = format!("hamok-sim run --seed {seed} {OPTIONS}");
         let result = |text| SeedResult { seed, wall, code, text, command: command.clone() };
         let difference = is_repeated(seed).then(|| same_trace(hash, run(seed, false).hash).err());
         done();
@@ -63,6 +64,36 @@ pub fn swarm(
         }
     })
 }
+
+/// Runs the default swarm. Each third seed also runs its deployment, and each ninth runs only that. So the
+/// deployments need no additional time.
+pub fn mixed_swarm(
+    all: &Swarm,
+    stopwatch: &dyn Stopwatch,
+    go_on: &(dyn Fn() -> bool + Sync),
+    done: &(dyn Fn(&SwarmReport) + Sync),
+) -> SwarmReport {
+    all.run_each(go_on, &|seed| {
+        let one = Swarm { seeds: seed..seed + 1, shard: (0, 1), ..all.clone() };
+        let mut report = one.run(stopwatch, &|| seed % 9 != 8, &|_| {});
+        let servers = swarm(&one, stopwatch, &|| seed % 3 == 2, &|| {});
+        *report.traces.entry(seed).or_default() ^= servers.traces.get(&seed).unwrap_or(&0);
+        (report.seeds, report.repeated) = (1, report.repeated.max(servers.repeated));
+        report.simulated += servers.simulated;
+        report.failures.extend(servers.failures);
+        report.nondeterministic.extend(servers.nondeterministic);
+        done(&report);
+        report
+    })
+}
+
+/// Returns whether a failure is that of a deployment.
+#[must_use]
+pub fn has_failed(failure: &SeedResult) -> bool {
+    failure.command.ends_with(OPTIONS)
+}
+
+const OPTIONS: &str = "--profile deployments --trace";
 
 impl Deployment<'_> {
     fn run(mut self) {
@@ -81,9 +112,24 @@ impl Deployment<'_> {
             }
             self.suffer();
             self.check_recovery();
+            // A log of this size is read and replaced in parts.
+            if round == 0 && self.plan.has_short_log && self.rng.chance(100_000) {
+                (5..8).for_each(|key| self.world.write_bytes(self.pids()[0], key, 400_000));
+            }
         }
+        self.check_calm();
+        let has_profiles = self.plan.dialect != Dialect::FirstRelease;
         if self.plan.seeds == Seeds::Invitation && self.rng.chance(600_000) {
             self.lose_players();
+            self.check_recovery();
+        } else if self.plan.seeds != Seeds::Invitation
+            && self.plan.has_disks
+            && has_profiles
+            && self.rng.chance(150_000)
+        {
+            self.recover_from_first();
+            self.choose_faults();
+            self.suffer();
             self.check_recovery();
         } else if self.plan.seeds == Seeds::FirstThree || self.rng.chance(300_000) {
             self.choose_faults();

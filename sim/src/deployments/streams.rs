@@ -11,6 +11,8 @@ pub(super) struct Streams {
     sent: BTreeMap<(Identity, NodeId), Vec<u64>>,
     /// What each process has received of each sender.
     received: BTreeMap<(usize, Identity), Progress>,
+    /// The envelopes since the network is known to lose none, and whether each has arrived.
+    pub(super) watched: Option<Vec<(Envelope, bool)>>,
     pub(super) error: Option<String>,
 }
 
@@ -27,10 +29,13 @@ impl Streams {
     pub(super) fn on_sent(&mut self, envelope: &Envelope) {
         let hash = xxh3_64(&envelope.encode());
         self.sent.entry((envelope.from(), envelope.to())).or_default().push(hash);
+        self.watched.iter_mut().for_each(|it| it.push((envelope.clone(), false)));
     }
 
     pub(super) fn on_received(&mut self, pid: usize, envelope: &Envelope) {
         let (from, hash) = (envelope.from(), xxh3_64(&envelope.encode()));
+        let mut watched = self.watched.iter_mut().flatten();
+        watched.find(|it| !it.1 && it.0 == *envelope).into_iter().for_each(|it| it.1 = true);
         let sent = self.sent.entry((from, envelope.to())).or_default();
         let progress = self.received.entry((pid, from)).or_default();
         if !progress.accepts(sent, hash, envelope.may_overtake()) {
@@ -38,6 +43,19 @@ impl Streams {
             let kind = envelope.kind();
             self.error = Some(format!("{kind} of {from} was received by process {pid} {fault}"));
         }
+    }
+
+    /// Returns which of the first envelopes to these nodes was lost, or has repeated a value of many `y`.
+    pub(super) fn end_watch(&mut self, count: usize, running: &[NodeId]) -> Option<String> {
+        let (watched, mut links) = (self.watched.take()?, BTreeSet::new());
+        let mut all = watched.iter().take(count).filter(|it| running.contains(&it.0.to()));
+        all.find_map(|(it, has_arrived)| {
+            let is_large = it.kind() != "InstallSnapshot"
+                && it.encode().iter().filter(|it| **it == b'y').count() >= 200_000;
+            let is_repeated = is_large && !links.insert((it.from(), it.to()));
+            (is_repeated || !has_arrived)
+                .then(|| format!("{it} was {}", if is_repeated { "repeated" } else { "lost" }))
+        })
     }
 }
 

@@ -19,18 +19,15 @@ impl Deployment<'_> {
         self.settle(Self::obstacle);
         let pids = self.pids();
         let group = self.world.status(pids[0]).group;
-        if self.group.is_some() && self.group != group {
-            self.world.fail(ONE_GROUP.violated(None, "the servers have founded a new group"));
-        }
+        let is_same = self.group.is_none() || self.group == group;
+        self.world.require(is_same, ONE_GROUP, "the servers have founded a new group");
         self.group = group;
         self.check_keys(&pids);
         self.machines.iter_mut().for_each(|it| (it.has_bad_disk, it.is_damaged) = (false, false));
         for stranger in self.strangers.clone() {
-            if (self.world.members(stranger), self.world.keys(stranger)) != (1, 0) {
-                let text =
-                    format!("process {} of another group has got members or keys", stranger.0);
-                self.world.fail(ONE_GROUP.violated(None, text));
-            }
+            let is_alone = (self.world.members(stranger), self.world.keys(stranger)) == (1, 0);
+            let text = format!("process {} of another group has got members or keys", stranger.0);
+            self.world.require(is_alone, ONE_GROUP, text);
         }
     }
 
@@ -38,10 +35,8 @@ impl Deployment<'_> {
     pub(super) fn check_reports(&mut self, excuses_second_group: bool) {
         self.pass(Duration::from_secs(5), true);
         self.settle(Self::concealment);
-        if !excuses_second_group && self.groups() > 1 {
-            let text = "servers have founded a second group, although they reached the first one";
-            self.world.fail(ONE_GROUP.violated(None, text));
-        }
+        let text = "servers have founded a second group, although they reached the first one";
+        self.world.require(excuses_second_group || self.groups() <= 1, ONE_GROUP, text);
     }
 
     fn settle(&mut self, find: fn(&Self, usize) -> Option<String>) {
@@ -118,7 +113,7 @@ impl Deployment<'_> {
         }
     }
 
-    fn pids(&self) -> Vec<Pid> {
+    pub(super) fn pids(&self) -> Vec<Pid> {
         self.machines.iter().filter_map(|it| it.pid).filter(|it| self.world.has_node(*it)).collect()
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use hamok_server::{Error, Input, Level, Output};
+use hamok_server::{Error, Input, Level, Lookup, MemberReport, Output};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::checks::Checks;
@@ -15,8 +15,9 @@ use super::folder::Folder;
 use super::network::Network;
 use super::process::Process;
 use super::spec::Spec;
-use crate::observation::Violation;
+use crate::observation::{Invariant, Violation};
 use crate::setup::{Draws, Rng, Stream};
+use crate::world::ExternalStore;
 
 /// Servers in simulated time. A violation causes a panic, which prints the trace.
 pub struct World {
@@ -33,6 +34,9 @@ pub struct World {
     pub(super) hash: Xxh3,
     pub(super) violation: Option<Violation>,
     pub(super) addresses: usize,
+    /// The result of the last survey that a program has requested.
+    pub(super) surveyed: Option<Vec<MemberReport>>,
+    store: ExternalStore,
     /// In nanoseconds.
     time: Arc<AtomicU64>,
     outputs: Vec<Output>,
@@ -64,6 +68,8 @@ impl World {
             hash: Xxh3::new(),
             violation: None,
             addresses: 0,
+            surveyed: None,
+            store: ExternalStore::default(),
             time: Arc::default(),
             outputs: Vec::new(),
         }
@@ -130,11 +136,15 @@ impl World {
     }
 
     fn advance_disk(&mut self, pid: Pid) {
-        let (now, process) = (self.now(), &mut self.processes[pid.0]);
-        for done in self.folders[process.folder.expect("it has a disk").0].advance(now) {
-            process.inputs.push(Input::Disk(done));
-            process.wake(now);
+        let (now, folder) = (self.now(), self.processes[pid.0].folder.expect("it has a disk"));
+        for done in self.folders[folder.0].advance(now) {
+            self.pass(pid, Input::Disk(done));
         }
+    }
+
+    pub(super) fn pass(&mut self, pid: Pid, input: Input) {
+        self.processes[pid.0].inputs.push(input);
+        self.processes[pid.0].wake(self.network.now);
     }
 
     fn step(&mut self, pid: Pid) {
@@ -167,16 +177,7 @@ impl World {
     fn carry_out(&mut self, pid: Pid, output: Output) {
         let (now, process) = (self.now(), &mut self.processes[pid.0]);
         match output {
-            Output::Resolve(lookup, address) => {
-                let is_name = address.starts_with(char::is_alphabetic);
-                let delay = if is_name { self.rng.magnitude(200, 50_000) } else { 0 };
-                let arrival = now + Duration::from_micros(delay);
-                let local =
-                    self.network.hosts[process.host].resolves_to.clone().filter(|_| is_name);
-                let targets = local.map_or_else(|| self.network.names.resolve(&address, now), Ok);
-                process.lookups.push((arrival, Input::Resolved(lookup, targets)));
-                process.wake(arrival);
-            }
+            Output::Resolve(lookup, address) => self.resolve(pid, lookup, &address),
             Output::Connect { connection, target, .. } => {
                 let end = self.network.connect((pid.0, connection), process.host, &target);
                 process.sockets.insert(connection, end);
@@ -199,6 +200,11 @@ impl World {
             Output::Disk(job) => {
                 self.folders[process.folder.expect("it has a disk").0].submit(now, job);
             }
+            Output::Remote(call) => {
+                let result = self.store.execute(&call, false);
+                self.pass(pid, Input::Remote(call.id(), result));
+            }
+            Output::Surveyed(reports) => self.surveyed = Some(reports),
             Output::Event(event) if self.is_verbose => {
                 self.add_line(pid, format_args!("{event:?}"))
             }
@@ -222,6 +228,17 @@ impl World {
         }
     }
 
+    fn resolve(&mut self, pid: Pid, lookup: Lookup, address: &str) {
+        let (now, process) = (self.now(), &mut self.processes[pid.0]);
+        let is_name = address.starts_with(char::is_alphabetic);
+        let delay = if is_name { self.rng.magnitude(200, 50_000) } else { 0 };
+        let arrival = now + Duration::from_micros(delay);
+        let local = self.network.hosts[process.host].resolves_to.clone().filter(|_| is_name);
+        let targets = local.map_or_else(|| self.network.names.resolve(address, now), Ok);
+        process.lookups.push((arrival, Input::Resolved(lookup, targets)));
+        process.wake(arrival);
+    }
+
     /// Ends a process. Its system closes the connections, unless the machine has lost power.
     pub(super) fn end(&mut self, pid: Pid, has_power: bool) {
         let process = &mut self.processes[pid.0];
@@ -236,6 +253,12 @@ impl World {
         }
         if let Some(folder) = process.folder.map(|it| &mut self.folders[it.0]) {
             if has_power { folder.kill() } else { folder.power_cut() }
+        }
+    }
+
+    pub(super) fn require(&mut self, holds: bool, rule: Invariant, text: impl Display) {
+        if !holds {
+            self.fail(rule.violated(None, text.to_string()));
         }
     }
 

@@ -45,6 +45,16 @@ fn deployments_have_a_trace_and_no_settings() {
 }
 
 #[test]
+fn only_the_default_swarm_includes_deployments() {
+    let trace = |options: &str| {
+        let (_, out, _) = output(&format!("swarm --seeds 8..9 {options}"));
+        out.lines().find(|line| line.starts_with("trace")).expect("it has a trace").to_owned()
+    };
+    assert_eq!(trace(""), trace("--profile deployments"));
+    assert_ne!(trace(SHORT), trace("--profile deployments"));
+}
+
+#[test]
 fn json_is_one_object_on_one_line() {
     for arguments in
         [format!("run {SHORT} --format json"), format!("swarm --seeds 2 {SHORT} --format json")]

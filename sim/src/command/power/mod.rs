@@ -80,6 +80,9 @@ const LONGEST_RUN: u64 = 120_000_000;
 
 /// Returns the options of the simulator for each profile.
 fn settings(arguments: &PowerArguments) -> Vec<String> {
+    if arguments.profiles.is_empty() && arguments.settings.is_default() {
+        return vec![String::new()];
+    }
     let mut settings = arguments.settings.settings();
     let single = arguments.profiles.is_empty().then_some(settings.profile);
     let options = |profile| {

@@ -128,6 +128,11 @@ impl Folder {
         self.files.faults.is_out_of_descriptors = is_out;
     }
 
+    /// Sets whether the next sync of the log fails.
+    pub(crate) fn set_failing_sync(&mut self, fails: bool) {
+        self.files.faults.fails_sync = fails;
+    }
+
     /// Returns what a start would read, or `None` if there is no log.
     #[cfg(test)]
     pub(crate) fn stored(&self) -> Option<Result<hamok::Stored, hamok::RestoreError>> {

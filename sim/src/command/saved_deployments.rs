@@ -1,0 +1,35 @@
+//! The files about a failing deployment.
+
+use std::fs;
+use std::path::Path;
+
+use hamok_sim::{SeedResult, deployments};
+use serde_json::{Value, json};
+
+use super::output::Error;
+
+const FORMAT: &str = "hamok-sim deployment";
+
+/// Saves the seed of a failing deployment for `replay`, and its trace. Returns the paths.
+pub(super) fn save(
+    folder: &Path,
+    SeedResult { seed, .. }: &SeedResult,
+) -> Result<Vec<String>, Error> {
+    let schedule = format!("{}\n", json!({ "format": FORMAT, "seed": seed }));
+    let write = |(extension, text): (&str, String)| {
+        let path = folder.join(format!("seed-{seed}.deployment.{extension}"));
+        let written = fs::create_dir_all(folder).and_then(|()| fs::write(&path, text));
+        written.map_err(|error| Error::internal(&path.display(), &error))?;
+        Ok(path.display().to_string())
+    };
+    [("json", schedule), ("txt", deployments::run(*seed, false).trace)]
+        .into_iter()
+        .map(write)
+        .collect()
+}
+
+/// Returns the seed in a file, if it is a saved deployment.
+pub(super) fn saved_seed(path: &Path) -> Option<u64> {
+    let saved: Value = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
+    saved["seed"].as_u64().filter(|_| saved["format"] == FORMAT)
+}
