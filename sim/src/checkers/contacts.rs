@@ -14,6 +14,8 @@ pub(super) struct Leader {
     /// Its current tick.
     now: u64,
     elected: u64,
+    /// The ticks of its last two steps with heartbeats.
+    pub(super) rounds: [u64; 2],
     /// The last tick after a jump so long that the leader may have needed several steps for it.
     jumped: u64,
     /// Whether a member has replied after an election timeout of silence.
@@ -46,6 +48,9 @@ impl Contacts {
         }
         leader.jumped = if now - leader.now > 32 { now } else { leader.jumped };
         leader.now = now;
+        if events(step).any(|event| matches!(event, Event::Heartbeat { .. })) {
+            leader.rounds = [leader.rounds[1], now];
+        }
         for envelope in step.received() {
             let sender = envelope.from();
             let contact = leader.peers.entry(sender.peer).or_default();

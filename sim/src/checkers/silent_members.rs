@@ -205,7 +205,10 @@ impl Decision<'_> {
         let is_free = before.fence.is_some()
             && before.transferring_to.is_none()
             && before.committed >= before.configuration_index;
+        // A read causes an earlier round, also in a step that has only ticks.
         let is_regular = requests(self.step).next().is_none()
+            && self.leader.rounds[1] - self.leader.rounds[0]
+                >= self.config.heartbeat_interval.get()
             && self.step.inputs.iter().all(|it| matches!(it, hamok::Input::Tick(_)))
             && events(self.step).any(|event| matches!(event, Event::Heartbeat { .. }));
         let is_unchanged = before.configuration_index == self.step.after.configuration_index;
