@@ -13,10 +13,11 @@ use hamok::{
 use super::admin_queue::{Waiting, numbered};
 use super::committed_members::CommittedMembers;
 use super::reasons::unexplained_change;
+use super::rule::Rule;
 use super::steps::{
     changes, earliest_tick, elections, envelopes, events, replies, requests, stays_leader,
 };
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 #[derive(Debug, Default)]
 pub(super) struct Administration {
@@ -56,35 +57,27 @@ struct Asked {
     may_be_unknown: bool,
 }
 
-impl Checker for Administration {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
-
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
+impl Rule for Administration {
+    const INVARIANT: Invariant = Invariant::new(
+        "AD",
+        "a complete change of the group is in effect, and a declined one cannot be",
+    );
+    const SUBJECTS: &[Subject] =
+        &[Subject::CALL, Subject::LEADER, Subject::COMMIT, Subject::UNUSUAL];
+    const IS_PER_GROUP: bool = true;
 
     fn on_crash(&mut self, _: &Cluster<'_>, id: NodeId) {
         self.pending.retain(|(node, _), _| *node != id);
         self.waiting.remove(&id);
     }
 
-    fn subject(&self) -> Subject {
-        Subject::CALL | Subject::LEADER | Subject::COMMIT | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         for (id, request) in requests(step) {
             let Some(asked) = request.administration().cloned() else { continue };
             let timeout =
                 request.demand().timeout.unwrap_or(cluster.node(step.node).config.request_timeout);
-            self.on_call(
-                step,
-                id,
-                asked,
-                earliest_tick(cluster, step).saturating_add(timeout.get()),
-            );
+            let deadline = earliest_tick(cluster, step).saturating_add(timeout.get());
+            self.on_call(step, id, asked, deadline);
         }
         self.members.update(cluster, step);
         self.elected = self.elected.max(elections(step).last().map(|term| (term, step.node)));
@@ -94,7 +87,7 @@ impl Checker for Administration {
             let Some(asked) = self.pending.remove(&(step.node, reply.id())) else { continue };
             let is_true = asked.allows(reply.outcome(), &self.members, step.after.identity.peer);
             if !is_true || !asked.may_time_out(reply.outcome(), cluster, step) {
-                return Err(INVARIANT.violated(Some(step.node), format!("{reply}, to {asked:?}")));
+                return Err(format!("{reply}, to {asked:?}"));
             }
             if let (Outcome::Unknown(_), Some(waiting)) =
                 (reply.outcome(), self.waiting.get_mut(&step.node))
@@ -131,7 +124,7 @@ impl Administration {
 
     /// Checks that a leader only executes the latest request of a node, before it has answered it, and
     /// in the term in which it arrived.
-    fn check_causes(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn check_causes(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         if !stays_leader(step) {
             self.waiting.remove(&step.node);
         }
@@ -145,8 +138,7 @@ impl Administration {
             |words: &str| waiting.contains(own.clone().map(|it| &it.request), step.node, words);
         for change @ [old, new] in changes(step) {
             if let Some(peer) = unexplained_change(step, change, &is_requested) {
-                let text = format!("no request or rule changes {peer} from {old} to {new}");
-                return Err(INVARIANT.violated(Some(step.node), text));
+                return Err(format!("no request or rule changes {peer} from {old} to {new}"));
             }
         }
         if step.after.counters.transfers_started > step.before.counters.transfers_started
@@ -160,10 +152,7 @@ impl Administration {
             *node == step.node && it.needs_only_leader() && !is_answered(*id)
         });
         if waiting.is_neglected(step, has_own) {
-            return Err(INVARIANT.violated(
-                Some(step.node),
-                "a request waits, although the leader is free and has a quorum",
-            ));
+            return Err("a request waits, although the leader is free and has a quorum".to_owned());
         }
         Ok(())
     }
@@ -346,7 +335,7 @@ fn fulfils(members: &Configuration, change: &MemberChange) -> bool {
 }
 
 /// Without a request, only a leader that is unsuited or has a slow disk starts a transfer.
-fn check_transfer_has_cause(cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+fn check_transfer_has_cause(cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
     let Step { before, after, .. } = step;
     let is_needless = stays_leader(step)
         && step.received().next().is_none()
@@ -355,12 +344,7 @@ fn check_transfer_has_cause(cluster: &Cluster<'_>, step: &Step<'_>) -> Result<()
         && !after.halted
         && before.load.unconfirmed_writes + after.load.unconfirmed_writes == 0;
     if is_needless {
-        return Err(INVARIANT.violated(Some(step.node), "a transfer has started without a cause"));
+        return Err("a transfer has started without a cause".to_owned());
     }
     Ok(())
 }
-
-const INVARIANT: Invariant = Invariant::new(
-    "AD",
-    "a complete change of the group is in effect, and a declined one cannot be",
-);

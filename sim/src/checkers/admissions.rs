@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::{AdminRequest, Admission, Bootstrap, MemberRole, Membership, NodeId, Peer, Role};
 
 use super::committed_members::CommittedMembers;
+use super::rule::Rule;
 use super::steps::{envelopes, requests, stays_leader};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 #[derive(Debug, Default)]
 pub(super) struct Admissions {
@@ -19,16 +20,18 @@ pub(super) struct Admissions {
     admitted: BTreeMap<(NodeId, NodeId), Peer>,
 }
 
-impl Checker for Admissions {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for Admissions {
+    const INVARIANT: Invariant = Invariant::new(
+        "MP",
+        "a node is admitted if it may be, in the role that it requests or had",
+    );
+    const SUBJECTS: &[Subject] = &[Subject::COMMIT, Subject::UNUSUAL];
 
     fn on_group_lost(&mut self) {
         self.members = CommittedMembers::default();
     }
 
-    fn on_start(&mut self, cluster: &Cluster<'_>, id: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, id: NodeId) -> Result<(), String> {
         let (node, next) = (cluster.node(id), self.order.len());
         let Some(status) = &node.status else { return Ok(()) };
         self.order.entry(status.identity.peer).or_insert(next);
@@ -39,11 +42,7 @@ impl Checker for Admissions {
         Ok(())
     }
 
-    fn subject(&self) -> Subject {
-        Subject::COMMIT | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let Step { before, after, .. } = step;
         self.members.update(cluster, step);
         for (_, request) in requests(step) {
@@ -59,7 +58,7 @@ impl Checker for Admissions {
         }
         let admits = after.counters.admissions > before.counters.admissions && stays_leader(step);
         let mistake = if admits { self.mistake(cluster, step) } else { None };
-        mistake.map_or(Ok(()), |text| Err(INVARIANT.violated(Some(step.node), text)))
+        mistake.map_or(Ok(()), Err)
     }
 }
 
@@ -93,6 +92,3 @@ fn will_vote(role: MemberRole) -> bool {
 fn joins_as_voter(cluster: &Cluster<'_>, id: NodeId) -> bool {
     !matches!(cluster.node(id).config.bootstrap, Bootstrap::Join { voter: false, .. })
 }
-
-const INVARIANT: Invariant =
-    Invariant::new("MP", "a node is admitted if it may be, in the role that it requests or had");

@@ -7,8 +7,9 @@ use hamok::{Index, NodeId, RequestId, Term, Ticks};
 use super::committed_log::CommittedLog;
 use super::committed_members::CommittedMembers;
 use super::reasons::{self, Asked, Queues, Replied, Sessions};
+use super::rule::Rule;
 use super::steps::{earliest_tick, replies, requests};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 use crate::setup::FastMap;
 
 #[derive(Debug, Default)]
@@ -31,31 +32,29 @@ struct Process {
     started: (Index, Option<Term>),
 }
 
-impl Checker for Answers {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for Answers {
+    const INVARIANT: Invariant = Invariant::new(
+        "AN",
+        "each outcome of a call and each end of a session has a cause, and ready nodes have what was committed",
+    );
+    const SUBJECTS: &[Subject] = &[Subject::EVERYTHING];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.nodes.insert(node, Process { started: (self.committed, None), ..Process::default() });
         Ok(())
     }
 
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let (node, after) = (cluster.node(step.node), step.after);
         let process = self.nodes.entry(step.node).or_default();
-        let violated = |text| Err(INVARIANT.violated(Some(step.node), text));
         process.add_calls(cluster, step, self.committed);
         if after.committed > self.committed {
             self.committed = after.committed;
             self.log.update(cluster, step);
             self.members.update(cluster, step);
         }
-        self.sessions.update(cluster, step).or_else(violated)?;
+        self.sessions.update(cluster, step)?;
         self.queues.update(step, &node.config);
         process.calls.update(step, node.ticks);
         for reply in replies(step) {
@@ -76,7 +75,7 @@ impl Checker for Answers {
                 queues,
             };
             if !replied.is_explained(reply.outcome()) {
-                return violated(format!("{reply}, at tick {} to {asked:?}", node.ticks));
+                return Err(format!("{reply}, at tick {} to {asked:?}", node.ticks));
             }
         }
         for id in replies(step).map(hamok::Reply::id) {
@@ -87,7 +86,7 @@ impl Checker for Answers {
         if let Some((deadline, id)) = process.deadlines.first()
             && after.idle_ticks > Ticks::new(deadline.saturating_sub(node.ticks).max(1))
         {
-            return violated(format!("it is idle beyond the timeout of {id}, at tick {deadline}"));
+            return Err(format!("it is idle beyond the timeout of {id}, at tick {deadline}"));
         }
         if after.leader.is_some() {
             process.started.1.get_or_insert(step.before.term);
@@ -97,7 +96,7 @@ impl Checker for Answers {
             let (committed, term) = (process.started.0, process.started.1.unwrap_or_default());
             let needed = committed.min(self.log.last_before(Term::new(term.get() + 1)).index);
             if after.leader.is_none() || after.applied < needed {
-                return violated(format!("it is ready at {}, and not at {needed}", after.applied));
+                return Err(format!("it is ready at {}, and not at {needed}", after.applied));
             }
         }
         Ok(())
@@ -122,8 +121,3 @@ impl Process {
         }
     }
 }
-
-const INVARIANT: Invariant = Invariant::new(
-    "AN",
-    "each outcome of a call and each end of a session has a cause, and ready nodes have what was committed",
-);

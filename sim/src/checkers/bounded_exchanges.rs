@@ -1,35 +1,29 @@
 //! Checks that nodes do not exchange messages without end while no time passes.
 
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::rule::Rule;
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Checks the number of messages that caused each other since a node last made progress.
 #[derive(Debug, Default)]
 pub(super) struct BoundedExchanges;
 
-impl Checker for BoundedExchanges {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for BoundedExchanges {
+    const INVARIANT: Invariant =
+        Invariant::new("TX", "nodes do not exchange messages without end while no time passes");
+    const SUBJECTS: &[Subject] = &[Subject::MESSAGE];
 
-    fn subject(&self) -> Subject {
-        Subject::MESSAGE
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         if step.exchanged <= MOST_MESSAGES {
             return Ok(());
         }
         let Some(envelope) = step.received().last() else { return Ok(()) };
-        let text = format!(
+        Err(format!(
             "{} messages caused each other without a tick, a request or progress, last {envelope}",
             step.exchanged
-        );
-        Err(INVARIANT.violated(Some(step.node), text))
+        ))
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("TX", "nodes do not exchange messages without end while no time passes");
 /// The longest exchange of correct nodes: they search the last entry that their logs share, with one
 /// message per term.
 const MOST_MESSAGES: u64 = 40;
@@ -39,12 +33,7 @@ mod tests {
     use hamok::Input;
 
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(BoundedExchanges);
-    }
+    use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn an_endless_exchange_is_reported() {
@@ -52,6 +41,6 @@ mod tests {
             step.exchanged = MOST_MESSAGES + 1;
             matches!(step.inputs[..], [Input::Receive(_)])
         });
-        assert_reports(BoundedExchanges, &recording, "messages caused each other");
+        assert_reports::<BoundedExchanges>(&recording, "messages caused each other");
     }
 }

@@ -53,16 +53,3 @@ impl Checker for RuleChecker {
         Ok(())
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::checkers::testing::Recording;
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        for mut checker in checkers() {
-            assert_eq!(Recording::correct().replay(&mut *checker), Ok(()));
-        }
-    }
-}

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use hamok::{Entry, EntryId, Index, NodeId, Stored, Term};
 
+use super::rule::Rule;
 use super::steps::{digest_of, writes};
-use crate::observation::{
-    Checker, Cluster, Invariant, Step, Subject, Violation, newly_committed, writes_its_log,
-};
+use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed, writes_its_log};
 
 /// Compares the log of each node with all committed entries, from its start or its snapshot on.
 #[derive(Clone, Debug, Default, Hash)]
@@ -40,55 +39,46 @@ impl CommitImmutability {
         self.committed.extend(more.map(committed));
     }
 
-    fn compare(&self, node: NodeId, log: &Stored, index: Index) -> Result<(), Violation> {
+    fn compare(&self, log: &Stored, index: Index) -> Result<(), String> {
         let (Some(entry), Some(first)) = (log.entry(index), self.first(index)) else {
-            let text =
-                format!("the committed entry {index} is missing; the log ends with {}", log.last());
-            return Err(INVARIANT.violated(Some(node), text));
+            let last = log.last();
+            return Err(format!(
+                "the committed entry {index} is missing; the log ends with {last}"
+            ));
         };
         let (term, digest) = (entry.id().term, digest_of(entry));
         if (first.term, first.digest) == (term, digest) {
             return Ok(());
         }
-        let text = format!(
+        Err(format!(
             "the committed entry {index} has {term} and digest {digest:016x}, but {} and {:016x} \
              on {}",
             first.term, first.digest, first.first
-        );
-        Err(INVARIANT.violated(Some(node), text))
+        ))
     }
 
     /// Checks that the last entry of a snapshot is committed.
-    fn compare_start(&self, node: NodeId, start: EntryId) -> Result<(), Violation> {
+    fn compare_start(&self, start: EntryId) -> Result<(), String> {
         let first = self.first(start.index).map(|first| EntryId::new(start.index, first.term));
         if start == EntryId::ZERO || first == Some(start) {
             return Ok(());
         }
         let first = first.map_or_else(|| "nothing".to_owned(), |first| first.to_string());
-        let text = format!("the snapshot ends with {start}, but the committed entry is {first}");
-        Err(INVARIANT.violated(Some(node), text))
+        Err(format!("the snapshot ends with {start}, but the committed entry is {first}"))
     }
 }
 
-impl Checker for CommitImmutability {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for CommitImmutability {
+    const INVARIANT: Invariant = Invariant::new("CI", "committed entries never change");
+    const SUBJECTS: &[Subject] = &[Subject::LOG];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::LOG
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.add_committed(cluster, step);
         let log = &cluster.node(step.node).issued;
         let start = log.start();
         if step.replaced.is_some() {
-            self.compare_start(step.node, start)?;
+            self.compare_start(start)?;
         }
         let compared = self.compared.get(&step.node).copied().unwrap_or(0);
         if !writes_its_log(step.after) {
@@ -102,50 +92,38 @@ impl Checker for CommitImmutability {
             return Ok(());
         }
         self.compared.insert(step.node, committed);
-        (from..committed)
-            .try_for_each(|index| self.compare(step.node, log, Index::new(index).next()))
+        (from..committed).try_for_each(|index| self.compare(log, Index::new(index).next()))
     }
 
-    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.compared.remove(&node);
-        self.compare_start(node, cluster.node(node).issued.start())
+        self.compare_start(cluster.node(node).issued.start())
     }
 }
-
-const INVARIANT: Invariant = Invariant::new("CI", "committed entries never change");
 
 #[cfg(test)]
 mod tests {
     use hamok::{Membership, Stored};
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(CommitImmutability::default());
-    }
+    use crate::checkers::testing::{Recording, assert_reports};
 
     /// Returns a recording in which one disk contains another entry than the group has committed.
     fn with_other_entry(membership: Membership) -> Recording {
         let other = Recording::led_next_by(NodeId::new(2)).last_image(NodeId::new(1));
-        Recording::correct().with_change(|step| {
-            let (before, after) = (step.before.committed, step.after.committed);
-            let found = before < other.last().index
-                && after == other.last().index
-                && !RecordedStep::commits_as_leader(step);
-            if found {
-                step.node_state().issued = other.clone();
-                step.after.membership = membership;
-            }
-            found
-        })
+        let (mut recording, last) = (Recording::correct(), other.last().index);
+        let step = recording.find_step(|it| {
+            it.before.committed < last && it.after.committed == last && !it.commits_as_leader()
+        });
+        step.node_state().issued = other;
+        step.after.membership = membership;
+        recording
     }
 
     #[test]
     fn a_changed_committed_entry_is_reported() {
         let recording = with_other_entry(Membership::Voter);
-        assert_reports(CommitImmutability::default(), &recording, "the committed entry");
+        assert_reports::<CommitImmutability>(&recording, "the committed entry");
     }
 
     /// In seed 300723, a node received entries that replaced some of its own. In the same step, its
@@ -158,17 +136,9 @@ mod tests {
 
     #[test]
     fn a_missing_committed_entry_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = step.writes() && step.before.committed.get() > 3;
-            if found {
-                step.node_state().issued = Stored::new();
-            }
-            found
-        });
-        assert_reports(
-            CommitImmutability::default(),
-            &recording,
-            "is missing; the log ends with 0@0",
-        );
+        let mut recording = Recording::correct();
+        let step = recording.find_step(|step| step.writes() && step.before.committed.get() > 3);
+        step.node_state().issued = Stored::new();
+        assert_reports::<CommitImmutability>(&recording, "is missing; the log ends with 0@0");
     }
 }

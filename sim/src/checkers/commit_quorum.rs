@@ -7,8 +7,9 @@ use std::hash::{Hash, Hasher};
 use hamok::{Configuration, EntryId, Event, Index, NodeId, Peer, Role, Stored};
 
 use super::committed_log::CommittedLog;
+use super::rule::Rule;
 use super::steps::{events, is_quorum};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Examines the disk of each member. Only the incarnation in the configuration counts.
 ///
@@ -36,7 +37,7 @@ impl CommitQuorum {
         cluster: &Cluster<'_>,
         step: &Step<'_>,
         (index, configuration): (Index, &Configuration),
-    ) -> Result<(), Violation> {
+    ) -> Result<(), String> {
         let Some(entry) = self.committed_log.entry_at(&cluster.node(step.node).issued, index)
         else {
             return Ok(()); // Other checkers report this.
@@ -45,16 +46,12 @@ impl CommitQuorum {
         if is_quorum(configuration, durable) {
             return Ok(());
         }
-        let holders: Vec<String> = configuration
-            .voters()
-            .filter(|peer| durable(*peer))
-            .map(|peer| peer.to_string())
-            .collect();
-        let text = format!(
+        let holders = configuration.voters().filter(|peer| durable(*peer));
+        let holders: Vec<String> = holders.map(|peer| peer.to_string()).collect();
+        Err(format!(
             "committed {entry} in {configuration}, but it is only durable on [{}]",
             holders.join(", ")
-        );
-        Err(INVARIANT.violated(Some(step.node), text))
+        ))
     }
 
     fn is_durable(&self, cluster: &Cluster<'_>, peer: Peer, entry: EntryId) -> bool {
@@ -65,20 +62,12 @@ impl CommitQuorum {
     }
 }
 
-impl Checker for CommitQuorum {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for CommitQuorum {
+    const INVARIANT: Invariant = Invariant::new("CQ", "a committed entry is durable on a quorum");
+    const SUBJECTS: &[Subject] = &[Subject::COMMIT];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::COMMIT
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.committed_log.update(cluster, step);
         let (before, after) = (step.before, step.after);
         // A removed leader commits its own removal and steps down in the same step.
@@ -110,35 +99,21 @@ impl Checker for CommitQuorum {
     }
 }
 
-const INVARIANT: Invariant = Invariant::new("CQ", "a committed entry is durable on a quorum");
-
 #[cfg(test)]
 mod tests {
     use hamok::{Incarnation, Stored};
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(CommitQuorum::default());
-    }
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports};
 
     #[test]
     fn a_commit_on_a_minority_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let leader = step.node;
-            let found = step.commits_as_leader();
-            for node in step.nodes.values_mut().filter(|node| found && node.id != leader) {
-                node.confirmed = Stored::new();
-            }
-            found
-        });
-        assert_reports(
-            CommitQuorum::default(),
-            &recording,
-            "in {n1 n2 n3}, but it is only durable on",
-        );
+        let mut recording = Recording::correct();
+        let step = recording.find_step(RecordedStep::commits_as_leader);
+        for node in step.nodes.values_mut().filter(|node| node.id != step.node) {
+            node.confirmed = Stored::new();
+        }
+        assert_reports::<CommitQuorum>(&recording, "in {n1 n2 n3}, but it is only durable on");
     }
 
     /// A correct leader can commit before its own copy is durable, but then it needs both other
@@ -149,16 +124,11 @@ mod tests {
             let own = &step.nodes[&step.node];
             step.commits_as_leader() && own.confirmed.entry(step.after.committed).is_none()
         };
-        let recording = Recording::correct().with_change(|step| {
-            let leader = step.node;
-            let found = early(step);
-            let mut others = step.nodes.values_mut().filter(|node| node.id != leader);
-            if found {
-                others.next().expect("there are three nodes").confirmed = Stored::new();
-            }
-            found
-        });
-        assert_reports(CommitQuorum::default(), &recording, "but it is only durable on");
+        let mut recording = Recording::correct();
+        let step = recording.find_step(early);
+        let other = step.nodes.values_mut().find(|node| node.id != step.node);
+        other.expect("there are three nodes").confirmed = Stored::new();
+        assert_reports::<CommitQuorum>(&recording, "but it is only durable on");
     }
 
     #[test]
@@ -166,17 +136,10 @@ mod tests {
         let recording = Recording::correct();
         let last = recording.steps().last().expect("the recording has steps");
         let peer = last.after.identity.peer;
-        let cluster = Cluster { nodes: &last.nodes };
-        assert!(CommitQuorum::default().is_durable(
-            &cluster,
-            peer,
-            last.nodes[&peer.id].confirmed.last()
-        ));
-        let other = Peer { incarnation: Incarnation::new(7), ..peer };
-        assert!(!CommitQuorum::default().is_durable(
-            &cluster,
-            other,
-            last.nodes[&peer.id].confirmed.last()
-        ));
+        let (cluster, entry) =
+            (Cluster { nodes: &last.nodes }, last.nodes[&peer.id].confirmed.last());
+        let is_durable = |peer| CommitQuorum::default().is_durable(&cluster, peer, entry);
+        assert!(is_durable(peer));
+        assert!(!is_durable(Peer { incarnation: Incarnation::new(7), ..peer }));
     }
 }

@@ -11,8 +11,9 @@ use std::sync::Arc;
 use hamok::{Configuration, EntryId, Index, NodeId, Peer, Role, Status, Stored};
 
 use super::committed_log::CommittedLog;
+use super::rule::Rule;
 use super::steps::writes;
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation, writes_its_log};
+use crate::observation::{Cluster, Invariant, Step, Subject, writes_its_log};
 use crate::setup::FastMap;
 
 /// Finds the configurations in each log, and compares them with the status of the node.
@@ -48,14 +49,12 @@ impl LogConfigurations {
         }
         let known = usize::try_from(self.end.index.since(self.start.index));
         for entry in &log.entries()[known.expect("a log in memory")..] {
-            self.end = entry.id();
+            let id = entry.id();
+            self.end = id;
             if let Some(configuration) = entry.configuration() {
                 if let Some((at, before)) = self.found.last() {
                     may_follow(before, configuration).map_err(|reason| {
-                        format!(
-                            "{configuration} at {} follows {before} at {at}: {reason}",
-                            self.end
-                        )
+                        format!("{configuration} at {id} follows {before} at {at}: {reason}")
                     })?;
                 }
                 self.found.push((self.end, Arc::new(configuration.clone())));
@@ -64,7 +63,6 @@ impl LogConfigurations {
             if let Some(&first) = entry.command().and_then(<[u8]>::first)
                 && first > version
             {
-                let id = entry.id();
                 return Err(format!(
                     "command {id} has version {first}, but the group has version {version}"
                 ));
@@ -140,20 +138,16 @@ impl LogConfigurations {
     }
 }
 
-impl Checker for ConfigurationSafety {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for ConfigurationSafety {
+    const INVARIANT: Invariant = Invariant::new(
+        "CF",
+        "each node uses the latest configuration in its log, and consecutive ones have overlapping \
+         quorums",
+    );
+    const SUBJECTS: &[Subject] = &[Subject::WRITE, Subject::COMMIT, Subject::UNUSUAL];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::WRITE | Subject::COMMIT | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.committed_log.update(cluster, step);
         let changed = step.before.configuration_index != step.after.configuration_index;
         if !writes_its_log(step.after) || (!changed && !writes(step)) {
@@ -161,41 +155,31 @@ impl Checker for ConfigurationSafety {
         }
         let log = self.logs.entry(step.node).or_default();
         let count = log.found.len();
-        let mut result = log.update(&cluster.node(step.node).issued);
-        result = result.and_then(|()| log.check(step.after, &self.committed_log));
+        log.update(&cluster.node(step.node).issued)?;
+        log.check(step.after, &self.committed_log)?;
         if step.after.role == Role::Leader && log.found.len() > count {
-            result = result.and_then(|()| log.check_leader(step.after, &self.committed_log));
+            log.check_leader(step.after, &self.committed_log)?;
         }
-        result.map_err(|text| INVARIANT.violated(Some(step.node), text))
+        Ok(())
     }
 
-    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         let state = cluster.node(node);
-        let mut log = LogConfigurations::default();
+        let log = self.logs.entry(node).insert_entry(LogConfigurations::default()).into_mut();
+        log.update(&state.issued)?;
         // A new node may have founded a group that is not on its disk yet.
         let restored = state.status.as_ref().filter(|_| state.issued.peer().is_some());
-        let result = log.update(&state.issued).and_then(|()| {
-            restored.map_or(Ok(()), |status| log.check(status, &self.committed_log))
-        });
-        self.logs.insert(node, log);
-        result.map_err(|text| INVARIANT.violated(Some(node), text))
+        restored.map_or(Ok(()), |status| log.check(status, &self.committed_log))
     }
 }
 
-const INVARIANT: Invariant = Invariant::new(
-    "CF",
-    "each node uses the latest configuration in its log, and consecutive ones have overlapping \
-     quorums",
-);
-
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
 
     use hamok::{Membership, Term};
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports};
 
     /// Returns the configurations of a recording, in order.
     fn configurations() -> Vec<Configuration> {
@@ -212,41 +196,22 @@ mod tests {
     }
 
     #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(ConfigurationSafety::default());
-    }
-
-    #[test]
     fn a_wrong_configuration_is_reported() {
-        let recording = Recording::of_snapshots().with_change(|step| {
-            let found = late_write(step);
-            if found {
-                step.after.configuration = Arc::default();
-            }
-            found
-        });
-        assert_reports(ConfigurationSafety::default(), &recording, "but the node uses {}");
-        let recording = Recording::of_snapshots().with_change(|step| {
-            let found = late_write(step);
-            if found {
-                step.after.configuration_index = Index::new(1);
-            }
-            found
-        });
-        assert_reports(ConfigurationSafety::default(), &recording, "at 1");
+        let mut recording = Recording::of_snapshots();
+        recording.find_step(late_write).after.configuration = Arc::default();
+        assert_reports::<ConfigurationSafety>(&recording, "but the node uses {}");
+        let mut recording = Recording::of_snapshots();
+        recording.find_step(late_write).after.configuration_index = Index::new(1);
+        assert_reports::<ConfigurationSafety>(&recording, "at 1");
     }
 
     /// In seed 301208, a node received a configuration in the step in which its disk failed.
     #[test]
     fn a_node_out_of_service_may_use_a_configuration_that_is_not_on_its_disk() {
-        let recording = Recording::of_snapshots().with_change(|step| {
-            let found = late_write(step);
-            if found {
-                step.after.configuration_index = Index::new(1);
-                step.after.membership = Membership::OutOfService;
-            }
-            found
-        });
+        let mut recording = Recording::of_snapshots();
+        let step = recording.find_step(late_write);
+        step.after.configuration_index = Index::new(1);
+        step.after.membership = Membership::OutOfService;
         assert_eq!(recording.replay(&mut ConfigurationSafety::default()), Ok(()));
     }
 
@@ -258,20 +223,15 @@ mod tests {
         }
         let joint = all.iter().position(Configuration::is_joint).expect("a node left");
         let (before, joint, after) = (&all[joint - 1], &all[joint], &all[joint + 1]);
-        assert_eq!(
-            may_follow(before, after),
-            Err("the voters change without a joint configuration")
-        );
-        assert_eq!(
-            may_follow(after, joint),
-            Err("the old voters of the joint configuration are wrong")
-        );
-        assert_eq!(
-            may_follow(joint, before),
-            Err("the voters are not the new ones of the joint configuration")
-        );
         let back = all.iter().rev().find(|other| other.is_joint()).expect("the node joined again");
-        assert_eq!(may_follow(joint, back), Err("a change begins before the previous one ends"));
+        for (first, next, reason) in [
+            (before, after, "the voters change without a joint configuration"),
+            (after, joint, "the old voters of the joint configuration are wrong"),
+            (joint, before, "the voters are not the new ones of the joint configuration"),
+            (joint, back, "a change begins before the previous one ends"),
+        ] {
+            assert_eq!(may_follow(first, next), Err(reason));
+        }
     }
 
     #[test]
@@ -294,15 +254,13 @@ mod tests {
 
     #[test]
     fn a_change_before_the_first_commit_of_the_term_is_reported() {
-        let recording = Recording::of_snapshots().with_change(|step| {
-            let begins = step.after.role == Role::Leader
-                && step.before.configuration_index < step.after.configuration_index;
-            if begins {
-                step.after.committed = Index::new(1);
-            }
-            begins
+        let mut recording = Recording::of_snapshots();
+        let step = recording.find_step(|step| {
+            step.after.role == Role::Leader
+                && step.before.configuration_index < step.after.configuration_index
         });
-        assert_reports(ConfigurationSafety::default(), &recording, "when only 1@1 was committed");
+        step.after.committed = Index::new(1);
+        assert_reports::<ConfigurationSafety>(&recording, "when only 1@1 was committed");
     }
 
     #[test]

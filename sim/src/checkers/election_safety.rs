@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use hamok::{Identity, Input, NodeId, Peer, Role, Status, Term};
 
+use super::rule::Rule;
 use super::steps::{elections, is_quorum};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Remembers the leader of each term. A restarted node counts as another one, because it cannot win
 /// the same term twice.
@@ -26,7 +27,7 @@ impl ElectionSafety {
         }
     }
 
-    fn check_winner(&mut self, term: Term, after: &Status) -> Result<(), Violation> {
+    fn check_winner(&mut self, term: Term, after: &Status) -> Result<(), String> {
         self.check_unique(term, after.identity)?;
         let winner = after.identity.peer;
         let voted = |voter| self.votes.get(&(voter, term)) == Some(&winner);
@@ -35,37 +36,31 @@ impl ElectionSafety {
         }
         let voters: Vec<NodeId> =
             after.configuration.voters().filter(|&peer| voted(peer)).map(|peer| peer.id).collect();
-        let text = format!(
+        Err(format!(
             "{winner} leads {term} in {} with the durable votes of {voters:?}",
             after.configuration
-        );
-        Err(INVARIANT.violated(Some(winner.id), text))
+        ))
     }
 
-    fn check_unique(&mut self, term: Term, leader: Identity) -> Result<(), Violation> {
+    fn check_unique(&mut self, term: Term, leader: Identity) -> Result<(), String> {
         let first = *self.leaders.entry(term).or_insert(leader);
         if first == leader {
             return Ok(());
         }
-        let text = format!("{term} has two leaders, {first} and {leader}");
-        Err(INVARIANT.violated(Some(leader.peer.id), text))
+        Err(format!("{term} has two leaders, {first} and {leader}"))
     }
 }
 
-impl Checker for ElectionSafety {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for ElectionSafety {
+    const INVARIANT: Invariant =
+        Invariant::new("ES", "each term has at most one leader, elected by a quorum");
+    const SUBJECTS: &[Subject] = &[Subject::CONFIRMATION, Subject::UNUSUAL];
 
     fn on_group_lost(&mut self) {
         self.leaders.clear();
     }
 
-    fn subject(&self) -> Subject {
-        Subject::CONFIRMATION | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         if step.inputs.iter().any(|input| matches!(input, Input::Persisted(_))) {
             self.record_vote(cluster, step.node);
         }
@@ -77,7 +72,7 @@ impl Checker for ElectionSafety {
         }
     }
 
-    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.record_vote(cluster, node);
         match &cluster.node(node).status {
             Some(status) if status.role == Role::Leader => {
@@ -88,20 +83,12 @@ impl Checker for ElectionSafety {
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("ES", "each term has at most one leader, elected by a quorum");
-
 #[cfg(test)]
 mod tests {
     use hamok::{Event, Output};
 
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(ElectionSafety::default());
-    }
+    use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn a_second_leader_of_a_term_is_reported() {
@@ -109,35 +96,24 @@ mod tests {
             status.role == Role::Follower
                 && status.leader.is_some_and(|l| l != status.identity.peer.id)
         };
-        let event = Recording::correct().with_change(|step| {
-            let found = follows(&step.after);
-            if found {
-                let (term, role) = (step.after.term, Role::Leader);
-                step.outputs.push(Output::Event(Event::RoleChanged { term, role }));
-            }
-            found
-        });
-        assert_reports(ElectionSafety::default(), &event, "has two leaders");
-        let without_event = Recording::correct().with_change(|step| {
-            let found = follows(&step.before) && step.before.term == step.after.term;
-            if found {
-                step.after.role = Role::Leader;
-            }
-            found
-        });
-        assert_reports(ElectionSafety::default(), &without_event, "has two leaders");
+        let mut event = Recording::correct();
+        let step = event.find_step(|step| follows(&step.after));
+        let (term, role) = (step.after.term, Role::Leader);
+        step.outputs.push(Output::Event(Event::RoleChanged { term, role }));
+        assert_reports::<ElectionSafety>(&event, "has two leaders");
+        let mut without_event = Recording::correct();
+        let step = without_event
+            .find_step(|step| follows(&step.before) && step.before.term == step.after.term);
+        step.after.role = Role::Leader;
+        assert_reports::<ElectionSafety>(&without_event, "has two leaders");
     }
 
     #[test]
     fn a_leader_without_the_votes_of_a_quorum_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = step.after.role == Role::Follower;
-            if found {
-                let (term, role) = (Term::new(99), Role::Leader);
-                step.outputs.push(Output::Event(Event::RoleChanged { term, role }));
-            }
-            found
-        });
-        assert_reports(ElectionSafety::default(), &recording, "with the durable votes of []");
+        let mut recording = Recording::correct();
+        let step = recording.find_step(|step| step.after.role == Role::Follower);
+        let (term, role) = (Term::new(99), Role::Leader);
+        step.outputs.push(Output::Event(Event::RoleChanged { term, role }));
+        assert_reports::<ElectionSafety>(&recording, "with the durable votes of []");
     }
 }

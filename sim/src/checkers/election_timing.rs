@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use hamok::{Event, Input, NodeId, Peer, Priority, Role, VoteRefusal};
 
+use super::rule::Rule;
 use super::steps::{earliest_tick, envelopes, events, is_quorum};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 use crate::setup::FastMap;
 
 #[derive(Debug, Default)]
@@ -22,21 +23,19 @@ struct Follower {
     pre_votes: BTreeSet<Peer>,
 }
 
-impl Checker for ElectionTiming {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for ElectionTiming {
+    const INVARIANT: Invariant = Invariant::new(
+        "EN",
+        "a follower waits for its election timeout, longer with a low priority",
+    );
+    const SUBJECTS: &[Subject] = &[Subject::MESSAGE, Subject::UNUSUAL];
 
-    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.0.swap_remove(&node);
         Ok(())
     }
 
-    fn subject(&self) -> Subject {
-        Subject::MESSAGE | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let Step { before, after, node: id, .. } = *step;
         if before.role == Role::Leader {
             return Ok(());
@@ -56,17 +55,14 @@ impl Checker for ElectionTiming {
             .or_else(|| follower.election_without_cause(step))
             .or_else(|| follower.campaign_after_vote(cluster, step))
         {
-            return Err(INVARIANT.violated(Some(id), text));
+            return Err(text);
         }
         for event in events(step).filter(|_| is_same && !has_contact) {
             let timeout = || cluster.node(id).config.election_timeout.get();
             if let Event::VoteRefused { reason: VoteRefusal::LeaderAlive { .. }, .. } = event
                 && follower.contact.is_none_or(|at| earliest_tick(cluster, step) >= at + timeout())
             {
-                return Err(INVARIANT.violated(
-                    Some(id),
-                    "it refuses a vote for a leader that is silent or has ended",
-                ));
+                return Err("it refuses a vote for a leader that is silent or has ended".to_owned());
             }
         }
         follower.contact.take_if(|_| has_ended && !has_contact);
@@ -130,6 +126,3 @@ impl Follower {
             .then(|| "it started an election without a quorum of pre-votes".to_owned())
     }
 }
-
-const INVARIANT: Invariant =
-    Invariant::new("EN", "a follower waits for its election timeout, longer with a low priority");

@@ -6,12 +6,11 @@ use std::collections::BTreeMap;
 use hamok::{NodeId, RequestId, Ticks};
 
 use super::reported_changes::{ReportedChange, ReportedChanges};
+use super::rule::Rule;
 use super::steps::{replies, requests};
 use crate::collections::Kind;
 use crate::history::{Call, CallId, CallOutcome, History};
-use crate::observation::{
-    Checker, Cluster, EndOfRun, Invariant, LivenessResult, Step, Subject, Violation,
-};
+use crate::observation::{Cluster, EndOfRun, Invariant, LivenessResult, Step, Subject, Violation};
 use crate::setup::SimTime;
 
 /// Counts the requests that each node must answer. At the end, finds the call that wrote each value
@@ -26,7 +25,7 @@ pub(super) struct ExactlyOnce {
 impl ExactlyOnce {
     /// Counts requests and replies, and compares the number of pending requests with the status of
     /// the node.
-    fn count(&mut self, step: &Step<'_>) -> Result<(), Violation> {
+    fn count(&mut self, step: &Step<'_>) -> Result<(), String> {
         if requests(step).next().is_none() && replies(step).next().is_none() {
             return Ok(());
         }
@@ -37,8 +36,7 @@ impl ExactlyOnce {
         }
         for reply in replies(step) {
             if pending.remove(&reply.id()).is_none() {
-                let text = format!("a reply without a pending request: {reply}");
-                return Err(INVARIANT.violated(Some(step.node), text));
+                return Err(format!("a reply without a pending request: {reply}"));
             }
             // A command without a timeout waits for all earlier ones, which a busy group answers slowly.
             let later =
@@ -49,8 +47,9 @@ impl ExactlyOnce {
         let reported = load.pending_requests + load.pending_remote_requests + load.pending_events;
         let counted = pending.len() as u64;
         if counted != reported {
-            let text = format!("{counted} requests have no reply, but the node reports {reported}");
-            return Err(INVARIANT.violated(Some(step.node), text));
+            return Err(format!(
+                "{counted} requests have no reply, but the node reports {reported}"
+            ));
         }
         Ok(())
     }
@@ -74,7 +73,7 @@ impl ExactlyOnce {
                     && waited > longest_wait(cluster, *node, liveness)
                 {
                     let text = format!("request {id} from {requested} has no reply");
-                    return Err(INVARIANT.violated(Some(*node), text));
+                    return Err(Self::INVARIANT.violated(Some(*node), text));
                 }
             }
         }
@@ -91,25 +90,21 @@ fn longest_wait(cluster: &Cluster<'_>, node: NodeId, liveness: &LivenessResult) 
     config.request_timeout.get().saturating_mul(2).saturating_mul(tick)
 }
 
-impl Checker for ExactlyOnce {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for ExactlyOnce {
+    const INVARIANT: Invariant =
+        Invariant::new("EO", "each request takes effect at most once and gets exactly one reply");
+    const SUBJECTS: &[Subject] = &[Subject::CALL, Subject::COLLECTIONS];
 
     fn on_group_lost(&mut self) {
         self.changes = ReportedChanges::default();
     }
 
-    fn subject(&self) -> Subject {
-        Subject::CALL | Subject::COLLECTIONS
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.changes.add(step);
         self.count(step)
     }
 
-    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.pending.remove(&node);
         Ok(())
     }
@@ -124,7 +119,7 @@ impl Checker for ExactlyOnce {
         }
         let changes = self.changes.in_history(end.history);
         let result = changes.and_then(|changes| check_writers(&changes, end.history));
-        result.map_err(|text| INVARIANT.violated(None, text))
+        result.map_err(|text| Self::INVARIANT.violated(None, text))
     }
 }
 
@@ -176,15 +171,12 @@ fn writers<'a>(calls: &'a [Call<'a>]) -> Writers<'a> {
     writers
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("EO", "each request takes effect at most once and gets exactly one reply");
-
 #[cfg(test)]
 mod tests {
     use hamok::Output;
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports, empty_end};
     use crate::collections::EntryChange;
     use crate::history::testing::Script;
 
@@ -206,32 +198,19 @@ mod tests {
     }
 
     #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(ExactlyOnce::default());
-    }
-
-    #[test]
     fn a_second_reply_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = replies(step);
-            if found {
-                step.outputs.extend(step.outputs.clone());
-            }
-            found
-        });
-        assert_reports(ExactlyOnce::default(), &recording, "without a pending request");
+        let mut recording = Recording::correct();
+        let step = recording.find_step(replies);
+        step.outputs.extend(step.outputs.clone());
+        assert_reports::<ExactlyOnce>(&recording, "without a pending request");
     }
 
     #[test]
     fn a_missing_reply_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = replies(step);
-            if found {
-                step.outputs.retain(|output| !matches!(output, Output::Reply(_)));
-            }
-            found
-        });
-        assert_reports(ExactlyOnce::default(), &recording, "requests have no reply");
+        let mut recording = Recording::correct();
+        let step = recording.find_step(replies);
+        step.outputs.retain(|output| !matches!(output, Output::Reply(_)));
+        assert_reports::<ExactlyOnce>(&recording, "requests have no reply");
     }
 
     #[test]
@@ -252,18 +231,10 @@ mod tests {
         checker.pending.insert(last.node, requests);
         for (at, overdue) in [(9, false), (11, true)] {
             let moment = crate::Moment { at: SimTime::from_secs(at), step: 1 };
-            let (history, liveness) = (&recording.history, &liveness);
-            let end = EndOfRun {
-                moment,
-                history,
-                liveness: Some(liveness),
-                rejoin: None,
-                transfer: None,
-                catch_up: None,
-            };
+            let end = EndOfRun { moment, ..empty_end() };
             let cluster = Cluster { nodes: &last.nodes };
             // The request timeout is 50 ticks of 0.1 s. The checker allows twice this time.
-            let result = checker.check_all_answered(&cluster, &end, liveness);
+            let result = checker.check_all_answered(&cluster, &end, &liveness);
             assert_eq!(result.is_err(), overdue);
         }
     }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use hamok::{Fence, FenceCheck, GroupId, Role, Status, Term};
 
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::rule::Rule;
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Remembers the fence of each term.
 #[derive(Clone, Debug, Default, Hash)]
@@ -35,35 +36,27 @@ impl FenceOrder {
     }
 }
 
-impl Checker for FenceOrder {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for FenceOrder {
+    const INVARIANT: Invariant = Invariant::new(
+        "FO",
+        "the fence of a leader is committed and later than those of former leaders",
+    );
+    const SUBJECTS: &[Subject] = &[Subject::UNUSUAL];
 
-    fn subject(&self) -> Subject {
-        Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let Some(fence) = step.after.fence.filter(|_| step.after.fence != step.before.fence) else {
             return Ok(());
         };
-        let error = self.add(step.after, fence);
-        error.map_or(Ok(()), |text| Err(INVARIANT.violated(Some(step.node), text)))
+        self.add(step.after, fence).map_or(Ok(()), Err)
     }
 }
-
-const INVARIANT: Invariant = Invariant::new(
-    "FO",
-    "the fence of a leader is committed and later than those of former leaders",
-);
 
 #[cfg(test)]
 mod tests {
     use hamok::Index;
 
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{Recording, assert_reports};
 
     /// Changes the fence of the second leader.
     fn with_second_fence(change: impl Fn(&mut Status, Fence)) -> Recording {
@@ -80,31 +73,22 @@ mod tests {
     }
 
     #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(FenceOrder::default());
-    }
-
-    #[test]
     fn a_fence_that_is_not_later_is_reported() {
         let recording = with_second_fence(|status, first| status.fence = Some(first));
-        assert_reports(FenceOrder::default(), &recording, "is not later than");
+        assert_reports::<FenceOrder>(&recording, "is not later than");
     }
 
     #[test]
     fn a_fence_that_changes_within_a_term_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let Some(fence) = step.after.fence.filter(|_| step.before.fence.is_some()) else {
-                return false;
-            };
-            step.after.fence = Some(Fence::new(fence.group(), fence.index(), 1));
-            true
-        });
-        assert_reports(FenceOrder::default(), &recording, "became");
+        let mut recording = Recording::correct();
+        let step = recording.find_step(|it| it.before.fence.and(it.after.fence).is_some());
+        step.after.fence = step.after.fence.map(|it| Fence::new(it.group(), it.index(), 1));
+        assert_reports::<FenceOrder>(&recording, "became");
     }
 
     #[test]
     fn a_fence_that_is_not_committed_is_reported() {
         let recording = with_second_fence(|status, _| status.committed = Index::new(1));
-        assert_reports(FenceOrder::default(), &recording, "with commit index 1 has");
+        assert_reports::<FenceOrder>(&recording, "with commit index 1 has");
     }
 }

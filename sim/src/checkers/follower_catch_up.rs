@@ -1,25 +1,16 @@
 //! Checks that a slow follower catches up although the load never pauses (Raft thesis §5.1.3, §6.2).
 
-use crate::observation::{
-    CatchUpResult, Checker, Cluster, EndOfRun, Invariant, Step, Subject, Violation,
-};
+use super::rule::Rule;
+use crate::observation::{CatchUpResult, Cluster, EndOfRun, Invariant, Subject, Violation};
 
 /// Examines the follower that was cut off until it needed a snapshot.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct FollowerCatchUp;
 
-impl Checker for FollowerCatchUp {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::NOTHING
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {
-        Ok(())
-    }
+impl Rule for FollowerCatchUp {
+    const INVARIANT: Invariant =
+        Invariant::new("SF", "a slow follower catches up although the load never pauses");
+    const SUBJECTS: &[Subject] = &[];
 
     fn on_end(&mut self, _: &Cluster<'_>, end: &EndOfRun<'_>) -> Result<(), Violation> {
         let Some(catch_up) = end.catch_up else { return Ok(()) };
@@ -36,23 +27,18 @@ impl Checker for FollowerCatchUp {
         };
         let text =
             format!("{follower} returned at {returned} and had to catch up by {deadline}; {what}");
-        Err(INVARIANT.violated(Some(*follower), text))
+        Err(Self::INVARIANT.violated(Some(*follower), text))
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("SF", "a slow follower catches up although the load never pauses");
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use hamok::{Index, NodeId};
 
     use super::*;
-    use crate::history::History;
+    use crate::checkers::testing::{assert_violation, check_end, empty_end};
     use crate::observation::LoadResult;
-    use crate::setup::{Moment, SimTime};
+    use crate::setup::SimTime;
 
     fn check(change: impl FnOnce(&mut CatchUpResult)) -> Result<(), Violation> {
         let mut catch_up = CatchUpResult {
@@ -66,11 +52,7 @@ mod tests {
             load: LoadResult::default(),
         };
         change(&mut catch_up);
-        let (moment, history) = (Moment::default(), &History::new());
-        let catch_up = Some(&catch_up);
-        let end =
-            EndOfRun { moment, history, liveness: None, rejoin: None, transfer: None, catch_up };
-        FollowerCatchUp.on_end(&Cluster { nodes: &BTreeMap::new() }, &end)
+        check_end(FollowerCatchUp, EndOfRun { catch_up: Some(&catch_up), ..empty_end() })
     }
 
     #[test]
@@ -80,13 +62,8 @@ mod tests {
 
     #[test]
     fn a_follower_that_stays_behind_is_reported() {
-        for (violation, words) in [
-            (check(|it| it.applied = Index::new(699)), "at 9.000000 s it had applied 699"),
-            (check(|it| it.snapshots = 2), "it installed 2 more snapshots"),
-            (check(|it| it.load.failure = Some("a write failed".to_owned())), "a write failed"),
-        ] {
-            let violation = violation.expect_err(words);
-            assert!(violation.text.contains(words), "{violation}");
-        }
+        assert_violation(check(|it| it.applied = Index::new(699)), "9.000000 s it had applied 699");
+        assert_violation(check(|it| it.snapshots = 2), "it installed 2 more snapshots");
+        assert_violation(check(|it| it.load.failure = Some("it failed".to_owned())), "it failed");
     }
 }

@@ -3,8 +3,9 @@
 
 use hamok::{EntryContent, NodeId, Role};
 
+use super::rule::Rule;
 use super::steps::{appended, earliest_tick, stays_leader};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 use crate::setup::FastMap;
 
 #[derive(Debug, Default)]
@@ -23,21 +24,17 @@ struct Count {
     outage: u64,
 }
 
-impl Checker for GroupTime {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for GroupTime {
+    const INVARIANT: Invariant =
+        Invariant::new("GT", "the time of the group counts each tick once");
+    const SUBJECTS: &[Subject] = &[Subject::WRITE, Subject::UNUSUAL];
 
-    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.0.insert(node, Count { until: (0, 1), leaderless_since: Some(0), ..Count::default() });
         Ok(())
     }
 
-    fn subject(&self) -> Subject {
-        Subject::WRITE | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let (node, earliest) = (cluster.node(step.node), earliest_tick(cluster, step));
         let (count, now) = (self.0.entry(step.node).or_default(), node.ticks);
         let timeout = node.config.election_timeout.get();
@@ -62,8 +59,7 @@ impl Checker for GroupTime {
                 Some(Some(EntryContent::Time(ticks))) if stays_leader(step) => {
                     let [least, most] = count.bounds(step, (earliest, now), 4 * timeout);
                     if !(least..=most).contains(&ticks.get()) {
-                        let text = format!("it has appended {ticks}, and not {least} to {most}");
-                        return Err(INVARIANT.violated(Some(step.node), text));
+                        return Err(format!("it has appended {ticks}, and not {least} to {most}"));
                     }
                     count.until =
                         (earliest.max(count.until.0 + ticks.get()), count.until.1.max(now));
@@ -101,5 +97,3 @@ impl Count {
         [passed[0].min(least), passed[1].min(other + in_contact)]
     }
 }
-
-const INVARIANT: Invariant = Invariant::new("GT", "the time of the group counts each tick once");

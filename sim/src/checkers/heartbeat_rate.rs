@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{AdminRequest, Envelope, Input, NodeId, Role, Term};
+use hamok::{AdminRequest, Envelope, NodeId, Role, Term};
 
-use super::steps::envelopes;
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::rule::Rule;
+use super::steps::{envelopes, requests};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Counts the rounds of heartbeats of each leader, and the reasons for them.
 #[derive(Debug, Default)]
@@ -26,16 +27,12 @@ struct Rounds {
     reads: u64,
 }
 
-impl Checker for HeartbeatRate {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for HeartbeatRate {
+    const INVARIANT: Invariant =
+        Invariant::new("TX", "a leader sends one round of heartbeats per interval and per read");
+    const SUBJECTS: &[Subject] = &[Subject::LEADER];
 
-    fn subject(&self) -> Subject {
-        Subject::LEADER
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let (node, term) = (cluster.node(step.node), step.after.term);
         if step.after.role != Role::Leader {
             self.leaders.remove(&step.node);
@@ -49,21 +46,12 @@ impl Checker for HeartbeatRate {
         if rounds.term != term {
             *rounds = begun;
         }
-        let requests = step.inputs.iter().filter(|input| match input {
-            Input::Request(..) => true,
-            Input::Receive(envelope) => matches!(envelope.kind(), "ReadIndex" | "Admin"),
-            Input::Tick(_)
-            | Input::Resumed
-            | Input::PeerEnded(_)
-            | Input::Persisted(_)
-            | Input::PersistFailed(_)
-            | Input::Remote(..) => false,
-        });
-        let requested = requests.count() as u64;
+        let asking = step.received().filter(|it| matches!(it.kind(), "ReadIndex" | "Admin"));
+        let requested = (requests(step).count() + asking.count()) as u64;
         // A node also repeats its own reads that wait for a long time.
         let queued = step.after.load.pending_reads.saturating_sub(load.pending_reads);
         // A transfer is also a read.
-        let transfers = super::steps::requests(step).filter(|(_, request)| {
+        let transfers = requests(step).filter(|(_, request)| {
             matches!(request.administration(), Some(AdminRequest::Transfer(_)))
         });
         rounds.reads += requested.max(queued) + transfers.count() as u64;
@@ -73,12 +61,11 @@ impl Checker for HeartbeatRate {
         if rounds.sent <= due + rounds.reads {
             return Ok(());
         }
-        let text = format!(
+        Err(format!(
             "{} rounds of heartbeats in {passed} ticks of {term}; {due} were due, and at most {} \
              reads were requested",
             rounds.sent, rounds.reads
-        );
-        Err(INVARIANT.violated(Some(step.node), text))
+        ))
     }
 
     fn on_crash(&mut self, _: &Cluster<'_>, node: NodeId) {
@@ -94,20 +81,12 @@ fn rounds_in(step: &Step<'_>) -> u64 {
     1 + receivers.filter(|receiver| *receiver == first).count() as u64
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("TX", "a leader sends one round of heartbeats per interval and per read");
-
 #[cfg(test)]
 mod tests {
     use hamok::Output;
 
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(HeartbeatRate::default());
-    }
+    use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn a_leader_that_always_sends_heartbeats_is_reported() {
@@ -121,6 +100,6 @@ mod tests {
             }
             steps == 100
         });
-        assert_reports(HeartbeatRate::default(), &recording, "rounds of heartbeats");
+        assert_reports::<HeartbeatRate>(&recording, "rounds of heartbeats");
     }
 }

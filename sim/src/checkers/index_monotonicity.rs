@@ -4,9 +4,8 @@
 use hamok::{EntryId, Index, Status};
 
 use super::committed_log::CommittedLog;
-use crate::observation::{
-    Checker, Cluster, Invariant, NodeState, Step, Subject, Violation, writes_its_log,
-};
+use super::rule::Rule;
+use crate::observation::{Cluster, Invariant, NodeState, Step, Subject, writes_its_log};
 
 /// Compares the positions in a status with each other, with the previous status, and with the disk.
 #[derive(Clone, Debug, Default, Hash)]
@@ -14,30 +13,20 @@ pub(super) struct IndexMonotonicity {
     committed_log: CommittedLog,
 }
 
-impl Checker for IndexMonotonicity {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for IndexMonotonicity {
+    const INVARIANT: Invariant =
+        Invariant::new("MO", "commit and apply positions are ordered and never decrease");
+    const SUBJECTS: &[Subject] = &[Subject::LOG];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::LOG
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.committed_log.update(cluster, step);
         let (before, after) = (step.before, step.after);
-        let contradiction = unordered(after)
+        unordered(after)
             .or_else(|| decreased("commit", before.committed, after.committed))
             .or_else(|| decreased("apply", before.applied, after.applied))
-            .or_else(|| self.wrong_log(after, cluster.node(step.node)));
-        match contradiction {
-            Some(text) => Err(INVARIANT.violated(Some(step.node), text)),
-            None => Ok(()),
-        }
+            .or_else(|| self.wrong_log(after, cluster.node(step.node)))
+            .map_or(Ok(()), Err)
     }
 }
 
@@ -51,8 +40,7 @@ impl IndexMonotonicity {
         if (status.snapshot, status.last) != (start, end) {
             return Some(format!(
                 "the reported log starts after {} and ends with {}, but by its writes it starts \
-                 after {start} and \
-                 ends with {end}",
+                 after {start} and ends with {end}",
                 status.snapshot, status.last
             ));
         }
@@ -81,8 +69,7 @@ fn unordered(status: &Status) -> Option<String> {
     (applied > committed || !positions.is_sorted()).then(|| {
         format!(
             "wrong order: compacted {compacted}, snapshot {snapshot}, applied {applied}, \
-             committed {committed}, \
-             last {last}"
+             committed {committed}, last {last}"
         )
     })
 }
@@ -91,36 +78,24 @@ fn decreased(what: &str, before: Index, after: Index) -> Option<String> {
     (after < before).then(|| format!("the {what} position decreased from {before} to {after}"))
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("MO", "commit and apply positions are ordered and never decrease");
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports};
 
     /// Returns a correct recording in which one later step is changed.
     fn changed(change: impl Fn(&mut RecordedStep)) -> Recording {
-        Recording::correct().with_change(|step| {
-            let found = step.before.applied.get() > 3;
-            if found {
-                change(step);
-            }
-            found
-        })
-    }
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(IndexMonotonicity::default());
+        let mut recording = Recording::correct();
+        change(recording.find_step(|step| step.before.applied.get() > 3));
+        recording
     }
 
     #[test]
     fn positions_in_the_wrong_order_are_reported() {
         let first = changed(|step| step.after.applied = step.after.committed.next());
-        assert_reports(IndexMonotonicity::default(), &first, "wrong order");
+        assert_reports::<IndexMonotonicity>(&first, "wrong order");
         let second = changed(|step| step.after.committed = step.after.last.index.next());
-        assert_reports(IndexMonotonicity::default(), &second, "wrong order");
+        assert_reports::<IndexMonotonicity>(&second, "wrong order");
     }
 
     #[test]
@@ -129,24 +104,20 @@ mod tests {
             let previous = step.before.applied.previous();
             (step.after.committed, step.after.applied) = (previous, previous);
         });
-        assert_reports(IndexMonotonicity::default(), &first, "the commit position decreased");
+        assert_reports::<IndexMonotonicity>(&first, "the commit position decreased");
         let second = changed(|step| step.after.applied = step.before.applied.previous());
-        assert_reports(IndexMonotonicity::default(), &second, "the apply position decreased");
+        assert_reports::<IndexMonotonicity>(&second, "the apply position decreased");
     }
 
     #[test]
     fn a_log_that_differs_from_its_writes_is_reported() {
         let recording = changed(|step| step.after.last.term = step.after.last.term.next());
-        assert_reports(IndexMonotonicity::default(), &recording, "the reported log");
+        assert_reports::<IndexMonotonicity>(&recording, "the reported log");
     }
 
     #[test]
     fn a_durable_position_beyond_the_disk_is_reported() {
         let recording = changed(|step| step.node_state().confirmed = hamok::Stored::new());
-        assert_reports(
-            IndexMonotonicity::default(),
-            &recording,
-            "as durable, but the log ends with",
-        );
+        assert_reports::<IndexMonotonicity>(&recording, "as durable, but the log ends with");
     }
 }

@@ -3,8 +3,9 @@
 use hamok::Event;
 
 use super::committed_log::CommittedLog;
+use super::rule::Rule;
 use super::steps::{events, stays_leader, writes};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Checks that the leader's last entry stays in its log. By log matching, earlier entries cannot
 /// change without it.
@@ -13,20 +14,13 @@ pub(super) struct LeaderAppendOnly {
     committed_log: CommittedLog,
 }
 
-impl Checker for LeaderAppendOnly {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for LeaderAppendOnly {
+    const INVARIANT: Invariant =
+        Invariant::new("LA", "a leader never removes or rewrites entries of its log");
+    const SUBJECTS: &[Subject] = &[Subject::WRITE, Subject::COMMIT];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::WRITE | Subject::COMMIT
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.committed_log.update(cluster, step);
         if !stays_leader(step) || !writes(step) {
             return Ok(());
@@ -38,54 +32,36 @@ impl Checker for LeaderAppendOnly {
         {
             return Ok(());
         }
-        let text = format!("the leader of {} replaced entries up to {last}", step.after.term);
-        Err(INVARIANT.violated(Some(step.node), text))
+        Err(format!("the leader of {} replaced entries up to {last}", step.after.term))
     }
 }
-
-const INVARIANT: Invariant =
-    Invariant::new("LA", "a leader never removes or rewrites entries of its log");
 
 #[cfg(test)]
 mod tests {
     use hamok::{EntryId, Index, Output};
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports};
 
     fn leads_and_writes(step: &RecordedStep) -> bool {
-        let leads = |status: &hamok::Status| status.role == hamok::Role::Leader;
-        leads(&step.before) && leads(&step.after) && step.writes()
-    }
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(LeaderAppendOnly::default());
+        stays_leader(&step.as_step()) && step.writes()
     }
 
     #[test]
     fn a_leader_that_loses_entries_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = leads_and_writes(step);
-            if found {
-                let last = step.before.last;
-                step.before.last = EntryId::new(last.index.plus(5), last.term);
-            }
-            found
-        });
-        assert_reports(LeaderAppendOnly::default(), &recording, "replaced entries up to");
+        let mut recording = Recording::correct();
+        let step = recording.find_step(leads_and_writes);
+        let last = step.before.last;
+        step.before.last = EntryId::new(last.index.plus(5), last.term);
+        assert_reports::<LeaderAppendOnly>(&recording, "replaced entries up to");
     }
 
     #[test]
     fn a_leader_that_truncates_its_log_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = leads_and_writes(step);
-            if found {
-                let kept = Index::new(1);
-                step.outputs.push(Output::Event(Event::LogTruncated { kept }));
-            }
-            found
-        });
-        assert_reports(LeaderAppendOnly::default(), &recording, "replaced entries up to");
+        let mut recording = Recording::correct();
+        let step = recording.find_step(leads_and_writes);
+        let kept = Index::new(1);
+        step.outputs.push(Output::Event(Event::LogTruncated { kept }));
+        assert_reports::<LeaderAppendOnly>(&recording, "replaced entries up to");
     }
 }

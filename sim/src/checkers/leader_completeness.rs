@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{DurabilityClaim, EntryId, Output, Peer, Term};
+use hamok::{DurabilityClaim, EntryId, Peer, Term};
 
 use super::committed_log::CommittedLog;
-use super::steps::{claims, elections};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::rule::Rule;
+use super::steps::{claims, elections, writes};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Checks that a new leader has the last entry that was committed in an earlier term. By log
 /// matching, it then has all earlier ones.
@@ -23,7 +24,7 @@ pub(super) struct LeaderCompleteness {
 }
 
 impl LeaderCompleteness {
-    fn check_votes(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn check_votes(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let image = &cluster.node(step.node).issued;
         for (envelope, claim) in claims(step) {
             if let DurabilityClaim::Voted { term, candidate } = claim
@@ -32,8 +33,9 @@ impl LeaderCompleteness {
                 self.candidates.insert((candidate, term), image.last());
             }
         }
-        let writes = step.outputs.iter().any(|output| matches!(output, Output::Persist(_)));
-        let (true, Some(voter), Some(candidate)) = (writes, image.peer(), image.vote()) else {
+
+        let (true, Some(voter), Some(candidate)) = (writes(step), image.peer(), image.vote())
+        else {
             return Ok(());
         };
         // Entries of the same term arrived after the vote, in the same step.
@@ -43,44 +45,32 @@ impl LeaderCompleteness {
             return Ok(());
         }
         match self.candidates.get(&(candidate, term)) {
-            Some(last) if (last.term, last.index) < (own.term, own.index) => {
-                let text = format!(
-                    "{voter}, whose log ends with {own}, votes in {term} for {candidate}, whose \
-                     log ends with \
-                     {last}"
-                );
-                Err(INVARIANT.violated(Some(step.node), text))
-            }
+            Some(last) if (last.term, last.index) < (own.term, own.index) => Err(format!(
+                "{voter}, whose log ends with {own}, votes in {term} for {candidate}, whose \
+                 log ends with {last}"
+            )),
             Some(_) | None => Ok(()),
         }
     }
 }
 
-impl Checker for LeaderCompleteness {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for LeaderCompleteness {
+    const INVARIANT: Invariant =
+        Invariant::new("LC", "the log of a new leader contains all committed entries");
+    const SUBJECTS: &[Subject] = &[Subject::WRITE, Subject::COMMIT, Subject::UNUSUAL];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::WRITE | Subject::COMMIT | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.check_votes(cluster, step)?;
         let log = &cluster.node(step.node).issued;
         for term in elections(step) {
             let committed = self.committed_log.last_before(term);
             if !self.committed_log.contains(log, committed) {
-                let text = format!(
+                return Err(format!(
                     "the leader of {term} lacks the committed entry {committed}; its log ends \
                      with {}",
                     log.last()
-                );
-                return Err(INVARIANT.violated(Some(step.node), text));
+                ));
             }
         }
         self.committed_log.update(cluster, step);
@@ -88,52 +78,30 @@ impl Checker for LeaderCompleteness {
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("LC", "the log of a new leader contains all committed entries");
-
 #[cfg(test)]
 mod tests {
-    use hamok::{Event, NodeId, Role, Stored};
+    use hamok::{NodeId, Stored};
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports};
 
     fn elects_second_leader(step: &RecordedStep) -> bool {
-        step.outputs.iter().any(|output| {
-            matches!(
-                output,
-                Output::Event(Event::RoleChanged { term, role: Role::Leader }) if term.get() > 2
-            )
-        })
-    }
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(LeaderCompleteness::default());
+        elections(&step.as_step()).any(|term| term.get() > 2)
     }
 
     #[test]
     fn a_leader_without_a_committed_entry_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = elects_second_leader(step);
-            if found {
-                step.node_state().issued = Stored::new();
-            }
-            found
-        });
-        assert_reports(LeaderCompleteness::default(), &recording, "its log ends with 0@0");
+        let mut recording = Recording::correct();
+        recording.find_step(elects_second_leader).node_state().issued = Stored::new();
+        assert_reports::<LeaderCompleteness>(&recording, "its log ends with 0@0");
     }
 
     #[test]
     fn a_vote_for_an_outdated_log_is_reported() {
-        let recording = Recording::led_next_by(NodeId::new(2)).with_change(|step| {
-            let requests_votes = step.before.term.get() > 2
-                && step.envelopes().any(|envelope| envelope.kind() == "RequestVote");
-            if requests_votes {
-                step.node_state().issued = Stored::new();
-            }
-            requests_votes
-        });
-        assert_reports(LeaderCompleteness::default(), &recording, "whose log ends with 0@0");
+        let mut recording = Recording::led_next_by(NodeId::new(2));
+        let step =
+            recording.find_step(|step| step.before.term.get() > 2 && step.sends("RequestVote"));
+        step.node_state().issued = Stored::new();
+        assert_reports::<LeaderCompleteness>(&recording, "whose log ends with 0@0");
     }
 }

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use hamok::{Input, NodeId, Peer, Role};
 
+use super::rule::Rule;
 use super::steps::{is_quorum, stays_leader};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 use crate::setup::FastMap;
 
 /// Measures, in ticks of each leader, the time since the last message from each member. All
@@ -34,32 +35,21 @@ struct Leadership {
 impl Leadership {
     fn update(&mut self, step: &Step<'_>) {
         for input in step.inputs {
-            match input {
-                Input::Tick(ticks) => self.now += ticks.get(),
-                Input::Receive(envelope) => {
-                    self.last_contact.insert(envelope.from().peer, self.now);
-                }
-                Input::Resumed
-                | Input::PeerEnded(_)
-                | Input::Persisted(_)
-                | Input::PersistFailed(_)
-                | Input::Request(..)
-                | Input::Remote(..) => {}
+            if let Input::Tick(ticks) = input {
+                self.now += ticks.get();
+            } else if let Input::Receive(envelope) = input {
+                self.last_contact.insert(envelope.from().peer, self.now);
             }
         }
     }
 }
 
-impl Checker for LeaderWithoutQuorum {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for LeaderWithoutQuorum {
+    const INVARIANT: Invariant =
+        Invariant::new("QL", "a leader without contact to a quorum steps down");
+    const SUBJECTS: &[Subject] = &[Subject::LEADER];
 
-    fn subject(&self) -> Subject {
-        Subject::LEADER
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         if step.after.role != Role::Leader {
             self.leaders.swap_remove(&step.node);
             return Ok(());
@@ -90,48 +80,36 @@ impl Checker for LeaderWithoutQuorum {
         if is_busy || has_quorum || now < leadership.checks_change_at {
             return Ok(());
         }
-        let text = format!(
+        Err(format!(
             "the leader of {} in {} has had no contact to a quorum for more than {} ticks",
             step.after.term,
             step.after.configuration,
             PATIENCE * election
-        );
-        Err(INVARIANT.violated(Some(step.node), text))
+        ))
     }
 }
 
 /// The time limit in election timeouts. A leader checks its contacts once per election timeout.
 const PATIENCE: u64 = 3;
-const INVARIANT: Invariant =
-    Invariant::new("QL", "a leader without contact to a quorum steps down");
 
 #[cfg(test)]
 mod tests {
     use hamok::Ticks;
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
-
-    fn keeps_leading(step: &RecordedStep) -> bool {
-        step.before.role == Role::Leader && step.after.role == Role::Leader
-    }
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(LeaderWithoutQuorum::default());
-    }
+    use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn an_isolated_leader_that_does_not_step_down_is_reported() {
         let mut steps = 0;
         let recording = Recording::correct().with_change(|step| {
-            if keeps_leading(step) {
+            if stays_leader(&step.as_step()) {
                 // The first step shows the members.
                 steps += 1;
                 step.inputs = vec![Input::Tick(Ticks::new(if steps == 1 { 0 } else { 100 }))];
             }
             steps == 2
         });
-        assert_reports(LeaderWithoutQuorum::default(), &recording, "no contact to a quorum");
+        assert_reports::<LeaderWithoutQuorum>(&recording, "no contact to a quorum");
     }
 }

@@ -1,24 +1,19 @@
 //! Checks that a leadership transfer succeeds in a healthy group (Raft thesis §3.10), and that no
 //! write fails or waits for longer than the transfer may take.
 
-use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Step, Subject, Violation};
+use super::rule::Rule;
+use crate::observation::{Cluster, EndOfRun, Invariant, Subject, Violation};
 
 /// Examines the result of the transfer.
 #[derive(Debug, Default)]
 pub(super) struct LeadershipTransfer;
 
-impl Checker for LeadershipTransfer {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::NOTHING
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {
-        Ok(())
-    }
+impl Rule for LeadershipTransfer {
+    const INVARIANT: Invariant = Invariant::new(
+        "TR",
+        "a leadership transfer in a healthy group succeeds and costs no write",
+    );
+    const SUBJECTS: &[Subject] = &[];
 
     fn on_end(&mut self, _: &Cluster<'_>, end: &EndOfRun<'_>) -> Result<(), Violation> {
         let Some(transfer) = end.transfer else { return Ok(()) };
@@ -37,23 +32,18 @@ impl Checker for LeadershipTransfer {
         let cut_off =
             transfer.cut_off.map_or_else(String::new, |id| format!(" while {id} was cut off"));
         let text = format!("a transfer to {to} was requested at {requested}{cut_off}; {what}");
-        Err(INVARIANT.violated(transfer.to, text))
+        Err(Self::INVARIANT.violated(transfer.to, text))
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("TR", "a leadership transfer in a healthy group succeeds and costs no write");
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use hamok::NodeId;
 
     use super::*;
-    use crate::history::History;
+    use crate::checkers::testing::{assert_violation, check_end, empty_end};
     use crate::observation::{LoadResult, TransferResult};
-    use crate::setup::{Moment, SimTime};
+    use crate::setup::SimTime;
 
     fn check(change: impl FnOnce(&mut TransferResult)) -> Result<(), Violation> {
         let mut transfer = TransferResult {
@@ -65,11 +55,7 @@ mod tests {
             load: LoadResult { completed: 100, longest: 8_000_000, failure: None },
         };
         change(&mut transfer);
-        let (moment, history) = (Moment::default(), &History::new());
-        let transfer = Some(&transfer);
-        let end =
-            EndOfRun { moment, history, liveness: None, rejoin: None, transfer, catch_up: None };
-        LeadershipTransfer.on_end(&Cluster { nodes: &BTreeMap::new() }, &end)
+        check_end(LeadershipTransfer, EndOfRun { transfer: Some(&transfer), ..empty_end() })
     }
 
     #[test]
@@ -79,20 +65,12 @@ mod tests {
 
     #[test]
     fn a_failed_transfer_or_write_is_reported() {
-        for (violation, words) in [
-            (check(|it| it.led = None), "to n2 was requested at 1.000000 s; at 9.000000 s the"),
-            (check(|it| it.led = Some(SimTime::from_secs(10))), "was not complete"),
-            (check(|it| it.load.longest += 1), "a write took 8000001 µs"),
-            (check(|it| it.load.failure = Some("a write failed".to_owned())), "a write failed"),
-            (
-                check(|it| {
-                    (it.to, it.cut_off, it.led) = (None, Some(NodeId::new(3)), None);
-                }),
-                "to any voter was requested at 1.000000 s while n3 was cut off",
-            ),
-        ] {
-            let violation = violation.expect_err(words);
-            assert!(violation.text.contains(words), "{violation}");
-        }
+        let pending = check(|it| it.led = None);
+        assert_violation(pending, "to n2 was requested at 1.000000 s; at 9.000000 s the");
+        assert_violation(check(|it| it.led = Some(SimTime::from_secs(10))), "was not complete");
+        assert_violation(check(|it| it.load.longest += 1), "a write took 8000001 µs");
+        assert_violation(check(|it| it.load.failure = Some("it failed".to_owned())), "it failed");
+        let to_any = check(|it| (it.to, it.cut_off, it.led) = (None, Some(NodeId::new(3)), None));
+        assert_violation(to_any, "to any voter was requested at 1.000000 s while n3 was cut off");
     }
 }

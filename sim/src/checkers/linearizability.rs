@@ -4,8 +4,9 @@
 //! without the log.
 
 use super::reported_changes::ReportedChanges;
+use super::rule::Rule;
 use crate::linearizability::witness;
-use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, EndOfRun, Invariant, Step, Subject, Violation};
 
 /// Collects all changes, and compares them with the history at the end of the run.
 #[derive(Debug, Default)]
@@ -13,20 +14,12 @@ pub(super) struct Linearizability {
     changes: ReportedChanges,
 }
 
-impl Checker for Linearizability {
-    fn invariant(&self) -> Invariant {
-        LINEARIZABLE
-    }
+impl Rule for Linearizability {
+    const INVARIANT: Invariant = LINEARIZABLE;
+    const SUBJECTS: &[Subject] = &[Subject::COLLECTIONS];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::COLLECTIONS
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.changes.add(step);
         Ok(())
     }
@@ -45,7 +38,7 @@ pub(crate) const LINEARIZABLE: Invariant =
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{Recording, assert_reports};
     use crate::collections::CallResult;
     use crate::history::{CallOutcome, History, HistoryEvent};
     use crate::setup::Moment;
@@ -73,23 +66,14 @@ mod tests {
     }
 
     #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(Linearizability::default());
-    }
-
-    #[test]
     fn a_wrong_result_is_reported() {
-        let recording = with_outcome(|outcome| match outcome {
-            CallOutcome::Done { result, .. } if *result == CallResult::Value(Some("1".into())) => {
-                *result = CallResult::Value(None);
-                true
-            }
-            CallOutcome::Done { .. }
-            | CallOutcome::Refused { .. }
-            | CallOutcome::NotExecuted
-            | CallOutcome::Unknown => false,
+        let recording = with_outcome(|outcome| {
+            let CallOutcome::Done { result: CallResult::Value(value), .. } = outcome else {
+                return false;
+            };
+            value.take_if(|value| value == "1").is_some()
         });
-        assert_reports(Linearizability::default(), &recording, "this call returns \"1\"");
+        assert_reports::<Linearizability>(&recording, "this call returns \"1\"");
     }
 
     #[test]
@@ -98,21 +82,16 @@ mod tests {
             *outcome = CallOutcome::NotExecuted;
             true
         });
-        assert_reports(Linearizability::default(), &recording, "no call explains");
+        assert_reports::<Linearizability>(&recording, "no call explains");
     }
 
     #[test]
     fn a_wrong_position_is_reported() {
-        let recording = with_outcome(|outcome| match outcome {
-            CallOutcome::Done { index: Some(index), .. } => {
-                *index += 1;
-                true
-            }
-            CallOutcome::Done { index: None, .. }
-            | CallOutcome::Refused { .. }
-            | CallOutcome::NotExecuted
-            | CallOutcome::Unknown => false,
+        let recording = with_outcome(|outcome| {
+            let CallOutcome::Done { index: Some(index), .. } = outcome else { return false };
+            *index += 1;
+            true
         });
-        assert_reports(Linearizability::default(), &recording, "by the log");
+        assert_reports::<Linearizability>(&recording, "by the log");
     }
 }

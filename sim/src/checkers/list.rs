@@ -1,46 +1,7 @@
 //! The list of all checkers.
 
-use super::acknowledgement_durability::AcknowledgementDurability;
-use super::administration::Administration;
-use super::admissions::Admissions;
-use super::answers::Answers;
-use super::bounded_exchanges::BoundedExchanges;
 use super::collection_rules;
-use super::commit_immutability::CommitImmutability;
-use super::commit_quorum::CommitQuorum;
-use super::commit_term::CommitTerm;
-use super::configuration_safety::ConfigurationSafety;
-use super::election_safety::ElectionSafety;
-use super::election_timing::ElectionTiming;
-use super::exactly_once::ExactlyOnce;
-use super::fence_order::FenceOrder;
-use super::follower_catch_up::FollowerCatchUp;
 use super::fork::Fork;
-use super::group_time::GroupTime;
-use super::heartbeat_rate::HeartbeatRate;
-use super::index_monotonicity::IndexMonotonicity;
-use super::leader_append_only::LeaderAppendOnly;
-use super::leader_completeness::LeaderCompleteness;
-use super::leader_without_quorum::LeaderWithoutQuorum;
-use super::leadership_transfer::LeadershipTransfer;
-use super::linearizability::Linearizability;
-use super::liveness::Liveness;
-use super::log_matching::LogMatching;
-use super::needless_elections::NeedlessElections;
-use super::needless_snapshots::NeedlessSnapshots;
-use super::reasons::Events;
-use super::rejoin_stability::RejoinStability;
-use super::repeated_parts::RepeatedParts;
-use super::resource_limits::ResourceLimits;
-use super::silent_members::SilentMembers;
-use super::snapshot_correctness::SnapshotCorrectness;
-use super::stale_acknowledgements::StaleAcknowledgements;
-use super::state_machine_safety::StateMachineSafety;
-use super::term_monotonicity::TermMonotonicity;
-use super::unexpected_errors::UnexpectedErrors;
-use super::vote_durability::VoteDurability;
-use super::vote_uniqueness::VoteUniqueness;
-use super::voter_caught_up::VoterCaughtUp;
 use crate::observation::{Checker, Invariant};
 use crate::workload;
 use crate::world::{BACKLOGS, BACKUP, BUNDLES, PROMISE};
@@ -48,49 +9,34 @@ use crate::world::{BACKLOGS, BACKUP, BUNDLES, PROMISE};
 /// Returns all checkers for one run.
 #[must_use]
 pub fn all() -> Vec<Box<dyn Checker>> {
-    let mut checkers: Vec<Box<dyn Checker>> = vec![
-        Box::new(UnexpectedErrors::default()),
-        Box::new(IndexMonotonicity::default()),
-        Box::new(TermMonotonicity::default()),
-        Box::new(ElectionSafety::default()),
-        Box::new(VoteDurability),
-        Box::new(VoteUniqueness::default()),
-        Box::new(AcknowledgementDurability::default()),
-        Box::new(LogMatching::default()),
-        Box::new(LeaderAppendOnly::default()),
-        Box::new(LeaderCompleteness::default()),
-        Box::new(CommitQuorum::default()),
-        Box::new(CommitTerm::default()),
-        Box::new(FenceOrder::default()),
-        Box::new(CommitImmutability::default()),
-        Box::new(StateMachineSafety::default()),
-        Box::new(SnapshotCorrectness::default()),
-        Box::new(ConfigurationSafety::default()),
-        Box::new(ExactlyOnce::default()),
-        Box::new(Linearizability::default()),
-        Box::new(Liveness),
-        Box::new(LeaderWithoutQuorum::default()),
-        Box::new(VoterCaughtUp::default()),
-        Box::new(RejoinStability),
-        Box::new(NeedlessElections::default()),
-        Box::new(LeadershipTransfer),
-        Box::new(FollowerCatchUp),
-        Box::new(BoundedExchanges),
-        Box::new(RepeatedParts::default()),
-        Box::new(HeartbeatRate::default()),
-        Box::new(NeedlessSnapshots::default()),
-        Box::new(ResourceLimits::default()),
-        Box::new(Administration::default()),
-        Box::new(Admissions::default()),
-        Box::new(Answers::default()),
-        Box::new(ElectionTiming::default()),
-        Box::new(GroupTime::default()),
-        Box::new(SilentMembers::default()),
-        Box::new(StaleAcknowledgements),
-        Box::new(Events::default()),
+    let others: Vec<Box<dyn Checker>> = vec![
+        Box::new(super::snapshot_correctness::SnapshotCorrectness::default()),
+        Box::new(super::configuration_safety::ConfigurationSafety::default()),
+        Box::new(super::exactly_once::ExactlyOnce::default()),
+        Box::new(super::linearizability::Linearizability::default()),
+        Box::new(super::liveness::Liveness),
+        Box::new(super::leader_without_quorum::LeaderWithoutQuorum::default()),
+        Box::new(super::voter_caught_up::VoterCaughtUp::default()),
+        Box::new(super::rejoin_stability::RejoinStability),
+        Box::new(super::needless_elections::NeedlessElections::default()),
+        Box::new(super::leadership_transfer::LeadershipTransfer),
+        Box::new(super::follower_catch_up::FollowerCatchUp),
+        Box::new(super::bounded_exchanges::BoundedExchanges),
+        Box::new(super::repeated_parts::RepeatedParts::default()),
+        Box::new(super::heartbeat_rate::HeartbeatRate::default()),
+        Box::new(super::needless_snapshots::NeedlessSnapshots::default()),
+        Box::new(super::resource_limits::ResourceLimits::default()),
+        Box::new(super::administration::Administration::default()),
+        Box::new(super::admissions::Admissions::default()),
+        Box::new(super::answers::Answers::default()),
+        Box::new(super::election_timing::ElectionTiming::default()),
+        Box::new(super::group_time::GroupTime::default()),
+        Box::new(super::silent_members::SilentMembers::default()),
+        Box::new(super::stale_acknowledgements::StaleAcknowledgements),
+        Box::new(super::reasons::Events::default()),
     ];
-    checkers.extend(collection_rules::checkers());
-    checkers
+    let first = for_exploration().into_iter().map(|it| it as Box<dyn Checker>);
+    first.chain(others).chain(collection_rules::checkers()).collect()
 }
 
 /// Returns the invariants that a run can [omit](crate::Settings::unchecked), ordered by code.
@@ -109,21 +55,21 @@ pub fn invariants() -> Vec<Invariant> {
 /// Returns the checkers whose rules do not depend on time, on clients or on members that change.
 pub(crate) fn for_exploration() -> Vec<Box<dyn Fork>> {
     vec![
-        Box::new(UnexpectedErrors::default()),
-        Box::new(IndexMonotonicity::default()),
-        Box::new(TermMonotonicity::default()),
-        Box::new(ElectionSafety::default()),
-        Box::new(VoteDurability),
-        Box::new(VoteUniqueness::default()),
-        Box::new(AcknowledgementDurability::default()),
-        Box::new(LogMatching::default()),
-        Box::new(LeaderAppendOnly::default()),
-        Box::new(LeaderCompleteness::default()),
-        Box::new(CommitQuorum::default()),
-        Box::new(CommitTerm::default()),
-        Box::new(FenceOrder::default()),
-        Box::new(CommitImmutability::default()),
-        Box::new(StateMachineSafety::default()),
+        Box::new(super::unexpected_errors::UnexpectedErrors::default()),
+        Box::new(super::index_monotonicity::IndexMonotonicity::default()),
+        Box::new(super::term_monotonicity::TermMonotonicity::default()),
+        Box::new(super::election_safety::ElectionSafety::default()),
+        Box::new(super::vote_durability::VoteDurability),
+        Box::new(super::vote_uniqueness::VoteUniqueness::default()),
+        Box::new(super::acknowledgement_durability::AcknowledgementDurability::default()),
+        Box::new(super::log_matching::LogMatching::default()),
+        Box::new(super::leader_append_only::LeaderAppendOnly::default()),
+        Box::new(super::leader_completeness::LeaderCompleteness::default()),
+        Box::new(super::commit_quorum::CommitQuorum::default()),
+        Box::new(super::commit_term::CommitTerm::default()),
+        Box::new(super::fence_order::FenceOrder::default()),
+        Box::new(super::commit_immutability::CommitImmutability::default()),
+        Box::new(super::state_machine_safety::StateMachineSafety::default()),
     ]
 }
 
@@ -131,5 +77,21 @@ pub(crate) fn for_exploration() -> Vec<Box<dyn Fork>> {
 /// trustworthy.
 #[must_use]
 pub fn for_hostile_runs() -> Vec<Box<dyn Checker>> {
-    vec![Box::new(ResourceLimits::for_hostile_run())]
+    vec![Box::new(super::resource_limits::ResourceLimits::for_hostile_run())]
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::checkers::testing::Recording;
+
+    #[test]
+    fn each_checker_accepts_correct_groups() {
+        for recording in [Recording::correct(), Recording::of_snapshots(), Recording::of_return(3)]
+        {
+            let checkers = super::all().into_iter();
+            let violations =
+                Vec::from_iter(checkers.filter_map(|mut it| recording.replay(&mut *it).err()));
+            assert_eq!(violations, []);
+        }
+    }
 }

@@ -1,27 +1,17 @@
 //! Checks that the group recovers after the faults end: within 20 maximum election timeouts the
 //! nodes agree, and the group serves writes and reads.
 
-use crate::observation::{
-    Checker, Cluster, EndOfRun, Invariant, LivenessResult, Step, Subject, Violation,
-};
+use super::rule::Rule;
+use crate::observation::{Cluster, EndOfRun, Invariant, LivenessResult, Subject, Violation};
 use crate::setup::SimTime;
 
 /// Examines the result of the liveness phase.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Liveness;
 
-impl Checker for Liveness {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::NOTHING
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {
-        Ok(())
-    }
+impl Rule for Liveness {
+    const INVARIANT: Invariant = Invariant::new("LV", "the group recovers after the faults end");
+    const SUBJECTS: &[Subject] = &[];
 
     fn on_end(&mut self, _: &Cluster<'_>, end: &EndOfRun<'_>) -> Result<(), Violation> {
         let Some(liveness) = end.liveness else { return Ok(()) };
@@ -43,21 +33,16 @@ impl Checker for Liveness {
             liveness.deadline,
             healthy.join(", ")
         );
-        Err(INVARIANT.violated(None, text))
+        Err(Self::INVARIANT.violated(None, text))
     }
 }
 
-const INVARIANT: Invariant = Invariant::new("LV", "the group recovers after the faults end");
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use hamok::NodeId;
 
     use super::*;
-    use crate::history::History;
-    use crate::setup::Moment;
+    use crate::checkers::testing::{assert_violation, check_end, empty_end};
 
     fn check(change: impl FnOnce(&mut LivenessResult)) -> Result<(), Violation> {
         let served = Some(SimTime::from_secs(9));
@@ -71,16 +56,7 @@ mod tests {
             disagreement: String::new(),
         };
         change(&mut liveness);
-        let (moment, history) = (Moment::default(), &History::new());
-        let end = EndOfRun {
-            moment,
-            history,
-            liveness: Some(&liveness),
-            rejoin: None,
-            transfer: None,
-            catch_up: None,
-        };
-        Liveness.on_end(&Cluster { nodes: &BTreeMap::new() }, &end)
+        check_end(Liveness, EndOfRun { liveness: Some(&liveness), ..empty_end() })
     }
 
     #[test]
@@ -93,20 +69,10 @@ mod tests {
     fn a_late_or_incomplete_recovery_is_reported() {
         let late = Some(SimTime::from_secs(11));
         for when in [None, late] {
-            for (violation, words) in [
-                (check(|it| it.write_served = when), "[n1, n3]: no write was served"),
-                (check(|it| it.read_served = when), "no read was served"),
-                (
-                    check(|it| {
-                        it.agreed = when;
-                        it.disagreement = "two leaders".to_owned();
-                    }),
-                    "they do not agree: two leaders",
-                ),
-            ] {
-                let violation = violation.expect_err(words);
-                assert!(violation.text.contains(words), "{violation}");
-            }
+            assert_violation(check(|it| it.write_served = when), "[n1, n3]: no write was served");
+            assert_violation(check(|it| it.read_served = when), "no read was served");
+            let split = check(|it| (it.agreed, it.disagreement) = (when, "two leaders".to_owned()));
+            assert_violation(split, "they do not agree: two leaders");
         }
     }
 }

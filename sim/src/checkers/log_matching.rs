@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 
 use hamok::{Entry, EntryId, GroupId, Index, NodeId, Stored, Term};
 
+use super::rule::Rule;
 use super::steps::{digest_of, writes};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Remembers the content of each entry and the term of the previous one. If all entries of all logs
 /// agree on these, then by induction over the index all common prefixes are equal.
@@ -54,14 +55,13 @@ impl ExaminedLog {
 
 impl LogMatching {
     /// Examines the new entries of a log: at least the last `appended` ones.
-    fn update(&mut self, node: NodeId, log: &Stored, appended: u64) -> Result<(), Violation> {
+    fn update(&mut self, node: NodeId, log: &Stored, appended: u64) -> Result<(), String> {
         let known = self.logs.entry(node).or_default();
         let (group, start) = (log.group(), log.start());
         if known.start != start {
             known.start_after(start);
             if !self.entries.contains_key(&(start.index, start.term, group)) {
-                let text = format!("the snapshot ends with {start}, which was in no log");
-                return Err(INVARIANT.violated(Some(node), text));
+                return Err(format!("the snapshot ends with {start}, which was in no log"));
             }
         }
         let entries = log.entries();
@@ -76,8 +76,7 @@ impl LogMatching {
             let expected = start.index.plus(known.terms.len() as u64).next();
             known.terms.push(entry.id().term);
             if entry.id().index != expected {
-                let text = format!("the log has {} at position {expected}", entry.id());
-                return Err(INVARIANT.violated(Some(node), text));
+                return Err(format!("the log has {} at position {expected}", entry.id()));
             }
             Self::compare(&mut self.entries, (group, node), entry, before)?;
         }
@@ -89,7 +88,7 @@ impl LogMatching {
         (group, node): (Option<GroupId>, NodeId),
         entry: &Entry,
         previous: Term,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), String> {
         let EntryId { index, term } = entry.id();
         let this = Known { digest: digest_of(entry), previous, node };
         let first = *known.entry((index, term, group)).or_insert(this);
@@ -100,21 +99,16 @@ impl LogMatching {
         } else {
             return Ok(());
         };
-        let text = format!("{} on {} and on {node} differ: {differs}", entry.id(), first.node,);
-        Err(INVARIANT.violated(Some(node), text))
+        Err(format!("{} on {} and on {node} differ: {differs}", entry.id(), first.node))
     }
 }
 
-impl Checker for LogMatching {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for LogMatching {
+    const INVARIANT: Invariant =
+        Invariant::new("LM", "logs with a common entry are equal up to this entry");
+    const SUBJECTS: &[Subject] = &[Subject::WRITE];
 
-    fn subject(&self) -> Subject {
-        Subject::WRITE
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         if !writes(step) {
             return Ok(());
         }
@@ -124,36 +118,25 @@ impl Checker for LogMatching {
     }
 
     /// Examines the whole log after a restart.
-    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.logs.remove(&node);
         self.update(node, &cluster.node(node).issued, 0)
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("LM", "logs with a common entry are equal up to this entry");
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::{RecordedEvent, Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(LogMatching::default());
-    }
+    use crate::checkers::testing::{RecordedEvent, Recording, assert_reports};
 
     #[test]
     fn an_entry_with_another_content_is_reported() {
         let other = Recording::led_next_by(NodeId::new(2)).last_image(NodeId::new(1));
-        let recording = Recording::correct().with_change(|step| {
-            let found = step.writes() && step.after.last.index >= other.last().index;
-            if found {
-                step.node_state().issued = other.clone();
-            }
-            found
-        });
-        assert_reports(LogMatching::default(), &recording, "their contents differ");
+        let mut recording = Recording::correct();
+        let step = recording
+            .find_step(|step| step.writes() && step.after.last.index >= other.last().index);
+        step.node_state().issued = other;
+        assert_reports::<LogMatching>(&recording, "their contents differ");
     }
 
     #[test]
@@ -167,7 +150,7 @@ mod tests {
             RecordedEvent::Crash(..) | RecordedEvent::Step(_) => None,
         });
         start.expect("the node restarts").issued = other;
-        assert_reports(LogMatching::default(), &recording, "their contents differ");
+        assert_reports::<LogMatching>(&recording, "their contents differ");
     }
 
     #[test]
@@ -182,6 +165,6 @@ mod tests {
         assert_eq!(compare(image.group(), 2), Ok(()));
         assert_eq!(compare(None, 1), Ok(()), "another group");
         let violation = compare(image.group(), 1).expect_err("the previous terms differ");
-        assert!(violation.text.contains("the previous entry has t2 there and t1 here"));
+        assert!(violation.contains("the previous entry has t2 there and t1 here"));
     }
 }

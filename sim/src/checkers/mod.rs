@@ -46,6 +46,7 @@ mod rejoin_stability;
 mod repeated_parts;
 mod reported_changes;
 mod resource_limits;
+mod rule;
 mod silent_members;
 mod snapshot_correctness;
 mod stale_acknowledgements;

@@ -1,7 +1,7 @@
 //! Checks that nobody starts an election in a healthy group (Raft thesis §9.6).
 
-use crate::observation::{Checker, Cluster, Invariant, Phase, Step, Subject, Violation};
-use crate::setup::Moment;
+use super::rule::Rule;
+use crate::observation::{Cluster, Invariant, Phase, Step, Subject};
 
 /// Checks the time after the group has recovered. A node that is isolated then must not start an
 /// election either.
@@ -10,23 +10,19 @@ pub(super) struct NeedlessElections {
     is_healthy: bool,
 }
 
-impl Checker for NeedlessElections {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for NeedlessElections {
+    const INVARIANT: Invariant =
+        Invariant::new("EN", "no election starts while a majority has a healthy leader");
+    const SUBJECTS: &[Subject] = &[Subject::UNUSUAL];
 
-    fn on_phase(&mut self, _: &Cluster<'_>, phase: Phase, _: Moment) {
+    fn on_phase(&mut self, phase: Phase) {
         self.is_healthy = match phase {
             Phase::Safety | Phase::Liveness | Phase::Transfer => false,
             Phase::Settled | Phase::Isolation | Phase::Return | Phase::CatchUp => true,
         };
     }
 
-    fn subject(&self) -> Subject {
-        Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let started =
             step.after.counters.elections_started > step.before.counters.elections_started;
         // A transfer that was requested during faults may end now.
@@ -34,32 +30,27 @@ impl Checker for NeedlessElections {
         if !self.is_healthy || !started || is_requested {
             return Ok(());
         }
-        let text = format!("{} started an election in {}", step.node, step.after.term);
-        Err(INVARIANT.violated(Some(step.node), text))
+        Err(format!("{} started an election in {}", step.node, step.after.term))
     }
 }
-
-const INVARIANT: Invariant =
-    Invariant::new("EN", "no election starts while a majority has a healthy leader");
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::Recording;
+    use crate::checkers::testing::{Recording, assert_violation};
+    use crate::observation::Violation;
 
     /// Passes a recording with an election to the checker, in the given phase.
     fn check(phase: Phase) -> Result<(), Violation> {
-        let recording = Recording::correct();
         let mut checker = NeedlessElections::default();
-        checker.on_phase(&Cluster { nodes: recording.nodes() }, phase, Moment::default());
-        recording.replay(&mut checker)
+        checker.on_phase(phase);
+        Recording::correct().replay(&mut checker)
     }
 
     #[test]
     fn only_elections_in_a_healthy_group_are_reported() {
         assert_eq!(check(Phase::Safety), Ok(()));
         assert_eq!(check(Phase::Transfer), Ok(()));
-        let violation = check(Phase::Return).expect_err("the recording contains an election");
-        assert!(violation.text.contains("started an election"), "{violation}");
+        assert_violation(check(Phase::Return), "started an election");
     }
 }

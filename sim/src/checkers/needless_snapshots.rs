@@ -6,9 +6,10 @@
 
 use hamok::{EntryId, Envelope, Identity, Index, LogPart, NodeId, Peer};
 
+use super::rule::Rule;
 use super::steps::envelopes;
 use super::waste::Waste;
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation, newly_committed};
+use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed};
 use crate::setup::FastMap;
 
 /// Measures the entries that the receivers of snapshots lack.
@@ -79,12 +80,13 @@ impl NeedlessSnapshots {
     }
 }
 
-impl Checker for NeedlessSnapshots {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for NeedlessSnapshots {
+    const INVARIANT: Invariant =
+        Invariant::new("TX", "a follower that is slightly behind gets entries, not a snapshot");
+    const SUBJECTS: &[Subject] = &[Subject::EVERYTHING];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.update(cluster, step);
         for envelope in envelopes(step) {
             let (leader, follower) = (step.node, envelope.to());
@@ -103,26 +105,21 @@ impl Checker for NeedlessSnapshots {
             let missing = self.between(committed, last.index);
             let missing = missing.filter(|bytes| had_all && *bytes <= kept);
             if let (true, Some(missing)) = (self.waste.exceeds(missing.is_some()), missing) {
-                let text = format!(
+                return Err(format!(
                     "{leader} sends {follower} the snapshot up to {last}, although it only lacks \
                      the {missing} bytes of entries after {committed}; {kept} bytes are kept"
-                );
-                return Err(INVARIANT.violated(Some(leader), text));
+                ));
             }
         }
         Ok(())
     }
 
-    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         let Some(status) = &cluster.node(node).status else { return Ok(()) };
         self.starts.insert(node, status.compacted.index);
         self.sent.retain(|(leader, _), _| *leader != node);
         self.record_committed(node, self.now + 1, status.committed);
         Ok(())
-    }
-
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
     }
 }
 
@@ -131,8 +128,6 @@ fn is_log_reply(envelope: &Envelope) -> bool {
     matches!(envelope.kind(), "AppendEntriesReply" | "HeartbeatReply" | "InstallSnapshotReply")
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("TX", "a follower that is slightly behind gets entries, not a snapshot");
 /// What an entry counts in addition to its command.
 const OVERHEAD: u64 = 64;
 /// More than any configuration in a run counts.
@@ -141,21 +136,16 @@ const LONGEST_CONFIGURATION: u64 = 4_096;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(NeedlessSnapshots::default());
-    }
+    use crate::checkers::testing::{Recording, assert_violation};
 
     #[test]
     fn a_snapshot_instead_of_a_few_entries_is_reported() {
         let recording = Recording::of_snapshots().with_change(|step| {
-            let sends = step.envelopes().any(|envelope| envelope.kind() == "InstallSnapshot");
+            let sends = step.sends("InstallSnapshot");
             step.node_state().config.trailing_log_bytes = 1_000_000;
             sends
         });
-        let strict = NeedlessSnapshots { waste: Waste::none(), ..NeedlessSnapshots::default() };
-        assert_reports(strict, &recording, "it only lacks the");
+        let mut strict = NeedlessSnapshots { waste: Waste::none(), ..NeedlessSnapshots::default() };
+        assert_violation(recording.replay(&mut strict), "it only lacks the");
     }
 }

@@ -2,26 +2,17 @@
 //! nor the leader (Raft thesis §4.2.3, §9.6). If it returns with an old copy of its disk, it must go
 //! out of service.
 
-use crate::observation::{
-    Checker, Cluster, EndOfRun, Invariant, RejoinResult, Step, Subject, Violation,
-};
+use super::rule::Rule;
+use crate::observation::{Cluster, EndOfRun, Invariant, RejoinResult, Subject, Violation};
 
 /// Examines the result of the isolation.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct RejoinStability;
 
-impl Checker for RejoinStability {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::NOTHING
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, _: &Step<'_>) -> Result<(), Violation> {
-        Ok(())
-    }
+impl Rule for RejoinStability {
+    const INVARIANT: Invariant =
+        Invariant::new("ST", "an isolated node that returns does not disturb the group");
+    const SUBJECTS: &[Subject] = &[];
 
     fn on_end(&mut self, _: &Cluster<'_>, end: &EndOfRun<'_>) -> Result<(), Violation> {
         let Some(rejoin) = end.rejoin else { return Ok(()) };
@@ -45,22 +36,17 @@ impl Checker for RejoinStability {
             "{isolated} was isolated from {} to {}, and then {what}",
             rejoin.cut, rejoin.returned
         );
-        Err(INVARIANT.violated(Some(*isolated), text))
+        Err(Self::INVARIANT.violated(Some(*isolated), text))
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("ST", "an isolated node that returns does not disturb the group");
-
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use hamok::{NodeId, Term};
 
     use super::*;
-    use crate::history::History;
-    use crate::setup::{Moment, SimTime};
+    use crate::checkers::testing::{assert_violation, check_end, empty_end};
+    use crate::setup::SimTime;
 
     fn check(change: impl FnOnce(&mut RejoinResult)) -> Result<(), Violation> {
         let leader = NodeId::new(1);
@@ -76,16 +62,7 @@ mod tests {
             leaders_after: [1, 2, 3].map(|id| (NodeId::new(id), Some(leader))).into(),
         };
         change(&mut rejoin);
-        let (moment, history) = (Moment::default(), &History::new());
-        let end = EndOfRun {
-            moment,
-            history,
-            liveness: None,
-            rejoin: Some(&rejoin),
-            transfer: None,
-            catch_up: None,
-        };
-        RejoinStability.on_end(&Cluster { nodes: &BTreeMap::new() }, &end)
+        check_end(RejoinStability, EndOfRun { rejoin: Some(&rejoin), ..empty_end() })
     }
 
     #[test]
@@ -95,18 +72,11 @@ mod tests {
 
     #[test]
     fn a_changed_term_or_leader_is_reported() {
-        for (violation, words) in [
-            (check(|it| it.term_after = Term::new(5)), "the term changed from t4 to t5"),
-            (
-                check(|it| _ = it.leaders_after.insert(NodeId::new(2), Some(NodeId::new(3)))),
-                "n2 follows n3 instead of n1",
-            ),
-            (check(|it| _ = it.leaders_after.insert(NodeId::new(2), None)), "n2 follows no leader"),
-            (check(|it| it.has_old_copy = true), "an old copy, but it is in service"),
-            (check(|it| it.is_out_of_service = true), "it is out of service"),
-        ] {
-            let violation = violation.expect_err(words);
-            assert!(violation.text.contains(words), "{violation}");
-        }
+        assert_violation(check(|it| it.term_after = Term::new(5)), "term changed from t4 to t5");
+        let following = |leader| check(|it| _ = it.leaders_after.insert(NodeId::new(2), leader));
+        assert_violation(following(Some(NodeId::new(3))), "n2 follows n3 instead of n1");
+        assert_violation(following(None), "n2 follows no leader");
+        assert_violation(check(|it| it.has_old_copy = true), "an old copy, but it is in service");
+        assert_violation(check(|it| it.is_out_of_service = true), "it is out of service");
     }
 }

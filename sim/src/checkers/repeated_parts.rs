@@ -8,9 +8,10 @@ use std::collections::VecDeque;
 
 use hamok::{EntryId, Identity, LogPart, NodeId, Role, Term};
 
+use super::rule::Rule;
 use super::steps::envelopes;
 use super::waste::Waste;
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 use crate::setup::FastMap;
 
 /// Compares what leaders send with what they know about the messages that have arrived.
@@ -135,16 +136,14 @@ impl Stream {
     }
 }
 
-impl Checker for RepeatedParts {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for RepeatedParts {
+    const INVARIANT: Invariant = Invariant::new(
+        "TX",
+        "a leader sends little again before a reply could show that it was lost",
+    );
+    const SUBJECTS: &[Subject] = &[Subject::MESSAGE, Subject::LEADER];
 
-    fn subject(&self) -> Subject {
-        Subject::MESSAGE | Subject::LEADER
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let (node, term) = (step.node, step.after.term);
         for (envelope, sent) in step.received_with_origin() {
             self.contacts.receive((node, step.moment.step), envelope.from().peer.id, sent);
@@ -168,12 +167,11 @@ impl Checker for RepeatedParts {
             let answered = self.contacts.answered(node, to);
             let repeated = streams.send(part, step.moment.step, answered);
             if let (true, Some(earlier)) = (self.waste.exceeds(repeated.is_some()), repeated) {
-                let text = format!(
+                return Err(format!(
                     "{envelope} repeats a part of step {}, but {to} has only replied to messages \
                      until step {answered}",
                     earlier.step
-                );
-                return Err(INVARIANT.violated(Some(node), text));
+                ));
             }
         }
         Ok(())
@@ -184,20 +182,12 @@ impl Checker for RepeatedParts {
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("TX", "a leader sends little again before a reply could show that it was lost");
-
 #[cfg(test)]
 mod tests {
     use hamok::{Envelope, Output};
 
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(RepeatedParts::default());
-    }
+    use crate::checkers::testing::{Recording, assert_violation};
 
     #[test]
     fn a_part_that_is_sent_twice_at_once_is_reported() {
@@ -212,8 +202,8 @@ mod tests {
                 step.outputs.push(Output::Send(sent));
                 true
             });
-            let strict = RepeatedParts { waste: Waste::none(), ..RepeatedParts::default() };
-            assert_reports(strict, &recording, "repeats a part of step");
+            let mut strict = RepeatedParts { waste: Waste::none(), ..RepeatedParts::default() };
+            assert_violation(recording.replay(&mut strict), "repeats a part of step");
         }
     }
 

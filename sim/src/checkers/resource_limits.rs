@@ -12,8 +12,9 @@ use std::borrow::Cow;
 
 use hamok::{Config, Load, MAX_ENVELOPE_BYTES, Output};
 
+use super::rule::Rule;
 use super::steps::{requests, stays_leader};
-use crate::observation::{Checker, Cluster, Invariant, Step, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Compares the load in a node's status with its configuration, and measures its messages.
 #[derive(Debug, Default)]
@@ -28,12 +29,12 @@ impl ResourceLimits {
     }
 }
 
-impl Checker for ResourceLimits {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for ResourceLimits {
+    const INVARIANT: Invariant =
+        Invariant::new("BM", "queues, buffers and messages stay within their configured limits");
+    const SUBJECTS: &[Subject] = &[Subject::EVERYTHING];
 
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let config = &*with_room_for_waiting(&cluster.node(step.node).config, step);
         let before = &step.before.load;
         let excess = check_limits(config, &step.after.load)
@@ -46,8 +47,7 @@ impl Checker for ResourceLimits {
             })
             .or_else(|| too_long_message(config, step.outputs));
         let Some((what, value, limit)) = excess else { return Ok(()) };
-        let text = format!("{what}: {value}, the limit is {limit}");
-        Err(INVARIANT.violated(Some(step.node), text))
+        Err(format!("{what}: {value}, the limit is {limit}"))
     }
 }
 
@@ -72,10 +72,6 @@ fn within(what: &'static str, value: u64, limit: u64) -> Result<(), Excess> {
     if value > limit { Err((what, value, limit)) } else { Ok(()) }
 }
 
-fn growth_within(what: &'static str, old: u64, new: u64, limit: u64) -> Result<(), Excess> {
-    if new > limit && old > 0 && new > old { Err((what, new, limit)) } else { Ok(()) }
-}
-
 /// Checks the limits without exceptions.
 fn check_limits(config: &Config, load: &Load) -> Result<(), Excess> {
     within("pending requests", load.pending_requests, config.max_pending_requests)?;
@@ -83,24 +79,14 @@ fn check_limits(config: &Config, load: &Load) -> Result<(), Excess> {
     within("pending events", load.pending_events + load.offered_events, config.max_pending_events)?;
     within("pending reads", load.pending_reads, config.max_pending_reads)?;
     within("messages in flight", load.inflight_messages, config.max_inflight_messages)?;
-    within(
-        "bytes of an incoming snapshot",
-        load.incoming_snapshot_bytes,
-        config.max_snapshot_bytes,
-    )?;
+    let (incoming, of_all) =
+        (load.incoming_snapshot_bytes, |it: u64| it.saturating_mul(MAX_MEMBERS));
+    within("bytes of an incoming snapshot", incoming, config.max_snapshot_bytes)?;
     within("bytes of the log", load.log_bytes, max_log_bytes(config, load))?;
     within("external calls", load.remote_calls, max_calls(config))?;
-    within(
-        "unacknowledged events",
-        load.unacknowledged_events,
-        config.max_pending_events * MAX_MEMBERS,
-    )?;
-    within("early events", load.buffered_events, config.max_inflight_messages * MAX_MEMBERS)?;
-    within(
-        "bytes of early events",
-        load.buffered_event_bytes,
-        config.max_inflight_bytes.saturating_mul(MAX_MEMBERS),
-    )
+    within("unacknowledged events", load.unacknowledged_events, of_all(config.max_pending_events))?;
+    within("early events", load.buffered_events, of_all(config.max_inflight_messages))?;
+    within("bytes of early events", load.buffered_event_bytes, of_all(config.max_inflight_bytes))
 }
 
 /// Returns the number of sessions if it is above the limit.
@@ -153,38 +139,18 @@ fn without_exceptions(cluster: &Cluster<'_>, step: &Step<'_>) -> Load {
 
 /// Checks that no value grew above its limit although something was pending before.
 fn check_growth(config: &Config, before: &Load, after: &Load) -> Result<(), Excess> {
-    growth_within(
-        "pending bytes",
-        before.pending_bytes,
-        after.pending_bytes,
-        config.max_pending_bytes,
-    )?;
-    growth_within(
-        "pending remote bytes",
-        before.pending_remote_bytes,
-        after.pending_remote_bytes,
-        config.max_pending_bytes,
-    )?;
-    growth_within(
-        "bytes of pending events",
-        before.pending_event_bytes,
-        after.pending_event_bytes,
-        config.max_pending_event_bytes,
-    )?;
-    growth_within(
-        "uncommitted bytes",
-        before.uncommitted_bytes,
-        after.uncommitted_bytes,
-        config.max_uncommitted_bytes,
-    )?;
+    let check = |what, bytes: fn(&Load) -> u64, limit| {
+        let (old, new) = (bytes(before), bytes(after));
+        if old > 0 && new > old { within(what, new, limit) } else { Ok(()) }
+    };
+    check("pending bytes", |it| it.pending_bytes, config.max_pending_bytes)?;
+    check("pending remote bytes", |it| it.pending_remote_bytes, config.max_pending_bytes)?;
+    check("bytes of pending events", |it| it.pending_event_bytes, config.max_pending_event_bytes)?;
+    check("uncommitted bytes", |it| it.uncommitted_bytes, config.max_uncommitted_bytes)?;
     // The load is the sum over all followers. One of them may get a single entry or snapshot
     // part of any size while others get several messages.
-    growth_within(
-        "bytes in flight",
-        before.inflight_bytes,
-        after.inflight_bytes,
-        config.max_inflight_bytes.max(max_part_bytes(config)),
-    )
+    let limit = config.max_inflight_bytes.max(max_part_bytes(config));
+    check("bytes in flight", |it| it.inflight_bytes, limit)
 }
 
 /// Returns the maximum size of an entry or of a snapshot part, which ends with the item that fills
@@ -199,14 +165,13 @@ fn too_long_message(config: &Config, outputs: &[Output]) -> Option<Excess> {
     let entries = config.max_message_bytes.max(config.max_entry_bytes + ENTRY_OVERHEAD);
     outputs.iter().find_map(|output| {
         let Output::Send(envelope) = output else { return None };
-        let limit = match envelope.kind() {
-            "AppendEntries" => entries.saturating_add(HEADER).min(MAX_ENVELOPE_BYTES),
-            "InstallSnapshot" => {
-                max_part_bytes(config).saturating_add(HEADER).min(MAX_ENVELOPE_BYTES)
-            }
-            "Propose" => config.max_entry_bytes.saturating_add(HEADER).min(MAX_ENVELOPE_BYTES),
+        let content = match envelope.kind() {
+            "AppendEntries" => entries,
+            "InstallSnapshot" => max_part_bytes(config),
+            "Propose" => config.max_entry_bytes,
             _ => return None,
         };
+        let limit = content.saturating_add(HEADER).min(MAX_ENVELOPE_BYTES);
         let bytes = envelope.encode().len() as u64;
         (bytes > limit).then_some(("bytes of a message", bytes, limit))
     })
@@ -222,107 +187,79 @@ const OTHER_ENTRIES: u64 = 16 << 10;
 const PART_BYTES: u64 = 32 << 10;
 /// The maximum size of a message without its entries or command.
 const HEADER: u64 = 256;
-const INVARIANT: Invariant =
-    Invariant::new("BM", "queues, buffers and messages stay within their configured limits");
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports, assert_violation};
 
-    /// The expected text and a change that causes it.
-    type Change = (&'static str, fn(&mut RecordedStep));
-    /// The same, with the load before the step as an argument.
+    /// The expected text and a change that causes it, with the load before the step as an argument.
     type ChangeFrom = (&'static str, fn(&mut RecordedStep, u64));
 
     /// Returns a correct recording in which one step of a leader is changed.
     fn changed(change: impl Fn(&mut RecordedStep)) -> Recording {
-        Recording::correct().with_change(|step| {
-            let found = step.commits_as_leader();
-            if found {
-                change(step);
-            }
-            found
+        let mut recording = Recording::correct();
+        change(recording.find_step(RecordedStep::commits_as_leader));
+        recording
+    }
+
+    /// Returns a recording in which the limits and the load of one step are changed.
+    fn with_load(change: fn(&mut Config, &mut Load)) -> Recording {
+        changed(|step| {
+            change(
+                &mut step.nodes.get_mut(&step.node).expect("it runs").config,
+                &mut step.after.load,
+            )
         })
     }
 
     #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(ResourceLimits::default());
-    }
-
-    #[test]
     fn each_value_above_its_limit_is_reported() {
-        let changes: [Change; 12] = [
-            ("pending requests: 9, the limit is 8", |step| {
-                step.node_state().config.max_pending_requests = 8;
-                step.after.load.pending_requests = 9;
-            }),
-            ("pending remote requests: 9, the limit is 8", |step| {
-                step.node_state().config.max_pending_requests = 8;
-                step.after.load.pending_remote_requests = 9;
-            }),
-            ("pending events: 9, the limit is 8", |step| {
-                step.node_state().config.max_pending_events = 8;
-                (step.after.load.pending_events, step.after.load.offered_events) = (4, 5);
-            }),
-            ("pending reads: 9, the limit is 8", |step| {
-                step.node_state().config.max_pending_reads = 8;
-                step.after.load.pending_reads = 9;
-            }),
-            ("messages in flight: 9, the limit is 8", |step| {
-                step.node_state().config.max_inflight_messages = 8;
-                step.after.load.inflight_messages = 9;
-            }),
-            ("sessions: 9, the limit is 8", |step| {
-                step.node_state().config.sessions.max_sessions = 8;
-                step.after.load.sessions = 9;
-            }),
-            ("bytes of an incoming snapshot: 9, the limit is 8", |step| {
-                step.node_state().config.max_snapshot_bytes = 8;
-                step.after.load.incoming_snapshot_bytes = 9;
-            }),
-            ("bytes of the log: 99999999", |step| step.after.load.log_bytes = 99_999_999),
-            ("external calls: 20, the limit is 19", |step| {
-                step.node_state().config.max_pending_requests = 8;
-                step.node_state().config.max_remote_calls = 3;
-                step.after.load.remote_calls = 20;
-            }),
-            ("unacknowledged events: 127, the limit is 126", |step| {
-                step.node_state().config.max_pending_events = 2;
-                step.after.load.unacknowledged_events = 127;
-            }),
-            ("early events: 64, the limit is 63", |step| {
-                step.node_state().config.max_inflight_messages = 1;
-                step.after.load.buffered_events = 64;
-            }),
-            ("bytes of early events: 64, the limit is 63", |step| {
-                step.node_state().config.max_inflight_bytes = 1;
-                step.after.load.buffered_event_bytes = 64;
-            }),
-        ];
-        for (words, change) in changes {
-            assert_reports(ResourceLimits::default(), &changed(change), words);
-        }
+        let check = |words, change| assert_reports::<ResourceLimits>(&with_load(change), words);
+        check("pending requests: 9, the limit is 8", |config, load| {
+            (config.max_pending_requests, load.pending_requests) = (8, 9);
+        });
+        check("pending remote requests: 9, the limit is 8", |config, load| {
+            (config.max_pending_requests, load.pending_remote_requests) = (8, 9);
+        });
+        check("pending events: 9, the limit is 8", |config, load| {
+            (config.max_pending_events, load.pending_events, load.offered_events) = (8, 4, 5);
+        });
+        check("pending reads: 9, the limit is 8", |config, load| {
+            (config.max_pending_reads, load.pending_reads) = (8, 9);
+        });
+        check("messages in flight: 9, the limit is 8", |config, load| {
+            (config.max_inflight_messages, load.inflight_messages) = (8, 9);
+        });
+        check("sessions: 9, the limit is 8", |config, load| {
+            (config.sessions.max_sessions, load.sessions) = (8, 9);
+        });
+        check("bytes of an incoming snapshot: 9, the limit is 8", |config, load| {
+            (config.max_snapshot_bytes, load.incoming_snapshot_bytes) = (8, 9);
+        });
+        check("bytes of the log: 99999999", |_, load| load.log_bytes = 99_999_999);
+        check("external calls: 20, the limit is 19", |config, load| {
+            (config.max_pending_requests, config.max_remote_calls, load.remote_calls) = (8, 3, 20);
+        });
+        check("unacknowledged events: 127, the limit is 126", |config, load| {
+            (config.max_pending_events, load.unacknowledged_events) = (2, 127);
+        });
+        check("early events: 64, the limit is 63", |config, load| {
+            (config.max_inflight_messages, load.buffered_events) = (1, 64);
+        });
+        check("bytes of early events: 64, the limit is 63", |config, load| {
+            (config.max_inflight_bytes, load.buffered_event_bytes) = (1, 64);
+        });
     }
 
     /// In hostile seed 1078 a forged first entry raised the limit of 18 sessions to 24.
     #[test]
     fn hostile_runs_only_ignore_the_limit_on_sessions() {
-        let sessions = changed(|step| {
-            step.node_state().config.sessions.max_sessions = 8;
-            step.after.load.sessions = 9;
-        });
-        assert_eq!(sessions.replay(&mut ResourceLimits::for_hostile_run()), Ok(()));
-        let pending = changed(|step| {
-            step.node_state().config.max_pending_requests = 8;
-            step.after.load.pending_requests = 9;
-        });
-        assert_reports(
-            ResourceLimits::for_hostile_run(),
-            &pending,
-            "pending requests: 9, the limit is 8",
-        );
+        let check = |change| with_load(change).replay(&mut ResourceLimits::for_hostile_run());
+        let sessions = check(|it, load| (it.sessions.max_sessions, load.sessions) = (8, 9));
+        assert_eq!(sessions, Ok(()));
+        let pending = check(|it, load| (it.max_pending_requests, load.pending_requests) = (8, 9));
+        assert_violation(pending, "pending requests: 9, the limit is 8");
     }
 
     #[test]
@@ -359,7 +296,7 @@ mod tests {
             }),
         ];
         for (words, change) in changes {
-            assert_reports(ResourceLimits::default(), &changed(|step| change(step, 50)), words);
+            assert_reports::<ResourceLimits>(&changed(|step| change(step, 50)), words);
             let alone = changed(|step| change(step, 0));
             let mut steps = alone.steps().filter(|step| step.commits_as_leader());
             let first = steps.next().expect("a leader commits");
@@ -390,14 +327,11 @@ mod tests {
 
     #[test]
     fn a_too_long_message_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = step.envelopes().any(|envelope| envelope.encode().len() > 400);
-            if found {
-                let config = &mut step.node_state().config;
-                (config.max_entry_bytes, config.max_message_bytes) = (1, 1);
-            }
-            found
-        });
-        assert_reports(ResourceLimits::default(), &recording, "bytes of a message");
+        let mut recording = Recording::correct();
+        let step = recording
+            .find_step(|step| step.envelopes().any(|envelope| envelope.encode().len() > 400));
+        let config = &mut step.node_state().config;
+        (config.max_entry_bytes, config.max_message_bytes) = (1, 1);
+        assert_reports::<ResourceLimits>(&recording, "bytes of a message");
     }
 }

@@ -9,8 +9,9 @@ use hamok::{
 };
 
 use super::contacts::{Contacts, Leader};
+use super::rule::Rule;
 use super::steps::{appended, changes, earliest_tick, events, is_quorum, requests};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation, replaceable};
+use crate::observation::{Cluster, Invariant, Step, Subject, replaceable};
 
 #[derive(Debug, Default)]
 pub(super) struct SilentMembers {
@@ -29,23 +30,19 @@ struct Decision<'a> {
     earliest: u64,
 }
 
-impl Checker for SilentMembers {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for SilentMembers {
+    const INVARIANT: Invariant =
+        Invariant::new("SI", "a leader treats a member as silent neither too early nor too late");
+    const SUBJECTS: &[Subject] = &[Subject::LEADER, Subject::UNUSUAL];
 
-    fn on_start(&mut self, cluster: &Cluster<'_>, id: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, id: NodeId) -> Result<(), String> {
         let node = cluster.node(id);
         let versions = (node.config.newest_version, node.config.schema_version);
         self.versions.extend(node.status.as_ref().map(|status| (status.identity, versions)));
         Ok(())
     }
 
-    fn subject(&self) -> Subject {
-        Subject::LEADER | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         for (_, request) in requests(step) {
             if let Some(AdminRequest::Transfer(to)) = request.administration() {
                 self.named.extend(to);
@@ -55,8 +52,7 @@ impl Checker for SilentMembers {
             let timeout = cluster.node(step.node).config.election_timeout.get();
             let is_active = |it| it == step.after.identity.peer || leader.is_active(it, timeout);
             if is_quorum(&step.before.configuration, is_active) {
-                return Err(INVARIANT
-                    .violated(Some(step.node), "it stepped down, although a quorum replies"));
+                return Err("it stepped down, although a quorum replies".to_owned());
             }
         }
         let Some(leader) = self.contacts.update(cluster, step) else { return Ok(()) };
@@ -80,7 +76,7 @@ impl Checker for SilentMembers {
             let EntryContent::End { processes, .. } = content else { continue };
             mistake = mistake.or_else(|| decision.early_end(&processes, &self.versions));
         }
-        mistake.map_or(Ok(()), |text| Err(INVARIANT.violated(Some(step.node), text)))
+        mistake.map_or(Ok(()), Err)
     }
 }
 
@@ -272,9 +268,6 @@ impl Decision<'_> {
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("SI", "a leader treats a member as silent neither too early nor too late");
-
 #[cfg(test)]
 mod tests {
     use hamok::MemberChange;
@@ -292,6 +285,6 @@ mod tests {
             step.node_state().ticks += if found { 100 } else { 0 };
             found
         });
-        assert_reports(SilentMembers::default(), &recording, "1 of the new voters are silent");
+        assert_reports::<SilentMembers>(&recording, "1 of the new voters are silent");
     }
 }

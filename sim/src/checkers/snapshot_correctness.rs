@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 
 use hamok::{Configuration, EntryId, Event, Index, NodeId, SnapshotHead, Stored};
 
+use super::rule::Rule;
 use super::steps::events;
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation, newly_committed};
+use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed};
 
 /// Remembers the digest of the first node that applied each entry, and all committed
 /// configurations. Compares each snapshot when it is first written, and the state of each node that
@@ -44,7 +45,7 @@ impl SnapshotCorrectness {
         self.digests.get(place).copied()
     }
 
-    fn check_disk(&mut self, node: NodeId, image: &Stored) -> Result<(), Violation> {
+    fn check_disk(&mut self, node: NodeId, image: &Stored) -> Result<(), String> {
         let Some(head) = image.snapshot() else {
             self.snapshots.remove(&node);
             return Ok(());
@@ -53,10 +54,7 @@ impl SnapshotCorrectness {
             return Ok(());
         }
         match self.difference(head) {
-            Some(difference) => {
-                let text = format!("the snapshot up to {}: {difference}", head.last());
-                Err(INVARIANT.violated(Some(node), text))
-            }
+            Some(difference) => Err(format!("the snapshot up to {}: {difference}", head.last())),
             None => Ok(()),
         }
     }
@@ -78,12 +76,8 @@ impl SnapshotCorrectness {
     }
 
     /// Compares the state of a node that has loaded a snapshot.
-    fn compare_loaded(&self, step: &Step<'_>) -> Result<(), Violation> {
-        let loaded = events(step).find_map(|event| {
-            let Event::SnapshotLoaded { last } = event else { return None };
-            Some(*last)
-        });
-        let Some(last) = loaded.filter(|last| last.index == step.after.applied) else {
+    fn compare_loaded(&self, step: &Step<'_>) -> Result<(), String> {
+        let Some(last) = loaded(step) else {
             return Ok(()); // It has applied more entries, and another checker compares the state.
         };
         let (loaded, expected) = (step.after.digest, self.digest(last.index));
@@ -91,26 +85,26 @@ impl SnapshotCorrectness {
             return Ok(());
         }
         let expected = expected.map_or_else(String::new, |digest| format!(", not {digest:016x}"));
-        let text =
-            format!("after loading the snapshot up to {last} the state is {loaded:016x}{expected}");
-        Err(INVARIANT.violated(Some(step.node), text))
+        Err(format!("after loading the snapshot up to {last} the state is {loaded:016x}{expected}"))
     }
 }
 
-impl Checker for SnapshotCorrectness {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+/// Returns the end of the snapshot that a step has loaded, if the node has applied nothing after it.
+fn loaded(step: &Step<'_>) -> Option<EntryId> {
+    let last = events(step).find_map(|event| {
+        let Event::SnapshotLoaded { last } = event else { return None };
+        Some(*last)
+    });
+    last.filter(|last| last.index == step.after.applied)
+}
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
+impl Rule for SnapshotCorrectness {
+    const INVARIANT: Invariant =
+        Invariant::new("SE", "a snapshot equals the state after its log entries");
+    const SUBJECTS: &[Subject] = &[Subject::COMMIT, Subject::COLLECTIONS, Subject::UNUSUAL];
+    const IS_PER_GROUP: bool = true;
 
-    fn subject(&self) -> Subject {
-        Subject::COMMIT | Subject::COLLECTIONS | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.update(cluster, step);
         if step.replaced.is_some() {
             self.check_disk(step.node, &cluster.node(step.node).issued)?;
@@ -118,18 +112,15 @@ impl Checker for SnapshotCorrectness {
         self.compare_loaded(step)
     }
 
-    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.check_disk(node, &cluster.node(node).issued)
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("SE", "a snapshot equals the state after its log entries");
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports};
 
     /// Returns whether a later snapshot replaces the log in this step.
     fn replaces_log(step: &RecordedStep) -> bool {
@@ -137,35 +128,13 @@ mod tests {
         step.replaced.is_some() && last.index > Index::new(8)
     }
 
-    /// Returns a recording whose first snapshot is replaced by a later one.
-    fn with_snapshot(change: impl Fn(&Stored) -> bool) -> Recording {
-        let images = Recording::of_snapshots();
-        let image = images.steps().map(|step| &step.nodes[&step.node].issued);
-        let image =
-            image.filter(|image| change(image)).last().expect("there is such a snapshot").clone();
-        Recording::of_snapshots().with_change(|step| {
-            let found = replaces_log(step);
-            if found {
-                step.node_state().issued = image.clone();
-            }
-            found
-        })
-    }
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(SnapshotCorrectness::default());
-    }
-
     #[test]
     fn a_snapshot_of_unapplied_entries_is_reported() {
-        let last = Recording::of_snapshots().last_image(NodeId::new(1)).start();
-        let recording = with_snapshot(|image| image.start() == last);
-        assert_reports(
-            SnapshotCorrectness::default(),
-            &recording,
-            "no node has applied this entry",
-        );
+        let mut recording = Recording::of_snapshots();
+        recording.find_step(replaces_log).node_state().issued =
+            recording.last_image(NodeId::new(1));
+
+        assert_reports::<SnapshotCorrectness>(&recording, "no node has applied this entry");
     }
 
     #[test]
@@ -181,7 +150,7 @@ mod tests {
             });
             digest.map(|digest| *digest ^= 1).is_some()
         });
-        assert_reports(SnapshotCorrectness::default(), &recording, "the state is");
+        assert_reports::<SnapshotCorrectness>(&recording, "the state is");
     }
 
     #[test]
@@ -196,25 +165,15 @@ mod tests {
         checker.configurations.insert(head.configuration_index(), head.configuration().clone());
         assert_eq!(checker.difference(head), None);
         checker.configurations.insert(last, head.configuration().clone());
-        assert!(
-            checker
-                .difference(head)
-                .expect("the configuration differs")
-                .contains("the configuration is")
-        );
+        let difference = checker.difference(head).expect("the configuration differs");
+        assert!(difference.contains("the configuration is"));
     }
 
     #[test]
     fn a_wrong_state_after_loading_is_reported() {
-        let recording = Recording::of_snapshots().with_change(|step| {
-            let loads = |output: &hamok::Output| {
-                matches!(output, hamok::Output::Event(Event::SnapshotLoaded { last })
-                    if last.index == step.after.applied)
-            };
-            let found = step.outputs.iter().any(loads);
-            step.after.digest ^= u64::from(found);
-            found
-        });
-        assert_reports(SnapshotCorrectness::default(), &recording, "after loading the snapshot");
+        let mut recording = Recording::of_snapshots();
+        let loads = |step: &RecordedStep| loaded(&step.as_step()).is_some();
+        recording.find_step(loads).after.digest ^= 1;
+        assert_reports::<SnapshotCorrectness>(&recording, "after loading the snapshot");
     }
 }

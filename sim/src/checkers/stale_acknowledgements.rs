@@ -5,22 +5,19 @@
 
 use hamok::{DurabilityClaim, Role};
 
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::rule::Rule;
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Examines the number of envelopes that a leader has dropped.
 #[derive(Debug, Default)]
 pub(super) struct StaleAcknowledgements;
 
-impl Checker for StaleAcknowledgements {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for StaleAcknowledgements {
+    const INVARIANT: Invariant =
+        Invariant::new("CT", "a leader rejects acknowledgements from an earlier term");
+    const SUBJECTS: &[Subject] = &[Subject::LEADER];
 
-    fn subject(&self) -> Subject {
-        Subject::LEADER
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let Step { before, after, .. } = step;
         for envelope in step.received() {
             if let Some(DurabilityClaim::Matched { term, .. }) = envelope.durability_claim()
@@ -28,38 +25,27 @@ impl Checker for StaleAcknowledgements {
                 && before.role == Role::Leader
                 && before.counters.drops == after.counters.drops
             {
-                let text = format!("the leader of {} has accepted {envelope}", before.term);
-                return Err(INVARIANT.violated(Some(step.node), text));
+                return Err(format!("the leader of {} has accepted {envelope}", before.term));
             }
         }
         Ok(())
     }
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("CT", "a leader rejects acknowledgements from an earlier term");
-
 #[cfg(test)]
 mod tests {
     use hamok::Input;
 
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(StaleAcknowledgements);
-    }
+    use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn an_accepted_acknowledgement_of_an_earlier_term_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = step.commits_as_leader() && matches!(step.inputs[..], [Input::Receive(_)]);
-            if found {
-                step.before.term = step.before.term.next();
-            }
-            found
+        let mut recording = Recording::correct();
+        let step = recording.find_step(|step| {
+            step.commits_as_leader() && matches!(step.inputs[..], [Input::Receive(_)])
         });
-        assert_reports(StaleAcknowledgements, &recording, "has accepted");
+        step.before.term = step.before.term.next();
+        assert_reports::<StaleAcknowledgements>(&recording, "has accepted");
     }
 }

@@ -2,11 +2,13 @@
 //! states, results and events. A snapshot replaces the entries that it covers (Raft §5.4.3, §7).
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use hamok::{EntryId, Event, Index, NodeId, Status};
 
+use super::rule::Rule;
 use super::steps::{events, stops};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Remembers the effects of each entry on the first node that applied it. Needs verbose events.
 #[derive(Clone, Debug, Default, Hash)]
@@ -28,13 +30,12 @@ struct Applied {
 }
 
 impl StateMachineSafety {
-    fn apply(&mut self, applied: Applied, events: Option<&[&Event]>) -> Result<(), Violation> {
+    fn apply(&mut self, applied: Applied, events: Option<&[&Event]>) -> Result<(), String> {
         let node = applied.first;
         let done = self.positions.entry(node).or_default();
         let index = applied.entry.index;
         if index != done.next() {
-            let text = format!("applied {index} after {done}");
-            return Err(INVARIANT.violated(Some(node), text));
+            return Err(format!("applied {index} after {done}"));
         }
         *done = index;
         match self.applied.get_mut(position(index)) {
@@ -47,26 +48,23 @@ impl StateMachineSafety {
     }
 
     /// A snapshot replaces the entries that it covers.
-    fn load(&mut self, node: NodeId, last: EntryId) -> Result<(), Violation> {
+    fn load(&mut self, node: NodeId, last: EntryId) -> Result<(), String> {
         let done = self.positions.entry(node).or_default();
         let known = self.applied.get(position(last.index));
-        let text = if last.index < *done {
-            format!("loaded a snapshot up to {last} after {done}")
+        if last.index < *done {
+            return Err(format!("loaded a snapshot up to {last} after {done}"));
         } else if known.is_none_or(|known| known.entry != last) {
-            format!("loaded a snapshot up to {last}, which no node has applied")
-        } else {
-            *done = last.index;
-            return Ok(());
-        };
-        Err(INVARIANT.violated(Some(node), text))
+            return Err(format!("loaded a snapshot up to {last}, which no node has applied"));
+        }
+        *done = last.index;
+        Ok(())
     }
 
     /// Compares the reported state with the applied entries.
-    fn compare_state(&self, node: NodeId, status: &Status) -> Result<(), Violation> {
+    fn compare_state(&self, node: NodeId, status: &Status) -> Result<(), String> {
         let done = self.positions.get(&node).copied().unwrap_or_default();
         if status.applied != done {
-            let text = format!("reports {} as applied, but applied {done}", status.applied);
-            return Err(INVARIANT.violated(Some(node), text));
+            return Err(format!("reports {} as applied, but applied {done}", status.applied));
         }
         match done {
             Index::ZERO => Ok(()),
@@ -77,13 +75,13 @@ impl StateMachineSafety {
 
 impl Applied {
     /// Compares the effects of the same entry on another node. That may be the first with events.
-    fn compare(&mut self, other: &Self, events: Option<&[&Event]>) -> Result<(), Violation> {
+    fn compare(&mut self, other: &Self, events: Option<&[&Event]>) -> Result<(), String> {
         let node = other.first;
         if self.entry != other.entry {
-            return Err(self.difference(node, "the entries are", &self.entry, &other.entry));
+            return Err(self.difference(node, "the entries are", [self.entry, other.entry]));
         }
         if self.outcome != other.outcome {
-            return Err(self.difference(node, "the results are", &self.outcome, &other.outcome));
+            return Err(self.difference(node, "the results are", [self.outcome, other.outcome]));
         }
         let digest = other.digest;
         if let (Some(first), Some(then)) = (&self.events, events) {
@@ -98,51 +96,36 @@ impl Applied {
         &self,
         events: &[Event],
         (node, others): (NodeId, &[&Event]),
-    ) -> Result<(), Violation> {
+    ) -> Result<(), String> {
         let shown = |event: Option<&Event>| event.map_or("none".to_owned(), Event::to_string);
         for place in 0..events.len().max(others.len()) {
             let (first, then) = (events.get(place), others.get(place).copied());
             if first != then {
-                return Err(self.difference(node, "events are", &shown(first), &shown(then)));
+                return Err(self.difference(node, "events are", [first, then].map(shown)));
             }
         }
         Ok(())
     }
 
-    fn compare_state(&self, node: NodeId, digest: u64) -> Result<(), Violation> {
+    fn compare_state(&self, node: NodeId, digest: u64) -> Result<(), String> {
         if self.digest == digest {
             return Ok(());
         }
-        Err(self.difference(node, "the states are", &self.digest, &digest))
+        Err(self.difference(node, "the states are", [self.digest, digest]))
     }
 
-    fn difference(
-        &self,
-        node: NodeId,
-        what: &str,
-        first: &dyn std::fmt::Display,
-        then: &dyn std::fmt::Display,
-    ) -> Violation {
-        let text =
-            format!("after {}, {what} {first} on {} and {then} on {node}", self.entry, self.first);
-        INVARIANT.violated(Some(node), text)
+    fn difference(&self, node: NodeId, what: &str, [first, then]: [impl Display; 2]) -> String {
+        format!("after {}, {what} {first} on {} and {then} on {node}", self.entry, self.first)
     }
 }
 
-impl Checker for StateMachineSafety {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for StateMachineSafety {
+    const INVARIANT: Invariant =
+        Invariant::new("SM", "all nodes apply the same entries with the same results");
+    const SUBJECTS: &[Subject] = &[Subject::COLLECTIONS];
+    const IS_PER_GROUP: bool = true;
 
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
-
-    fn subject(&self) -> Subject {
-        Subject::COLLECTIONS
-    }
-
-    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let (mut effects, is_complete) = (Vec::new(), !stops(step));
         for event in events(step) {
             if let Event::Applied { entry, digest, outcome } = *event {
@@ -162,7 +145,7 @@ impl Checker for StateMachineSafety {
         self.compare_state(step.node, after)
     }
 
-    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.positions.remove(&node);
         Ok(())
     }
@@ -187,15 +170,12 @@ fn position(index: Index) -> usize {
     usize::try_from(index.get() - 1).expect("an index in memory fits into usize")
 }
 
-const INVARIANT: Invariant =
-    Invariant::new("SM", "all nodes apply the same entries with the same results");
-
 #[cfg(test)]
 mod tests {
     use hamok::Output;
 
     use super::*;
-    use crate::checkers::testing::{RecordedStep, Recording, assert_accepts, assert_reports};
+    use crate::checkers::testing::{RecordedStep, Recording, assert_reports};
 
     /// Returns a correct recording in which `change` replaces one event, on a node that is not the
     /// first to apply the entry.
@@ -224,46 +204,39 @@ mod tests {
     }
 
     #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(StateMachineSafety::default());
-    }
-
-    #[test]
     fn a_different_state_or_result_is_reported() {
         let state = changed(|event| {
             let Event::Applied { entry, digest, outcome } = *event else { return None };
             Some(vec![Event::Applied { entry, digest: digest ^ 1, outcome }])
         });
-        assert_reports(StateMachineSafety::default(), &state, "the states are");
+        assert_reports::<StateMachineSafety>(&state, "the states are");
         let result = changed(|event| {
             let Event::Applied { entry, digest, outcome } = *event else { return None };
             Some(vec![Event::Applied { entry, digest, outcome: outcome ^ 1 }])
         });
-        assert_reports(StateMachineSafety::default(), &result, "the results are");
+        assert_reports::<StateMachineSafety>(&result, "the results are");
     }
 
     #[test]
     fn a_missing_or_repeated_event_is_reported() {
         let missing = changed(|event| is_change(event).then(Vec::new));
-        assert_reports(StateMachineSafety::default(), &missing, "and none on");
+        assert_reports::<StateMachineSafety>(&missing, "and none on");
         let again = changed(|event| is_change(event).then(|| vec![event.clone(), event.clone()]));
-        assert_reports(StateMachineSafety::default(), &again, "events are none on");
+        assert_reports::<StateMachineSafety>(&again, "events are none on");
     }
 
     #[test]
     fn an_entry_applied_twice_is_reported() {
         let applied = |event: &Event| matches!(event, Event::Applied { .. });
         let recording = changed(|event| applied(event).then(|| vec![event.clone(), event.clone()]));
-        assert_reports(StateMachineSafety::default(), &recording, "applied");
+        assert_reports::<StateMachineSafety>(&recording, "applied");
     }
 
     #[test]
     fn a_state_that_changes_without_an_entry_is_reported() {
-        let recording = Recording::correct().with_change(|step| {
-            let found = step.before.applied == step.after.applied && step.after.applied.get() > 3;
-            step.after.digest ^= u64::from(found);
-            found
-        });
-        assert_reports(StateMachineSafety::default(), &recording, "the states are");
+        let mut recording = Recording::correct();
+        let is_idle = |it: &RecordedStep| it.before.applied == it.after.applied;
+        recording.find_step(|it| is_idle(it) && it.after.applied.get() > 3).after.digest ^= 1;
+        assert_reports::<StateMachineSafety>(&recording, "the states are");
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn digest_of(entry: &Entry) -> u64 {
 }
 
 /// Returns the messages that the node sends in a step.
-pub(super) fn envelopes<'a>(step: &Step<'a>) -> impl Iterator<Item = &'a Envelope> {
+pub(super) fn envelopes<'a>(step: &Step<'a>) -> impl Iterator<Item = &'a Envelope> + use<'a> {
     step.outputs.iter().filter_map(|output| match output {
         Output::Send(envelope) => Some(envelope),
         Output::Persist(_) | Output::Reply(_) | Output::Event(_) | Output::Remote(_) => None,
@@ -93,9 +93,7 @@ pub(super) fn requests<'a>(step: &Step<'a>) -> impl Iterator<Item = (RequestId, 
 
 /// Returns the replies of a step.
 pub(super) fn replies<'a>(step: &Step<'a>) -> impl Iterator<Item = &'a Reply> {
-    step.outputs
-        .iter()
-        .filter_map(|it| if let Output::Reply(reply) = it { Some(reply) } else { None })
+    step.outputs.iter().filter_map(|it| if let Output::Reply(it) = it { Some(it) } else { None })
 }
 
 /// Returns the entries by which the log has grown. `None` for those that no write contains.

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use hamok::{DropReason, Event, Input, NodeId};
 
+use super::rule::Rule;
 use super::steps::events;
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Looks for events that report an input which no correct member, disk or client produces.
 #[derive(Clone, Debug, Default, Hash)]
@@ -16,21 +17,16 @@ pub(super) struct UnexpectedErrors {
     upgraded: BTreeSet<NodeId>,
 }
 
-impl Checker for UnexpectedErrors {
-    fn invariant(&self) -> Invariant {
-        Invariant::NO_PANIC
-    }
+impl Rule for UnexpectedErrors {
+    const INVARIANT: Invariant = Invariant::NO_PANIC;
+    const SUBJECTS: &[Subject] = &[Subject::UNUSUAL];
 
-    fn on_start(&mut self, cluster: &Cluster<'_>, id: NodeId) -> Result<(), Violation> {
+    fn on_start(&mut self, cluster: &Cluster<'_>, id: NodeId) -> Result<(), String> {
         self.upgraded.extend((cluster.node(id).config.schema_version > 0).then_some(id));
         Ok(())
     }
 
-    fn subject(&self) -> Subject {
-        Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let is_ignored = |event: &Event| matches!(event, Event::ConfirmationIgnored);
         let is_outdated = step
             .inputs
@@ -42,14 +38,13 @@ impl Checker for UnexpectedErrors {
                 && cluster.node(step.node).config.schema_version == 0
         };
         let mut errors = events(step).filter(|event| is_impossible(event) && !is_undone(event));
-        let text = match errors.find(|event| !(is_outdated && is_ignored(event))) {
-            Some(event) => event.to_string(),
+        match errors.find(|event| !(is_outdated && is_ignored(event))) {
+            Some(event) => Err(event.to_string()),
             None if is_outdated && !events(step).any(is_ignored) => {
-                "the confirmation of a write before the restart was accepted".to_owned()
+                Err("the confirmation of a write before the restart was accepted".to_owned())
             }
-            None => return Ok(()),
-        };
-        Err(Invariant::NO_PANIC.violated(Some(step.node), text))
+            None => Ok(()),
+        }
     }
 }
 
@@ -69,74 +64,51 @@ mod tests {
     use hamok::{NodeId, Output, ProtocolViolation};
 
     use super::*;
-    use crate::checkers::testing::{
-        RecordedEvent, RecordedStep, Recording, assert_accepts, assert_reports,
-    };
+    use crate::checkers::testing::{RecordedEvent, RecordedStep, Recording, assert_reports};
+    use crate::observation::Violation;
 
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(UnexpectedErrors::default());
+    /// Returns a correct recording whose first step has another event.
+    fn with_event(event: impl FnOnce(&RecordedStep) -> Event) -> Recording {
+        let mut recording = Recording::correct();
+        let step = recording.find_step(|_| true);
+        step.outputs.push(Output::Event(event(step)));
+        recording
     }
 
     #[test]
     fn an_error_about_a_valid_input_is_reported() {
-        let dropped = |step: &RecordedStep| Event::EnvelopeDropped {
-            from: step.after.identity,
-            reason: DropReason::ProtocolViolation(ProtocolViolation::SecondLeader),
-        };
-        let recording = Recording::correct().with_change(|step| {
-            step.outputs.push(Output::Event(dropped(step)));
-            true
-        });
-        assert_reports(UnexpectedErrors::default(), &recording, "second leader in this term");
-        let recording = Recording::correct().with_change(|step| {
-            step.outputs.push(Output::Event(Event::ConfirmationIgnored));
-            true
-        });
-        assert_reports(
-            UnexpectedErrors::default(),
-            &recording,
-            "confirmation of an unknown write ignored",
-        );
+        let reason = DropReason::ProtocolViolation(ProtocolViolation::SecondLeader);
+        let dropped = with_event(|it| Event::EnvelopeDropped { from: it.after.identity, reason });
+        assert_reports::<UnexpectedErrors>(&dropped, "second leader in this term");
+        let ignored = with_event(|_| Event::ConfirmationIgnored);
+        assert_reports::<UnexpectedErrors>(&ignored, "confirmation of an unknown write ignored");
     }
 
     #[test]
     fn confirmations_of_earlier_runs_must_be_ignored() {
         let outdated = |is_ignored: bool| {
-            let recording = Recording::correct();
+            let mut recording = Recording::correct();
             let first = |step: &RecordedStep| {
                 let [Input::Persisted(write)] = step.inputs[..] else { return None };
                 Some(write)
             };
             let earlier = recording.steps().find_map(first).expect("a write was confirmed");
-            recording.with_change(|step| {
-                let applies = matches!(step.inputs[..], [Input::Persisted(_)])
-                    && step.after.identity.life != earlier.life();
-                if applies {
-                    step.inputs = vec![Input::Persisted(earlier)];
-                    step.outputs = Vec::new();
-                    step.outputs
-                        .extend(is_ignored.then_some(Output::Event(Event::ConfirmationIgnored)));
-                }
-                applies
-            })
+            let step = recording
+                .find_step(|it| first(it).is_some() && it.after.identity.life != earlier.life());
+            step.inputs = vec![Input::Persisted(earlier)];
+            step.outputs =
+                Vec::from_iter(is_ignored.then_some(Output::Event(Event::ConfirmationIgnored)));
+            recording
         };
         assert_eq!(outdated(true).replay(&mut UnexpectedErrors::default()), Ok(()));
-        assert_reports(
-            UnexpectedErrors::default(),
-            &outdated(false),
-            "before the restart was accepted",
-        );
+        assert_reports::<UnexpectedErrors>(&outdated(false), "before the restart was accepted");
     }
 
     #[test]
     fn a_node_may_halt_if_its_upgrade_is_undone_at_the_last_moment() {
         let (index, version) = (hamok::Index::new(9), hamok::GroupVersion::Schema(1));
-        let mut recording = Recording::correct().with_change(|step| {
-            step.outputs.push(Output::Event(Event::VersionUnsupported { index, version }));
-            true
-        });
-        assert_reports(UnexpectedErrors::default(), &recording, "schema");
+        let mut recording = with_event(|_| Event::VersionUnsupported { index, version });
+        assert_reports::<UnexpectedErrors>(&recording, "schema");
         let RecordedEvent::Start(id, nodes) = &mut recording.events[0] else {
             panic!("a node starts")
         };
@@ -146,10 +118,7 @@ mod tests {
 
     #[test]
     fn a_panic_is_reported_with_its_message() {
-        let violation = Violation::panic(NodeId::new(2), "index out of bounds");
-        assert!(
-            violation.to_string().ends_with("on n2: panic: index out of bounds"),
-            "{violation}"
-        );
+        let text = Violation::panic(NodeId::new(2), "index out of bounds").to_string();
+        assert!(text.ends_with("on n2: panic: index out of bounds"), "{text}");
     }
 }

@@ -3,24 +3,20 @@
 
 use hamok::DurabilityClaim;
 
+use super::rule::Rule;
 use super::steps::claims;
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Examines the disk of each node that sends a vote. A request for votes implies a vote for the
 /// sender.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct VoteDurability;
 
-impl Checker for VoteDurability {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for VoteDurability {
+    const INVARIANT: Invariant = Invariant::new("VD", "a vote is durable before it is sent");
+    const SUBJECTS: &[Subject] = &[Subject::UNUSUAL];
 
-    fn subject(&self) -> Subject {
-        Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let disk = &cluster.node(step.node).confirmed;
         for (_, claim) in claims(step) {
             let DurabilityClaim::Voted { term, candidate } = claim else { continue };
@@ -30,41 +26,29 @@ impl Checker for VoteDurability {
                 continue;
             }
             let vote = disk.vote().map_or_else(|| "no vote".to_owned(), |vote| vote.to_string());
-            let text = format!(
+            return Err(format!(
                 "sent a vote for {candidate} in {term}, but the disk has {} and {vote}",
                 disk.term()
-            );
-            return Err(INVARIANT.violated(Some(step.node), text));
+            ));
         }
         Ok(())
     }
 }
-
-const INVARIANT: Invariant = Invariant::new("VD", "a vote is durable before it is sent");
 
 #[cfg(test)]
 mod tests {
     use hamok::Stored;
 
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_group_is_accepted() {
-        assert_accepts(VoteDurability);
-    }
+    use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn a_vote_that_is_not_durable_is_reported() {
         for kind in ["RequestVote", "RequestVoteReply"] {
-            let recording = Recording::correct().with_change(|step| {
-                let found = step.envelopes().any(|envelope| envelope.kind() == kind);
-                if found {
-                    step.node_state().confirmed = Stored::new();
-                }
-                found
-            });
-            assert_reports(VoteDurability, &recording, "but the disk has t0 and no vote");
+            let mut recording = Recording::correct();
+            let step = recording.find_step(|step| step.sends(kind));
+            step.node_state().confirmed = Stored::new();
+            assert_reports::<VoteDurability>(&recording, "but the disk has t0 and no vote");
         }
     }
 
@@ -72,14 +56,10 @@ mod tests {
     fn a_durable_vote_for_another_candidate_is_reported() {
         let other = Recording::led_next_by(hamok::NodeId::new(3));
         let image = other.last_image(hamok::NodeId::new(3));
-        let recording = Recording::led_next_by(hamok::NodeId::new(2)).with_change(|step| {
-            let votes = step.envelopes().any(|envelope| envelope.kind() == "RequestVoteReply");
-            let found = votes && step.after.term == image.term();
-            if found {
-                step.node_state().confirmed = image.clone();
-            }
-            found
-        });
-        assert_reports(VoteDurability, &recording, "but the disk has t3 and n3");
+        let mut recording = Recording::led_next_by(hamok::NodeId::new(2));
+        let step =
+            recording.find_step(|it| it.sends("RequestVoteReply") && it.after.term == image.term());
+        step.node_state().confirmed = image;
+        assert_reports::<VoteDurability>(&recording, "but the disk has t3 and n3");
     }
 }

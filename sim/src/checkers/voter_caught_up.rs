@@ -3,9 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Index, MemberRole, NodeId, Output, Peer, Role};
+use hamok::{Index, MemberRole, NodeId, Peer, Role};
 
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use super::rule::Rule;
+use super::steps::envelopes;
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Remembers the commit index of each leader when it last sent heartbeats.
 #[derive(Debug, Default)]
@@ -13,24 +15,17 @@ pub(super) struct VoterCaughtUp {
     committed: BTreeMap<NodeId, Index>,
 }
 
-impl Checker for VoterCaughtUp {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
-
-    fn on_group_lost(&mut self) {
-        *self = Self::default();
-    }
+impl Rule for VoterCaughtUp {
+    const INVARIANT: Invariant =
+        Invariant::new("CU", "a learner becomes a voter only once it has caught up");
+    const SUBJECTS: &[Subject] = &[Subject::HEARTBEAT, Subject::UNUSUAL];
+    const IS_PER_GROUP: bool = true;
 
     fn on_crash(&mut self, _: &Cluster<'_>, node: NodeId) {
         self.committed.remove(&node);
     }
 
-    fn subject(&self) -> Subject {
-        Subject::HEARTBEAT | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         if step.after.role != Role::Leader {
             self.committed.remove(&step.node);
             return Ok(());
@@ -42,16 +37,14 @@ impl Checker for VoterCaughtUp {
                 let disk = &cluster.node(peer.id).confirmed;
                 let last = disk.last().index;
                 if disk.peer() == Some(peer) && last < committed {
-                    let text = format!(
+                    return Err(format!(
                         "the leader makes {peer} a voter, although its disk has the entries only \
                          up to {last}, and entry {committed} was committed before"
-                    );
-                    return Err(INVARIANT.violated(Some(step.node), text));
+                    ));
                 }
             }
         }
-        let is_heartbeat = |output: &Output| matches!(output, Output::Send(envelope) if envelope.kind() == "Heartbeat");
-        if step.outputs.iter().any(is_heartbeat) {
+        if envelopes(step).any(|envelope| envelope.kind() == "Heartbeat") {
             self.committed.insert(step.node, step.before.committed);
         }
         Ok(())
@@ -61,26 +54,14 @@ impl Checker for VoterCaughtUp {
 /// Returns the learners that the new configuration makes voters.
 fn promoted<'a>(step: &'a Step<'_>) -> impl Iterator<Item = Peer> + 'a {
     let (before, after) = (&step.before.configuration, &step.after.configuration);
-    after
-        .members()
-        .filter(|(_, member)| member.role == MemberRole::Incoming)
-        .map(|(peer, _)| peer)
-        .filter(|&peer| !before.is_voter(peer))
+    let incoming = after.members().filter(|(_, member)| member.role == MemberRole::Incoming);
+    incoming.map(|(peer, _)| peer).filter(|&peer| !before.is_voter(peer))
 }
-
-const INVARIANT: Invariant =
-    Invariant::new("CU", "a learner becomes a voter only once it has caught up");
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::{Recording, assert_accepts, assert_reports};
-
-    #[test]
-    fn a_correct_promotion_is_accepted() {
-        assert_accepts(VoterCaughtUp::default());
-        assert_eq!(Recording::of_return(3).replay(&mut VoterCaughtUp::default()), Ok(()));
-    }
+    use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn a_promoted_learner_with_an_old_log_is_reported() {
@@ -98,6 +79,6 @@ mod tests {
             }
             step.after.role == Role::Leader && !promoted.is_empty()
         });
-        assert_reports(VoterCaughtUp::default(), &recording, "its disk has the entries only");
+        assert_reports::<VoterCaughtUp>(&recording, "its disk has the entries only");
     }
 }

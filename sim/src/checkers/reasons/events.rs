@@ -10,8 +10,9 @@ use hamok::{
 };
 
 use crate::checkers::committed_members::CommittedMembers;
+use crate::checkers::rule::Rule;
 use crate::checkers::steps::{earliest_tick, elections, events, requests};
-use crate::observation::{Checker, Cluster, Invariant, Step, Subject, Violation};
+use crate::observation::{Cluster, Invariant, Step, Subject};
 
 #[derive(Debug, Default)]
 pub(crate) struct Events {
@@ -25,10 +26,9 @@ pub(crate) struct Events {
     has_lost_group: bool,
 }
 
-impl Checker for Events {
-    fn invariant(&self) -> Invariant {
-        INVARIANT
-    }
+impl Rule for Events {
+    const INVARIANT: Invariant = Invariant::new("EC", "each event has a cause");
+    const SUBJECTS: &[Subject] = &[Subject::COMMIT, Subject::UNUSUAL];
 
     fn on_group_lost(&mut self) {
         *self = Self { has_lost_group: true, ..Self::default() };
@@ -38,17 +38,13 @@ impl Checker for Events {
         self.outdated.insert(node);
     }
 
-    fn subject(&self) -> Subject {
-        Subject::COMMIT | Subject::UNUSUAL
-    }
-
-    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
+    fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         self.members.update(cluster, step);
         if requests(step).any(|(_, it)| it.administration() == Some(&AdminRequest::Leave)) {
             self.leavers.insert(step.after.identity.peer);
         }
         let unexplained = events(step).find(|event| !self.is_explained(event, cluster, step));
-        unexplained.map_or(Ok(()), |it| Err(INVARIANT.violated(Some(step.node), format!("{it:?}"))))
+        unexplained.map_or(Ok(()), |it| Err(format!("{it:?}")))
     }
 }
 
@@ -266,5 +262,3 @@ fn is_refused_by_store(reason: RemoteRefusal, input: &Input) -> bool {
 fn is_removed(membership: Membership) -> bool {
     matches!(membership, Membership::Removed | Membership::Returning)
 }
-
-const INVARIANT: Invariant = Invariant::new("EC", "each event has a cause");

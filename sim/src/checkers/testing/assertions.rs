@@ -1,20 +1,24 @@
 //! Assertions about checkers.
 
-use super::recording::Recording;
-use crate::observation::Checker;
-
-/// Asserts that the checker accepts the correct recordings.
-#[track_caller]
-pub(crate) fn assert_accepts<C: Checker + Default>(_: C) {
-    for recording in [Recording::correct(), Recording::of_snapshots()] {
-        assert_eq!(recording.replay(&mut C::default()), Ok(()));
-    }
-}
+use super::recording::{Nodes, Recording};
+use crate::observation::{Checker, Cluster, EndOfRun, Violation};
 
 /// Asserts that the checker reports a violation whose text contains `words`.
 #[track_caller]
-pub(crate) fn assert_reports(mut checker: impl Checker, recording: &Recording, words: &str) {
-    let violation = recording.replay(&mut checker).expect_err(words);
-    assert_eq!(violation.invariant, checker.invariant());
+pub(crate) fn assert_reports<C: Checker + Default>(recording: &Recording, words: &str) {
+    let result = recording.replay(&mut C::default());
+    assert_eq!(result.as_ref().expect_err(words).invariant, C::default().invariant());
+    assert_violation(result, words);
+}
+
+/// Asserts that the result is a violation whose text contains `words`.
+#[track_caller]
+pub(crate) fn assert_violation(result: Result<(), Violation>, words: &str) {
+    let violation = result.expect_err(words);
     assert!(violation.text.contains(words), "{violation}");
+}
+
+/// Passes the end of a run without nodes to a checker.
+pub(crate) fn check_end(mut checker: impl Checker, end: EndOfRun<'_>) -> Result<(), Violation> {
+    checker.on_end(&Cluster { nodes: &Nodes::new() }, &end)
 }

@@ -11,11 +11,10 @@ use super::recording::{Nodes, RecordedEvent, RecordedStep, Recording};
 use crate::collections::{CallResult, MapOperation, Operation};
 use crate::history::{CallId, CallOutcome};
 use crate::observation::NodeState;
-use crate::setup::parts_of;
-use crate::setup::request_of;
-use crate::setup::{Moment, SimTime};
+use crate::setup::{Moment, SimTime, parts_of, request_of};
 
 /// Real nodes with a perfect network and perfect disks, unless a test changes them.
+#[derive(Default)]
 pub(super) struct Group {
     nodes: BTreeMap<NodeId, Node>,
     states: Nodes,
@@ -24,12 +23,16 @@ pub(super) struct Group {
     /// The step that sent the message which is being received.
     received: Option<u64>,
     writes: BTreeMap<NodeId, VecDeque<Write>>,
-    slow_disks: BTreeSet<NodeId>,
-    isolated: BTreeSet<NodeId>,
+    pub(super) slow_disks: BTreeSet<NodeId>,
+    pub(super) isolated: BTreeSet<NodeId>,
     replies: BTreeMap<RequestId, Reply>,
     requests: u64,
     pub(super) recording: Recording,
 }
+
+/// The number and the ticket of a call.
+type Begun = (u64, Ticket<Value>);
+type Value = Option<String>;
 
 impl Group {
     /// Returns a group with a leader.
@@ -43,18 +46,7 @@ impl Group {
             let (issued, confirmed) = (Stored::new(), Stored::new());
             (id, NodeState { id, config, up: false, ticks: 0, status: None, issued, confirmed })
         });
-        let mut group = Self {
-            nodes: BTreeMap::new(),
-            states: states.collect(),
-            messages: VecDeque::new(),
-            received: None,
-            writes: BTreeMap::new(),
-            slow_disks: BTreeSet::new(),
-            isolated: BTreeSet::new(),
-            replies: BTreeMap::new(),
-            requests: 0,
-            recording: Recording::default(),
-        };
+        let mut group = Self { states: states.collect(), ..Self::default() };
         ids.iter().for_each(|&id| group.start(id));
         group.pass_time(60);
         group
@@ -84,6 +76,7 @@ impl Group {
     }
 
     pub(super) fn step(&mut self, id: NodeId, input: Input) {
+        let moment = self.moment();
         let Some(node) = self.nodes.get_mut(&id) else { return };
         let fed = input.clone();
         let outputs = node.step(input);
@@ -91,7 +84,7 @@ impl Group {
         if let Input::Tick(ticks) = &fed {
             state.ticks += ticks.get();
         }
-        let moment = Self::moment_of(&self.recording);
+
         let mut replaced = None;
         for output in &outputs {
             match output {
@@ -122,12 +115,8 @@ impl Group {
         })));
     }
 
-    pub(super) fn moment(&self) -> Moment {
-        Self::moment_of(&self.recording)
-    }
-
-    fn moment_of(recording: &Recording) -> Moment {
-        let step = recording.events.len() as u64;
+    fn moment(&self) -> Moment {
+        let step = self.recording.events.len() as u64;
         Moment { at: SimTime::from_micros(step), step }
     }
 
@@ -199,44 +188,25 @@ impl Group {
         others.try_into().expect("the group has three nodes")
     }
 
-    pub(super) fn slow_down_disk(&mut self, id: NodeId) {
-        self.slow_disks.insert(id);
-    }
-
     pub(super) fn restore_disk(&mut self, id: NodeId) {
         self.slow_disks.remove(&id);
         self.settle();
     }
 
-    pub(super) fn isolate(&mut self, id: NodeId) {
-        self.isolated.insert(id);
-    }
-
-    pub(super) fn reconnect(&mut self, id: NodeId) {
-        self.isolated.remove(&id);
-    }
-
     pub(super) fn set(&mut self, node: NodeId, key: &str, value: &str) {
         let ticket = self.begin_set(node, key, value);
-        self.end(ticket, CallResult::Value);
+        self.end(ticket);
     }
 
-    pub(super) fn begin_set(
-        &mut self,
-        node: NodeId,
-        key: &str,
-        value: &str,
-    ) -> (u64, Ticket<Option<String>>) {
+    pub(super) fn begin_set(&mut self, node: NodeId, key: &str, value: &str) -> Begun {
         let (key, value) = (key.to_owned(), value.to_owned());
         let call = MAP.set(&key, &value);
         self.begin(node, call, MapOperation::Set { key, value })
     }
 
     pub(super) fn read(&mut self, node: NodeId, key: &str) {
-        let key = key.to_owned();
-        let call = MAP.read(&key);
-        let ticket = self.begin(node, call, MapOperation::Read { key });
-        self.end(ticket, CallResult::Value);
+        let ticket = self.begin(node, MAP.read(key), MapOperation::Read { key: key.to_owned() });
+        self.end(ticket);
     }
 
     /// Requests a change of the group itself, and waits until it is complete.
@@ -251,18 +221,11 @@ impl Group {
     }
 
     pub(super) fn remove(&mut self, node: NodeId, key: &str) {
-        let key = key.to_owned();
-        let call = MAP.remove(&key);
-        let ticket = self.begin(node, call, MapOperation::Remove { key });
-        self.end(ticket, CallResult::Value);
+        let ticket = self.begin(node, MAP.remove(key), MapOperation::Remove { key: key.into() });
+        self.end(ticket);
     }
 
-    pub(super) fn begin<R>(
-        &mut self,
-        node: NodeId,
-        call: Call<R>,
-        operation: MapOperation,
-    ) -> (u64, Ticket<R>) {
+    fn begin(&mut self, node: NodeId, call: Call<Value>, operation: MapOperation) -> Begun {
         let (request, ticket) = parts_of(call);
         self.requests += 1;
         let number = self.requests;
@@ -273,17 +236,13 @@ impl Group {
         (number, ticket)
     }
 
-    pub(super) fn end<R>(
-        &mut self,
-        (number, ticket): (u64, Ticket<R>),
-        result: impl Fn(R) -> CallResult,
-    ) {
+    fn end(&mut self, (number, ticket): Begun) {
         // Followers complete reads and learn about commits with the next heartbeats.
         self.pass_time(4);
         let reply = self.replies.remove(&RequestId::new(number)).expect("the group is healthy");
         let Outcome::Done { index, .. } = reply.outcome() else { panic!("{reply}") };
         let index = Some(index.get());
-        let result = result(ticket.redeem(reply).expect("the request was executed"));
+        let result = CallResult::Value(ticket.redeem(reply).expect("the request was executed"));
         let call = CallId { client: number, number: 1 };
         let outcome = CallOutcome::Done { index, result };
         self.recording.history.complete(call, self.moment(), outcome);

@@ -6,5 +6,5 @@ mod group;
 mod recording;
 mod scenarios;
 
-pub(crate) use assertions::{assert_accepts, assert_reports};
-pub(crate) use recording::{Nodes, RecordedEvent, RecordedStep, Recording};
+pub(crate) use assertions::{assert_reports, assert_violation, check_end};
+pub(crate) use recording::{Nodes, RecordedEvent, RecordedStep, Recording, empty_end};

@@ -1,9 +1,11 @@
 //! Everything that checkers see of a group, as data.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use hamok::{Configuration, Envelope, Input, NodeId, Output, Role, Status, Stored};
 
+use crate::checkers::steps;
 use crate::history::History;
 use crate::observation::{Checker, Cluster, EndOfRun, NodeState, Step, Violation};
 use crate::setup::Moment;
@@ -65,15 +67,27 @@ impl Recording {
         })
     }
 
+    /// Returns the first step that matches, to change it.
+    #[track_caller]
+    pub(crate) fn find_step(
+        &mut self,
+        matches: impl Fn(&RecordedStep) -> bool,
+    ) -> &mut RecordedStep {
+        self.steps_mut().find(|step| matches(step)).expect("there is such a step")
+    }
+
     /// Changes the first step for which `change` returns true.
     #[track_caller]
-    pub(crate) fn with_change(mut self, mut change: impl FnMut(&mut RecordedStep) -> bool) -> Self {
-        let changed = self.events.iter_mut().any(|event| match event {
-            RecordedEvent::Step(step) => change(step),
-            RecordedEvent::Start(..) | RecordedEvent::Crash(..) => false,
-        });
-        assert!(changed, "there is no such step");
+    pub(crate) fn with_change(mut self, change: impl FnMut(&mut RecordedStep) -> bool) -> Self {
+        assert!(self.steps_mut().any(change), "there is no such step");
         self
+    }
+
+    fn steps_mut(&mut self) -> impl Iterator<Item = &mut RecordedStep> {
+        self.events.iter_mut().filter_map(|event| match event {
+            RecordedEvent::Step(step) => Some(&mut **step),
+            RecordedEvent::Start(..) | RecordedEvent::Crash(..) => None,
+        })
     }
 
     /// Returns the disk of a node at the end.
@@ -93,16 +107,16 @@ impl Recording {
             }
         }
         let last = self.steps().last().expect("the recording has steps");
-        let end = EndOfRun {
-            moment: last.moment,
-            history: &self.history,
-            liveness: None,
-            rejoin: None,
-            transfer: None,
-            catch_up: None,
-        };
+        let end = EndOfRun { moment: last.moment, history: &self.history, ..empty_end() };
         checker.on_end(&Cluster { nodes: &last.nodes }, &end)
     }
+}
+
+/// Returns the end of a run without calls and without later phases.
+pub(crate) fn empty_end() -> EndOfRun<'static> {
+    static EMPTY: LazyLock<History> = LazyLock::new(History::new);
+    let (moment, history) = (Moment::default(), &*EMPTY);
+    EndOfRun { moment, history, liveness: None, rejoin: None, transfer: None, catch_up: None }
 }
 
 impl RecordedStep {
@@ -130,7 +144,7 @@ impl RecordedStep {
     }
 
     pub(crate) fn writes(&self) -> bool {
-        self.outputs.iter().any(|output| matches!(output, Output::Persist(_)))
+        steps::writes(&self.as_step())
     }
 
     pub(crate) fn commits_as_leader(&self) -> bool {
@@ -140,9 +154,10 @@ impl RecordedStep {
     }
 
     pub(crate) fn envelopes(&self) -> impl Iterator<Item = &Envelope> {
-        self.outputs.iter().filter_map(|output| match output {
-            Output::Send(envelope) => Some(envelope),
-            Output::Persist(_) | Output::Reply(_) | Output::Event(_) | Output::Remote(_) => None,
-        })
+        steps::envelopes(&self.as_step())
+    }
+
+    pub(crate) fn sends(&self, kind: &str) -> bool {
+        self.envelopes().any(|envelope| envelope.kind() == kind)
     }
 }

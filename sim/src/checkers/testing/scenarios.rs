@@ -17,19 +17,19 @@ impl Recording {
         group.set(third, "a", "3");
         group.set(third, "e", &"long".repeat(200));
         group.read(second, "a");
-        group.slow_down_disk(first);
+        group.slow_disks.insert(first);
         group.set(second, "c", "4");
         group.restore_disk(first);
         group.crash(third);
         group.set(first, "b", "5");
         group.start(third);
         group.pass_time(20);
-        group.isolate(first);
+        group.isolated.insert(first);
         let _unanswered = group.begin_set(first, "a", "lost");
         group.pass_time(60);
         let next = group.leader_but(first);
         group.set(next, "d", "6");
-        group.reconnect(first);
+        group.isolated.remove(&first);
         group.pass_time(60);
         group.remove(third, "a");
         group.recording
@@ -46,11 +46,11 @@ impl Recording {
         });
         let first = group.leader();
         let [second, third] = group.others(first);
-        group.isolate(third);
+        group.isolated.insert(third);
         for (key, value) in ["a", "b", "c", "a", "d", "e"].into_iter().zip(1_u32..) {
             group.set(second, key, &value.to_string());
         }
-        group.reconnect(third);
+        group.isolated.remove(&third);
         group.pass_time(60);
         group.crash(second);
         group.set(first, "f", "7");
@@ -76,7 +76,7 @@ impl Recording {
         group.set(first, "a", "another");
         let [one, other] = group.others(first);
         let voter = if one == next { other } else { one };
-        group.isolate(first);
+        group.isolated.insert(first);
         // The voter has just forgotten the old leader.
         group.pass_time_at(voter, 10);
         for _ in 0..60 {
