@@ -270,21 +270,15 @@ impl Decision<'_> {
 
 #[cfg(test)]
 mod tests {
-    use hamok::MemberChange;
 
     use super::*;
     use crate::checkers::testing::{Recording, assert_reports};
 
     #[test]
     fn a_removal_that_leaves_a_silent_majority_is_reported() {
-        let follower = |leader: NodeId| NodeId::new(leader.get() % 3 + 1);
-        let recording = Recording::of_change(3, |it| vec![MemberChange::Remove(follower(it))]);
+        let mut recording = Recording::of_removal(3);
         assert_eq!(recording.replay(&mut SilentMembers::default()), Ok(()));
-        let recording = recording.with_change(|step| {
-            let found = step.after.configuration.is_joint();
-            step.node_state().ticks += if found { 100 } else { 0 };
-            found
-        });
+        recording.find_step(|it| it.after.configuration.is_joint()).node_state().ticks += 100;
         assert_reports::<SilentMembers>(&recording, "1 of the new voters are silent");
     }
 }

@@ -5,70 +5,90 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A situation that a swarm should reach.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum Mark {
+/// Defines [`Mark`] by a table of the situations and their names.
+macro_rules! marks {
+    ($($(#[$doc:meta])* $mark:ident: $name:literal,)*) => {
+        /// A situation that a swarm should reach.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        #[non_exhaustive]
+        pub enum Mark {
+            $($(#[$doc])* $mark,)*
+        }
+
+        impl Mark {
+            /// All situations.
+            pub const ALL: [Self; [$($name),*].len()] = [$(Self::$mark),*];
+
+            /// Returns a short description.
+            #[must_use]
+            pub const fn name(self) -> &'static str {
+                match self { $(Self::$mark => $name,)* }
+            }
+        }
+    };
+}
+
+marks! {
     /// A voter refuses a candidate whose log is less up-to-date (Raft §5.4.1). Pre-votes do not
     /// count.
-    VoteLogBehind,
+    VoteLogBehind: "vote refused: log behind",
     /// A voter refuses a second candidate in the same term.
-    VoteAlreadyGiven,
+    VoteAlreadyGiven: "vote refused: already given",
     /// A new leader has entries of earlier terms that it does not know to be committed (Raft
     /// §5.4.2).
-    LeaderWithUncommittedEntries,
+    LeaderWithUncommittedEntries: "leader with uncommitted entries of earlier terms",
     /// A leader that is a voter steps down in its own term, since it has no contact to a quorum.
-    LeaderWithoutQuorum,
+    LeaderWithoutQuorum: "leader stepped down without quorum",
     /// A leader is no longer a voter in the configuration that it has appended.
-    LeaderRemovesItself,
+    LeaderRemovesItself: "leader removed itself",
     /// A follower removes uncommitted entries that conflict with the leader's.
-    LogTruncated,
+    LogTruncated: "log truncated after a conflict",
     /// Such entries contained the configuration in use.
-    ConfigurationReverted,
+    ConfigurationReverted: "configuration reverted after a conflict",
     /// A leader continues a snapshot transfer that was interrupted.
-    SnapshotResumed,
+    SnapshotResumed: "snapshot transfer resumed",
     /// A leader continues a snapshot transfer that another leader has started.
-    SnapshotFromAnotherLeader,
+    SnapshotFromAnotherLeader: "snapshot transfer continued by another leader",
     /// A node crashes while it receives a snapshot.
-    CrashDuringSnapshot,
+    CrashDuringSnapshot: "crash during a snapshot transfer",
     /// A leader completes a joint configuration that another leader has started.
-    JointByAnotherLeader,
+    JointByAnotherLeader: "joint configuration completed by another leader",
     /// A node that was removed from the group is a member again.
-    RemovedMemberReturns,
+    RemovedMemberReturns: "removed member returned",
     /// A leader removes a member that does not respond.
-    SilentMemberRemoved,
+    SilentMemberRemoved: "silent member removed",
     /// A leader gets a linearizable read while it transfers its leadership.
-    ReadDuringTransfer,
+    ReadDuringTransfer: "read during a leadership transfer",
     /// A leadership transfer times out.
-    TransferFailed,
+    TransferFailed: "leadership transfer failed",
     /// A command is committed twice, and the second copy is answered from its session.
-    DuplicateAnswered,
+    DuplicateAnswered: "repeated command answered from its session",
     /// A session ends because it was unused or there were too many.
-    SessionExpired,
+    SessionExpired: "session expired",
     /// A node refuses a request because a queue is full.
-    Busy,
+    Busy: "request refused: queue full",
     /// A call to an external store is repeated.
-    RemoteCallRepeated,
+    RemoteCallRepeated: "external call repeated",
     /// A process that holds or awaits a lock is cut off so long that other processes may hold its
     /// locks.
-    LocksUncertain,
+    LocksUncertain: "locks uncertain",
     /// The group releases a lock of a process that still runs and has not released it.
-    OwnerEnded,
+    OwnerEnded: "lock taken from a running process",
     /// A map entry expires.
-    EntryExpired,
+    EntryExpired: "map entry expired",
     /// A lease ends.
-    LeaseEnded,
+    LeaseEnded: "lease ended",
     /// A crash loses writes that were not durable, so the log has another end than before.
-    WritesLost,
+    WritesLost: "end of the log lost in a crash",
     /// A node whose file was damaged joins the group as a new incarnation.
-    DamagedNodeRejoins,
+    DamagedNodeRejoins: "node with a damaged file joined again",
     /// A node learns that its disk was replaced by an older copy.
-    OldCopyDetected,
+    OldCopyDetected: "old copy of a disk detected",
     /// The group refuses a command because its state exceeds the limit.
-    RefusedByFullState,
+    RefusedByFullState: "command refused: state full",
     /// A collection with more than 4,096 entries changes while its snapshot is written.
-    LargeSnapshotOverlapped,
+    LargeSnapshotOverlapped: "large collection changed during a snapshot",
 }
 
 /// How often each situation was reached. Situations that were not reached are missing.
@@ -84,77 +104,6 @@ pub struct Reached {
     pub seeds: u64,
     /// How often it was reached in all of them.
     pub times: u64,
-}
-
-impl Mark {
-    /// All situations.
-    pub const ALL: [Self; 28] = [
-        Self::VoteLogBehind,
-        Self::VoteAlreadyGiven,
-        Self::LeaderWithUncommittedEntries,
-        Self::LeaderWithoutQuorum,
-        Self::LeaderRemovesItself,
-        Self::LogTruncated,
-        Self::ConfigurationReverted,
-        Self::SnapshotResumed,
-        Self::SnapshotFromAnotherLeader,
-        Self::CrashDuringSnapshot,
-        Self::JointByAnotherLeader,
-        Self::RemovedMemberReturns,
-        Self::SilentMemberRemoved,
-        Self::ReadDuringTransfer,
-        Self::TransferFailed,
-        Self::DuplicateAnswered,
-        Self::SessionExpired,
-        Self::Busy,
-        Self::RemoteCallRepeated,
-        Self::LocksUncertain,
-        Self::OwnerEnded,
-        Self::EntryExpired,
-        Self::LeaseEnded,
-        Self::WritesLost,
-        Self::DamagedNodeRejoins,
-        Self::OldCopyDetected,
-        Self::RefusedByFullState,
-        Self::LargeSnapshotOverlapped,
-    ];
-
-    /// Returns a short description.
-    #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::VoteLogBehind => "vote refused: log behind",
-            Self::VoteAlreadyGiven => "vote refused: already given",
-            Self::LeaderWithUncommittedEntries => {
-                "leader with uncommitted entries of earlier terms"
-            }
-            Self::LeaderWithoutQuorum => "leader stepped down without quorum",
-            Self::LeaderRemovesItself => "leader removed itself",
-            Self::LogTruncated => "log truncated after a conflict",
-            Self::ConfigurationReverted => "configuration reverted after a conflict",
-            Self::SnapshotResumed => "snapshot transfer resumed",
-            Self::SnapshotFromAnotherLeader => "snapshot transfer continued by another leader",
-            Self::CrashDuringSnapshot => "crash during a snapshot transfer",
-            Self::JointByAnotherLeader => "joint configuration completed by another leader",
-            Self::RemovedMemberReturns => "removed member returned",
-            Self::SilentMemberRemoved => "silent member removed",
-            Self::ReadDuringTransfer => "read during a leadership transfer",
-            Self::TransferFailed => "leadership transfer failed",
-            Self::DuplicateAnswered => "repeated command answered from its session",
-            Self::SessionExpired => "session expired",
-            Self::Busy => "request refused: queue full",
-            Self::RefusedByFullState => "command refused: state full",
-            Self::LargeSnapshotOverlapped => "large collection changed during a snapshot",
-            Self::RemoteCallRepeated => "external call repeated",
-            Self::LocksUncertain => "locks uncertain",
-            Self::OwnerEnded => "lock taken from a running process",
-            Self::EntryExpired => "map entry expired",
-            Self::LeaseEnded => "lease ended",
-            Self::WritesLost => "end of the log lost in a crash",
-            Self::DamagedNodeRejoins => "node with a damaged file joined again",
-            Self::OldCopyDetected => "old copy of a disk detected",
-        }
-    }
 }
 
 impl Coverage {

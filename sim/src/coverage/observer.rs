@@ -67,19 +67,15 @@ impl Observer {
 
     fn on_event(&mut self, step: &Step<'_>, event: &Event) {
         let Step { node, before, .. } = *step;
+        if let Event::VoteRefused { pre_vote: false, reason, .. } = event {
+            let is_behind = matches!(reason, VoteRefusal::LogBehind { .. });
+            self.coverage.count(Mark::VoteLogBehind, is_behind.into());
+            let has_voted = matches!(reason, VoteRefusal::AlreadyVoted { .. });
+            self.coverage.count(Mark::VoteAlreadyGiven, has_voted.into());
+        }
+        let has_uncommitted = before.last.index > before.committed;
         for (mark, is_reached) in [
-            (
-                Mark::VoteLogBehind,
-                refuses_vote(event, |it| matches!(it, VoteRefusal::LogBehind { .. })),
-            ),
-            (
-                Mark::VoteAlreadyGiven,
-                refuses_vote(event, |it| matches!(it, VoteRefusal::AlreadyVoted { .. })),
-            ),
-            (
-                Mark::LeaderWithUncommittedEntries,
-                becomes(event, Role::Leader) && before.last.index > before.committed,
-            ),
+            (Mark::LeaderWithUncommittedEntries, becomes(event, Role::Leader) && has_uncommitted),
             (Mark::LeaderWithoutQuorum, becomes(event, Role::Follower) && steps_down_alone(step)),
             (Mark::LogTruncated, matches!(event, Event::LogTruncated { .. })),
             (
@@ -139,10 +135,6 @@ impl Observer {
             self.count(Mark::JointByAnotherLeader);
         }
     }
-}
-
-fn refuses_vote(event: &Event, matches: fn(&VoteRefusal) -> bool) -> bool {
-    matches!(event, Event::VoteRefused { pre_vote: false, reason, .. } if matches(reason))
 }
 
 fn becomes(event: &Event, expected: Role) -> bool {

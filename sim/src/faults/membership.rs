@@ -10,8 +10,7 @@ use hamok::{
     change_members, join, leave, transfer_leadership,
 };
 
-use crate::setup::Rng;
-use crate::setup::request_of;
+use crate::setup::{Rng, request_of};
 use crate::world::{FEWEST_VOTERS, GroupRequest, World};
 
 /// Draws a request and sends it. Returns false if there is no suitable one, or if the node is down.
@@ -50,8 +49,7 @@ fn mistake(ids: &[NodeId], rng: &mut Rng) -> Request {
 /// Returns a node that leads, although a later leader exists.
 fn deposed_leader(world: &World) -> Option<NodeId> {
     let term = world.leader()?.term;
-    let running = world.nodes.values().filter(|node| node.up);
-    let mut statuses = running.filter_map(|node| node.status.as_ref());
+    let mut statuses = world.statuses();
     statuses.find(|it| it.role == Role::Leader && it.term < term).map(|it| it.identity.peer.id)
 }
 
@@ -60,7 +58,7 @@ fn leave_together(world: &mut World, rng: &mut Rng) -> bool {
     let Some(status) = world.leader() else { return false };
     let leader = status.identity.peer.id;
     let voters: Vec<NodeId> = status.configuration.new_voters().map(|peer| peer.id).collect();
-    let (first, mut has_sent) = (*rng.pick(&Vec::from_iter(0..voters.len())), false);
+    let (first, mut has_sent) = (rng.below(voters.len()), false);
     for &id in voters[first..].iter().chain(&voters[..first]) {
         let Some(voter) = running_voter(world, id) else { continue };
         if !can_remove(world, &voters, &[id].into()) {
@@ -110,14 +108,10 @@ fn removal(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeId
         world.group.add_leaver(voter);
         return Some((first, request_of(leave())));
     }
-    let mut changes: Vec<MemberChange> = Vec::new();
-    for &id in &leaving {
-        let demoted = rng.chance(300_000);
-        changes.push(if demoted { MemberChange::Demote(id) } else { MemberChange::Remove(id) });
-    }
-    if let Some(&learner) = learners.first() {
-        changes.push(MemberChange::Promote(learner));
-    }
+    let change =
+        |id| if rng.chance(300_000) { MemberChange::Demote(id) } else { MemberChange::Remove(id) };
+    let mut changes: Vec<MemberChange> = leaving.into_iter().map(change).collect();
+    changes.extend(learners.first().copied().map(MemberChange::Promote));
     Some((receiver, request_of(change_members(changes))))
 }
 
@@ -152,8 +146,7 @@ fn addition(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeI
     let leader = world.leader()?;
     let configuration = Arc::clone(&leader.configuration);
     let is_no_voter = |status: &&Status| !configuration.is_voter(status.identity.peer);
-    let running = world.nodes.values().filter(|node| node.up);
-    let candidates = running.filter_map(|node| node.status.as_ref()).filter(is_no_voter);
+    let candidates = world.statuses().filter(is_no_voter);
     let candidates: Vec<(Peer, Membership)> =
         candidates.map(|status| (status.identity.peer, status.membership)).collect();
     if candidates.is_empty() {
@@ -166,11 +159,10 @@ fn addition(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeI
     }
     // The group only checks the format version of nodes that ask to join.
     let asks = world.plan.upgrades || world.plan.options.metadata || rng.chance(500_000);
-    if membership != Membership::NoGroup && asks {
-        return request_of_candidate(world, peer, rng);
-    }
     if membership == Membership::NoGroup {
         return None; // It asks by itself.
+    } else if asks {
+        return request_of_candidate(world, peer, rng);
     }
     let metadata = peer.id.get().to_le_bytes().as_slice().into();
     let voters: Vec<NodeId> = configuration.new_voters().map(|peer| peer.id).collect();
@@ -210,14 +202,14 @@ const NEVER: u64 = 1 << 40;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkers::testing::Recording;
+
     use crate::setup::Stream;
-    use crate::world::testing::world_of;
+    use crate::world::testing::voters;
 
     #[test]
     fn removals_leave_enough_voters() {
         let ids = |numbers: &[u64]| numbers.iter().map(|&it| NodeId::new(it)).collect();
-        let voters = |count| world_of(Recording::of_change(count, |_| Vec::new()).nodes());
+
         let world = voters(5);
         assert!(world.keeps_majority(&BTreeSet::new(), &ids(&[1, 2])));
         assert!(!world.keeps_majority(&ids(&[3, 4]), &ids(&[1])));

@@ -35,20 +35,19 @@ struct Generator<'a> {
 impl Generator<'_> {
     fn network(&mut self) {
         let ids: Vec<NodeId> = self.plan.node_ids().collect();
-        let clients = self.plan.clients;
-        self.draw(Fault::Partition, Stream::Partition, 0, |rng| {
-            FaultEffect::Cut(partition(&ids, clients, rng))
-        });
-        self.draw(Fault::IsolateLeader, Stream::IsolateLeader, 0, |_| FaultEffect::IsolateLeader);
-        self.draw(Fault::OneWay, Stream::OneWay, 0, |rng| {
-            let all = pairs(&ids).flat_map(|(a, b)| Link::both_ways(a, b));
+        let (ends, clients) =
+            (Vec::from_iter(ids.iter().copied().map(Endpoint::node)), self.plan.clients);
+        self.draw(Fault::Partition, 0, |rng| FaultEffect::Cut(partition(&ids, clients, rng)));
+        self.draw(Fault::IsolateLeader, 0, |_| FaultEffect::IsolateLeader);
+        self.draw(Fault::OneWay, 0, |rng| {
+            let all = pairs(&ends).flat_map(|(a, b)| Link::both_ways(a, b));
             FaultEffect::Cut(all.filter(|_| rng.chance(250_000)).collect())
         });
-        self.draw(Fault::PartialMesh, Stream::PartialMesh, 0, |rng| {
-            let some: Vec<_> = pairs(&ids).filter(|_| rng.chance(400_000)).collect();
-            FaultEffect::Cut(some.into_iter().flat_map(|(a, b)| Link::both_ways(a, b)).collect())
+        self.draw(Fault::PartialMesh, 0, |rng| {
+            let some = pairs(&ends).filter(|_| rng.chance(400_000));
+            FaultEffect::Cut(some.flat_map(|(a, b)| Link::both_ways(a, b)).collect())
         });
-        self.draw(Fault::Clog, Stream::Clog, 0, |rng| {
+        self.draw(Fault::Clog, 0, |rng| {
             let node = Endpoint::node(*rng.pick(&ids));
             let outwards = rng.chance(500_000);
             let inwards = !outwards || rng.chance(500_000);
@@ -57,21 +56,19 @@ impl Generator<'_> {
                 links.filter(|l| if l.from == node { outwards } else { inwards }).collect(),
             )
         });
-        self.draw(Fault::Replay, Stream::Replay, 0, |rng| {
+        self.draw(Fault::Replay, 0, |rng| {
             let node = *rng.pick(&ids);
             FaultEffect::Replay(rng.chance(500_000).then_some(node))
         });
         for client in 1..=clients {
-            self.draw(Fault::ClientCut, Stream::ClientCut, client, |rng| {
-                let some: Vec<_> = ids.iter().filter(|_| rng.chance(600_000)).collect();
-                let cut = some
-                    .into_iter()
-                    .flat_map(|&id| Link::both_ways(Endpoint::client(client), Endpoint::node(id)));
+            self.draw(Fault::ClientCut, client, |rng| {
+                let client = Endpoint::client(client);
+                let some = ends.iter().filter(|_| rng.chance(600_000));
+                let mut cut = Vec::from_iter(some.flat_map(|&node| Link::both_ways(client, node)));
                 let both = rng.chance(500_000);
                 // Half of the cuts only lose the replies: the requests take effect.
-                FaultEffect::Cut(
-                    cut.filter(|link| both || link.to == Endpoint::client(client)).collect(),
-                )
+                cut.retain(|link| both || link.to == client);
+                FaultEffect::Cut(cut)
             });
         }
         self.flap(&ids);
@@ -79,27 +76,20 @@ impl Generator<'_> {
 
     fn nodes(&mut self) {
         let ids: Vec<NodeId> = self.plan.node_ids().collect();
-        self.draw(Fault::CrashAll, Stream::CrashAll, 0, |_| FaultEffect::Crash(ids.clone()));
-        self.draw(Fault::SlowStorage, Stream::SlowStorage, 0, |_| {
-            FaultEffect::SlowDisks(ids.clone())
-        });
+        self.draw(Fault::CrashAll, 0, |_| FaultEffect::Crash(ids.clone()));
+        self.draw(Fault::SlowStorage, 0, |_| FaultEffect::SlowDisks(ids.clone()));
         for node in ids {
             let key = node.get();
-            self.draw(Fault::Crash, Stream::Crash, key, |_| FaultEffect::Crash(vec![node]));
-            self.draw(Fault::Stop, Stream::Stop, key, |_| FaultEffect::Stop(node));
-            self.draw(Fault::Pause, Stream::Pause, key, |rng| FaultEffect::Pause {
-                node,
-                kind: PauseKind {
-                    loses_messages: rng.chance(300_000),
-                    stops_clock: rng.chance(300_000),
-                },
+            self.draw(Fault::Crash, key, |_| FaultEffect::Crash(vec![node]));
+            self.draw(Fault::Stop, key, |_| FaultEffect::Stop(node));
+            self.draw(Fault::Pause, key, |rng| {
+                let (loses_messages, stops_clock) = (rng.chance(300_000), rng.chance(300_000));
+                FaultEffect::Pause { node, kind: PauseKind { loses_messages, stops_clock } }
             });
-            self.draw(Fault::SlowDisk, Stream::SlowDisk, key, |_| {
-                FaultEffect::SlowDisks(vec![node])
-            });
-            self.draw(Fault::DiskBurst, Stream::DiskBurst, key, |_| FaultEffect::DiskBurst(node));
+            self.draw(Fault::SlowDisk, key, |_| FaultEffect::SlowDisks(vec![node]));
+            self.draw(Fault::DiskBurst, key, |_| FaultEffect::DiskBurst(node));
             let exact = self.plan.locks;
-            self.draw(Fault::Drift, Stream::Drift, key, |rng| FaultEffect::Drift {
+            self.draw(Fault::Drift, key, |rng| FaultEffect::Drift {
                 node,
                 rate: if exact {
                     *rng.pick(&LOCKABLE)
@@ -107,11 +97,9 @@ impl Generator<'_> {
                     rng.between(NOMINAL / FASTEST, NOMINAL * FASTEST)
                 },
             });
-            self.draw(Fault::ClockStall, Stream::ClockStall, key, |_| {
-                FaultEffect::ClockStall(node)
-            });
+            self.draw(Fault::ClockStall, key, |_| FaultEffect::ClockStall(node));
             let longest = self.plan.longest_fault;
-            self.draw(Fault::ClockJump, Stream::ClockJump, key, |rng| FaultEffect::ClockJump {
+            self.draw(Fault::ClockJump, key, |rng| FaultEffect::ClockJump {
                 node,
                 by: rng.magnitude(50_000, longest),
             });
@@ -119,15 +107,15 @@ impl Generator<'_> {
     }
 
     fn members(&mut self) {
-        for (fault, stream, request) in [
-            (Fault::RemoveNode, Stream::RemoveNode, GroupRequest::Remove),
-            (Fault::AddNode, Stream::AddNode, GroupRequest::Add),
-            (Fault::Transfer, Stream::Transfer, GroupRequest::Transfer),
+        for (fault, request) in [
+            (Fault::RemoveNode, GroupRequest::Remove),
+            (Fault::AddNode, GroupRequest::Add),
+            (Fault::Transfer, GroupRequest::Transfer),
         ] {
-            self.draw(fault, stream, 0, |rng| FaultEffect::Request(request, rng.clone()));
+            self.draw(fault, 0, |rng| FaultEffect::Request(request, rng.clone()));
         }
         for node in self.plan.node_ids() {
-            self.draw(Fault::Wipe, Stream::Wipe, node.get(), |_| FaultEffect::Wipe(node));
+            self.draw(Fault::Wipe, node.get(), |_| FaultEffect::Wipe(node));
             let rate =
                 if self.plan.upgrades && self.plan.options.rollbacks { ROLLBACKS } else { 0 };
             if let Some((begins, ends, mut rng)) = self.times(rate, Stream::Rollback, node.get()) {
@@ -169,25 +157,15 @@ impl Generator<'_> {
         let mut down = begins;
         while down < ends {
             let up = down.plus(rng.magnitude(5_000, 500_000));
-            let effect = FaultEffect::Cut(links.clone());
-            self.faults.push(ScheduledFault {
-                begins: down,
-                ends: up,
-                fault: Some(Fault::Flap),
-                effect,
-            });
+            let (fault, effect) = (Some(Fault::Flap), FaultEffect::Cut(links.clone()));
+            self.faults.push(ScheduledFault { begins: down, ends: up, fault, effect });
             down = up.plus(rng.magnitude(5_000, 500_000));
         }
     }
 
-    fn draw(
-        &mut self,
-        fault: Fault,
-        stream: Stream,
-        key: u64,
-        effect: impl FnOnce(&mut Rng) -> FaultEffect,
-    ) {
-        if let Some((begins, ends, mut rng)) = self.times(self.plan.rate(fault), stream, key) {
+    fn draw(&mut self, fault: Fault, key: u64, effect: impl FnOnce(&mut Rng) -> FaultEffect) {
+        let times = self.times(self.plan.rate(fault), fault.stream(), key);
+        if let Some((begins, ends, mut rng)) = times {
             let effect = effect(&mut rng);
             self.faults.push(ScheduledFault { begins, ends, fault: Some(fault), effect });
         }
@@ -216,22 +194,13 @@ fn partition(ids: &[NodeId], clients: u64, rng: &mut Rng) -> Vec<Link> {
     for client in 1..=clients {
         sides.push((Endpoint::client(client), rng.chance(500_000)));
     }
-    let mut links = Vec::new();
-    for (place, &(a, side)) in sides.iter().enumerate() {
-        for &(b, other) in &sides[place + 1..] {
-            if side != other {
-                links.extend(Link::both_ways(a, b));
-            }
-        }
-    }
-    links
+    let separated = pairs(&sides).filter(|((_, side), (_, other))| side != other);
+    separated.flat_map(|((a, _), (b, _))| Link::both_ways(a, b)).collect()
 }
 
-/// Returns every pair of nodes once.
-fn pairs(ids: &[NodeId]) -> impl Iterator<Item = (Endpoint, Endpoint)> + '_ {
-    ids.iter().enumerate().flat_map(move |(place, &a)| {
-        ids[place + 1..].iter().map(move |&b| (Endpoint::node(a), Endpoint::node(b)))
-    })
+/// Returns every pair once.
+fn pairs<T: Copy>(all: &[T]) -> impl Iterator<Item = (T, T)> {
+    all.iter().enumerate().flat_map(|(place, &a)| all[place + 1..].iter().map(move |&b| (a, b)))
 }
 
 /// The second by which every node is upgraded.

@@ -93,22 +93,14 @@ impl Knobs {
             max_pending_bytes: or_default(defaults.max_pending_bytes, &[4_000, 64_000]),
             max_pending_reads: or_default(defaults.max_pending_reads, &[2, 16]),
             step_budget_bytes: or_default(defaults.step_budget_bytes, &[1, 300, 4_000]),
-            max_log_bytes: defaults.max_log_bytes,
-            max_log_entries: defaults.max_log_entries,
-            trailing_log_bytes: defaults.trailing_log_bytes,
-            snapshot_chunk_bytes: defaults.snapshot_chunk_bytes,
             max_sessions: or_default(defaults.max_sessions, &[2 * nodes + 4, 64]),
             session_window: window.max(max_pending_requests),
             max_reply_bytes: or_default(defaults.max_reply_bytes, &[1, 200, 4_000]),
             session_lifetime_entries: or_default(defaults.session_lifetime_entries, &[20, 60, 300]),
-            demote_after: None,
-            remove_after: None,
-            report_differences: true,
-            max_remote_calls: defaults.max_remote_calls,
-            lock_timeout: defaults.lock_timeout,
             election_timeout,
             heartbeat_interval: rng.between(1, (election_timeout / 3).max(1)),
             request_timeout: election_timeout * rng.between(2, 8),
+            ..defaults
         };
         made.with_short_log_and_few_calls(rng)
     }

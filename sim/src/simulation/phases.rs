@@ -14,8 +14,7 @@ use super::progress::{LastStage, Stage, copy_served};
 use super::recovered::check_recovered;
 use super::run::Run;
 use crate::observation::{LivenessResult, Phase};
-use crate::setup::request_of;
-use crate::setup::{Knobs, Stream};
+use crate::setup::{Knobs, Stream, request_of};
 use crate::world::{NOMINAL, Requester, SimEvent, StopReason, World};
 
 impl Run<'_> {
@@ -291,11 +290,8 @@ fn restart(world: &mut World, lost: Option<NodeId>) -> BTreeSet<NodeId> {
 
 /// Returns how many of these nodes must still become voters.
 fn joining_nodes(world: &World, healthy: &BTreeSet<NodeId>) -> u64 {
-    let voters: BTreeSet<NodeId> = match world.leader() {
-        Some(leader) => leader.configuration.voters().map(|peer| peer.id).collect(),
-        None => BTreeSet::new(),
-    };
-    healthy.difference(&voters).count() as u64
+    let voters = world.leader().into_iter().flat_map(|leader| leader.configuration.voters());
+    healthy.difference(&voters.map(|peer| peer.id).collect()).count() as u64
 }
 
 /// Returns the time in which one node can join. It becomes a learner and then a voter, and each

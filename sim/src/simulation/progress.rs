@@ -8,7 +8,7 @@ use crate::setup::{Draws, SimTime, Stream};
 use crate::world::{ClientGate, World};
 
 /// The progress of a run through its phases.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Phases {
     pub(super) stage: Stage,
     pub(super) liveness: Option<LivenessResult>,
@@ -25,8 +25,9 @@ pub(super) struct Phases {
 }
 
 /// The current phase, with its end if it is fixed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Stage {
+    #[default]
     Safety,
     /// The leader is asked to leave. Then this voter crashes.
     Departure {
@@ -111,8 +112,9 @@ pub(super) struct TransferRequest {
 }
 
 /// What happens to the group after it has recovered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum LastStage {
+    #[default]
     None,
     /// A follower is isolated and returns.
     Isolation,
@@ -130,18 +132,7 @@ impl Phases {
             LastStage::Transfer,
             LastStage::None,
         ]);
-        Self {
-            stage: Stage::Safety,
-            liveness: None,
-            rejoin: None,
-            recovers_silently,
-            settled: false,
-            transfer: None,
-            catch_up: None,
-            last_stage,
-            probes: 0,
-            last_probe: SimTime::ZERO,
-        }
+        Self { recovers_silently, last_stage, ..Self::default() }
     }
 
     /// Returns what checkers need at the end of the run.

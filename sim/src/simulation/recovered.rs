@@ -142,14 +142,9 @@ mod tests {
     use hamok::{Index, MemberChange, Term};
 
     use super::*;
-    use crate::checkers::testing::Recording;
+    use crate::checkers::testing::{Nodes, Recording};
     use crate::observation::NodeState;
-    use crate::world::testing::world_of;
-
-    /// Returns the world of a healthy group of four.
-    fn healthy() -> World {
-        world_of(Recording::of_change(4, |_| Vec::new()).nodes())
-    }
+    use crate::world::testing::{voters, world_of};
 
     fn all(world: &World) -> BTreeSet<NodeId> {
         world.plan.node_ids().collect()
@@ -168,8 +163,10 @@ mod tests {
         world.node_mut(id).status.as_mut().expect("every node has started")
     }
 
-    /// Sets the configuration of all nodes.
-    fn set_configuration(world: &mut World, configuration: &Arc<Configuration>) {
+    /// Gives all nodes the configuration of the leader in another group.
+    fn set_configuration(world: &mut World, other: &Nodes) {
+        let other = world_of(other);
+        let configuration = &other.leader().expect("there is a leader").configuration;
         for id in all(world) {
             status(world, id).configuration = Arc::clone(configuration);
         }
@@ -183,7 +180,7 @@ mod tests {
 
     #[test]
     fn a_healthy_group_agrees() {
-        let world = healthy();
+        let world = voters(4);
         assert_eq!(check_recovered(&world, &all(&world)), Ok(()));
         assert_eq!(check_recovered(&world, &BTreeSet::from([leader(&world)])), Ok(()));
         let alone = check_recovered(&world, &BTreeSet::from([follower(&world)]));
@@ -192,7 +189,7 @@ mod tests {
 
     #[test]
     fn a_healthy_node_must_be_up() {
-        let mut world = healthy();
+        let mut world = voters(4);
         let id = follower(&world);
         world.node_mut(id).up = false;
         assert_disagreement(&world, &format!("{id} is down"));
@@ -202,7 +199,7 @@ mod tests {
 
     #[test]
     fn there_must_be_one_leader() {
-        let mut world = healthy();
+        let mut world = voters(4);
         let (leader, follower) = (leader(&world), follower(&world));
         status(&mut world, follower).role = Role::Leader;
         assert_disagreement(&world, "2 leaders");
@@ -228,7 +225,7 @@ mod tests {
             (|it| it.configuration = Arc::default(), "the configuration of"),
         ];
         for (change, words) in changes {
-            let mut world = healthy();
+            let mut world = voters(4);
             let id = follower(&world);
             change(status(&mut world, id));
             assert_disagreement(&world, words);
@@ -237,15 +234,8 @@ mod tests {
 
     #[test]
     fn a_pending_change_is_a_disagreement() {
-        let mut world = healthy();
-        let recording = Recording::of_change(4, |leader| {
-            let others = (1..=4).map(NodeId::new).filter(|&id| id != leader);
-            others.take(1).map(MemberChange::Remove).collect()
-        });
-        let joint = recording.nodes_when(Configuration::is_joint);
-        let joint = world_of(joint);
-        let configuration = &joint.leader().expect("there is a leader").configuration;
-        set_configuration(&mut world, configuration);
+        let mut world = voters(4);
+        set_configuration(&mut world, Recording::of_removal(4).nodes_when(Configuration::is_joint));
         assert_disagreement(&world, "is joint");
     }
 
@@ -258,35 +248,27 @@ mod tests {
         let recording = Recording::of_return(4);
         let mut world = world_of(recording.nodes());
         assert_eq!(check_recovered(&world, &all(&world)), Ok(()));
-        let learning = world_of(recording.nodes_when(promoted));
-        let configuration = &learning.leader().expect("there is a leader").configuration;
-        set_configuration(&mut world, configuration);
+        set_configuration(&mut world, recording.nodes_when(promoted));
         assert_disagreement(&world, "is not promoted");
         let rest = all(&world).into_iter().filter(|id| id.get() != 4).collect();
-        assert_eq!(
-            check_recovered(&world, &rest),
-            Ok(()),
-            "the group does not wait for a node that is down"
-        );
+        assert_eq!(check_recovered(&world, &rest), Ok(()), "nobody waits for a node that is down");
     }
 
     #[test]
     fn the_leader_must_be_a_voter_without_a_transfer() {
-        let mut world = healthy();
+        let mut world = voters(4);
         let (leader, follower) = (leader(&world), follower(&world));
         status(&mut world, leader).transferring_to = Some(follower);
         assert_disagreement(&world, "a leadership transfer");
         status(&mut world, leader).transferring_to = None;
         let demoted = Recording::of_change(4, |leader| vec![MemberChange::Demote(leader)]);
-        let demoted = world_of(demoted.nodes());
-        let configuration = &demoted.leader().expect("there is a leader").configuration;
-        set_configuration(&mut world, configuration);
+        set_configuration(&mut world, demoted.nodes());
         assert_disagreement(&world, "is not a voter");
     }
 
     #[test]
     fn a_node_with_the_lowest_priority_only_leads_alone() {
-        let mut world = healthy();
+        let mut world = voters(4);
         let leader = leader(&world);
         world.node_mut(leader).config.priority = Priority::Low;
         assert_disagreement(&world, "has the lowest priority");
@@ -295,10 +277,7 @@ mod tests {
 
     #[test]
     fn a_node_without_membership_must_know_it() {
-        let recording = Recording::of_change(4, |leader| {
-            let others = (1..=4).map(NodeId::new).filter(|&id| id != leader);
-            others.take(1).map(MemberChange::Remove).collect()
-        });
+        let recording = Recording::of_removal(4);
         let removed = |world: &World| {
             let is_removed = |node: &&NodeState| {
                 node.status.as_ref().is_some_and(|it| it.membership == Membership::Removed)

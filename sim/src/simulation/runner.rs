@@ -1,5 +1,7 @@
 //! The entry point: configures and starts runs.
 
+use std::hash::Hasher;
+
 use super::report::{Report, RunVerdict};
 use super::run::Run;
 use crate::checkers::{self, LINEARIZABLE};
@@ -219,7 +221,7 @@ impl Simulation {
         };
         let mut world = run.world;
         let (happened, decisions) = (world.draws.take_events(), world.draws.take_recorded());
-        let (trace_hash, counts) = (world.trace.digest(), world.counts);
+        let (trace_hash, counts) = (world.trace.finish(), world.counts);
         let coverage = world.observer.coverage();
         let recording = world.recorder.map(|it| it.finish(verdict.violation(), ended));
         Report {

@@ -9,7 +9,7 @@ use std::io::{self, Read, Write};
 
 use serde::{Deserialize, Serialize};
 
-use super::report::{Report, RunVerdict};
+use super::report::Report;
 use super::runner::Simulation;
 use crate::setup::{Override, Plan, RandomEvent};
 
@@ -75,10 +75,7 @@ impl Schedule {
     /// Returns the run that a report describes.
     #[must_use]
     pub fn of(report: &Report) -> Self {
-        let violated = match &report.verdict {
-            RunVerdict::Violated(violation) => Some(violation.invariant.code.to_owned()),
-            RunVerdict::Passed | RunVerdict::Unknown(_) => None,
-        };
+        let violated = report.verdict.violation().map(|it| it.invariant.code.to_owned());
         let trace = format!("{:016x}", report.trace_hash);
         Self {
             overrides: report.overrides.clone(),

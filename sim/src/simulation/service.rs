@@ -98,20 +98,14 @@ impl Run<'_> {
 fn bounds(fault: OrdinaryFault, of_leader: bool) -> (u64, u64) {
     match fault {
         OrdinaryFault::SlowNetwork => (0, 3),
-        OrdinaryFault::SlowLinks if of_leader => (0, 3),
+        _ if !of_leader => (0, 1),
+        OrdinaryFault::SlowLinks => (0, 3),
         // It transfers its leadership before it would have to refuse commands.
-        OrdinaryFault::SlowDisk if of_leader => (1, 3),
-        OrdinaryFault::SlowLinks | OrdinaryFault::SlowDisk => (0, 1),
+        OrdinaryFault::SlowDisk => (1, 3),
         OrdinaryFault::Down
         | OrdinaryFault::Pause
         | OrdinaryFault::Restart
-        | OrdinaryFault::Upgrade => {
-            if of_leader {
-                (1, 12)
-            } else {
-                (0, 1)
-            }
-        }
+        | OrdinaryFault::Upgrade => (1, 12),
     }
 }
 

@@ -14,7 +14,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::report::{Report, RunVerdict};
+use super::report::Report;
 use super::runner::Simulation;
 use super::schedule::Schedule;
 use crate::checkers::invariants;
@@ -234,9 +234,7 @@ fn settings(plan: &Plan) -> Vec<Removal> {
 
 impl Failure {
     fn of(report: &Report) -> Option<Self> {
-        let RunVerdict::Violated(Violation { invariant, text, .. }) = &report.verdict else {
-            return None;
-        };
+        let Violation { invariant, text, .. } = report.verdict.violation()?;
         let words = text.split_whitespace().map(|word| word.trim_end_matches([',', ';', ':']));
         let is_stable =
             |word: &&str| word.chars().all(char::is_alphabetic) || word.contains(".rs:");

@@ -1,13 +1,14 @@
 //! Exports collections from a node, imports them under other names, writes the same values again, and
 //! compares the next exports.
 
-use hamok::{CollectionKind, Export, Failure, NodeId, Outcome, Reply, Ticket};
+use hamok::{CollectionKind, Export, NodeId, Outcome, Reply, Ticket};
 
 use super::context::Context;
-use crate::collections::{CallResult, EXPORTED, Exportable};
+use super::pending_call;
+use crate::collections::{EXPORTED, Exportable};
 use crate::history::{CallOutcome, Tally};
 use crate::observation::{Invariant, Violation};
-use crate::setup::Stream;
+use crate::setup::{Stream, parts_of};
 
 /// Exports and imports one collection after the other.
 #[derive(Debug, Default)]
@@ -56,10 +57,7 @@ impl Exports {
         let export = export.expect("the clients use the name for this kind");
         let export = Export::decode(&export.encode()).expect("it was just encoded");
         let copy = collection(format!("copy{}", self.started));
-        let (request, ticket) = copy
-            .import(&export, rng.chance(500_000))
-            .into_parts()
-            .expect("the arguments can be encoded");
+        let (request, ticket) = parts_of(copy.import(&export, rng.chance(500_000)));
         let token = REQUESTS * self.started;
         tally.begin(LABEL);
         context.request_here(client, token, id, request);
@@ -78,13 +76,9 @@ impl Exports {
         let Some(mut import) = self.running.take_if(|import| import.token == token) else { return };
         let is_done = match import.ticket.take() {
             Some(ticket) => {
-                let outcome = match ticket.redeem(reply) {
-                    Ok(()) => CallOutcome::Done { index: None, result: CallResult::Nothing },
-                    Err(Failure::Unknown(_)) => CallOutcome::Unknown,
-                    Err(_) => CallOutcome::NotExecuted,
-                };
-                tally.end(LABEL, &outcome);
-                matches!(outcome, CallOutcome::Done { .. })
+                let result = ticket.redeem(reply);
+                pending_call::count(LABEL, &result, tally);
+                result.is_ok()
             }
             None => matches!(reply.outcome(), Outcome::Done { .. }),
         };

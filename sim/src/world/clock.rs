@@ -3,7 +3,7 @@
 use crate::setup::SimTime;
 
 /// The clock of one node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Clock {
     tick: u64,
     /// Local microseconds per million of simulated microseconds.

@@ -103,7 +103,7 @@ impl Disk {
     pub(crate) fn restore(&mut self, copy: Vec<Write>) -> Stored {
         self.file = copy;
         self.torn.clear();
-        self.replay().expect("the copy was a valid file")
+        content_of(&self.file).expect("the copy was a valid file")
     }
 
     /// Returns whether the disk confirms the write `id` now. During a burst, it only confirms the
@@ -120,6 +120,11 @@ impl Disk {
     pub(crate) fn confirm(&mut self, id: WriteId) -> &[Write] {
         let count =
             self.pending.iter().position(|write| write.id() == id).map_or(0, |last| last + 1);
+        self.store(count)
+    }
+
+    /// Moves this many pending writes into the file. Returns those that are still part of it.
+    fn store(&mut self, count: usize) -> &[Write] {
         let mut first = self.file.len();
         for write in self.pending.drain(..count) {
             if write.starts_file() {
@@ -146,24 +151,17 @@ impl Disk {
     ) -> Result<CrashImage, DiskError> {
         let (node, start) = key;
         self.failed = false;
-        let pending = self.pending.len() as u64;
-        let kept = draws.between(0, pending, Stream::SurvivingWrites, node, start);
-        for _ in 0..kept {
-            let write = self.pending.pop_front().expect("at most all pending writes survive");
-            if write.starts_file() {
-                self.file.clear();
-                self.torn.clear();
-            }
-            self.file.push(write);
-        }
+        let kept =
+            draws.between(0, self.pending.len() as u64, Stream::SurvivingWrites, node, start);
+        self.store(usize::try_from(kept).expect("at most all pending writes survive"));
         let mut bytes = Vec::from_iter(self.file.iter().map(Write::encode)).concat();
         let mut image = Stored::decode(&bytes).map_err(DiskError::Unreadable)?;
-        if image != self.replay()? {
+        if image != content_of(&self.file)? {
             return Err(DiskError::Differs);
         }
         let occurs =
-            |fault, stream| draws.chance(plan.rate(fault), stream, node, start).then_some(fault);
-        let rots = occurs(Fault::BitRot, Stream::BitRot).is_some() && may_lose;
+            |fault| draws.chance(plan.rate(fault), fault.stream(), node, start).then_some(fault);
+        let rots = occurs(Fault::BitRot).is_some() && may_lose;
         if rots && !bytes.is_empty() {
             let last = self.file.last().map_or(0, |write| write.encode().len());
             damage(&mut bytes, last, &mut draws.rng(Stream::BitRot, node, start));
@@ -172,8 +170,8 @@ impl Disk {
                 Err(_) => Ok(self.discard(Fault::BitRot)),
             };
         }
-        let lost_sectors = occurs(Fault::LostSectors, Stream::LostSectors).filter(|_| may_lose);
-        let fault = lost_sectors.or(occurs(Fault::TornWrite, Stream::TornWrite));
+        let lost_sectors = occurs(Fault::LostSectors).filter(|_| may_lose);
+        let fault = lost_sectors.or(occurs(Fault::TornWrite));
         let length = bytes.len();
         let fault = fault.filter(|&fault| {
             let mut rng = draws.rng(Stream::TornWrite, node, start);
@@ -229,24 +227,22 @@ impl Disk {
         self.slow = 0;
         self.bursty = 0;
     }
+}
 
-    fn replay(&self) -> Result<Stored, DiskError> {
-        let mut stored = Stored::new();
-        for write in &self.file {
-            stored.apply(write).map_err(DiskError::Unreadable)?;
-        }
-        Ok(stored)
-    }
+/// Returns the result of these writes.
+pub(super) fn content_of(file: &[Write]) -> Result<Stored, DiskError> {
+    let mut stored = Stored::new();
+    file.iter().try_for_each(|write| stored.apply(write)).map_err(DiskError::Unreadable)?;
+    Ok(stored)
 }
 
 /// Appends the remains of an interrupted write: a prefix, or the full length with zeros from a
 /// sector boundary on.
 fn tear(file: &mut Vec<u8>, write: &[u8], rng: &mut Rng) {
     let begin = file.len();
-    let end = begin + write.len();
+
     file.extend_from_slice(write);
-    let cut = usize::try_from(rng.between(begin as u64, end as u64 - 1));
-    let cut = cut.expect("a position in memory fits into usize");
+    let cut = begin + rng.below(write.len());
     if rng.chance(500_000) {
         file.truncate(cut);
     } else {
@@ -272,16 +268,11 @@ fn lose_sectors(file: &mut [u8], begin: usize, rng: &mut Rng) {
 /// sector without a valid write after it would look like an interrupted write.
 fn damage(file: &mut [u8], last: usize, rng: &mut Rng) {
     let sectors = (file.len() - last) / SECTOR;
-    let erases = sectors > 0 && rng.chance(500_000);
-    let mut below = |count: usize| {
-        usize::try_from(rng.between(0, count as u64 - 1))
-            .expect("a position in memory fits into usize")
-    };
-    if erases {
-        let begin = below(sectors) * SECTOR;
+    if sectors > 0 && rng.chance(500_000) {
+        let begin = rng.below(sectors) * SECTOR;
         file[begin..begin + SECTOR].fill(0);
     } else {
-        file[below(file.len())] ^= 1 << below(8);
+        file[rng.below(file.len())] ^= 1 << rng.below(8);
     }
 }
 
@@ -301,7 +292,7 @@ mod tests {
 
     use super::*;
     use crate::setup::parts_of;
-    use crate::setup::{Profile, Settings};
+    use crate::world::testing::calm_plan;
 
     /// Returns the writes of a single node that gets values of many sizes.
     fn writes(count: usize) -> Vec<Write> {
@@ -330,36 +321,41 @@ mod tests {
         writes
     }
 
-    fn plan(torn: u32) -> Plan {
-        let mut settings = Settings::new();
-        settings.profile = Profile::Calm;
-        settings.faults.insert(Fault::TornWrite, torn);
-        Plan::draw(&settings, 1)
+    /// Returns a disk with these writes, of which the first ones are confirmed.
+    fn disk_with(writes: &[Write], confirmed: usize, plan: &Plan, draws: &Draws) -> Disk {
+        let mut disk = Disk::default();
+        for write in writes {
+            disk.write(plan, draws, SimTime::ZERO, 1, write.clone());
+        }
+        assert_eq!(disk.confirm(writes[confirmed - 1].id()).len(), confirmed);
+        disk
     }
 
-    fn fold(writes: &[Write]) -> Stored {
-        let mut stored = Stored::new();
-        for write in writes {
-            stored.apply(write).expect("the writes are in order");
-        }
-        stored
+    /// Returns what 300 crashes with this fault leave, and whether that contains all confirmed writes.
+    fn crashes(fault: Fault, may_lose: bool) -> Vec<(CrashImage, bool)> {
+        let (plan, writes) = (calm_plan(&[(fault, 1_000_000)]), writes(40));
+        let crash = |seed: usize| {
+            let (draws, confirmed) = (Draws::new(seed as u64, &[]), 1 + seed % 39);
+            let mut disk = disk_with(&writes, confirmed, &plan, &draws);
+            let left = disk.crash(&plan, &draws, (1, 1), may_lose).expect("no damage is decoded");
+            let least = content_of(&writes[..confirmed]).expect("they are in order").last();
+            let is_complete = left.image.last().index >= least.index;
+            (left, is_complete)
+        };
+        (0..300).map(crash).collect()
     }
 
     #[test]
     fn a_crash_leaves_a_prefix_with_all_confirmed_writes() {
-        let (plan, writes) = (plan(0), writes(12));
+        let (plan, writes) = (calm_plan(&[]), writes(12));
         let mut left = Vec::new();
         for seed in 0..60 {
             let draws = Draws::new(seed, &[]);
-            let mut disk = Disk::default();
-            for write in &writes {
-                disk.write(&plan, &draws, SimTime::ZERO, 1, write.clone());
-            }
-            let confirmed = disk.confirm(writes[4].id()).len();
-            assert_eq!(confirmed, 5);
+            let mut disk = disk_with(&writes, 5, &plan, &draws);
             let image =
                 disk.crash(&plan, &draws, (1, 1), false).expect("the file is readable").image;
-            let kept = (5..=writes.len()).find(|&count| fold(&writes[..count]) == image);
+            let kept =
+                (5..=writes.len()).find(|&it| content_of(&writes[..it]).as_ref() == Ok(&image));
             left.push(kept.expect("a prefix with all confirmed writes is left"));
         }
         assert!(left.contains(&5) && left.contains(&writes.len()), "{left:?}");
@@ -367,24 +363,9 @@ mod tests {
 
     #[test]
     fn a_torn_write_does_not_damage_complete_ones() {
-        let (plan, writes) = (plan(1_000_000), writes(40));
-        let mut torn = 0;
-        for seed in 0..300 {
-            let draws = Draws::new(seed, &[]);
-            let mut disk = Disk::default();
-            for write in &writes {
-                disk.write(&plan, &draws, SimTime::ZERO, 1, write.clone());
-            }
-            let confirmed = usize::try_from(1 + seed % 39).expect("a small number");
-            disk.confirm(writes[confirmed - 1].id());
-            let left = disk.crash(&plan, &draws, (1, 1), false).expect("the file is readable");
-            torn += u64::from(left.fault.is_some());
-            let (least, last) = (fold(&writes[..confirmed]).last(), left.image.last());
-            assert!(
-                last.index >= least.index,
-                "seed {seed}: {least} was confirmed, {last} is left"
-            );
-        }
+        let crashes = crashes(Fault::TornWrite, false);
+        assert_eq!(crashes.iter().position(|(_, is_complete)| !is_complete), None);
+        let torn = crashes.iter().filter(|(left, _)| left.fault.is_some()).count();
         assert!(torn > 200, "{torn} of 300 were torn");
     }
 
@@ -392,7 +373,7 @@ mod tests {
     /// new incarnation before its first write.
     #[test]
     fn an_erased_disk_contains_nothing() {
-        let (plan, writes) = (plan(1_000_000), writes(12));
+        let (plan, writes) = (calm_plan(&[(Fault::TornWrite, 1_000_000)]), writes(12));
         let mut torn = 0;
         for seed in 0..20 {
             let draws = Draws::new(seed, &[]);
@@ -402,9 +383,8 @@ mod tests {
                 disk.write(&plan, &draws, SimTime::ZERO, 1, write.clone());
             }
             disk.confirm(writes[0].id());
-            torn += u64::from(
-                disk.crash(&plan, &draws, (1, 1), false).expect("it is readable").fault.is_some(),
-            );
+            let left = disk.crash(&plan, &draws, (1, 1), false).expect("it is readable");
+            torn += u64::from(left.fault.is_some());
             disk.fail();
             disk.erase();
             assert!(!disk.has_failed());
@@ -420,33 +400,22 @@ mod tests {
 
     #[test]
     fn damaged_files_are_discarded_or_contain_all_confirmed_writes() {
-        let writes = writes(40);
         for (fault, always) in [(Fault::BitRot, true), (Fault::LostSectors, false)] {
-            let mut settings = Settings { profile: Profile::Calm, ..Settings::new() };
-            settings.faults.insert(fault, 1_000_000);
-            let plan = Plan::draw(&settings, 1);
-            let mut discarded = 0;
-            for seed in 0..300 {
-                let draws = Draws::new(seed, &[]);
-                let mut disk = Disk::default();
-                for write in &writes {
-                    disk.write(&plan, &draws, SimTime::ZERO, 1, write.clone());
-                }
-                let confirmed = usize::try_from(1 + seed % 39).expect("a small number");
-                disk.confirm(writes[confirmed - 1].id());
-                let left = disk.crash(&plan, &draws, (1, 1), true).expect("damage is detected");
-                let least = fold(&writes[..confirmed]).last();
-                let is_discarded = left.image == Stored::new();
-                assert!(is_discarded || left.image.last().index >= least.index, "seed {seed}");
-                discarded += u64::from(is_discarded);
-            }
+            let is_discarded = |left: &CrashImage| left.image == Stored::new();
+            let crashes = crashes(fault, true);
+            assert_eq!(
+                crashes.iter().position(|it| !it.1 && !is_discarded(&it.0)),
+                None,
+                "{fault}"
+            );
+            let discarded = crashes.iter().filter(|it| is_discarded(&it.0)).count();
             assert!(discarded > 50 && (discarded == 300) == always, "{fault}: {discarded} of 300");
         }
     }
 
     #[test]
     fn writes_become_durable_in_order() {
-        let (plan, draws, writes) = (plan(0), Draws::new(3, &[]), writes(30));
+        let (plan, draws, writes) = (calm_plan(&[]), Draws::new(3, &[]), writes(30));
         let mut disk = Disk::default();
         let mut last = SimTime::ZERO;
         for (number, write) in writes.into_iter().enumerate() {
@@ -460,7 +429,7 @@ mod tests {
 
     #[test]
     fn a_burst_only_confirms_the_last_write() {
-        let (plan, draws, writes) = (plan(0), Draws::new(3, &[]), writes(6));
+        let (plan, draws, writes) = (calm_plan(&[]), Draws::new(3, &[]), writes(6));
         let mut disk = Disk::default();
         disk.set_bursty(true);
         let mut due = SimTime::ZERO;

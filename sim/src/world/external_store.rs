@@ -58,15 +58,10 @@ impl ExternalStore {
             fault: None,
             oddity: (plan.options.odd_store && !healed && rng.chance(250_000)).then(|| rng.raw()),
         };
-        let faults = [
-            (Fault::RemoteDown, Stream::RemoteDown),
-            (Fault::RemoteFails, Stream::RemoteFails),
-            (Fault::RemoteAnswerLost, Stream::RemoteAnswerLost),
-            (Fault::RemoteSlow, Stream::RemoteSlow),
-        ];
-        let occurs = |(fault, stream)| draws.chance(plan.rate(fault), stream, number, 0);
-        delivery.fault =
-            faults.into_iter().find(|it| !healed && occurs(*it)).map(|(fault, _)| fault);
+        let faults =
+            [Fault::RemoteDown, Fault::RemoteFails, Fault::RemoteAnswerLost, Fault::RemoteSlow];
+        let occurs = |fault| draws.chance(plan.rate(fault), fault.stream(), number, 0);
+        delivery.fault = faults.into_iter().find(|it| !healed && occurs(*it));
         if delivery.fault == Some(Fault::RemoteSlow) {
             delivery.arrives = rng.magnitude(20_000, LONGEST_DELAY);
             delivery.returns = rng.magnitude(20_000, LONGEST_DELAY);

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 
 use hamok::{Entry, Input, Node, NodeId, SnapshotHead, Stored, Ticks, Write, stop};
 
-use super::disk::DiskError;
+use super::disk::{DiskError, content_of};
 use super::events::SimEvent;
 use super::external_store::ExternalStore;
 use super::fault::PauseKind;
 use super::panics::catch_panic;
 use super::state::World;
 use crate::observation::{Cluster, Invariant, NodeState, Violation};
-use crate::setup::request_of;
-use crate::setup::{Fault, PastRuns, Stream};
+use crate::recording::PeriodKind;
+use crate::setup::{Fault, PastRuns, Stream, request_of};
 
 impl World {
     /// Starts a node from its disk, unless it has started since this was scheduled.
@@ -26,10 +26,8 @@ impl World {
         let past = PastRuns { grouped: image.group().is_some(), ..past };
         let config = self.plan.config(&self.draws, (id, start), past);
         let made = catch_panic(|| match image.peer() {
-            None => Node::new(config.clone()).map_err(|error| error.to_string()),
-            Some(_) => {
-                Node::restore(config.clone(), image.clone()).map_err(|error| error.to_string())
-            }
+            None => Node::new(config.clone()).map_err(|it| it.to_string()),
+            Some(_) => Node::restore(config.clone(), image.clone()).map_err(|it| it.to_string()),
         });
         let node = match made {
             Ok(Ok(node)) => node,
@@ -52,7 +50,8 @@ impl World {
         state.status = Some(node.status());
         state.issued = image;
         self.machine(id).run(now, node);
-        self.record_start(id);
+        self.record_end(id, PeriodKind::Down, "starts");
+        self.record_state(id);
         let cluster = Cluster { nodes: &self.nodes };
         let result =
             self.checkers.iter_mut().try_for_each(|checker| checker.on_start(&cluster, id));
@@ -228,7 +227,7 @@ impl World {
         let machine = self.machine(id);
         if machine.node.is_some() {
             machine.pause(kind);
-            self.record_pause(id);
+            self.record_begin(id, PeriodKind::Paused, "is suspended");
         }
     }
 
@@ -251,7 +250,7 @@ impl World {
         let now = self.now;
         let held = self.machine(id).resume(now);
         if self.machine(id).pause.is_none() {
-            self.record_resume(id);
+            self.record_end(id, PeriodKind::Paused, "continues");
         }
         for input in held {
             self.feed(id, input);
@@ -264,8 +263,7 @@ impl World {
 
 /// Whether the latest configuration in a file has a single voter.
 fn has_one_voter(file: &[Write]) -> bool {
-    let mut stored = Stored::new();
-    file.iter().for_each(|write| stored.apply(write).expect("the copy was a valid file"));
+    let stored = content_of(file).expect("the copy was a valid file");
     let in_log = stored.entries().iter().rev().find_map(Entry::configuration);
     let latest = in_log.or(stored.snapshot().map(SnapshotHead::configuration));
     latest.is_some_and(|latest| latest.voters().count() == 1)
@@ -273,35 +271,24 @@ fn has_one_voter(file: &[Write]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Bootstrap, Config, Incarnation, Input, Output, Ticks};
+    use hamok::Output;
 
     use super::*;
     use crate::checkers::testing::Recording;
 
-    fn writes(outputs: &[Output]) -> impl Iterator<Item = Write> {
-        outputs.iter().filter_map(|output| match output {
-            Output::Persist(write) => Some(write.clone()),
-            Output::Send(_) | Output::Reply(_) | Output::Event(_) | Output::Remote(_) => None,
-        })
+    /// Returns the writes of the first node.
+    fn file_of(recording: &Recording) -> Vec<Write> {
+        let steps = recording.steps().filter(|step| step.node == NodeId::new(1));
+        let write =
+            |it: &Output| if let Output::Persist(it) = it { Some(it.clone()) } else { None };
+        steps.flat_map(|step| &step.outputs).filter_map(write).collect()
     }
 
     /// In seed 51118, the disk of an only voter was replaced by an old copy. The node led the group
     /// from it, and nobody could object.
     #[test]
     fn the_only_voter_of_a_group_is_recognised_by_its_disk() {
-        let config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
-        let mut node = hamok::Node::new(config).expect("the configuration is valid");
-        let mut alone: Vec<Write> = Vec::new();
-        for _ in 0..3 {
-            let inputs = alone.last().map(|write| Input::Persisted(write.id()));
-            let mut outputs = node.step(Input::Tick(Ticks::new(1)));
-            outputs.extend(inputs.into_iter().flat_map(|input| node.step(input)));
-            alone.extend(writes(&outputs));
-        }
-        assert!(has_one_voter(&alone));
-        let recording = Recording::correct();
-        let steps = recording.steps().filter(|step| step.node == NodeId::new(1));
-        let of_three: Vec<Write> = steps.flat_map(|step| writes(&step.outputs)).collect();
-        assert!(!has_one_voter(&of_three));
+        assert!(has_one_voter(&file_of(&Recording::of_healthy(1))));
+        assert!(!has_one_voter(&file_of(&Recording::correct())));
     }
 }

@@ -9,11 +9,11 @@ use super::clock::Clock;
 use super::disk::Disk;
 use super::events::Requester;
 use super::fault::PauseKind;
-use crate::setup::{PastRuns, SimTime};
+use crate::setup::{PastRuns, SimTime, request_of};
 
 /// A machine. Checkers do not see it. They see the [`NodeState`](crate::observation::NodeState)
 /// instead.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Machine {
     /// `None` while it is down.
     pub(crate) node: Option<Node>,
@@ -83,28 +83,6 @@ pub(crate) struct Pause {
 }
 
 impl Machine {
-    pub(crate) fn new(clock: Clock) -> Self {
-        Self {
-            node: None,
-            starts: 0,
-            clock,
-            disk: Disk::default(),
-            pause: None,
-            collected: Collected::default(),
-            idle_ticks: None,
-            wake: None,
-            pending: BTreeMap::new(),
-            requests: 0,
-            past: PastRuns::default(),
-            rejoins: false,
-            mixed_steps: 0,
-            elections: 0,
-            progress: 0,
-            arrived: 0,
-            backlogs: Vec::new(),
-        }
-    }
-
     /// Starts a node.
     pub(crate) fn run(&mut self, now: SimTime, node: Node) {
         self.node = Some(node);
@@ -136,7 +114,7 @@ impl Machine {
             *token = named.get();
         }
         let id = self.pending.iter().find(|(_, it)| **it == requester).map(|(id, _)| *id);
-        crate::setup::parts_of(cancel(id.unwrap_or(RequestId::new(0)))).0
+        request_of(cancel(id.unwrap_or(RequestId::new(0))))
     }
 
     /// Records a request and returns its id.
@@ -161,12 +139,11 @@ impl Machine {
 
     /// Ends one pause. Returns the held inputs if it was the last one.
     pub(crate) fn resume(&mut self, now: SimTime) -> VecDeque<Input> {
-        let Some(pause) = &mut self.pause else { return VecDeque::new() };
-        pause.depth -= 1;
-        if pause.depth > 0 {
-            return VecDeque::new();
-        }
-        let Some(Pause { kind, mut inbox, .. }) = self.pause.take() else { return VecDeque::new() };
+        let ended = self.pause.take_if(|pause| {
+            pause.depth -= 1;
+            pause.depth == 0
+        });
+        let Some(Pause { kind, mut inbox, .. }) = ended else { return VecDeque::new() };
         if kind.stops_clock {
             self.clock.skip(now);
             inbox.push_front(Input::Resumed);
@@ -177,7 +154,7 @@ impl Machine {
 
 impl Machines {
     pub(super) fn new(count: usize, clock: &Clock) -> Self {
-        Self((0..count).map(|_| Machine::new(clock.clone())).collect())
+        Self((0..count).map(|_| Machine { clock: clock.clone(), ..Machine::default() }).collect())
     }
 
     pub(crate) fn get(&self, id: NodeId) -> Option<&Machine> {

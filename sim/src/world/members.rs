@@ -157,10 +157,7 @@ mod tests {
 
     #[test]
     fn a_removal_needs_a_request() {
-        let recording = Recording::of_change(4, |leader| {
-            let others = (1..=4).map(NodeId::new).filter(|&id| id != leader);
-            others.take(1).map(hamok::MemberChange::Remove).collect()
-        });
+        let recording = Recording::of_removal(4);
         let last = recording.nodes().values().filter_map(|node| node.status.as_ref());
         let remaining = last.max_by_key(|status| status.configuration_index).expect("nodes run");
         let is_removed = |id: &NodeId| remaining.configuration.peers().all(|peer| peer.id != *id);
@@ -183,7 +180,7 @@ mod tests {
     #[test]
     fn a_configuration_counts_although_the_next_one_follows_in_the_step_that_commits_it() {
         let leader = |nodes| {
-            let recording = Recording::of_change(nodes, |_| Vec::new());
+            let recording = Recording::of_healthy(nodes);
             let mut all = recording.nodes().values().filter_map(|node| node.status.clone());
             all.find(|status| status.role == Role::Leader).expect("there is a leader")
         };
@@ -201,7 +198,7 @@ mod tests {
 
     #[test]
     fn an_upgrade_is_reported_once() {
-        let recording = Recording::of_change(1, |_| Vec::new());
+        let recording = Recording::of_healthy(1);
         let mut status =
             recording.nodes()[&NodeId::new(1)].status.clone().expect("node 1 was started");
         let mut group = GroupHistory::default();

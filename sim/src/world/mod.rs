@@ -33,7 +33,7 @@ mod transport;
 mod writes;
 
 pub(crate) use applied::{AppliedEntry, Full};
-pub(crate) use backups::BACKUP;
+pub(crate) use backups::{BACKUP, Raw};
 pub(crate) use clock::{Clock, FASTEST, NOMINAL};
 pub use counts::Counts;
 pub(crate) use events::{Requester, SimEvent};

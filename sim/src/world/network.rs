@@ -77,8 +77,8 @@ impl Network {
             return delivery;
         }
         let rates = self.rates.get_or_insert_with(|| Rates::new(plan));
-        let occurs = |fault, stream| draws.chance(rates.of(fault), stream, key, number);
-        if occurs(Fault::Delay, Stream::Delay) {
+        let occurs = |fault| draws.chance(rates.of(fault), fault.stream(), key, number);
+        if occurs(Fault::Delay) {
             let longer = draws.rng(Stream::Delay, key, number).magnitude(200_000, LONGEST);
             delivery.arrives = Some(now.plus(longer));
             delivery.delayed = true;
@@ -87,14 +87,14 @@ impl Network {
         if state.clogged_until > now {
             delivery.arrives = delivery.arrives.max(Some(state.clogged_until.plus(latency)));
         }
-        if occurs(Fault::Duplicate, Stream::Duplicate) {
+        if occurs(Fault::Duplicate) {
             let longer = draws.rng(Stream::Duplicate, key, number).magnitude(1_000, LONGEST);
             delivery.duplicate = Some(now.plus(longer));
         }
-        if occurs(Fault::Damage, Stream::Damage) {
+        if occurs(Fault::Damage) {
             delivery.damage = Some(draws.rng(Stream::Damage, key, number).raw());
         }
-        if occurs(Fault::Drop, Stream::Drop) {
+        if occurs(Fault::Drop) {
             delivery.arrives = None;
             delivery.dropped = true;
         }
@@ -202,15 +202,12 @@ impl Network {
 pub(crate) fn damaged(bytes: &[u8], damage: u64) -> Vec<u8> {
     let mut rng = Draws::new(damage, &[]).rng(Stream::Damage, 0, 0);
     let mut damaged = bytes.to_vec();
-    let place = |rng: &mut Rng, length: usize| {
-        let last = (length as u64).saturating_sub(1);
-        usize::try_from(rng.between(0, last)).expect("a position in memory fits into usize")
-    };
+
     if rng.chance(500_000) {
-        damaged.truncate(place(&mut rng, bytes.len()));
+        damaged.truncate(rng.below(bytes.len()));
     } else {
         for _ in 0..rng.between(1, 4) {
-            let at = place(&mut rng, bytes.len());
+            let at = rng.below(bytes.len());
             if let Some(byte) = damaged.get_mut(at) {
                 *byte ^= 1 << rng.between(0, 7);
             }
@@ -222,11 +219,10 @@ pub(crate) fn damaged(bytes: &[u8], damage: u64) -> Vec<u8> {
 /// Returns a copy with some changed bytes, mostly after the addresses, and a valid checksum.
 fn altered(bytes: &[u8], rng: &mut Rng) -> Vec<u8> {
     let mut altered = bytes.to_vec();
-    let last = (bytes.len() as u64).saturating_sub(1);
+    let last = bytes.len().saturating_sub(1);
     for _ in 0..rng.between(1, 3) {
         let first = if rng.chance(800_000) { last.min(ADDRESSES) } else { 0 };
-        let at = usize::try_from(rng.between(first, last))
-            .expect("a position in memory fits into usize");
+        let at = first + rng.below(last - first + 1);
         let small = u8::try_from(rng.between(0, 20)).expect("a small number");
         if let Some(byte) = altered.get_mut(at) {
             *byte = match rng.between(0, 3) {
@@ -247,7 +243,7 @@ const RUN: u64 = 50;
 /// The number of attempts to forge a message that can be decoded.
 const FORGERIES: u64 = 8;
 /// The approximate length of the addresses in an envelope.
-const ADDRESSES: u64 = 40;
+const ADDRESSES: usize = 40;
 /// The maximum delay of a message.
 const LONGEST: u64 = 30_000_000;
 
@@ -256,22 +252,16 @@ mod tests {
     use hamok::NodeId;
 
     use super::*;
-    use crate::setup::{Profile, Settings};
+
     use crate::world::link::Endpoint;
+    use crate::world::testing::calm_plan;
 
     fn link(from: u64, to: u64) -> Link {
         Link::new(Endpoint::node(NodeId::new(from)), Endpoint::node(NodeId::new(to)))
     }
 
-    fn plan(faults: &[(Fault, u32)]) -> Plan {
-        let mut settings = Settings::new();
-        settings.profile = Profile::Calm;
-        settings.faults.extend(faults.iter().copied());
-        Plan::draw(&settings, 1)
-    }
-
     fn deliveries(faults: &[(Fault, u32)], count: usize) -> Vec<Delivery> {
-        let (plan, draws) = (plan(faults), Draws::new(1, &[]));
+        let (plan, draws) = (calm_plan(faults), Draws::new(1, &[]));
         let mut network = Network::default();
         (0..count).map(|_| network.send(&plan, &draws, SimTime::ZERO, link(1, 2))).collect()
     }
@@ -281,10 +271,7 @@ mod tests {
         for delivery in deliveries(&[], 1000) {
             let at = delivery.arrives.expect("it arrives").micros();
             assert!((500..=10_000).contains(&at), "{at}");
-            assert_eq!(
-                (delivery.duplicate, delivery.damage, delivery.delayed),
-                (None, None, false)
-            );
+            assert_eq!(delivery, Delivery { arrives: delivery.arrives, ..Delivery::default() });
         }
     }
 
@@ -302,7 +289,7 @@ mod tests {
 
     #[test]
     fn overlapping_cuts_end_separately() {
-        let (plan, draws) = (plan(&[]), Draws::new(1, &[]));
+        let (plan, draws) = (calm_plan(&[]), Draws::new(1, &[]));
         let mut network = Network::default();
         network.cut(&[link(1, 2), link(1, 3)]);
         network.cut(&[link(1, 2)]);
@@ -318,7 +305,7 @@ mod tests {
 
     #[test]
     fn a_clogged_link_delivers_everything_at_the_end() {
-        let (plan, draws) = (plan(&[]), Draws::new(1, &[]));
+        let (plan, draws) = (calm_plan(&[]), Draws::new(1, &[]));
         let mut network = Network::default();
         let opens = SimTime::from_secs(3);
         network.clog(&[link(1, 2)], opens);
@@ -332,7 +319,7 @@ mod tests {
 
     #[test]
     fn a_slow_link_keeps_the_order() {
-        let (plan, draws) = (plan(&[]), Draws::new(1, &[]));
+        let (plan, draws) = (calm_plan(&[]), Draws::new(1, &[]));
         let mut network = Network::default();
         network.keep_order();
         network.slow_down(&[link(1, 2)]);

@@ -19,12 +19,7 @@ impl World {
             crash.is_some_and(|(_, first_lost)| outputs[..first_lost].iter().any(is_image));
         for (position, output) in outputs.drain(..).enumerate() {
             let lost = crash.is_some_and(|(_, first_lost)| position >= first_lost);
-            let encoded = match &output {
-                Output::Send(envelope) => envelope.encode(),
-                Output::Persist(_) | Output::Reply(_) | Output::Event(_) | Output::Remote(_) => {
-                    Vec::new()
-                }
-            };
+            let encoded = if let Output::Send(it) = &output { it.encode() } else { Vec::new() };
             self.trace.output(&output, &encoded);
             if !lost {
                 if let Some(recorder) = &mut self.recorder {
@@ -55,25 +50,19 @@ impl World {
         machine.elections += u64::from(leads);
         machine.mixed_steps += u64::from(mixed);
         let (elections, mixed_steps) = (machine.elections, machine.mixed_steps);
-        if leads {
-            self.counts.elections += 1;
-        }
+        self.counts.elections += u64::from(leads);
         let can_crash = !self.plan.diskless || !(leads || mixed) || self.can_lose(&[id].into());
         if self.healed || !can_crash {
             return None;
         }
-        let occurs = |fault: Fault, stream, count| {
-            let ppm = self.rates.of(fault);
-            let position = || {
-                let mut rng = self.draws.rng(stream, id.get(), count);
-                usize::try_from(rng.between(0, outputs.len() as u64)).ok()
-            };
-            self.draws.chance(ppm, stream, id.get(), count).then(position).flatten()
+        let position = |fault: Fault, count| {
+            let occurs = self.draws.chance(self.rates.of(fault), fault.stream(), id.get(), count);
+            occurs.then(|| {
+                (fault, self.draws.rng(fault.stream(), id.get(), count).below(outputs.len() + 1))
+            })
         };
-        let leading = || occurs(Fault::CrashLeader, Stream::CrashLeader, elections);
-        let midway = || occurs(Fault::CrashMidway, Stream::CrashMidway, mixed_steps);
-        (leads.then(leading).flatten().map(|position| (Fault::CrashLeader, position)))
-            .or_else(|| mixed.then(midway).flatten().map(|position| (Fault::CrashMidway, position)))
+        let leading = leads.then(|| position(Fault::CrashLeader, elections)).flatten();
+        leading.or_else(|| mixed.then(|| position(Fault::CrashMidway, mixed_steps)).flatten())
     }
 
     /// Cuts off a leader that has just appended a configuration, or a learner in it. The messages of

@@ -97,11 +97,7 @@ mod tests {
     use crate::checkers::testing::Recording;
     use crate::setup::{Draws, Plan, Settings};
     use crate::world::members::REMOVAL_TAKES;
-    use crate::world::testing::world_of;
-
-    fn voters(count: u64) -> World {
-        world_of(Recording::of_change(count, |_| Vec::new()).nodes())
-    }
+    use crate::world::testing::{voters, world_of};
 
     fn ids(numbers: &[u64]) -> BTreeSet<NodeId> {
         numbers.iter().map(|&number| NodeId::new(number)).collect()

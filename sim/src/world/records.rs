@@ -30,14 +30,6 @@ impl World {
         }
     }
 
-    pub(super) fn record_start(&mut self, id: NodeId) {
-        let place = Place::Node(id);
-        if let Some(recorder) = self.recorder_at(place) {
-            recorder.end_period(place, PeriodKind::Down, "starts");
-        }
-        self.record_state(id);
-    }
-
     pub(super) fn record_crash(&mut self, id: NodeId) {
         let place = Place::Node(id);
         if let Some(recorder) = self.recorder_at(place) {
@@ -56,23 +48,21 @@ impl World {
         self.record_state(id);
     }
 
-    fn record_state(&mut self, id: NodeId) {
+    pub(super) fn record_state(&mut self, id: NodeId) {
         if let Some(recorder) = &mut self.recorder {
             recorder.state(&self.nodes[&id]);
         }
     }
 
-    pub(super) fn record_pause(&mut self, id: NodeId) {
-        let place = Place::Node(id);
-        if let Some(recorder) = self.recorder_at(place) {
-            recorder.begin_period(place, PeriodKind::Paused, "is suspended".to_owned());
+    pub(super) fn record_begin(&mut self, id: NodeId, kind: PeriodKind, text: &str) {
+        if let Some(recorder) = self.recorder_at(Place::Node(id)) {
+            recorder.begin_period(Place::Node(id), kind, text.to_owned());
         }
     }
 
-    pub(super) fn record_resume(&mut self, id: NodeId) {
-        let place = Place::Node(id);
-        if let Some(recorder) = self.recorder_at(place) {
-            recorder.end_period(place, PeriodKind::Paused, "continues");
+    pub(super) fn record_end(&mut self, id: NodeId, kind: PeriodKind, text: &str) {
+        if let Some(recorder) = self.recorder_at(Place::Node(id)) {
+            recorder.end_period(Place::Node(id), kind, text);
         }
     }
 

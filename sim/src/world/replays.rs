@@ -55,7 +55,7 @@ impl World {
 }
 
 impl Message {
-    fn replayed(from: NodeId, to: NodeId, bytes: Vec<u8>) -> Self {
+    pub(super) fn replayed(from: NodeId, to: NodeId, bytes: Vec<u8>) -> Self {
         Self {
             from,
             to,

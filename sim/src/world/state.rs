@@ -147,7 +147,7 @@ impl World {
             nodes,
             selection: Selection::new(&checkers),
             checkers,
-            trace: TraceHash::new(),
+            trace: TraceHash::default(),
             recorder: None,
             counts: Counts::default(),
             observer: Observer::default(),
@@ -183,11 +183,16 @@ impl World {
         self.machines.get(id)?.node.as_ref()
     }
 
+    /// Returns the latest status of each running node.
+    pub(crate) fn statuses(&self) -> impl Iterator<Item = &Status> {
+        self.nodes.values().filter(|node| node.up).filter_map(|node| node.status.as_ref())
+    }
+
     /// Returns the latest status of the leader with the highest term.
     pub(crate) fn leader(&self) -> Option<&Status> {
-        let running = self.nodes.values().filter(|node| node.up);
-        let leaders = running.filter_map(|node| node.status.as_ref());
-        leaders.filter(|status| status.role == Role::Leader).max_by_key(|status| status.term)
+        self.statuses()
+            .filter(|status| status.role == Role::Leader)
+            .max_by_key(|status| status.term)
     }
 
     /// Stops the run at the first violation.
@@ -398,10 +403,8 @@ impl World {
 
     /// Returns whether a request of the administrator has no reply.
     pub(crate) fn has_admin_requests(&self) -> bool {
-        let pending = self.machines.iter().flat_map(|machine| machine.pending.values());
-        pending
-            .into_iter()
-            .any(|requester| matches!(requester, Requester::Admin | Requester::AdminJoin))
+        let mut pending = self.machines.iter().flat_map(|machine| machine.pending.values());
+        pending.any(|requester| matches!(requester, Requester::Admin | Requester::AdminJoin))
     }
 }
 
@@ -423,14 +426,23 @@ const DAMAGE_DETECTED: Invariant = Invariant::new("DD", "no damaged message can 
 #[cfg(test)]
 pub(crate) mod testing {
     use super::*;
-    use crate::checkers::testing::Nodes;
+    use crate::checkers::testing::{Nodes, Recording};
     use crate::setup::{Profile, Settings};
+
+    /// Returns a plan with only these faults.
+    pub(crate) fn calm_plan(faults: &[(Fault, u32)]) -> Plan {
+        let faults = faults.iter().copied().collect();
+        Plan::draw(&Settings { profile: Profile::Calm, faults, ..Settings::new() }, 1)
+    }
+
+    /// Returns the world of a healthy group.
+    pub(crate) fn voters(count: u64) -> World {
+        world_of(Recording::of_healthy(count).nodes())
+    }
 
     /// Returns a world with these nodes. Only what checkers see of them is set.
     pub(crate) fn world_of(nodes: &Nodes) -> World {
-        let count = Some(nodes.len() as u64);
-        let settings = Settings { profile: Profile::Calm, nodes: count, ..Settings::new() };
-        let plan = Plan::draw(&settings, 1);
+        let plan = Plan { nodes: nodes.len() as u64, ..calm_plan(&[]) };
         let mut world = World::new(plan, Draws::new(1, &[]), Vec::new());
         world.nodes = nodes.clone();
         for status in world.nodes.values().filter_map(|node| node.status.as_ref()) {
@@ -444,7 +456,6 @@ pub(crate) mod testing {
 mod tests {
     use super::*;
     use crate::checkers::testing::Recording;
-    use crate::setup::{Profile, Settings};
 
     /// In swarm seed 32019 a `TimeoutNow` arrived after its transfer had been given up and while
     /// another follower was isolated. That follower was blamed for the new term.
@@ -456,27 +467,15 @@ mod tests {
         for (sent_during_faults, healed, arrives) in
             [(false, false, true), (true, false, true), (false, true, true), (true, true, false)]
         {
-            let settings = Settings { profile: Profile::Calm, ..Settings::new() };
-            let plan = Plan::draw(&settings, 1);
-            let mut world = World::new(plan, Draws::new(1, &[]), Vec::new());
+            let mut world = World::new(testing::calm_plan(&[]), Draws::new(1, &[]), Vec::new());
             world.start(to, 0);
             world.healed = healed;
-            let bytes = envelope.encode();
-            let message = Message {
-                tick: None,
-                from,
-                to,
-                bytes,
-                sent_during_faults,
-                damaged: false,
-                exchanged: 1,
-                sent: 0,
-            };
-            world.deliver(&message);
+            let message = Message::replayed(from, to, envelope.encode());
+            world.deliver(&Message { sent_during_faults, ..message });
             assert_eq!(
                 world.counts.delivered,
                 u64::from(arrives),
-                "sent during faults: {sent_during_faults}, healed: {healed}"
+                "{sent_during_faults}, {healed}"
             );
         }
     }

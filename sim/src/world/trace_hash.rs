@@ -12,6 +12,7 @@ use crate::setup::SimTime;
 /// It hashes data and never text, so rewording an event leaves the hashes of all seeds alone.
 /// Integers are hashed as little-endian bytes and sizes as 64 bits, so the hash does not depend on
 /// the platform.
+#[derive(Default)]
 pub(crate) struct TraceHash {
     hash: Xxh3,
     /// What is not hashed yet. Many small updates would be slower.
@@ -19,10 +20,6 @@ pub(crate) struct TraceHash {
 }
 
 impl TraceHash {
-    pub(crate) fn new() -> Self {
-        Self { hash: Xxh3::new(), buffer: Vec::new() }
-    }
-
     /// An input of a node. The bytes of an envelope were hashed when it was sent; here its sender
     /// represents it.
     pub(crate) fn input(&mut self, at: SimTime, node: NodeId, input: &Input) {
@@ -58,11 +55,6 @@ impl TraceHash {
             self.hash.update(&self.buffer);
             self.buffer.clear();
         }
-    }
-
-    /// The hash of everything so far.
-    pub(crate) fn digest(&self) -> u64 {
-        self.finish()
     }
 }
 

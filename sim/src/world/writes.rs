@@ -15,16 +15,17 @@ impl World {
         let (node, start, write_id) = (id, machine.starts, write.id());
         let due = machine.disk.write(&self.plan, &self.draws, self.now, id.get(), write);
         let number = machine.disk.last_number();
-        let occurs = |fault, stream| {
-            !self.healed && self.draws.chance(self.rates.of(fault), stream, id.get(), number)
+        let occurs = |fault| {
+            !self.healed
+                && self.draws.chance(self.rates.of(fault), fault.stream(), id.get(), number)
         };
-        if occurs(Fault::WriteFails, Stream::WriteFails) && !self.plan.diskless {
+        if occurs(Fault::WriteFails) && !self.plan.diskless {
             return self.queue.push(due, SimEvent::WriteFailed { node, start, write: write_id });
         }
         let exchanged = self.exchanged;
         let confirmation = || SimEvent::WriteDurable { node, write: write_id, exchanged };
         self.queue.push(due, confirmation());
-        if occurs(Fault::RepeatConfirmation, Stream::RepeatConfirmation) {
+        if occurs(Fault::RepeatConfirmation) {
             self.counts.count_fault(Fault::RepeatConfirmation);
             let mut rng = self.draws.rng(Stream::RepeatConfirmation, id.get(), number);
             self.queue.push(due.plus(rng.magnitude(1_000, LATEST_REPETITION)), confirmation());
@@ -50,9 +51,8 @@ impl World {
         if machine.node.is_none() || machine.starts != start || machine.disk.has_failed() {
             return;
         }
-        self.counts.count_fault(Fault::WriteFails);
-        let machine = self.machine(id);
         machine.disk.fail();
+        self.counts.count_fault(Fault::WriteFails);
         self.feed(id, Input::PersistFailed(write));
         let mut rng = self.draws.rng(Stream::WriteFails, id.get(), start | REPAIR);
         let begins = self.now.plus(rng.magnitude(20_000, self.plan.longest_fault));

@@ -86,14 +86,22 @@ impl Recording {
         group.recording
     }
 
+    /// Returns the recording of a group in which nothing happens after its election.
+    pub(crate) fn of_healthy(size: u64) -> Self {
+        Group::founded(size, |_| {}).recording
+    }
+
+    /// Returns the recording of a group that removes a follower.
+    pub(crate) fn of_removal(size: u64) -> Self {
+        Self::of_change(size, |it| vec![MemberChange::Remove(NodeId::new(it.get() % size + 1))])
+    }
+
     /// Returns the recording of a group whose members change. `changes` gets the leader.
     pub(crate) fn of_change(size: u64, changes: impl FnOnce(NodeId) -> Vec<MemberChange>) -> Self {
         let mut group = Group::founded(size, |_| {});
         let changes = changes(group.leader());
-        if !changes.is_empty() {
-            group.change_group(group.leader(), change_members(changes));
-            group.pass_time(20);
-        }
+        group.change_group(group.leader(), change_members(changes));
+        group.pass_time(20);
         group.recording
     }
 

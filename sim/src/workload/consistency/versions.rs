@@ -2,30 +2,18 @@
 //!
 //! The first command determines the type. The map of no node may ever contain values of both.
 
-use hamok::{Codec, EncodeError, Map, Node, ValueError};
+use hamok::{Map, Node};
 
 use super::rule::{Drawn, Rule, unchecked};
 use crate::observation::Invariant;
 use crate::setup::Rng;
+use crate::world::Raw;
 
 pub(super) const RULE: Rule =
     Rule { invariant: ONE_TYPE, label: "versions.set", prefix: "versions", draw, inconsistency };
 const NUMBERS: Map<u64, u64> = Map::new("versions");
 const TEXTS: Map<u64, String> = Map::new("versions");
-const STORED: Map<Vec<u8>, Vec<u8>, Stored> = Map::new("versions");
-
-/// Reads what is stored, whatever its type.
-struct Stored;
-
-impl Codec<Vec<u8>> for Stored {
-    fn encode(value: &Vec<u8>) -> Result<Vec<u8>, EncodeError> {
-        Ok(value.clone())
-    }
-
-    fn decode(bytes: &[u8]) -> Result<Vec<u8>, ValueError> {
-        Ok(bytes.to_vec())
-    }
-}
+const STORED: Map<Vec<u8>, Vec<u8>, Raw> = Map::new("versions");
 
 /// The calls of one version are always refused.
 fn draw(node: &Node, rng: &mut Rng) -> Drawn {

@@ -13,7 +13,7 @@ use hamok::{
 pub(super) struct Listing(pub(super) BTreeMap<String, (Kind, Option<Shape>, Vec<Item>)>);
 
 /// Reads the keys and values of any types.
-struct Raw;
+pub(crate) struct Raw;
 
 pub(super) fn equal<T: Debug + PartialEq>(what: &str, found: T, expected: T) -> Result<(), String> {
     let texts = (found != expected).then(|| [found, expected].map(|it| format!("{it:?}")));

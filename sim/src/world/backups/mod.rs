@@ -10,6 +10,7 @@ use hamok::backup::Image;
 
 pub(super) use self::backup::Backup;
 use self::listing::Listing;
+pub(crate) use self::listing::Raw;
 use crate::observation::Invariant;
 use crate::setup::Rng;
 
