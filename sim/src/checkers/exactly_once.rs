@@ -177,7 +177,7 @@ mod tests {
 
     use super::*;
     use crate::checkers::testing::{RecordedStep, Recording, assert_reports, empty_end};
-    use crate::collections::EntryChange;
+    use crate::collections::Change;
     use crate::history::testing::Script;
 
     fn replies(step: &RecordedStep) -> bool {
@@ -187,7 +187,7 @@ mod tests {
     /// Returns a change to the map `m`.
     fn insert(index: u64, value: &str) -> ReportedChange {
         let (key, value) = ("a".to_owned(), value.to_owned());
-        let (name, change) = ("m".to_owned(), EntryChange::Insert { key, value }.into());
+        let (name, change) = ("m".to_owned(), Change::Insert { key, value });
         ReportedChange { index, kind: Kind::Map, name, change, applied_at: SimTime::ZERO }
     }
 

@@ -109,7 +109,6 @@ fn used_names(history: &History) -> BTreeMap<&str, BTreeSet<Kind>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::collections::EntryChange;
 
     #[test]
     fn an_entry_that_changed_two_collections_is_reported() {
@@ -117,7 +116,7 @@ mod tests {
             index,
             kind: Kind::Map,
             name: name.to_owned(),
-            change: EntryChange::Clear.into(),
+            change: Change::Clear,
             applied_at: SimTime::ZERO,
         };
         let reported = ReportedChanges::default();

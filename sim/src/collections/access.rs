@@ -1,6 +1,9 @@
 //! What an operation does, in terms that all kinds of collections share.
 
+use std::collections::BTreeMap;
+
 use super::result::CallResult;
+use super::state::Change;
 
 /// The description of an operation.
 ///
@@ -61,6 +64,49 @@ impl<'a> Access<'a> {
 
     pub(super) fn expecting(self, expected: Vec<Entry<'a>>) -> Self {
         Self { expected, ..self }
+    }
+
+    /// Executes it on the sequential model of a map or a record. Reports each change, in order.
+    pub(super) fn apply(
+        &self,
+        entries: &mut BTreeMap<&'a str, &'a str>,
+        mut on_change: impl FnMut(Change<&'a str>),
+    ) -> CallResult {
+        if self.expected.iter().any(|(key, value)| entries.get(key) != Some(value)) {
+            return CallResult::Flag(false);
+        }
+        let (count, mut found) = (entries.len() as u64, Vec::new());
+        for &key in &self.keys {
+            let Some(&value) = entries.get(key) else { continue };
+            found.push((key, value));
+            if self.action != Action::Read {
+                entries.remove(key);
+                on_change(Change::Remove { key, value });
+            }
+        }
+        for &(key, new) in &self.written {
+            let old = entries.get(key).copied();
+            found.extend(old.map(|old| (key, old)));
+            if old.is_none() || self.action == Action::Write {
+                entries.insert(key, new);
+                let inserted = Change::Insert { key, value: new };
+                on_change(old.map_or(inserted, |old| Change::Update { key, old, new }));
+            }
+        }
+        if (self.action, self.returns) == (Action::Write, Returns::Count) && count > 0 {
+            entries.clear();
+            on_change(Change::Clear);
+        }
+        let mut found = found.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned()));
+        match self.returns {
+            Returns::Value => CallResult::Value(found.next_back().map(|(_, value)| value)),
+            Returns::Entries => CallResult::Entries(found.collect()),
+            Returns::Keys => CallResult::Keys(found.map(|(key, _)| key).collect()),
+            Returns::Found => CallResult::Flag(found.len() > 0),
+            Returns::Matched => CallResult::Flag(true),
+            Returns::Count => CallResult::Count(count),
+            Returns::Values | Returns::Nothing => unreachable!("only queues return these"),
+        }
     }
 
     /// Returns all keys that it uses.

@@ -27,12 +27,6 @@ pub(super) enum AnyTicket {
 }
 
 impl ClientCall {
-    /// Returns the call with a ticket of the given type.
-    pub(super) fn of<R>(call: Call<R>, ticket: fn(Ticket<R>) -> AnyTicket) -> Self {
-        let (request, typed) = parts_of(call);
-        Self { request, ticket: ticket(typed) }
-    }
-
     /// Reads the result from a reply.
     pub(crate) fn redeem(&self, reply: Reply) -> Result<CallResult, Failure> {
         match self.ticket.clone() {
@@ -51,40 +45,10 @@ impl ClientCall {
     }
 }
 
-impl From<Call<Option<String>>> for ClientCall {
-    fn from(call: Call<Option<String>>) -> Self {
-        Self::of(call, AnyTicket::Value)
-    }
-}
-
-impl From<Call<Vec<(String, String)>>> for ClientCall {
-    fn from(call: Call<Vec<(String, String)>>) -> Self {
-        Self::of(call, AnyTicket::Entries)
-    }
-}
-
-impl From<Call<Fields>> for ClientCall {
-    fn from(call: Call<Fields>) -> Self {
-        Self::of(call, AnyTicket::Fields)
-    }
-}
-
-impl From<Call<bool>> for ClientCall {
-    fn from(call: Call<bool>) -> Self {
-        Self::of(call, AnyTicket::Flag)
-    }
-}
-
-impl From<Call<u64>> for ClientCall {
-    fn from(call: Call<u64>) -> Self {
-        Self::of(call, AnyTicket::Count)
-    }
-}
-
-impl From<Call<()>> for ClientCall {
-    fn from(call: Call<()>) -> Self {
-        Self::of(call, AnyTicket::Nothing)
-    }
+/// Returns the call with a ticket of the given type.
+pub(super) fn typed<R>(call: Call<R>, ticket: fn(Ticket<R>) -> AnyTicket) -> ClientCall {
+    let (request, typed) = parts_of(call);
+    ClientCall { request, ticket: ticket(typed) }
 }
 
 fn entries_of(fields: &Fields) -> Result<CallResult, Failure> {

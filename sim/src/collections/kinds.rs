@@ -1,7 +1,6 @@
 //! The list of all kinds of collections.
 //!
-//! To add a kind, declare its folder in `collections/mod.rs` and extend this file. No other
-//! existing file changes.
+//! To add a kind, declare its file in `collections/mod.rs`, and extend this file and `testing.rs`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,14 +9,15 @@ use hamok::Node;
 use serde::{Deserialize, Serialize};
 
 use super::access::{Access, Action, Returns};
-use super::answer::Answer;
 use super::call::ClientCall;
+use super::execution_order::ExecutionOrder;
 use super::export::Exportable;
 use super::generator::{Drawn, Generator};
 use super::map::{self, MapOperation, TextMap};
-use super::queue::{self, QueueOperation, QueueOrder, TextQueue};
+use super::queue::{self, QueueOperation, TextQueue};
+use super::queue_order::QueueOrder;
 use super::record::{self, RecordOperation, TextRecord};
-use super::remote_map::{self, ExecutionOrder};
+use super::remote_map;
 use super::result::CallResult;
 use super::rule::CollectionRule;
 use super::state::{Change, Report, State};
@@ -101,7 +101,7 @@ impl Kind {
     }
 
     /// Returns an empty collection.
-    pub(crate) fn empty<T: Ord>(self) -> State<T> {
+    pub(crate) fn empty<T>(self) -> State<T> {
         match self {
             Self::Map | Self::Record | Self::RemoteMap => State::Entries(Default::default()),
             Self::Queue => State::Queue(Default::default()),
@@ -139,11 +139,11 @@ impl Kind {
     }
 
     /// Returns a collection that can be exported, or `None` if this kind cannot be.
-    pub(crate) fn exportable(self, name: String) -> Option<Box<dyn Exportable>> {
+    pub(crate) fn exportable(self, name: String) -> Option<Exportable> {
         Some(match self {
-            Self::Map => Box::new(TextMap::named(name).ok()?),
-            Self::Queue => Box::new(TextQueue::named(name).ok()?),
-            Self::Record => Box::new(TextRecord::named(name).ok()?),
+            Self::Map => Exportable::Map(TextMap::named(name).ok()?),
+            Self::Queue => Exportable::Queue(TextQueue::named(name).ok()?),
+            Self::Record => Exportable::Record(TextRecord::named(name).ok()?),
             Self::RemoteMap => return None,
         })
     }
@@ -248,15 +248,13 @@ impl<'a> State<&'a str> {
     pub(crate) fn apply(
         &mut self,
         operation: &'a Operation,
-        mut on_change: impl FnMut(Change<&'a str>),
-    ) -> Answer<'a> {
+        on_change: impl FnMut(Change<&'a str>),
+    ) -> CallResult {
         match (self, operation) {
             (Self::Entries(entries), _) if operation.kind() != Kind::Queue => {
-                entries.apply(&operation.access(), |change| on_change(Change::Entry(change)))
+                operation.access().apply(entries, on_change)
             }
-            (Self::Queue(queue), Operation::Queue(operation)) => {
-                queue.apply(operation, |change| on_change(Change::Queue(change)))
-            }
+            (Self::Queue(queue), Operation::Queue(operation)) => operation.apply(queue, on_change),
             (Self::Entries(_) | Self::Queue(_), _) => {
                 panic!("{operation} is for another kind of collection")
             }
@@ -315,48 +313,6 @@ impl fmt::Display for Operation {
             Self::Map(operation) | Self::RemoteMap(operation) => operation.fmt(f),
             Self::Queue(operation) => operation.fmt(f),
             Self::Record(operation) => operation.fmt(f),
-        }
-    }
-}
-
-/// How tests write operations on each kind.
-#[cfg(test)]
-impl Kind {
-    /// Returns the name of a collection of this kind in tests.
-    pub(crate) fn test_name(self) -> &'static str {
-        match self {
-            Self::Map => "m",
-            Self::Queue => "q",
-            Self::Record => "r",
-            Self::RemoteMap => "t",
-        }
-    }
-
-    /// Parses a method and its arguments.
-    pub(crate) fn parse(self, method: &str, arguments: Vec<String>) -> Operation {
-        match self {
-            Self::Map => Operation::Map(map::testing::parse(method, arguments)),
-            Self::Queue => Operation::Queue(queue::testing::parse(method, arguments)),
-            Self::Record => Operation::Record(record::testing::parse(method, arguments)),
-            Self::RemoteMap => Operation::RemoteMap(map::testing::parse(method, arguments)),
-        }
-    }
-
-    /// Returns one of many operations, by number. Its values begin with `label`.
-    pub(crate) fn example(self, number: u32, label: &str) -> String {
-        match self {
-            Self::Map | Self::RemoteMap => map::testing::example(number, label),
-            Self::Queue => queue::testing::example(number, label),
-            Self::Record => record::testing::example(number, label),
-        }
-    }
-
-    /// Returns operations, each with results that it may or may not return.
-    pub(crate) fn guesses(self) -> &'static [super::testing::Guesses] {
-        match self {
-            Self::Map | Self::RemoteMap => &map::testing::GUESSES,
-            Self::Queue => &queue::testing::GUESSES,
-            Self::Record => &record::testing::GUESSES,
         }
     }
 }

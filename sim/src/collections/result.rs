@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::text::{Pairs, Text, Texts};
+use super::text::{list, table, text};
 
 /// The result of an [`Operation`](super::Operation) that was executed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -42,10 +42,10 @@ impl CallResult {
 impl fmt::Display for CallResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Value(Some(value)) => Text(value).fmt(f),
+            Self::Value(Some(value)) => f.write_str(&text(value)),
             Self::Value(None) => f.write_str("none"),
-            Self::Values(values) => Texts(values).fmt(f),
-            Self::Entries(entries) => Pairs(entries).fmt(f),
+            Self::Values(values) => f.write_str(&list(values)),
+            Self::Entries(entries) => f.write_str(&table(entries)),
             Self::Keys(keys) => write!(f, "{keys:?}"),
             Self::Flag(flag) => flag.fmt(f),
             Self::Count(count) => count.fmt(f),

@@ -121,7 +121,7 @@ impl History {
         }
     }
 
-    pub(super) fn push(&mut self, event: HistoryEvent) -> Result<(), InvalidEvent> {
+    pub(crate) fn push(&mut self, event: HistoryEvent) -> Result<(), InvalidEvent> {
         let latest = self.events.last().map_or(SimTime::ZERO, HistoryEvent::at);
         if event.at() < latest {
             return Err(InvalidEvent::TimeDecreases(event.at()));

@@ -135,49 +135,11 @@ mod tests {
     use super::*;
     use crate::collections::{CallResult, Kind};
     use crate::history::CallOutcome;
-    use crate::history::testing::Script;
+    use crate::history::testing::{Script, history};
 
     const HEADER: &str = r#"{"history":{"version":2}}"#;
     const SET: &str = r#"{"invoke":{"call":[1,1],"at":5,"name":"m","operation":{"map":{"set":{"key":"a","value":"1"}}}}}"#;
     const DONE: &str = r#"{"complete":{"call":[1,1],"at":9,"outcome":{"done":{"index":4,"result":{"value":null}}}}}"#;
-
-    const MAP: &[(&str, &str)] = &[
-        ("set a 1", "none"),
-        ("set_all a=2 b=3", "a=1"),
-        ("insert a 4", "2"),
-        ("insert_all a=5 c=6", "a=2"),
-        ("update_if a 7 2", "true"),
-        ("remove a", "7"),
-        ("remove_all b c", "b=3 c=6"),
-        ("remove_if a 1", "false"),
-        ("delete a", "false"),
-        ("delete_all a b", ""),
-        ("clear", "0"),
-        ("read a", "none"),
-        ("read_all a b", ""),
-        ("read_len", "0"),
-    ];
-    const QUEUE: &[(&str, &str)] = &[
-        ("push 1", ""),
-        ("push_all 2 3", ""),
-        ("read_front", "1"),
-        ("pop", "1"),
-        ("pop_many 5", "2 3"),
-        ("pop", "none"),
-        ("clear", "0"),
-        ("read_len", "0"),
-    ];
-    const RECORD: &[(&str, &str)] = &[
-        ("set a 1", "none"),
-        ("insert a 2", "1"),
-        ("update_if a 3 1", "true"),
-        ("insert_instance a=4 b=5", "a=3"),
-        ("update_instance_if a=6 c=7 if a=3 b=5", "true"),
-        ("read_instance c b a", "c=7 b=5 a=6"),
-        ("delete a", "true"),
-        ("read a", "none"),
-        ("clear", "2"),
-    ];
 
     fn read(lines: &[&str]) -> Result<History, HistoryError> {
         History::read(lines.join("\n").as_bytes())
@@ -191,41 +153,29 @@ mod tests {
 
     #[test]
     fn the_file_looks_as_documented() {
-        let mut script = Script::new();
-        script.begin(1, "set a c1.1");
-        script.about(Kind::Queue).begin(2, "pop");
-        script.answer(1, 4, "none");
-        script.end(2, CallOutcome::Unknown);
+        let history = history("1 set a c1.1; queue; 2 pop; 1 -> none @4; 2 -> unknown");
         let shown = r#"{"history":{"version":2}}
 {"invoke":{"call":[1,1],"at":1,"name":"m","operation":{"map":{"set":{"key":"a","value":"c1.1"}}}}}
 {"invoke":{"call":[2,1],"at":2,"name":"q","operation":{"queue":"pop"}}}
 {"complete":{"call":[1,1],"at":3,"outcome":{"done":{"index":4,"result":{"value":null}}}}}
 {"complete":{"call":[2,1],"at":4,"outcome":"unknown"}}
 "#;
-        assert_eq!(written(&script.history), shown);
+        assert_eq!(written(&history), shown);
     }
 
     #[test]
     fn every_operation_and_outcome_round_trips() {
         let mut script = Script::new();
-        for (kind, operations) in Kind::ALL.into_iter().zip([MAP, QUEUE, RECORD, MAP]) {
-            script.about(kind);
-            for (operation, result) in operations {
-                script.done(1, operation, result);
+        for kind in Kind::ALL {
+            for (operation, result, _) in kind.sequence() {
+                script.play(&format!("{kind}; 1 {operation} -> {result}"));
             }
         }
-        script.about(Kind::Map);
-        for outcome in [
-            CallOutcome::Refused { index: None },
-            CallOutcome::Refused { index: Some(3) },
-            CallOutcome::NotExecuted,
-            CallOutcome::Unknown,
-            CallOutcome::Done { index: None, result: CallResult::Value(None) },
-        ] {
-            script.begin(2, "set a 1");
-            script.end(2, outcome);
+        for outcome in ["refused", "refused @3", "not executed", "unknown"] {
+            script.play(&format!("map; 2 set a 1 -> {outcome}"));
         }
-        script.begin(3, "set a 1");
+        script.play("2 set a 1; 3 set a 1");
+        script.end(2, CallOutcome::Done { index: None, result: CallResult::Value(None) });
         let text = written(&script.history);
         assert_eq!(History::read(text.as_bytes()).expect("it was just written"), script.history);
     }
@@ -262,9 +212,7 @@ mod tests {
         let done =
             r#"{"complete":{"call":[1,1],"at":9,"outcome":{"done":{"result":{"value":null}}}}}"#;
         let history = read(&["", HEADER, SET, "  ", done]).expect("it is a valid history");
-        assert_eq!(
-            history.calls()[0].to_string(),
-            "c1.1 m.set(\"a\", \"1\") = none (started at 0.000005 s)"
-        );
+        let shown = history.calls()[0].to_string();
+        assert_eq!(shown, r#"c1.1 m.set("a", "1") = none (started at 0.000005 s)"#);
     }
 }

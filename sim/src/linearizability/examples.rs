@@ -1,12 +1,11 @@
 //! Correct sequences of calls on each kind of collection, and wrong results for them. Both methods
 //! must accept the first and reject the second.
 
-use super::witness::{Effect, Effects, witness};
-use super::{Verdict, search};
+use super::testing::{accepted, effects};
+use super::{Verdict, search, witness};
+use crate::collections::Kind;
 use crate::collections::testing::parse;
-use crate::collections::{Kind, Operation};
-use crate::history::CallOutcome;
-use crate::history::testing::Script;
+use crate::history::testing::{Script, history};
 use crate::setup::SimTime;
 
 /// Consecutive calls with their results.
@@ -17,49 +16,22 @@ type WrongResult<'a> = (usize, &'a str, &'a str);
 
 #[track_caller]
 fn assert_verdicts(kind: Kind, calls: Calls<'_>, wrong_results: &[WrongResult<'_>]) {
-    let log = log(kind, calls);
-    let recorded = script(kind, calls);
-    assert_eq!(search(&recorded.history, STEPS), Verdict::Linearizable);
-    assert_eq!(witness(&recorded.history, &effects(kind, &log)), Ok(()));
+    let operations = calls.iter().map(|(operation, _)| parse(kind, operation));
+    let writes = operations.filter(|operation| !operation.is_read());
+    let log = Vec::from_iter(writes.map(|write| (write, SimTime::from_micros(1_000))));
+    // The verdicts of the search and of the witness.
+    let verdicts = |calls: Calls<'_>| {
+        let call = |(index, (call, result))| format!("; {} {call} -> {result}", index % 3);
+        let calls: String = (0_usize..).zip(calls.iter().copied()).map(call).collect();
+        let events = format!("{kind}{calls}");
+        (accepted(&events), witness(&history(&events), &effects(&log)).is_ok())
+    };
+    assert_eq!(verdicts(calls), (true, true));
     for (index, answer, meaning) in wrong_results {
         let mut wrong = calls.to_vec();
-        assert_ne!(wrong[*index].1, *answer, "{meaning}");
         wrong[*index].1 = answer;
-        let recorded = script(kind, &wrong);
-        let verdict = search(&recorded.history, STEPS);
-        assert!(matches!(verdict, Verdict::Violation(_)), "{meaning}: {verdict}");
-        let result = witness(&recorded.history, &effects(kind, &log));
-        assert!(result.is_err(), "the witness accepts it: {meaning}");
+        assert_eq!(verdicts(&wrong), (false, false), "{meaning}");
     }
-}
-
-fn script(kind: Kind, calls: Calls<'_>) -> Script {
-    let mut script = Script::of(kind);
-    for (index, (operation, answer)) in calls.iter().enumerate() {
-        script.done(index as u64 % 3, operation, answer);
-    }
-    script
-}
-
-/// Returns the operations with a log position.
-fn log(kind: Kind, calls: Calls<'_>) -> Vec<Operation> {
-    let operations = calls.iter().map(|(operation, _)| parse(kind, operation));
-    operations.filter(|operation| !operation.is_read()).collect()
-}
-
-fn effects(kind: Kind, log: &[Operation]) -> Effects<'_> {
-    let mut state = kind.empty();
-    let mut effects = Effects { applied: log.len() as u64, ..Effects::default() };
-    for (index, operation) in (1..).zip(log) {
-        let mut changes = Vec::new();
-        state.apply(operation, |change| changes.push(change));
-        if !changes.is_empty() {
-            let applied_at = SimTime::from_micros(1_000);
-            let effect = Effect { kind, name: kind.test_name(), changes, applied_at };
-            effects.at.insert(index, effect);
-        }
-    }
-    effects
 }
 
 #[test]
@@ -185,15 +157,12 @@ fn concurrent_updates_of_a_record() {
         ("true", "false", "f=2 g=1", false),
     ];
     for (one, other, after, right) in cases {
-        let mut script = Script::of(Kind::Record);
-        script.done(3, "insert_instance f=1 g=1", "");
-        script.begin(1, "update_instance_if f=2 g=2 if f=1 g=1");
-        script.begin(2, "update_instance_if g=3 f=3 if g=1 f=1");
-        script.answer(1, 2, one);
-        script.answer(2, 3, other);
-        script.done(3, "read_instance f g", after);
-        let verdict = search(&script.history, STEPS);
-        assert_eq!(verdict == Verdict::Linearizable, right, "{one} {other} {after}: {verdict}");
+        let calls = format!(
+            "record; 3 insert_instance f=1 g=1 ->;
+            1 update_instance_if f=2 g=2 if f=1 g=1; 2 update_instance_if g=3 f=3 if g=1 f=1;
+            1 -> {one}; 2 -> {other}; 3 read_instance f g -> {after}"
+        );
+        assert_eq!(accepted(&calls), right, "{calls}");
     }
 }
 
@@ -209,87 +178,42 @@ fn concurrent_pushes_and_pops() {
         ("2", "2", "1", false),
     ];
     for (one, other, after, right) in cases {
-        let mut script = Script::of(Kind::Queue);
-        script.begin(1, "push 1");
-        script.begin(2, "push 2");
-        script.answer(1, 1, "");
-        script.answer(2, 2, "");
-        script.begin(3, "pop");
-        script.begin(4, "pop");
-        script.answer(3, 3, one);
-        script.answer(4, 4, other);
-        script.done(5, "pop", after);
-        let verdict = search(&script.history, STEPS);
-        assert_eq!(verdict == Verdict::Linearizable, right, "{one} {other} {after}: {verdict}");
+        let pushes = "queue; 1 push 1; 2 push 2; 1 ->; 2 ->";
+        let calls = format!("{pushes}; 3 pop; 4 pop; 3 -> {one}; 4 -> {other}; 5 pop -> {after}");
+        assert_eq!(accepted(&calls), right, "{calls}");
     }
 }
 
 #[test]
 fn a_push_or_pop_with_an_unknown_outcome_has_at_most_one_effect() {
-    let mut script = Script::of(Kind::Queue);
-    script.done(1, "push_all 1 2 3", "");
-    script.begin(2, "pop");
-    script.begin(3, "push 4");
-    script.done(1, "pop", "2");
-    assert_eq!(search(&script.history, STEPS), Verdict::Linearizable, "1 was popped");
-    script.done(1, "pop_many 9", "3 4");
-    assert_eq!(search(&script.history, STEPS), Verdict::Linearizable, "4 was pushed");
-    script.done(1, "pop", "4");
-    let verdict = search(&script.history, STEPS);
-    assert!(matches!(verdict, Verdict::Violation(_)), "4 was pushed twice: {verdict}");
-    let mut script = Script::of(Kind::Queue);
-    script.done(1, "push_all 1 2 3", "");
-    script.begin(2, "pop");
-    script.done(1, "pop", "3");
-    let verdict = search(&script.history, STEPS);
-    assert!(matches!(verdict, Verdict::Violation(_)), "1 and 2 were popped: {verdict}");
+    let after = |calls: &str| accepted(&format!("queue; 1 push_all 1 2 3 ->; 2 pop; {calls}"));
+    assert!(after("3 push 4; 1 pop -> 2"), "1 was popped");
+    assert!(after("3 push 4; 1 pop -> 2; 1 pop_many 9 -> 3 4"), "4 was pushed");
+    assert!(!after("3 push 4; 1 pop -> 2; 1 pop_many 9 -> 3 4; 1 pop -> 4"), "4 was pushed twice");
+    assert!(!after("1 pop -> 3"), "1 and 2 were popped");
 }
 
 /// Without the rules for the order of pushes, the search would try every set of unknown pushes at
 /// every position.
 #[test]
 fn many_pushes_with_unknown_outcomes_are_cheap() {
-    let pushes = 1..=12_u64;
-    let mut script = Script::of(Kind::Queue);
-    for client in pushes.clone() {
-        script.begin(client, &format!("push unknown{client}"));
-        script.end(client, CallOutcome::Unknown);
-    }
-    for client in pushes.clone() {
-        script.done(client, &format!("push known{client}"), "");
-    }
-    for client in pushes {
-        script.done(client, "pop", &format!("unknown{client}"));
-        script.done(client, "pop", &format!("known{client}"));
-    }
+    let mut script = Script::new();
+    (1..=12).for_each(|n| _ = script.play(&format!("queue; {n} push unknown{n} -> unknown")));
+    (1..=12).for_each(|n| _ = script.play(&format!("{n} push known{n} ->")));
+    (1..=12).for_each(|n| _ = script.play(&format!("{n} pop -> unknown{n}; {n} pop -> known{n}")));
     assert_eq!(search(&script.history, 1_000), Verdict::Linearizable);
-    script.done(1, "pop", "known12");
-    let verdict = search(&script.history, 1_000);
+    let verdict = search(script.play("1 pop -> known12"), 1_000);
     assert!(matches!(verdict, Verdict::Violation(_)), "{verdict}");
 }
 
 /// Collections of different kinds are separate, even if they have the same name.
 #[test]
 fn collections_with_the_same_name() {
-    let collections: [(Kind, [(&str, &str); 2]); 4] = [
-        (Kind::Map, [("set a 1", "none"), ("read a", "1")]),
-        (Kind::Queue, [("push 1", ""), ("read_front", "1")]),
-        (Kind::Record, [("set f 1", "none"), ("read f", "1")]),
-        (Kind::RemoteMap, [("insert a 1", "none"), ("read a", "1")]),
-    ];
-    for changed in [None, Some(Kind::Map), Some(Kind::Queue), Some(Kind::Record)] {
-        let mut script = Script::new();
-        for index in 0..2 {
-            for (kind, calls) in &collections {
-                let (operation, answer) = calls[index];
-                let is_wrong = changed == Some(*kind) && index == 1;
-                let answer = if is_wrong { "none" } else { answer };
-                script.about(*kind).on("same").done(1, operation, answer);
-            }
-        }
-        let verdict = search(&script.history, STEPS);
-        assert_eq!(verdict == Verdict::Linearizable, changed.is_none(), "{changed:?}: {verdict}");
+    let calls = "map same; 1 set a 1 -> none; queue same; 1 push 1 ->;
+        record same; 1 set f 1 -> none; remote-map same; 1 insert a 1 -> none";
+    assert!(accepted(&format!("{calls}; 1 read a -> 1")));
+    for read in ["map same; 1 read a", "queue same; 1 read_front", "record same; 1 read f"] {
+        assert!(accepted(&format!("{calls}; {read} -> 1")), "{read}");
+        assert!(!accepted(&format!("{calls}; {read} -> none")), "{read}");
     }
 }
-
-const STEPS: u64 = 100_000;

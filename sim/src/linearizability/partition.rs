@@ -115,97 +115,57 @@ fn hide_unobserved_values(part: &mut [SearchCall<'_>]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::testing::Script;
+    use crate::history::testing::history;
 
-    fn shape(script: &Script) -> Vec<Vec<String>> {
-        let calls = script.history.calls();
-        let parts = partitions(&calls);
-        let name = |call: &SearchCall<'_>| call.recorded.id.to_string();
-        parts.iter().map(|part| part.iter().map(name).collect()).collect()
+    /// Returns the calls of each part.
+    fn shape(events: &str) -> Vec<String> {
+        let names = |part: &Vec<SearchCall<'_>>| {
+            Vec::from_iter(part.iter().map(|call| call.recorded.id.to_string())).join(" ")
+        };
+        partitions(&history(events).calls()).iter().map(names).collect()
+    }
+
+    /// Returns the values that each call of the first part writes.
+    fn values(events: &str) -> Vec<String> {
+        let values = |call: &SearchCall<'_>| call.operation.values().join(" ");
+        partitions(&history(events).calls())[0].iter().map(values).collect()
     }
 
     #[test]
     fn calls_on_different_keys_are_separate() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        script.done(2, "set b 2", "none");
-        script.done(1, "read a", "1");
-        script.on("other").done(3, "set a 3", "none");
-        assert_eq!(shape(&script), [vec!["c1.1", "c1.2"], vec!["c2.1"], vec!["c3.1"]]);
+        let calls = "1 set a 1 -> none; 2 set b 2 -> none; 1 read a -> 1; map other; 3 set a 3";
+        assert_eq!(shape(calls), ["c1.1 c1.2", "c2.1", "c3.1"]);
     }
 
     #[test]
-    fn a_call_on_several_keys_joins_them() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        script.done(2, "set b 2", "none");
-        script.done(3, "set c 3", "none");
-        script.done(1, "read_all c a", "c=3 a=1");
-        assert_eq!(shape(&script), [vec!["c2.1"], vec!["c1.1", "c3.1", "c1.2"]]);
-        script.done(2, "read_len", "3");
-        assert_eq!(shape(&script).len(), 1);
-    }
-
-    #[test]
-    fn fields_are_separate_until_a_call_joins_them() {
-        let mut script = Script::of(Kind::Record);
-        script.done(1, "set f 1", "none");
-        script.done(2, "insert g 2", "none");
-        script.done(3, "set h 3", "none");
-        script.done(1, "update_instance_if f=2 if h=3", "true");
-        assert_eq!(shape(&script), [vec!["c1.1", "c3.1", "c1.2"], vec!["c2.1"]]);
-        script.done(2, "clear", "3");
-        assert_eq!(shape(&script).len(), 1);
+    fn a_call_on_several_keys_or_fields_joins_them() {
+        let calls = "1 set a 1 -> none; 2 set b 2 -> none; 3 set c 3; 1 read_all c a -> c=3 a=1";
+        assert_eq!(shape(calls), ["c2.1", "c1.1 c3.1 c1.2"]);
+        assert_eq!(shape(&format!("{calls}; 2 read_len -> 3")).len(), 1);
+        let calls = "record; 1 set f 1; 2 insert g 2; 3 set h 3; 4 update_instance_if f=2 if h=3";
+        assert_eq!(shape(calls), ["c1.1 c3.1 c4.1", "c2.1"]);
+        assert_eq!(shape(&format!("{calls}; 5 clear -> 3")).len(), 1);
     }
 
     #[test]
     fn a_queue_is_one_part() {
-        let mut script = Script::of(Kind::Queue);
-        script.done(1, "push 1", "");
-        script.done(2, "pop", "1");
-        script.on("other").done(3, "push 1", "");
-        script.about(Kind::Map).on("q").done(4, "set a 1", "none");
-        script.about(Kind::RemoteMap).on("q").done(5, "set a 1", "none");
-        assert_eq!(
-            shape(&script),
-            [vec!["c4.1"], vec!["c3.1"], vec!["c1.1", "c2.1"], vec!["c5.1"]]
-        );
+        let calls = "queue; 1 push 1 ->; 2 pop -> 1; queue other; 3 push 1 ->;
+            map q; 4 set a 1 -> none; remote-map q; 5 set a 1 -> none";
+        assert_eq!(shape(calls), ["c4.1", "c3.1", "c1.1 c2.1", "c5.1"]);
     }
 
     #[test]
     fn calls_without_effect_and_result_are_left_out() {
-        let mut script = Script::new();
-        script.begin(1, "set a 1");
-        script.end(1, CallOutcome::NotExecuted);
-        script.begin(2, "read a");
-        script.end(2, CallOutcome::Unknown);
-        script.begin(3, "set a 3");
-        script.end(3, CallOutcome::Refused { index: Some(4) });
-        script.begin(4, "set a 4");
-        assert_eq!(shape(&script), [vec!["c4.1"]]);
+        let calls =
+            "1 set a 1 -> not executed; 2 read a -> unknown; 3 set a 3 -> refused @4; 4 set a 4";
+        assert_eq!(shape(calls), ["c4.1"]);
     }
 
     #[test]
-    fn unobserved_values_become_equal() {
-        let mut script = Script::new();
-        script.begin(1, "set a long");
-        script.begin(2, "set a 2");
-        script.begin(3, "set a 3");
-        script.done(4, "read a", "2");
-        let calls = script.history.calls();
-        let parts = partitions(&calls);
-        let values: Vec<Vec<&str>> = parts[0].iter().map(|call| call.operation.values()).collect();
-        assert_eq!(values, [vec!["??"], vec!["2"], vec!["??"], vec![]]);
-    }
-
-    #[test]
-    fn expected_values_are_observed() {
-        let mut script = Script::of(Kind::Record);
-        script.begin(1, "insert_instance f=1 g=2");
-        script.begin(2, "update_instance_if f=3 g=4 if f=1 g=4");
-        let calls = script.history.calls();
-        let parts = partitions(&calls);
-        let values: Vec<Vec<&str>> = parts[0].iter().map(|call| call.operation.values()).collect();
-        assert_eq!(values, [["1", "??"], ["??", "4"]]);
+    fn values_that_no_call_returns_or_expects_become_equal() {
+        let calls = "1 set a long; 2 set a 2; 3 set a 3; 4 read a -> 2";
+        assert_eq!(values(calls), ["??", "2", "??", ""]);
+        let calls = "record; 1 insert_instance f=1 g=2; 2 update_instance_if f=3 g=4 if f=1 g=4";
+        assert_eq!(values(calls), ["1 ??", "?? 4"]);
     }
 }

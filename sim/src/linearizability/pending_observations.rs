@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::partition::SearchCall;
 use super::push_order::PushOrder;
-use crate::collections::{Change, EntryChange, QueueChange, State};
+use crate::collections::{Change, State};
 
 /// The observations of completed calls that are not in the order yet.
 #[derive(Debug)]
@@ -91,13 +91,11 @@ fn removes<'a>(
     mut matters: impl FnMut((&'a str, &'a str)) -> bool,
 ) -> bool {
     match change {
-        Change::Entry(EntryChange::Insert { .. }) | Change::Queue(QueueChange::Add { .. }) => false,
-        Change::Entry(EntryChange::Update { key, old, new }) => old != new && matters((key, old)),
-        Change::Entry(EntryChange::Remove { key, value }) => matters((key, value)),
-        Change::Queue(QueueChange::Remove { value }) => matters(("", value)),
-        Change::Entry(EntryChange::Clear) | Change::Queue(QueueChange::Clear) => {
-            before.entries().into_iter().any(matters)
-        }
+        Change::Insert { .. } | Change::Push { .. } => false,
+        Change::Update { key, old, new } => old != new && matters((key, old)),
+        Change::Remove { key, value } => matters((key, value)),
+        Change::Pop { value } => matters(("", value)),
+        Change::Clear => before.entries().into_iter().any(matters),
     }
 }
 
@@ -105,92 +103,61 @@ fn removes<'a>(
 mod tests {
     use super::*;
     use crate::collections::Kind;
-    use crate::history::testing::Script;
+    use crate::history::testing::history;
     use crate::linearizability::partition::partitions;
+
+    const REMOVE: Change<&str> = Change::Remove { key: "a", value: "1" };
+
+    /// Returns whether the call at `index` must not make this change before all other calls.
+    fn forbids(events: &str, index: usize, before: &State<&str>, change: Change<&str>) -> bool {
+        let history = history(events);
+        PendingObservations::new(&partitions(&history.calls())[0]).forbids(index, before, change)
+    }
 
     #[test]
     fn a_value_is_kept_until_all_calls_have_observed_it() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        script.done(2, "read a", "1");
-        script.done(3, "set a 2", "1");
-        script.done(4, "update_if a 3 2", "true");
-        let calls = script.history.calls();
-        let part = partitions(&calls).remove(0);
-        let mut pending = PendingObservations::new(&part);
-        let before = Kind::Map.empty();
-        let overwrite = |old, new| EntryChange::Update { key: "a", old, new }.into();
-        let insert = EntryChange::Insert { key: "a", value: "2" };
-        assert!(!pending.forbids(2, &before, insert.into()));
-        assert!(pending.forbids(2, &before, overwrite("1", "2")), "c2 has not read it");
-        let remove = EntryChange::Remove { key: "a", value: "1" };
-        assert!(pending.forbids(3, &before, remove.into()));
+        let calls = "1 set a 1 -> none; 2 read a -> 1; 3 set a 2 -> 1; 4 update_if a 3 2 -> true";
+        let history = history(calls);
+        let part = partitions(&history.calls()).remove(0);
+        let (mut pending, before) = (PendingObservations::new(&part), &Kind::Map.empty());
+        let overwrite = |new| Change::Update { key: "a", old: "1", new };
+        assert!(!pending.forbids(2, before, Change::Insert { key: "a", value: "2" }));
+        assert!(pending.forbids(2, before, overwrite("2")), "c2 has not read it");
+        assert!(pending.forbids(3, before, REMOVE));
         pending.take(1);
-        assert!(
-            !pending.forbids(2, &before, overwrite("1", "2")),
-            "c3 itself is the last observer"
-        );
-        assert!(pending.forbids(3, &before, overwrite("1", "3")));
+        assert!(!pending.forbids(2, before, overwrite("2")), "c3 itself is the last observer");
+        assert!(pending.forbids(3, before, overwrite("3")));
         pending.put_back(1);
-        assert!(pending.forbids(2, &before, overwrite("1", "2")));
+        assert!(pending.forbids(2, before, overwrite("2")));
     }
 
     #[test]
     fn a_clear_removes_every_entry() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        script.done(2, "read a", "1");
-        script.done(3, "clear", "1");
-        let calls = script.history.calls();
-        let part = partitions(&calls).remove(0);
-        let pending = PendingObservations::new(&part);
-        let mut before = Kind::Map.empty();
-        assert!(!pending.forbids(2, &before, EntryChange::Clear.into()));
-        assert!(before.apply_change(EntryChange::Insert { key: "a", value: "1" }.into()));
-        assert!(pending.forbids(2, &before, EntryChange::Clear.into()));
+        let calls = "1 set a 1 -> none; 2 read a -> 1; 3 clear -> 1";
+        assert!(!forbids(calls, 2, &Kind::Map.empty(), Change::Clear));
+        assert!(forbids(calls, 2, &State::Entries([("a", "1")].into()), Change::Clear));
     }
 
     #[test]
     fn a_value_with_two_writers_may_appear_again() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        script.done(2, "set a 1", "1");
-        script.done(3, "remove a", "1");
-        let calls = script.history.calls();
-        let part = partitions(&calls).remove(0);
-        let pending = PendingObservations::new(&part);
-        let change = EntryChange::Remove { key: "a", value: "1" };
-        assert!(!pending.forbids(0, &Kind::Map.empty(), change.into()));
+        let calls = "1 set a 1 -> none; 2 set a 1 -> 1; 3 remove a -> 1";
+        assert!(!forbids(calls, 0, &Kind::Map.empty(), REMOVE));
     }
 
     #[test]
     fn a_queue_value_is_kept_for_its_observer() {
-        let mut script = Script::of(Kind::Queue);
-        script.done(1, "push 1", "");
-        script.begin(2, "pop");
-        script.begin(3, "clear");
-        script.done(4, "pop", "1");
-        let calls = script.history.calls();
-        let part = partitions(&calls).remove(0);
-        let pending = PendingObservations::new(&part);
-        let mut before = Kind::Queue.empty();
-        assert!(before.apply_change(QueueChange::Add { value: "1" }.into()));
-        let remove = QueueChange::Remove { value: "1" };
-        assert!(pending.forbids(1, &before, remove.into()));
-        assert!(pending.forbids(2, &before, QueueChange::Clear.into()));
-        assert!(!pending.forbids(3, &before, remove.into()));
+        let calls = "queue; 1 push 1 ->; 2 pop; 3 clear; 4 pop -> 1";
+        let before = &State::Queue(["1"].into());
+        assert!(forbids(calls, 1, before, Change::Pop { value: "1" }));
+        assert!(forbids(calls, 2, before, Change::Clear));
+        assert!(!forbids(calls, 3, before, Change::Pop { value: "1" }));
     }
 
     #[test]
     fn expected_fields_are_observed_by_a_successful_update() {
-        let mut script = Script::of(Kind::Record);
-        script.done(1, "insert_instance f=1 g=2", "");
-        script.done(2, "set f 3", "1");
-        script.done(3, "update_instance_if f=4 if f=1 g=2", "true");
-        let calls = script.history.calls();
-        let part = partitions(&calls).remove(0);
-        let pending = PendingObservations::new(&part);
-        let change = EntryChange::Update { key: "f", old: "1", new: "3" };
-        assert!(pending.forbids(1, &Kind::Record.empty(), change.into()));
+        let calls = "record; 1 insert_instance f=1 g=2 ->; 2 set f 3 -> 1;
+            3 update_instance_if f=4 if f=1 g=2 -> true";
+        let change = Change::Update { key: "f", old: "1", new: "3" };
+        assert!(forbids(calls, 1, &Kind::Record.empty(), change));
     }
 }

@@ -16,7 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::partition::SearchCall;
-use crate::collections::{CallResult, Change, Operation, QueueChange, QueueOperation};
+use crate::collections::{CallResult, Change, Operation, QueueOperation};
 
 /// The calls that must be in the order before a value is pushed. Empty for other kinds of
 /// collections.
@@ -78,7 +78,7 @@ impl<'a> PushOrder<'a> {
 
     /// Returns whether a change by this call comes too early.
     pub(super) fn forbids(&self, index: usize, change: Change<&'a str>) -> bool {
-        let Change::Queue(QueueChange::Add { value }) = change else { return false };
+        let Change::Push { value } = change else { return false };
         let start = self.last_observed.get(value).copied().unwrap_or(0);
         let mut due = self.pending.range(..(start, 0));
         due.any(|&(_, other)| other != index) || self.waits_for_another(index, value)
@@ -106,106 +106,56 @@ fn pushers<'a>(calls: &'a [SearchCall<'a>]) -> BTreeMap<&'a str, usize> {
 
 /// Returns whether the queue is empty after this operation and result.
 fn leaves_empty(operation: &QueueOperation, result: &CallResult) -> bool {
-    match (operation, result) {
-        (QueueOperation::Pop | QueueOperation::ReadFront, CallResult::Value(value)) => {
-            value.is_none()
-        }
-        (QueueOperation::PopMany { count }, CallResult::Values(values)) => {
-            (values.len() as u64) < *count
-        }
-        (QueueOperation::ReadLen, CallResult::Count(count)) => *count == 0,
-        (QueueOperation::Clear, _) => true,
-        (
-            QueueOperation::Push { .. }
-            | QueueOperation::PushAll { .. }
-            | QueueOperation::Pop
-            | QueueOperation::PopMany { .. }
-            | QueueOperation::ReadFront
-            | QueueOperation::ReadLen,
-            _,
-        ) => false,
+    match operation {
+        QueueOperation::Pop | QueueOperation::ReadFront => result.values().is_empty(),
+        QueueOperation::PopMany { count } => (result.values().len() as u64) < *count,
+        QueueOperation::ReadLen => *result == CallResult::Count(0),
+        QueueOperation::Clear => true,
+        QueueOperation::Push { .. } | QueueOperation::PushAll { .. } => false,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::collections::Kind;
-    use crate::history::testing::Script;
+    use crate::history::testing::history;
     use crate::linearizability::partition::partitions;
 
-    /// Returns whether a call may push the value before the `others` are in the order.
-    fn may_push(script: &Script, index: usize, value: &str, others: &[usize]) -> bool {
-        let calls = script.history.calls();
-        let part = partitions(&calls).remove(0);
-        let mut order = PushOrder::new(&part);
-        others.iter().for_each(|&other| order.put_back(other));
-        let forbidden = order.forbids(index, QueueChange::Add { value }.into());
-        others.iter().for_each(|&other| order.take(other));
-        assert!(
-            !order.forbids(index, QueueChange::Add { value }.into()),
-            "all other calls are in the order"
-        );
-        !forbidden
+    /// Returns whether the first call may push `1`, and the second one `2`, before the other one.
+    fn may_push(events: &str) -> [bool; 2] {
+        let history = history(&format!("queue; 1 push 1; {events}"));
+        let part = partitions(&history.calls()).remove(0);
+        [(0, "1"), (1, "2")].map(|(index, value)| {
+            let mut order = PushOrder::new(&part);
+            (0..2).for_each(|other| order.put_back(other));
+            let forbidden = order.forbids(index, Change::Push { value });
+            (0..2).for_each(|other| order.take(other));
+            assert!(!order.forbids(index, Change::Push { value }), "all calls are in the order");
+            !forbidden
+        })
     }
 
     #[test]
     fn values_are_pushed_in_the_order_of_their_observation() {
-        let mut script = Script::of(Kind::Queue);
-        script.begin(1, "push 1");
-        script.begin(2, "push 2");
-        script.done(3, "read_front", "1");
-        script.done(4, "pop", "2");
-        assert!(!may_push(&script, 1, "2", &[0, 1]));
-        assert!(may_push(&script, 0, "1", &[0, 1]));
+        assert_eq!(may_push("2 push 2; 3 read_front -> 1; 4 pop -> 2"), [true, false]);
+        assert_eq!(may_push("2 push 2; 3 pop_many 2 -> 1 2"), [true, false]);
     }
 
     #[test]
     fn concurrent_observations_allow_any_order() {
-        let mut script = Script::of(Kind::Queue);
-        script.begin(1, "push 1");
-        script.begin(2, "push 2");
-        script.begin(3, "pop");
-        script.done(4, "pop", "2");
-        script.answer(3, 9, "1");
-        assert!(may_push(&script, 1, "2", &[0, 1]));
-        assert!(may_push(&script, 0, "1", &[0, 1]));
+        assert_eq!(may_push("2 push 2; 3 pop; 4 pop -> 2; 3 -> 1 @9"), [true, true]);
     }
 
     #[test]
     fn a_value_observed_after_an_empty_queue_is_pushed_later() {
-        for (operation, answer) in [
-            ("pop", "none"),
-            ("read_front", "none"),
-            ("read_len", "0"),
-            ("pop_many 1", ""),
-            ("clear", "3"),
-        ] {
-            let mut script = Script::of(Kind::Queue);
-            script.begin(1, "push 1");
-            script.done(2, operation, answer);
-            script.done(2, "pop", "1");
-            assert!(!may_push(&script, 0, "1", &[0, 1]), "{operation}");
+        let reads = ["read_front -> none", "read_len -> 0"];
+        for call in reads.into_iter().chain(["pop -> none", "pop_many 1 ->", "clear -> 3"]) {
+            assert!(!may_push(&format!("2 {call}; 2 pop -> 1"))[0], "{call}");
         }
     }
 
     #[test]
-    fn values_of_one_pop_are_pushed_in_the_same_order() {
-        let mut script = Script::of(Kind::Queue);
-        script.begin(1, "push 1");
-        script.begin(2, "push 2");
-        script.done(3, "pop_many 2", "1 2");
-        assert!(!may_push(&script, 1, "2", &[0, 1]));
-        assert!(may_push(&script, 0, "1", &[0, 1]));
-    }
-
-    #[test]
     fn a_value_that_is_pushed_twice_has_no_restrictions() {
-        let mut script = Script::of(Kind::Queue);
-        script.begin(1, "push 1");
-        script.begin(2, "push_all 2 2");
-        script.done(3, "pop", "1");
-        script.done(4, "pop", "2");
-        assert!(may_push(&script, 1, "2", &[0, 1]));
+        assert!(may_push("2 push_all 2 2; 3 pop -> 1; 4 pop -> 2")[1]);
     }
 }

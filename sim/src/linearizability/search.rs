@@ -35,7 +35,7 @@ use super::partition::{SearchCall, partitions};
 use super::pending_observations::PendingObservations;
 use super::verdict::Verdict;
 use crate::collections::{Change, State};
-use crate::history::{Call, CallOutcome, History};
+use crate::history::{Call, History};
 
 /// Searches for an order of the calls that explains the history. `steps` limits the number of
 /// tries.
@@ -51,7 +51,10 @@ pub(super) fn search_calls(calls: &[Call<'_>], steps: u64) -> Verdict {
         let mut search = Search::new(&part);
         match search.run(&mut left) {
             Found::Order => {}
-            Found::None => return Verdict::Violation(search.deepest.explain(&part)),
+            Found::None => {
+                let deepest = search.deepest.expect("the empty order is valid");
+                return Verdict::Violation(deepest.explain(&part));
+            }
             Found::OutOfBudget => {
                 let first = &part[0].recorded;
                 return Verdict::Unknown(format!(
@@ -66,13 +69,16 @@ pub(super) fn search_calls(calls: &[Call<'_>], steps: u64) -> Verdict {
 
 struct Search<'a> {
     calls: &'a [SearchCall<'a>],
-    order: Order,
+    /// One bit for each call: whether it is in the order.
+    taken: Vec<u64>,
+    /// The other calls, sorted by their start.
+    left: BTreeSet<usize>,
     pending: PendingObservations<'a>,
     path: Vec<Frame<'a>>,
     /// The number of completed calls that are not in the order.
     missing: usize,
     tried: BTreeSet<u128>,
-    deepest: Deepest<'a>,
+    deepest: Option<Deepest<'a>>,
 }
 
 /// A call of the order, and the calls that may follow it.
@@ -94,12 +100,13 @@ impl<'a> Search<'a> {
     fn new(calls: &'a [SearchCall<'a>]) -> Self {
         let mut search = Self {
             calls,
-            order: Order::new(calls.len()),
+            taken: vec![0; calls.len().div_ceil(64)],
+            left: (0..calls.len()).collect(),
             pending: PendingObservations::new(calls),
             path: Vec::new(),
             missing: calls.iter().filter(|call| call.result.is_some()).count(),
             tried: BTreeSet::new(),
-            deepest: Deepest::default(),
+            deepest: None,
         };
         let kind = calls.first().expect("a part has at least one call").operation.kind();
         search.descend(None, kind.empty());
@@ -134,20 +141,33 @@ impl<'a> Search<'a> {
         let fits = execute(&self.calls[call], &mut state, |change| {
             forbidden = forbidden || self.pending.forbids(call, &last.state, change);
         });
-        let needed = || self.unknown_before().is_none_or(|before| before.is_needed(call, &state));
-        (fits && !forbidden && needed()).then_some(state)
+        (fits && !forbidden && self.is_needed(call, &state)).then_some(state)
     }
 
-    /// Returns the last call if its outcome is unknown.
-    fn unknown_before(&self) -> Option<UnknownBefore<'_, 'a>> {
-        let [.., parent, last] = self.path.as_slice() else { return None };
-        let call = last.call.filter(|&call| self.calls[call].result.is_none())?;
-        Some(UnknownBefore { calls: self.calls, call, before: &parent.state })
+    /// Returns whether `next` is worth trying, with `state` as the result. It always is, unless the
+    /// outcome of the last call is unknown.
+    fn is_needed(&self, next: usize, state: &State<&'a str>) -> bool {
+        let [.., parent, Frame { call: Some(last), .. }] = self.path.as_slice() else {
+            return true;
+        };
+        if self.calls[*last].result.is_some() {
+            return true;
+        }
+        let mut swapped = parent.state.clone();
+        if !execute(&self.calls[next], &mut swapped, |_| {}) {
+            return true;
+        }
+        if swapped == *state {
+            return false;
+        }
+        let as_well = execute(&self.calls[*last], &mut swapped, |_| {}) && swapped == *state;
+        let may_be_earlier = self.calls[next].result.is_some() || next < *last;
+        !(as_well && may_be_earlier)
     }
 
     /// Adds the call and the state to the cache. Returns false if they were there.
     fn is_new(&mut self, call: usize, state: &State<&'a str>) -> bool {
-        let mut set = self.order.taken.clone();
+        let mut set = self.taken.clone();
         set[call / 64] |= 1 << (call % 64);
         let before = self.path.last().map(|last| &last.state);
         let unknown = self.calls[call].result.is_none();
@@ -158,19 +178,26 @@ impl<'a> Search<'a> {
 
     fn descend(&mut self, call: Option<usize>, state: State<&'a str>) {
         if let Some(call) = call {
-            self.order.take(call);
+            self.taken[call / 64] |= 1 << (call % 64);
+            self.left.remove(&call);
             self.pending.take(call);
             self.missing -= usize::from(self.calls[call].result.is_some());
         }
-        let next = self.candidates();
+        let (next, missing) = (self.candidates(), self.missing);
+        if self.deepest.as_ref().is_none_or(|deepest| missing < deepest.missing) {
+            let shown = &self.path[self.path.len().saturating_sub(SHOWN - 1)..];
+            let last = shown.iter().filter_map(|frame| frame.call).chain(call).collect();
+            let (taken, state, next) = (self.taken.clone(), state.clone(), next.clone());
+            self.deepest = Some(Deepest { missing, taken, last, state, next });
+        }
         self.path.push(Frame { call, state, next });
-        self.deepest.note(&self.path, self.missing, &self.order);
     }
 
     fn ascend(&mut self) {
         let call = self.path.pop().and_then(|frame| frame.call);
         if let Some(call) = call {
-            self.order.put_back(call);
+            self.taken[call / 64] &= !(1 << (call % 64));
+            self.left.insert(call);
             self.pending.put_back(call);
             self.missing += usize::from(self.calls[call].result.is_some());
         }
@@ -183,7 +210,7 @@ impl<'a> Search<'a> {
         let mut first_end = usize::MAX;
         let mut completed = Vec::new();
         let mut unknown: Vec<usize> = Vec::new();
-        for index in self.order.left() {
+        for &index in &self.left {
             let call = &self.calls[index];
             if call.recorded.invoked > first_end {
                 break;
@@ -196,41 +223,11 @@ impl<'a> Search<'a> {
                 unknown.push(index);
             }
         }
-        completed.sort_by_key(|&index| (self.position(index), index));
+        let position =
+            |index: usize| self.calls[index].recorded.outcome.index().unwrap_or(u64::MAX);
+        completed.sort_by_key(|&index| (position(index), index));
         let rest = completed.split_off(completed.len().min(1));
         completed.into_iter().chain(unknown).chain(rest).rev().collect()
-    }
-
-    fn position(&self, index: usize) -> u64 {
-        match self.calls[index].recorded.outcome {
-            CallOutcome::Done { index, .. } => index.unwrap_or(u64::MAX),
-            CallOutcome::Refused { .. } | CallOutcome::NotExecuted | CallOutcome::Unknown => {
-                u64::MAX
-            }
-        }
-    }
-}
-
-/// The last call of the order, with an unknown outcome.
-struct UnknownBefore<'s, 'a> {
-    calls: &'a [SearchCall<'a>],
-    call: usize,
-    before: &'s State<&'a str>,
-}
-
-impl<'a> UnknownBefore<'_, 'a> {
-    /// Returns whether `next` is worth trying after this call, with `state` as the result.
-    fn is_needed(&self, next: usize, state: &State<&'a str>) -> bool {
-        let mut swapped = self.before.clone();
-        if !execute(&self.calls[next], &mut swapped, |_| {}) {
-            return true;
-        }
-        if swapped == *state {
-            return false;
-        }
-        let as_well = execute(&self.calls[self.call], &mut swapped, |_| {}) && swapped == *state;
-        let may_be_earlier = self.calls[next].result.is_some() || next < self.call;
-        !(as_well && may_be_earlier)
     }
 }
 
@@ -252,53 +249,8 @@ fn execute<'a>(
     }
 }
 
-/// The set of calls in the order, and a linked list of the others, sorted by their start.
-struct Order {
-    taken: Vec<u64>,
-    after: Vec<usize>,
-    before: Vec<usize>,
-}
-
-impl Order {
-    /// The list is circular. Its head comes after the last call.
-    fn new(count: usize) -> Self {
-        let places = count + 1;
-        Self {
-            taken: vec![0; count.div_ceil(64)],
-            after: (0..places).map(|index| (index + 1) % places).collect(),
-            before: (0..places).map(|index| (index + count) % places).collect(),
-        }
-    }
-
-    fn left(&self) -> impl Iterator<Item = usize> {
-        let end = self.after.len() - 1;
-        std::iter::successors(Some(self.after[end]), |&index| Some(self.after[index]))
-            .take_while(move |&index| index != end)
-    }
-
-    fn take(&mut self, index: usize) {
-        self.taken[index / 64] |= 1 << (index % 64);
-        let (before, after) = (self.before[index], self.after[index]);
-        self.after[before] = after;
-        self.before[after] = before;
-    }
-
-    /// Undoes the last `take`.
-    fn put_back(&mut self, index: usize) {
-        self.taken[index / 64] &= !(1 << (index % 64));
-        let (before, after) = (self.before[index], self.after[index]);
-        self.after[before] = index;
-        self.before[after] = index;
-    }
-}
-
 /// The longest order that was found, to explain a violation.
-#[derive(Default)]
 struct Deepest<'a> {
-    reached: Option<Reached<'a>>,
-}
-
-struct Reached<'a> {
     missing: usize,
     taken: Vec<u64>,
     last: Vec<usize>,
@@ -307,25 +259,9 @@ struct Reached<'a> {
 }
 
 impl<'a> Deepest<'a> {
-    fn note(&mut self, path: &[Frame<'a>], missing: usize, order: &Order) {
-        if self.reached.as_ref().is_some_and(|reached| reached.missing <= missing) {
-            return;
-        }
-        let Some(frame) = path.last() else { return };
-        let shown = &path[path.len().saturating_sub(SHOWN)..];
-        self.reached = Some(Reached {
-            missing,
-            taken: order.taken.clone(),
-            last: shown.iter().filter_map(|frame| frame.call).collect(),
-            state: frame.state.clone(),
-            next: frame.next.clone(),
-        });
-    }
-
     fn explain(&self, calls: &'a [SearchCall<'a>]) -> String {
+        let Self { missing, last, state, next, .. } = self;
         let mut text = "no order of the calls explains their results".to_owned();
-        let Some(reached) = &self.reached else { return text };
-        let Reached { missing, last, state, next, .. } = reached;
         text += &format!("; the longest valid order lacks {missing} completed calls");
         if !last.is_empty() {
             text += "\n  it ends with";
@@ -335,15 +271,13 @@ impl<'a> Deepest<'a> {
         text += "\n  (?? stands for values that no call observed); none of these calls can follow";
         for &index in next.iter().rev().take(SHOWN) {
             text += &format!("\n    {}", calls[index].recorded);
-            if let Some(other) = reached.blocked_by(index, calls) {
+            if let Some(other) = self.blocked_by(index, calls) {
                 text += &format!("\n      (it removes what {} observed)", calls[other].recorded.id);
             }
         }
         text
     }
-}
 
-impl<'a> Reached<'a> {
     /// Returns a remaining call that could not observe its result if the call at `index` came
     /// first.
     fn blocked_by(&self, index: usize, calls: &'a [SearchCall<'a>]) -> Option<usize> {
@@ -371,119 +305,66 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::history::testing::Script;
-    use crate::linearizability::testing::{Execution, Planned, any_order_explains, guesses};
-
-    fn verdict(script: &Script) -> Verdict {
-        search(&script.history, 100_000)
-    }
-
-    fn accepted(script: &Script) -> bool {
-        match verdict(script) {
-            Verdict::Linearizable => true,
-            Verdict::Violation(_) => false,
-            Verdict::Unknown(text) => panic!("{text}"),
-        }
-    }
+    use crate::history::testing::history;
+    use crate::linearizability::testing::{
+        Execution, Planned, accepted, any_order_explains, guesses,
+    };
 
     #[test]
     fn a_stale_read_is_not_linearizable() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        script.done(1, "set a 2", "1");
-        script.done(2, "read a", "1");
-        let Verdict::Violation(text) = verdict(&script) else { panic!("accepted") };
+        let history = history("1 set a 1 -> none; 1 set a 2 -> 1; 2 read a -> 1");
+        let Verdict::Violation(text) = search(&history, 100) else { panic!("accepted") };
         assert!(text.contains(r#"the contents are {"a": "1"}"#), "{text}");
         assert!(text.contains(r#"c1.2 m.set("a", "2") = "1""#), "{text}");
         assert!(text.contains("removes what c2.1 observed"), "{text}");
     }
 
     #[test]
-    fn overlapping_calls_may_have_any_order() {
-        for (first, second) in [("none", "1"), ("2", "none")] {
-            let mut script = Script::new();
-            script.begin(1, "set a 1");
-            script.begin(2, "set a 2");
-            script.answer(1, 5, first);
-            script.answer(2, 5, second);
-            assert!(accepted(&script));
-        }
-    }
-
-    #[test]
-    fn log_positions_do_not_affect_the_verdict() {
-        let mut script = Script::new();
-        script.begin(1, "set a 1");
-        script.begin(2, "set a 2");
-        script.answer(1, 9, "none");
-        script.answer(2, 3, "1");
-        assert!(accepted(&script));
+    fn overlapping_calls_may_have_any_order_whatever_their_log_positions() {
+        assert!(accepted("1 set a 1; 2 set a 2; 1 -> none @5; 2 -> 1 @5"));
+        assert!(accepted("1 set a 1; 2 set a 2; 1 -> 2 @5; 2 -> none @5"));
+        assert!(accepted("1 set a 1; 2 set a 2; 1 -> none @9; 2 -> 1 @3"));
     }
 
     #[test]
     fn a_call_with_an_unknown_outcome_has_at_most_one_effect() {
-        let mut script = Script::new();
-        script.begin(1, "set a 1");
-        script.end(1, CallOutcome::Unknown);
-        script.done(2, "read a", "none");
-        assert!(accepted(&script), "it has no effect yet");
-        script.done(2, "read a", "1");
-        assert!(accepted(&script), "it took effect late");
-        script.done(2, "remove a", "1");
-        script.done(2, "read a", "1");
-        assert!(!accepted(&script), "it took effect twice");
+        let calls = "1 set a 1 -> unknown; 2 read a -> none";
+        assert!(accepted(calls), "it has no effect yet");
+        let late = format!("{calls}; 2 read a -> 1");
+        assert!(accepted(&late), "it took effect late");
+        assert!(!accepted(&format!("{late}; 2 remove a -> 1; 2 read a -> 1")), "twice");
     }
 
     #[test]
     fn a_call_cannot_take_effect_before_its_start() {
-        let mut script = Script::new();
-        script.done(2, "read a", "1");
-        script.begin(1, "set a 1");
-        assert!(!accepted(&script));
+        assert!(!accepted("2 read a -> 1; 1 set a 1"));
     }
 
     #[test]
     fn refused_and_unexecuted_calls_have_no_effect() {
-        for outcome in [CallOutcome::NotExecuted, CallOutcome::Refused { index: None }] {
-            let mut script = Script::new();
-            script.begin(1, "set a 1");
-            script.end(1, outcome);
-            script.done(2, "read a", "none");
-            assert!(accepted(&script));
-            script.done(2, "read a", "1");
-            assert!(!accepted(&script));
+        for outcome in ["not executed", "refused"] {
+            let calls = format!("1 set a 1 -> {outcome}; 2 read a -> none");
+            assert!(accepted(&calls) && !accepted(&format!("{calls}; 2 read a -> 1")));
         }
     }
 
     #[test]
     fn a_call_on_several_keys_is_atomic() {
-        let mut script = Script::new();
-        script.begin(1, "set_all a=1 b=2");
-        script.done(2, "read a", "1");
-        script.done(2, "read b", "none");
-        script.answer(1, 1, "");
-        assert!(!accepted(&script));
+        assert!(!accepted("1 set_all a=1 b=2; 2 read a -> 1; 2 read b -> none; 1 -> @1"));
     }
 
     #[test]
     fn an_exhausted_budget_is_reported() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        script.done(1, "set a 2", "1");
-        assert!(matches!(search(&script.history, 1), Verdict::Unknown(_)));
-        assert_eq!(search(&script.history, 2), Verdict::Linearizable);
+        let history = history("1 set a 1 -> none; 1 set a 2 -> 1");
+        assert!(matches!(search(&history, 1), Verdict::Unknown(_)));
+        assert_eq!(search(&history, 2), Verdict::Linearizable);
     }
 
     #[test]
     fn many_unobserved_calls_with_unknown_outcomes_are_cheap() {
-        let mut script = Script::new();
-        for client in 0..40 {
-            script.begin(client, &format!("set a unseen{client}"));
-        }
-        script.done(90, "set a 1", "none");
-        script.done(90, "read a", "1");
-        script.done(90, "delete a", "false");
-        assert!(!accepted(&script));
+        let unknown: String =
+            (0..40).map(|client| format!("{client} set a unseen{client};")).collect();
+        assert!(!accepted(&(unknown + "90 set a 1 -> none; 90 read a -> 1; 90 delete a -> false")));
     }
 
     proptest! {

@@ -3,11 +3,14 @@
 use proptest::collection;
 use proptest::prelude::*;
 
+use super::search::search;
+use super::verdict::Verdict;
 use super::witness::{Effect, Effects};
 use crate::collections::testing::{parse, result};
 use crate::collections::{CallResult, Kind, Operation, State};
+use crate::history::testing::history;
 use crate::history::{Call, CallId, CallOutcome, History, HistoryEvent};
-use crate::setup::{Moment, SimTime};
+use crate::setup::SimTime;
 
 /// The random decisions of an execution.
 #[derive(Clone, Debug)]
@@ -82,18 +85,7 @@ impl Execution {
     }
 
     pub(super) fn effects(&self) -> Effects<'_> {
-        let mut effects = Effects { applied: self.log.len() as u64, ..Effects::default() };
-        for (index, (operation, applied_at)) in self.log.iter().enumerate() {
-            let kind = operation.kind();
-            let mut changes = Vec::new();
-            self.before(kind, index).apply(operation, |change| changes.push(change));
-            if !changes.is_empty() {
-                let effect =
-                    Effect { kind, name: kind.test_name(), changes, applied_at: *applied_at };
-                effects.at.insert(index as u64 + 1, effect);
-            }
-        }
-        effects
+        effects(&self.log)
     }
 
     /// Replaces one result by a wrong one. Returns whether the wrong result contains `value`, or
@@ -126,7 +118,7 @@ impl Execution {
     /// own.
     fn take_effect(&mut self, operation: Operation, at: SimTime) -> (u64, CallResult) {
         let kind = operation.kind();
-        let result = CallResult::from(&self.before(kind, self.log.len()).apply(&operation, |_| {}));
+        let result = contents(kind, &self.log).apply(&operation, |_| {});
         let is_read = operation.is_read();
         if !is_read {
             self.log.push((operation, at));
@@ -138,15 +130,36 @@ impl Execution {
         };
         (last as u64, result)
     }
+}
 
-    /// Returns the contents of a collection before the operation at a position of the log.
-    fn before(&self, kind: Kind, index: usize) -> State<&str> {
-        let mut state = kind.empty();
-        for (earlier, _) in self.log[..index].iter().filter(|(it, _)| it.kind() == kind) {
-            state.apply(earlier, |_| {});
+/// Returns whether the search accepts the history of a script. It must decide.
+pub(super) fn accepted(events: &str) -> bool {
+    let verdict = search(&history(events), 100_000);
+    assert!(!matches!(verdict, Verdict::Unknown(_)), "{verdict}");
+    verdict == Verdict::Linearizable
+}
+
+/// Returns the changes that nodes report for these writes.
+pub(super) fn effects(log: &[(Operation, SimTime)]) -> Effects<'_> {
+    let mut effects = Effects { applied: log.len() as u64, ..Effects::default() };
+    for (index, (operation, at)) in log.iter().enumerate() {
+        let (kind, mut changes) = (operation.kind(), Vec::new());
+        contents(kind, &log[..index]).apply(operation, |change| changes.push(change));
+        if !changes.is_empty() {
+            let effect = Effect { kind, name: kind.test_name(), changes, applied_at: *at };
+            effects.at.insert(index as u64 + 1, effect);
         }
-        state
     }
+    effects
+}
+
+/// Returns the contents of a collection after these writes.
+fn contents(kind: Kind, log: &[(Operation, SimTime)]) -> State<&str> {
+    let mut state = kind.empty();
+    for (operation, _) in log.iter().filter(|(it, _)| it.kind() == kind) {
+        state.apply(operation, |_| {});
+    }
+    state
 }
 
 impl Arbitrary for Planned {
@@ -171,7 +184,12 @@ pub(super) fn guesses() -> impl Strategy<Value = History> {
         let mut events = Vec::new();
         for (number, (from, length, operation, answer)) in (1..).zip(calls) {
             let call = CallId { client: number, number: 1 };
-            let (operation, outcome) = guess(kind, *operation.get(guessed), answer);
+            let (operation, guesses) = operation.get(guessed);
+            let operation = parse(kind, operation);
+            // The numbers beyond the guesses stand for an unknown outcome.
+            let done =
+                |it: &&str| CallOutcome::Done { index: None, result: result(&operation, it) };
+            let outcome = guesses.get(answer).map_or(CallOutcome::Unknown, done);
             let (at, name) = (SimTime::ZERO, kind.test_name().to_owned());
             events.push((from, 0, HistoryEvent::Invoke { call, at, name, operation }));
             events.push((from + length, 1, HistoryEvent::Complete { call, at, outcome }));
@@ -215,30 +233,8 @@ fn extend<'a>(calls: &[Call<'a>], taken: &mut Vec<bool>, state: &State<&'a str>)
     })
 }
 
-/// Returns an operation with one of its guessed outcomes. The last ones are unknown.
-fn guess(
-    kind: Kind,
-    (operation, guesses): (&str, &[&str]),
-    number: usize,
-) -> (Operation, CallOutcome) {
-    let operation = parse(kind, operation);
-    let outcome = match guesses.get(number) {
-        Some(guess) => CallOutcome::Done { index: None, result: result(&operation, guess) },
-        None => CallOutcome::Unknown,
-    };
-    (operation, outcome)
-}
-
 fn recorded(events: &[HistoryEvent]) -> History {
     let mut history = History::new();
-    for event in events {
-        let moment = Moment { at: event.at(), step: 0 };
-        match event.clone() {
-            HistoryEvent::Invoke { call, name, operation, .. } => {
-                history.invoke(call, moment, &name, operation);
-            }
-            HistoryEvent::Complete { call, outcome, .. } => history.complete(call, moment, outcome),
-        }
-    }
+    events.iter().for_each(|event| history.push(event.clone()).expect("the event is valid"));
     history
 }

@@ -14,10 +14,10 @@
 //! position. Changes without a known call must belong to calls with unknown outcomes, at most one
 //! position for each call.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::collections::{Change, Kind, State};
-use crate::history::{Call, CallId, CallOutcome, History};
+use crate::history::{Call, CallOutcome, History};
 use crate::setup::SimTime;
 
 /// The changes that nodes reported.
@@ -51,24 +51,17 @@ pub(crate) fn witness(history: &History, effects: &Effects<'_>) -> Result<(), St
     let mut replay =
         Replay { calls: &calls, floors: &floors, states: BTreeMap::new(), unexplained: vec![] };
     let mut reads = reads_by_position(&calls)?.into_iter().peekable();
-    let mut positions: Vec<u64> = writes.keys().chain(effects.at.keys()).copied().collect();
-    positions.sort_unstable();
-    positions.dedup();
+    let positions: BTreeSet<u64> = writes.keys().chain(effects.at.keys()).copied().collect();
     for position in positions {
         while let Some((_, read)) = reads.next_if(|(saw, _)| *saw < position) {
             replay.call(read, &[])?;
         }
-        let effect = effects.at.get(&position);
-        match (writes.get(&position), effect) {
-            (Some(call), _) => {
-                let changes = effect.filter(|effect| effect.collection() == call.collection());
-                if effect.is_some() && changes.is_none() {
-                    return Err(format!(
-                        "entry {position} changed another collection than this call\n    {call}"
-                    ));
-                }
-                replay.call(call, changes.map_or(&[], |effect| &effect.changes))?;
+        match (writes.get(&position), effects.at.get(&position)) {
+            (Some(call), Some(effect)) if (effect.kind, effect.name) != call.collection() => {
+                let text = format!("entry {position} changed another collection than this call");
+                return Err(format!("{text}\n    {call}"));
             }
+            (Some(call), effect) => replay.call(call, effect.map_or(&[], |it| &it.changes))?,
             (None, Some(effect)) => replay.effect(position, effect)?,
             (None, None) => {}
         }
@@ -215,13 +208,6 @@ struct Unexplained {
     suspects: Vec<usize>,
 }
 
-impl<'a> Effect<'a> {
-    /// Returns the kind and the name of the collection.
-    const fn collection(&self) -> (Kind, &'a str) {
-        (self.kind, self.name)
-    }
-}
-
 impl<'a> Replay<'a> {
     fn call(&mut self, call: &Call<'a>, reported: &[Change<&str>]) -> Result<(), String> {
         let kind = call.operation.kind();
@@ -252,7 +238,7 @@ impl<'a> Replay<'a> {
         let text = format!("entry {position} on {kind} {name:?}: {}", listed(&effect.changes));
         let suspects = self.calls.iter().enumerate().filter(|(index, call)| {
             matches!(call.outcome, CallOutcome::Unknown)
-                && call.collection() == effect.collection()
+                && call.collection() == (kind, name)
                 && call.invoked_at <= effect.applied_at
                 && position > self.floors[*index]
                 && makes(call, state, &effect.changes)
@@ -272,13 +258,10 @@ impl<'a> Replay<'a> {
         for (index, effect) in self.unexplained.iter().enumerate() {
             let mut visited = vec![false; self.calls.len()];
             if !self.assign(index, &mut effect_of, &mut visited) {
-                let suspects: Vec<CallId> =
-                    effect.suspects.iter().map(|&call| self.calls[call].id).collect();
-                let reason = if suspects.is_empty() {
-                    "no call with an unknown outcome fits".to_owned()
-                } else {
-                    let names: Vec<String> = suspects.iter().map(ToString::to_string).collect();
-                    format!("{} would have taken effect twice", names.join(" or "))
+                let names = effect.suspects.iter().map(|&call| self.calls[call].id.to_string());
+                let reason = match Vec::from_iter(names).join(" or ").as_str() {
+                    "" => "no call with an unknown outcome fits".to_owned(),
+                    names => format!("{names} would have taken effect twice"),
                 };
                 return Err(format!("no call explains this change: {}; {reason}", effect.text));
             }
@@ -296,11 +279,8 @@ impl<'a> Replay<'a> {
             if std::mem::replace(&mut visited[call], true) {
                 continue;
             }
-            let free = match effect_of.get(&call).copied() {
-                Some(other) => self.assign(other, effect_of, visited),
-                None => true,
-            };
-            if free {
+            let other = effect_of.get(&call).copied();
+            if other.is_none_or(|other| self.assign(other, effect_of, visited)) {
                 effect_of.insert(call, effect);
                 return true;
             }
@@ -329,292 +309,156 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::collections::{EntryChange, QueueChange};
-    use crate::history::testing::Script;
+    use crate::history::testing::history;
     use crate::linearizability::testing::{Execution, Planned};
 
-    const INSERTED: Change<&'static str> =
-        Change::Entry(EntryChange::Insert { key: "a", value: "1" });
-    const REMOVED: Change<&'static str> =
-        Change::Entry(EntryChange::Remove { key: "a", value: "1" });
+    const INSERTED: Change<&str> = Change::Insert { key: "a", value: "1" };
+    const REMOVED: Change<&str> = Change::Remove { key: "a", value: "1" };
+    const PUSHED: [Change<&str>; 2] = [Change::Push { value: "1" }, Change::Push { value: "2" }];
+    const FIRST: Change<&str> = Change::Pop { value: "1" };
+    const SECOND: Change<&str> = Change::Pop { value: "2" };
+    const ACCEPTED: &str = "accepted";
+    const REAL_TIME: &str = "the log contradicts real time";
 
-    fn insert(key: &'static str, value: &'static str) -> Change<&'static str> {
-        Change::Entry(EntryChange::Insert { key, value })
-    }
-
-    /// Returns the reported changes of the map `m`, by position.
-    fn reported<'a>(effects: &[(u64, &'a [Change<&'a str>])]) -> Effects<'a> {
-        let effect = |changes: &[Change<&'a str>]| Effect {
-            kind: Kind::Map,
-            name: "m",
-            changes: changes.to_vec(),
-            applied_at: SimTime::from_micros(1_000),
-        };
-        Effects {
-            at: effects.iter().map(|(index, changes)| (*index, effect(changes))).collect(),
-            applied: 100,
-        }
-    }
-
+    /// Judges a script with the reported changes, by position. They are those of the queue `q` if they
+    /// begin with [`PUSHED`], and otherwise those of the map `m`.
     #[track_caller]
-    fn assert_rejected(script: &Script, effects: &[(u64, &[Change<&str>])], reason: &str) {
-        match witness(&script.history, &reported(effects)) {
-            Ok(()) => panic!("accepted, although {reason}"),
-            Err(text) => assert!(text.contains(reason), "{text}"),
+    fn assert_verdict(events: &str, reported: &[(u64, &[Change<&str>])], expected: &str) {
+        let is_queue = reported.first().is_some_and(|(_, changes)| *changes == PUSHED);
+        let kind = if is_queue { Kind::Queue } else { Kind::Map };
+        let (name, applied_at) = (kind.test_name(), SimTime::from_micros(1_000));
+        let mut effects = Effects { applied: 100, ..Effects::default() };
+        for (index, changes) in reported {
+            effects.at.insert(*index, Effect { kind, name, changes: changes.to_vec(), applied_at });
         }
-    }
-
-    #[track_caller]
-    fn assert_accepted(script: &Script, effects: &[(u64, &[Change<&str>])]) {
-        assert_eq!(witness(&script.history, &reported(effects)), Ok(()));
+        let text = witness(&history(events), &effects).err().unwrap_or(ACCEPTED.to_owned());
+        assert!(text.contains(expected), "{events}: {text}");
     }
 
     #[test]
     fn a_write_comes_after_all_completed_calls() {
-        let mut script = Script::new();
-        script.begin(1, "set a 1");
-        script.answer(1, 5, "none");
-        script.begin(2, "insert b 2");
-        script.answer(2, 4, "none");
-        let other = insert("b", "2");
-        assert_rejected(
-            &script,
-            &[(5, &[INSERTED]), (4, &[other])],
-            "the log contradicts real time",
-        );
+        let calls = "1 set a 1 -> none @5; 2 insert b 2 -> none @4";
+        let other = Change::Insert { key: "b", value: "2" };
+        assert_verdict(calls, &[(5, &[INSERTED]), (4, &[other])], REAL_TIME);
+        assert_verdict("1 read a -> none @5; 2 set a 1 -> none @5", &[(5, &[INSERTED])], REAL_TIME);
     }
 
     #[test]
-    fn a_read_observes_all_completed_writes() {
-        for (index, right) in [(5, true), (4, false)] {
-            let mut script = Script::new();
-            script.begin(1, "set a 1");
-            script.answer(1, 5, "none");
-            script.begin(2, "read a");
-            script.answer(2, index, if right { "1" } else { "none" });
-            let effects: &[(u64, &[Change<&str>])] = &[(5, &[INSERTED])];
-            match right {
-                true => assert_accepted(&script, effects),
-                false => assert_rejected(&script, effects, "the log contradicts real time"),
-            }
-        }
-    }
-
-    #[test]
-    fn a_read_observes_what_a_completed_read_observed() {
-        let mut script = Script::new();
-        script.begin(3, "set a 1");
-        script.begin(1, "read a");
-        script.answer(1, 5, "1");
-        script.begin(2, "read a");
-        script.answer(2, 4, "none");
-        script.answer(3, 5, "none");
-        assert_rejected(&script, &[(5, &[INSERTED])], "the log contradicts real time");
-    }
-
-    #[test]
-    fn a_write_comes_after_all_completed_reads() {
-        let mut script = Script::new();
-        script.begin(1, "read a");
-        script.answer(1, 5, "none");
-        script.begin(2, "set a 1");
-        script.answer(2, 5, "none");
-        assert_rejected(&script, &[(5, &[INSERTED])], "the log contradicts real time");
+    fn a_read_observes_all_completed_writes_and_what_completed_reads_observed() {
+        assert_verdict("1 set a 1 -> none @5; 2 read a -> 1 @5", &[(5, &[INSERTED])], ACCEPTED);
+        assert_verdict("1 set a 1 -> none @5; 2 read a -> none @4", &[(5, &[INSERTED])], REAL_TIME);
+        let calls = "3 set a 1; 1 read a -> 1 @5; 2 read a -> none @4; 3 -> none @5";
+        assert_verdict(calls, &[(5, &[INSERTED])], REAL_TIME);
     }
 
     #[test]
     fn each_result_must_match_the_log() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        script.done(1, "read a", "2");
-        assert_rejected(&script, &[(1, &[INSERTED])], "this call returns \"1\"");
+        let calls = "1 set a 1 -> none; 1 read a -> 2";
+        assert_verdict(calls, &[(1, &[INSERTED])], "this call returns \"1\"");
     }
 
     #[test]
     fn two_calls_cannot_have_the_same_position() {
-        let mut script = Script::new();
-        script.begin(1, "set a 1");
-        script.begin(2, "delete b");
-        script.answer(1, 5, "none");
-        script.answer(2, 5, "false");
-        assert_rejected(&script, &[(5, &[INSERTED])], "two calls have the same log position");
+        let calls = "1 set a 1; 2 delete b; 1 -> none @5; 2 -> false @5";
+        assert_verdict(calls, &[(5, &[INSERTED])], "two calls have the same log position");
     }
 
     #[test]
     fn the_changes_must_match_the_reported_ones() {
-        let mut script = Script::new();
-        script.done(1, "set a 1", "none");
-        assert_rejected(&script, &[], "other changes than this call makes: nothing");
-        let other = insert("a", "2");
-        assert_rejected(&script, &[(1, &[other])], "other changes than this call makes: insert");
+        assert_verdict("1 set a 1 -> none", &[], "other changes than this call makes: nothing");
+        assert_verdict("1 set a 2 -> none", &[(1, &[INSERTED])], "than this call makes: insert");
     }
 
     #[test]
     fn a_completed_call_needs_an_applied_entry() {
-        let mut script = Script::new();
-        script.begin(1, "delete a");
-        script.answer(1, 101, "false");
-        assert_rejected(&script, &[], "no node has applied an entry after 100");
+        assert_verdict("1 delete a -> false @101", &[], "no node has applied an entry after 100");
     }
 
     #[test]
     fn a_call_with_an_unknown_outcome_explains_one_change() {
-        let mut script = Script::new();
-        script.begin(1, "set a 1");
-        script.end(1, CallOutcome::Unknown);
-        script.begin(1, "remove a");
-        assert_accepted(&script, &[]);
-        assert_accepted(&script, &[(3, &[INSERTED])]);
-        assert_accepted(&script, &[(3, &[INSERTED]), (7, &[REMOVED])]);
-        assert_rejected(
-            &script,
-            &[(3, &[INSERTED]), (7, &[REMOVED]), (8, &[INSERTED])],
-            "c1.1 would have taken effect twice",
-        );
+        let calls = "1 set a 1 -> unknown; 1 remove a";
+        let reported = [(3, &[INSERTED][..]), (7, &[REMOVED]), (8, &[INSERTED])];
+        (0..3).for_each(|count| assert_verdict(calls, &reported[..count], ACCEPTED));
+        assert_verdict(calls, &reported, "c1.1 would have taken effect twice");
     }
 
     #[test]
     fn a_call_with_an_unknown_outcome_comes_after_all_completed_calls() {
-        let mut script = Script::new();
-        script.begin(1, "delete b");
-        script.answer(1, 5, "false");
-        script.begin(2, "set a 1");
-        assert_accepted(&script, &[(6, &[INSERTED])]);
-        assert_rejected(&script, &[(4, &[INSERTED])], "no call explains");
+        let calls = "1 delete b -> false @5; 2 set a 1";
+        assert_verdict(calls, &[(6, &[INSERTED])], ACCEPTED);
+        assert_verdict(calls, &[(4, &[INSERTED])], "no call explains");
     }
 
     #[test]
     fn calls_are_assigned_to_changes_by_matching() {
-        let mut script = Script::new();
         // Only c1 can explain the second removal, so c2 must explain the first one.
-        script.begin(1, "remove a");
-        script.begin(2, "remove_if a 1");
-        script.done(3, "set a 1", "none");
-        script.begin(3, "set a 2");
-        script.answer(3, 3, "none");
-        let second = insert("a", "2");
-        let gone = Change::Entry(EntryChange::Remove { key: "a", value: "2" });
-        assert_accepted(
-            &script,
-            &[(1, &[INSERTED]), (2, &[REMOVED]), (3, &[second]), (4, &[gone])],
-        );
+        let calls = "1 remove a; 2 remove_if a 1; 3 set a 1 -> none @1; 3 set a 2 -> none @3";
+        let second = Change::Insert { key: "a", value: "2" };
+        let gone = Change::Remove { key: "a", value: "2" };
+        let reported = [(1, &[INSERTED][..]), (2, &[REMOVED]), (3, &[second]), (4, &[gone])];
+        assert_verdict(calls, &reported, ACCEPTED);
     }
 
     #[test]
     fn refused_and_unexecuted_calls_have_no_effect() {
-        for outcome in [CallOutcome::NotExecuted, CallOutcome::Refused { index: None }] {
-            let mut script = Script::new();
-            script.begin(1, "set a 1");
-            script.end(1, outcome);
-            assert_accepted(&script, &[]);
-            assert_rejected(&script, &[(3, &[INSERTED])], "no call explains");
+        for (calls, reason) in [
+            ("1 set a 1 -> not executed", "no call explains"),
+            ("1 set a 1 -> refused", "no call explains"),
+            ("1 set a 1 -> refused @3", "was refused, but had an effect"),
+        ] {
+            assert_verdict(calls, &[], ACCEPTED);
+            assert_verdict(calls, &[(3, &[INSERTED])], reason);
         }
-        let mut script = Script::new();
-        script.begin(1, "set a 1");
-        script.end(1, CallOutcome::Refused { index: Some(3) });
-        assert_accepted(&script, &[]);
-        assert_rejected(&script, &[(3, &[INSERTED])], "was refused, but had an effect");
     }
 
     #[test]
     fn changes_must_not_contradict_earlier_ones() {
-        let mut script = Script::new();
-        script.begin(1, "set a 1");
-        assert_rejected(&script, &[(3, &[REMOVED])], "contradict the earlier ones");
-    }
-
-    /// Returns the reported changes of the queue `q`, by position.
-    fn of_queue<'a>(effects: &[(u64, &[QueueChange<&'a str>])]) -> Effects<'a> {
-        let effect = |changes: &[QueueChange<&'a str>]| Effect {
-            kind: Kind::Queue,
-            name: "q",
-            changes: changes.iter().copied().map(Change::from).collect(),
-            applied_at: SimTime::from_micros(1_000),
-        };
-        Effects {
-            at: effects.iter().map(|(index, changes)| (*index, effect(changes))).collect(),
-            applied: 100,
-        }
+        assert_verdict("1 set a 1", &[(3, &[REMOVED])], "contradict the earlier ones");
     }
 
     #[test]
-    fn queue_changes_must_be_in_order() {
-        let [one, two] = ["1", "2"].map(|value| QueueChange::Add { value });
-        let [gone, other] = ["1", "2"].map(|value| QueueChange::Remove { value });
-        let mut script = Script::of(Kind::Queue);
-        script.done(1, "push_all 1 2", "");
-        let pushed: (u64, &[QueueChange<&str>]) = (1, &[one, two]);
-        let check = |script: &Script, popped: &[QueueChange<&str>]| {
-            witness(&script.history, &of_queue(&[pushed, (2, popped)]))
+    fn a_pop_removes_the_front_value() {
+        let check = |pop: &str, popped: &[Change<&str>], expected: &str| {
+            let calls = format!("queue; 1 push_all 1 2 ->; 1 {pop}");
+            assert_verdict(&calls, &[(1, &PUSHED), (2, popped)], expected);
         };
-        // First the outcome of the pop is unknown, then it is known.
-        script.begin(1, "pop");
-        assert_eq!(check(&script, &[gone]), Ok(()));
-        let text = check(&script, &[other]).expect_err("2 is not at the front");
-        assert!(text.contains("contradict the earlier ones"), "{text}");
-        let text = check(&script, &[gone, other]).expect_err("a pop removes one value");
-        assert!(text.contains("no call explains"), "{text}");
-        script.answer(1, 2, "1");
-        assert_eq!(check(&script, &[gone]), Ok(()));
-        for wrong in [&[][..], &[other], &[gone, other], &[QueueChange::Clear]] {
-            let text = check(&script, wrong).expect_err("a pop removes the front value");
-            assert!(text.contains("other changes than this call makes"), "{text}");
+        check("pop", &[FIRST], ACCEPTED);
+        check("pop", &[SECOND], "contradict the earlier ones");
+        check("pop", &[FIRST, SECOND], "no call explains");
+        check("pop -> 1", &[FIRST], ACCEPTED);
+        for wrong in [&[][..], &[SECOND], &[FIRST, SECOND], &[Change::Clear]] {
+            check("pop -> 1", wrong, "other changes than this call makes");
         }
     }
 
     #[test]
     fn a_pop_with_an_unknown_outcome_explains_one_removal() {
-        let [one, two] = ["1", "2"].map(|value| QueueChange::Add { value });
-        let [gone, other] = ["1", "2"].map(|value| QueueChange::Remove { value });
-        let mut script = Script::of(Kind::Queue);
-        script.done(1, "push_all 1 2", "");
-        script.begin(1, "pop");
-        let effects = of_queue(&[(1, &[one, two]), (2, &[gone]), (3, &[other])]);
-        let text = witness(&script.history, &effects).expect_err("there is one pop");
-        assert!(text.contains("c1.2 would have taken effect twice"), "{text}");
-        script.begin(2, "pop_many 1");
-        assert_eq!(witness(&script.history, &effects), Ok(()));
+        let calls = "queue; 1 push_all 1 2 ->; 1 pop";
+        let reported = [(1, &PUSHED[..]), (2, &[FIRST]), (3, &[SECOND])];
+        assert_verdict(calls, &reported, "c1.2 would have taken effect twice");
+        assert_verdict(&format!("{calls}; 2 pop_many 1"), &reported, ACCEPTED);
     }
 
     #[test]
     fn an_entry_changes_the_collection_of_its_call() {
-        for kind in [Kind::RemoteMap, Kind::Record, Kind::Queue] {
-            let mut script = Script::of(kind);
-            let operation = if kind == Kind::Queue { "push 1" } else { "set a 1" };
-            script.on("m").done(1, operation, "none");
-            assert_rejected(&script, &[(1, &[INSERTED])], "another collection than this call");
+        for call in ["remote-map m; 1 set a 1", "record m; 1 set a 1", "queue m; 1 push 1"] {
+            let calls = format!("{call} -> none");
+            assert_verdict(&calls, &[(1, &[INSERTED])], "another collection than this call");
         }
-        let mut script = Script::of(Kind::Record);
-        script.on("m").begin(1, "set a 1");
-        assert_rejected(&script, &[(1, &[INSERTED])], "no call explains");
+        assert_verdict("record m; 1 set a 1", &[(1, &[INSERTED])], "no call explains");
     }
 
     /// Other calls have observed later entries, but without operations on this map.
     #[test]
     fn a_read_of_a_remote_map_has_the_position_of_its_last_operation() {
-        for (index, right) in [(4, true), (3, false)] {
-            let mut script = Script::of(Kind::RemoteMap);
-            script.begin(1, "delete a");
-            script.answer(1, 4, "false");
-            script.about(Kind::Queue).begin(1, "pop");
-            script.answer(1, 9, "none");
-            script.about(Kind::RemoteMap).on("other").begin(1, "delete a");
-            script.answer(1, 10, "false");
-            script.about(Kind::RemoteMap).begin(1, "read a");
-            script.answer(1, index, "none");
-            match right {
-                true => assert_accepted(&script, &[]),
-                false => assert_rejected(&script, &[], "the log contradicts real time"),
-            }
-        }
+        let calls = "remote-map; 1 delete a -> false @4; queue; 1 pop -> none @9;
+            remote-map other; 1 delete a -> false @10; remote-map";
+        assert_verdict(&format!("{calls}; 1 read a -> none @4"), &[], ACCEPTED);
+        assert_verdict(&format!("{calls}; 1 read a -> none @3"), &[], REAL_TIME);
         // Later calls come after such a read.
         for kind in [Kind::RemoteMap, Kind::Map] {
-            let mut script = Script::of(Kind::RemoteMap);
-            script.begin(1, "read a");
-            script.answer(1, 4, "none");
-            script.about(kind).begin(1, "delete a");
-            script.answer(1, 4, "false");
-            assert_rejected(&script, &[], "the log contradicts real time");
+            let calls = format!("remote-map; 1 read a -> none @4; {kind}; 1 delete a -> false @4");
+            assert_verdict(&calls, &[], REAL_TIME);
         }
     }
 

@@ -25,7 +25,7 @@ struct Import {
     token: u64,
     node: NodeId,
     /// The imported collection. No client uses it.
-    copy: Box<dyn Exportable>,
+    copy: Exportable,
     export: Export,
     /// Of the import. `None` while the values are written again.
     ticket: Option<Ticket<()>>,

@@ -8,7 +8,7 @@ use hamok::{
 
 use super::events::Requester;
 use super::network::Delivery;
-use crate::collections::{Change, EntryChange, Kind, Operation, Report};
+use crate::collections::{Kind, Operation, Report};
 use crate::history::{CallId, History, HistoryEvent};
 use crate::observation::{NodeState, Violation};
 use crate::recording::{
@@ -342,28 +342,12 @@ fn origin_of(requester: Option<&Requester>) -> &'static str {
 fn change_note(change: &hamok::Change) -> Note {
     let (name, index) = (change.collection(), change.index());
     let report = Kind::ALL.into_iter().find_map(|kind| kind.report(change));
-    let (text, key) = match &report {
-        Some(Report::Change(Change::Entry(entry))) => (entry.to_string(), key_of(entry)),
-        Some(Report::Change(Change::Queue(queue))) => (queue.to_string(), None),
-        Some(Report::IsEmpty(_) | Report::Failed) | None => {
-            return Note {
-                entry: Some(index.get()),
-                ..Note::new(Topic::Changes, change.to_string())
-            };
-        }
+    let Some(Report::Change(reported)) = report else {
+        return Note { entry: Some(index.get()), ..Note::new(Topic::Changes, change.to_string()) };
     };
-    let keys = vec![key.map_or_else(|| name.to_owned(), |key| format!("{name}.{key}"))];
-    let text = format!("entry {index} changes {name}: {text}");
+    let keys = vec![reported.key().map_or_else(|| name.to_owned(), |key| format!("{name}.{key}"))];
+    let text = format!("entry {index} changes {name}: {reported}");
     Note { topic: Topic::Changes, text, entry: Some(index.get()), keys }
-}
-
-fn key_of(change: &EntryChange<String>) -> Option<&str> {
-    match change {
-        EntryChange::Insert { key, .. }
-        | EntryChange::Update { key, .. }
-        | EntryChange::Remove { key, .. } => Some(key),
-        EntryChange::Clear => None,
-    }
 }
 
 fn keys_of(name: &str, operation: &Operation) -> Vec<String> {

@@ -11,7 +11,7 @@ use hamok::{
     Term,
 };
 
-use crate::collections::rule::CollectionRule;
+use super::rule::CollectionRule;
 
 /// The executed operations of each remote map.
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hamok::{Change, CollectionKind, Queue, QueueEvent};
 
-use crate::collections::rule::CollectionRule;
+use super::rule::CollectionRule;
 
 /// The contents of each queue, by the changes that the first node to apply each entry reported.
 #[derive(Debug, Default)]
