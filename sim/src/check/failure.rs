@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, path};
 
 use super::selection::{REPLAY, SEED};
-use crate::reports::{Picture, TestFailure};
+use crate::reports::{Picture, test_failure};
 use crate::simulation::{Report, SHRINK_STEPS, Schedule, Simulation, shrink};
 
 /// Searches for a smaller run with the same failure, saves it, and describes both.
@@ -38,16 +38,9 @@ pub(super) fn explain(report: &Report, run: &dyn Fn(Simulation) -> Report) -> St
         Ok(()) => path::absolute(path).unwrap_or(path.to_owned()).display().to_string(),
         Err(error) => format!("not written: {error}"),
     };
-    let shrunk = shrunk.as_ref();
-    let failure = TestFailure {
-        report,
-        shrunk,
-        picture: &shown(&page),
-        transcript: &shown(&transcript),
-        replay: &replay,
-        reproduce: &reproduce,
-    };
-    failure.to_string()
+    let files = [("picture", shown(&page)), ("transcript", shown(&transcript))];
+    let commands = [("replay", replay), ("reproduce", reproduce)];
+    test_failure(report, shrunk.as_ref(), &[files, commands].concat())
 }
 
 const FOLDER: &str = "hamok-sim-failures";

@@ -1,35 +1,18 @@
 //! Numbers for values that occur many times.
 
-use std::hash::{BuildHasherDefault, Hash, Hasher};
+use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 use std::ops::Index;
 
 use indexmap::IndexMap;
+use rustc_hash::FxBuildHasher;
 use xxhash_rust::xxh3::Xxh3;
 
 /// A map whose keys are digests.
 ///
 /// With 10 million keys, the probability that two different values have the same digest is 3 in a
 /// million.
-pub(super) type DigestMap<V> = IndexMap<u64, V, BuildHasherDefault<DigestHasher>>;
-
-/// Uses a digest as its own hash.
-#[derive(Default)]
-pub(super) struct DigestHasher(u64);
-
-impl Hasher for DigestHasher {
-    fn write(&mut self, _: &[u8]) {
-        unreachable!("a digest is hashed as a number")
-    }
-
-    fn write_u64(&mut self, digest: u64) {
-        self.0 = digest;
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
-    }
-}
+pub(super) type DigestMap<V> = IndexMap<u64, V, FxBuildHasher>;
 
 pub(super) fn digest(value: &(impl Hash + ?Sized)) -> u64 {
     let mut hasher = Xxh3::new();

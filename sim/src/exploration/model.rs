@@ -17,6 +17,9 @@ pub(super) struct Model {
     pub(super) last_steps: Vec<StepId>,
 }
 
+/// The node that an event concerns, or the violation that it causes.
+type Concerned = Result<u8, Violation>;
+
 impl Model {
     /// Returns a model, and the state from which everything else can happen: the first node leads,
     /// all nodes have a session, and no packet is in transit.
@@ -119,8 +122,8 @@ impl Model {
         Ok((!is_same).then_some(next))
     }
 
-    /// Lets an event happen, and returns the node that it concerns.
-    fn apply(&mut self, state: &mut State, event: Event, is_slow: bool) -> Result<u8, Violation> {
+    /// Lets an event happen.
+    fn apply(&mut self, state: &mut State, event: Event, is_slow: bool) -> Concerned {
         match event {
             Event::Request { node } => {
                 let number = self.bounds.nodes + self.bounds.operations - state.left.operations;
@@ -157,17 +160,12 @@ impl Model {
         }
     }
 
-    fn receive(
-        &mut self,
-        state: &mut State,
-        packet: InTransit,
-        is_slow: bool,
-    ) -> Result<u8, Violation> {
+    fn receive(&mut self, state: &mut State, packet: InTransit, is_slow: bool) -> Concerned {
         self.feed(state, packet.link.to, Cause::Receive(packet.packet), is_slow)
     }
 
     /// Crashes and restarts a node. The packets to it are lost with its connections.
-    fn crash(&mut self, state: &mut State, node: u8, kept: u8) -> Result<u8, Violation> {
+    fn crash(&mut self, state: &mut State, node: u8, kept: u8) -> Concerned {
         state.left.crashes -= 1;
         state.left.faults -= 1;
         state.network.retain(|packet| packet.link.to != node);
@@ -179,13 +177,7 @@ impl Model {
     }
 
     /// Passes an input to a node. Unless its disk is slow, its writes become durable.
-    fn feed(
-        &mut self,
-        state: &mut State,
-        node: u8,
-        cause: Cause,
-        is_slow: bool,
-    ) -> Result<u8, Violation> {
+    fn feed(&mut self, state: &mut State, node: u8, cause: Cause, is_slow: bool) -> Concerned {
         let had_writes = !self.reached(state, node).unconfirmed.is_empty();
         let is_slow = is_slow || (had_writes && cause != Cause::Persisted);
         self.take_step(state, node, cause)?;

@@ -1,6 +1,6 @@
 //! Describes the way to a state.
 
-use hamok::{Envelope, Event as NodeEvent, Output};
+use hamok::{Envelope, Output};
 use serde::Serialize;
 
 use super::model::Model;
@@ -26,14 +26,7 @@ pub(super) fn describe(model: &mut Model, first: &State, actions: &[Action]) -> 
         let steps = model.last_steps.iter().map(|&step| &model.nodes.steps[step]);
         let effects = steps.flat_map(|step| {
             let node = step.after.identity.peer.id;
-            step.outputs.iter().filter_map(move |output| match output {
-                Output::Event(event) if is_shown(event) => Some(format!("{node} {event}")),
-                Output::Event(_)
-                | Output::Persist(_)
-                | Output::Send(_)
-                | Output::Reply(_)
-                | Output::Remote(_) => None,
-            })
+            step.outputs.iter().filter_map(shown).map(move |event| format!("{node} {event}"))
         });
         path.push(PathStep { event, effects: effects.collect() });
     }
@@ -68,12 +61,9 @@ fn describe_action(model: &Model, state: &State, Action { event, slows_disk }: A
     if slows_disk { format!("{text}; from now on, the disk is slow") } else { text }
 }
 
-/// Whether an event changes a role or a log.
-fn is_shown(event: &NodeEvent) -> bool {
-    matches!(
-        event,
-        NodeEvent::RoleChanged { .. }
-            | NodeEvent::Committed { .. }
-            | NodeEvent::LogTruncated { .. }
-    )
+/// Returns the event if it changes a role or a log.
+fn shown(output: &Output) -> Option<&hamok::Event> {
+    use hamok::Event::{Committed, LogTruncated, RoleChanged};
+    let Output::Event(event) = output else { return None };
+    matches!(event, RoleChanged { .. } | Committed { .. } | LogTruncated { .. }).then_some(event)
 }

@@ -102,15 +102,14 @@ impl Exploration {
             Ok((model, first)) => {
                 let mut search = Search::new(model, first);
                 let verdict = search.run(&|states| states < self.max_states && go_on(states));
-                search.report(verdict)
+                let Search { model, reached, transitions, depth, .. } = search;
+                let (states, node_steps) = (reached.len() as u64, model.nodes.steps.len() as u64);
+                ExplorationReport { verdict, states, transitions, node_steps, depth }
             }
-            Err(violation) => ExplorationReport {
-                verdict: ExplorationVerdict::Violated { violation, path: Vec::new() },
-                states: 0,
-                transitions: 0,
-                node_steps: 0,
-                depth: 0,
-            },
+            Err(violation) => {
+                let verdict = ExplorationVerdict::Violated { violation, path: Vec::new() };
+                ExplorationReport { verdict, states: 0, transitions: 0, node_steps: 0, depth: 0 }
+            }
         }
     }
 }
@@ -173,16 +172,6 @@ impl Search {
         }
         actions.reverse();
         actions
-    }
-
-    fn report(&self, verdict: ExplorationVerdict) -> ExplorationReport {
-        ExplorationReport {
-            verdict,
-            states: self.reached.len() as u64,
-            transitions: self.transitions,
-            node_steps: self.model.nodes.steps.len() as u64,
-            depth: self.depth,
-        }
     }
 }
 

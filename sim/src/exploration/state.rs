@@ -48,34 +48,21 @@ pub(super) struct Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Event {
     /// A client sends a write.
-    Request {
-        node: u8,
-    },
-    Deliver {
-        position: u8,
-    },
+    Request { node: u8 },
+    /// The packet arrives.
+    Deliver { position: u8 },
     /// The packet arrives, and a copy can arrive later.
-    Repeat {
-        position: u8,
-    },
-    DeliverCopy {
-        position: u8,
-    },
-    Lose {
-        position: u8,
-    },
-    TimeOut {
-        node: u8,
-    },
+    Repeat { position: u8 },
+    /// The copy of a packet arrives.
+    DeliverCopy { position: u8 },
+    /// The packet is lost.
+    Lose { position: u8 },
+    /// Time passes on the node.
+    TimeOut { node: u8 },
     /// All writes of the node become durable.
-    Persist {
-        node: u8,
-    },
+    Persist { node: u8 },
     /// The node restarts. The first `kept` of its unconfirmed writes are on disk.
-    Crash {
-        node: u8,
-        kept: u8,
-    },
+    Crash { node: u8, kept: u8 },
 }
 
 impl State {

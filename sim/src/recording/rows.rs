@@ -95,10 +95,19 @@ impl Note {
     }
 }
 
-impl Message {
-    /// Returns whether the message is lost: it was not received, although the run was long enough.
-    pub(crate) fn is_lost(&self, end: SimTime) -> bool {
-        self.received.is_none() && self.arrives.is_none_or(|at| at <= end)
+impl Recording {
+    /// Returns whether a message is lost: it was not received, although the run was long enough.
+    pub(crate) fn is_lost(&self, message: &Message) -> bool {
+        let end = self.rows.last().map_or(SimTime::ZERO, |row| row.moment.at);
+        message.received.is_none() && message.arrives.is_none_or(|at| at <= end)
+    }
+
+    /// Returns the notes from the row `first` on.
+    pub(crate) fn notes(&self, first: usize) -> impl Iterator<Item = &Note> {
+        self.rows[first..].iter().flat_map(|row| &row.lines).filter_map(|line| match line {
+            Line::Note(note) => Some(note),
+            Line::Sends(_) | Line::Receives(_) => None,
+        })
     }
 }
 

@@ -1,7 +1,5 @@
 //! The state of a node, as the picture shows it.
 
-use std::fmt::Write as _;
-
 use hamok::{Entry, Membership, Role, Status, Stored};
 
 use crate::observation::NodeState;
@@ -82,20 +80,15 @@ fn log(disk: &Stored) -> String {
     let terms = disk.entries().chunk_by(|a, b| a.id().term == b.id().term);
     let runs: Vec<&[Entry]> = terms.collect();
     let start = disk.start();
-    let mut text = String::new();
-    if runs.len() > SHOWN_TERMS {
-        text.push_str("… ");
-    } else if start.index.get() > 0 {
-        write!(text, "snapshot {start} ").expect("text grows in memory");
-    }
-    for run in &runs[runs.len().saturating_sub(SHOWN_TERMS)..] {
-        let [first, .., last] = run else {
-            write!(text, "{} ", run[0].id()).expect("text grows in memory");
-            continue;
-        };
-        write!(text, "{}–{} ", first.id().index, last.id()).expect("text grows in memory");
-    }
-    text.trim_end().to_owned()
+    let before = match runs.len() > SHOWN_TERMS {
+        true => Some("…".to_owned()),
+        false => (start.index.get() > 0).then(|| format!("snapshot {start}")),
+    };
+    let shown = runs[runs.len().saturating_sub(SHOWN_TERMS)..].iter().map(|run| match run {
+        [first, .., last] => format!("{}–{}", first.id().index, last.id()),
+        _ => run[0].id().to_string(),
+    });
+    Vec::from_iter(before.into_iter().chain(shown)).join(" ")
 }
 
 /// The number of terms in the log that are shown.

@@ -23,43 +23,24 @@ pub(crate) enum Topic {
 }
 
 impl Topic {
-    pub(crate) const ALL: [Self; 15] = [
-        Self::Calls,
-        Self::Changes,
-        Self::Elections,
-        Self::Replication,
-        Self::Heartbeats,
-        Self::Reads,
-        Self::Snapshots,
-        Self::Members,
-        Self::Discovery,
-        Self::PublishedEvents,
-        Self::ExternalStore,
-        Self::Disk,
-        Self::Phases,
-        Self::Faults,
-        Self::Violation,
+    /// In the order of their declaration, since the page refers to them by position.
+    pub(crate) const NAMES: [(Self, &str); 15] = [
+        (Self::Calls, "calls of clients"),
+        (Self::Changes, "changes of data"),
+        (Self::Elections, "elections"),
+        (Self::Replication, "replication"),
+        (Self::Heartbeats, "heartbeats"),
+        (Self::Reads, "reads"),
+        (Self::Snapshots, "snapshots"),
+        (Self::Members, "members"),
+        (Self::Discovery, "discovery"),
+        (Self::PublishedEvents, "published events"),
+        (Self::ExternalStore, "external store"),
+        (Self::Disk, "disks"),
+        (Self::Phases, "phases of the run"),
+        (Self::Faults, "faults"),
+        (Self::Violation, "violation"),
     ];
-
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Calls => "calls of clients",
-            Self::Changes => "changes of data",
-            Self::Elections => "elections",
-            Self::Replication => "replication",
-            Self::Heartbeats => "heartbeats",
-            Self::Reads => "reads",
-            Self::Snapshots => "snapshots",
-            Self::Members => "members",
-            Self::Discovery => "discovery",
-            Self::PublishedEvents => "published events",
-            Self::ExternalStore => "external store",
-            Self::Disk => "disks",
-            Self::Phases => "phases of the run",
-            Self::Faults => "faults",
-            Self::Violation => "violation",
-        }
-    }
 
     /// Returns the topic of a message, given its [kind](hamok::Envelope::kind).
     pub(crate) fn of_message(kind: &str) -> Self {

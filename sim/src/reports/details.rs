@@ -32,10 +32,8 @@ pub(super) fn swarm(lines: &mut Lines, report: &SwarmReport, wall: u64) {
     let tenths = report.seeds.saturating_mul(10_000_000) / wall.max(1);
     lines.add("rate", format_args!("{}.{} seeds per second", tenths / 10, tenths % 10));
     lines.add("run twice", format_args!("{} seeds, to compare their traces", report.repeated));
-    lines.add(
-        "too short",
-        format_args!("{} seeds, with little time or few operations", report.thin),
-    );
+    let thin = report.thin;
+    lines.add("too short", format_args!("{thin} seeds, with little time or few operations"));
     for slow in &report.slowest {
         lines.add("slow", format_args!("{}: {}", Seconds(slow.wall), slow.command));
     }
@@ -52,47 +50,38 @@ pub(super) fn coverage(lines: &mut Lines, coverage: &Coverage) {
 
 /// Adds the number of events of each type.
 pub(super) fn counts(lines: &mut Lines, counts: &Counts) {
-    lines.add(
-        "events",
-        format_args!(
-            "{} steps, {} starts, {} elections, {} entries applied, {} requests, {} writes, \
-             {} messages sent, {} delivered, {} external calls",
-            counts.steps,
-            counts.starts,
-            counts.elections,
-            counts.applied,
-            counts.requests,
-            counts.writes,
-            counts.sent,
-            counts.delivered,
-            counts.remote_calls,
-        ),
-    );
-    lines.add(
-        "snapshots",
-        format_args!(
-            "{} taken, {} transfers, {} transfers resumed, {} installed",
-            counts.snapshots_taken,
-            counts.snapshots_sent,
-            counts.snapshots_resumed,
-            counts.snapshots_installed
-        ),
-    );
-    lines.add(
-        "members",
-        format_args!(
-            "{} admitted, {} removed, {} promoted, {} demoted, {} removed for silence, \
-             {} leadership transfers, {} failed, {} upgrades",
-            counts.admissions,
-            counts.removals,
-            counts.promotions,
-            counts.demotions,
-            counts.silent_removals,
-            counts.transfers_started,
-            counts.transfers_failed,
-            counts.versions_raised
-        ),
-    );
+    let events = [
+        (counts.steps, "steps"),
+        (counts.starts, "starts"),
+        (counts.elections, "elections"),
+        (counts.applied, "entries applied"),
+        (counts.requests, "requests"),
+        (counts.writes, "writes"),
+        (counts.sent, "messages sent"),
+        (counts.delivered, "delivered"),
+        (counts.remote_calls, "external calls"),
+    ];
+    let snapshots = [
+        (counts.snapshots_taken, "taken"),
+        (counts.snapshots_sent, "transfers"),
+        (counts.snapshots_resumed, "transfers resumed"),
+        (counts.snapshots_installed, "installed"),
+    ];
+    let members = [
+        (counts.admissions, "admitted"),
+        (counts.removals, "removed"),
+        (counts.promotions, "promoted"),
+        (counts.demotions, "demoted"),
+        (counts.silent_removals, "removed for silence"),
+        (counts.transfers_started, "leadership transfers"),
+        (counts.transfers_failed, "failed"),
+        (counts.versions_raised, "upgrades"),
+    ];
+    for (label, all) in [("events", &events[..]), ("snapshots", &snapshots), ("members", &members)]
+    {
+        let all = Vec::from_iter(all.iter().map(|(count, name)| format!("{count} {name}")));
+        lines.add(label, all.join(", "));
+    }
     let faults: Vec<String> =
         counts.faults.iter().map(|(fault, count)| format!("{fault} {count}")).collect();
     if !faults.is_empty() {
@@ -118,25 +107,13 @@ fn plan(lines: &mut Lines, plan: &Plan) {
     options.extend(knobs.demote_after.map(|ticks| format!("demotion after {ticks} ticks")));
     options.extend(knobs.remove_after.map(|ticks| format!("removal after {ticks} ticks")));
     let options: String = options.iter().map(|option| format!(", {option}")).collect();
-    lines.add(
-        "cluster",
-        format_args!("{nodes} nodes, {spares} join later, {clients} clients{options}"),
-    );
-    lines.add(
-        "times",
-        format_args!(
-            "election {} ticks, heartbeat {}, request {}; tick {} ms, network {}–{} µs, disk \
-             {}–{} µs",
-            knobs.election_timeout,
-            knobs.heartbeat_interval,
-            knobs.request_timeout,
-            plan.tick / 1000,
-            latency.0,
-            latency.1,
-            disk.0,
-            disk.1
-        ),
-    );
+    lines.add("cluster", format!("{nodes} nodes, {spares} join later, {clients} clients{options}"));
+    let Knobs { election_timeout: election, heartbeat_interval, request_timeout, .. } = knobs;
+    let ticks =
+        format!("{election} ticks, heartbeat {heartbeat_interval}, request {request_timeout}");
+    let [network, disk] = [latency, disk].map(|(least, most)| format!("{least}–{most} µs"));
+    let tick = plan.tick / 1000;
+    lines.add("times", format!("election {ticks}; tick {tick} ms, network {network}, disk {disk}"));
     limits(lines, knobs);
     let rates = plan.faults.iter().filter(|&(_, &ppm)| ppm > 0);
     let rates: Vec<String> = rates.map(|(fault, ppm)| format!("{fault} {ppm}")).collect();

@@ -1,85 +1,119 @@
 //! Results as text for people: the verdict first, and the command that repeats the run last.
 
-use super::details;
+use std::fmt;
+
 use super::lines::{Colour, Lines, Speed};
-use super::result::{RunResult, Style, SwarmResult};
+use super::result::{Format, RunResult, Style, SwarmResult};
+use super::{details, json};
 use crate::coverage::Mark;
 use crate::observation::Violation;
 use crate::simulation::{Report, RunVerdict, Shrunk, SwarmReport};
 
-/// Describes one run.
-pub(super) fn run(result: &RunResult<'_>, style: Style) -> String {
-    let RunResult { report, tally, wall, files, shrunk, command } = *result;
-    let mut lines = Lines::new(style.colour);
-    add_verdict(&mut lines, report);
-    lines.add("trace", format_args!("{:016x}", report.trace_hash));
-    if style.verbose {
-        details::run(&mut lines, report);
-        details::operations(&mut lines, tally);
-    } else {
-        let faults: u64 = report.counts.faults.values().sum();
-        let operations = tally.total.started;
-        lines.add(
-            "ended",
-            format_args!("{}; {operations} operations, {faults} faults", report.ended),
-        );
+impl RunResult<'_> {
+    /// Returns the result as lines of text.
+    #[must_use]
+    pub fn render(&self, style: Style) -> String {
+        if style.format == Format::Json {
+            return format!("{}\n", json::run(self));
+        }
+        let Self { report, tally, wall, files, shrunk, command } = *self;
+        let mut lines = Lines::new(style.colour);
+        add_verdict(&mut lines, report);
+        lines.add("trace", format_args!("{:016x}", report.trace_hash));
+        if style.verbose {
+            details::run(&mut lines, report);
+            details::operations(&mut lines, tally);
+        } else {
+            let faults: u64 = report.counts.faults.values().sum();
+            let (ended, operations) = (report.ended, tally.total.started);
+            lines.add("ended", format!("{ended}; {operations} operations, {faults} faults"));
+        }
+        if report.passed() || style.verbose {
+            lines.add("speed", Speed { simulated: report.ended.at.micros(), wall });
+        }
+        add_shrunk(&mut lines, shrunk);
+        files.iter().for_each(|file| lines.add("written", file));
+        lines.add(if report.passed() { "repeat" } else { "reproduce" }, command);
+        lines.finish()
     }
-    if report.passed() || style.verbose {
-        lines.add("speed", Speed { simulated: report.ended.at.micros(), wall });
-    }
-    add_shrunk(&mut lines, shrunk);
-    files.iter().for_each(|file| lines.add("written", file));
-    lines.add(if report.passed() { "repeat" } else { "reproduce" }, command);
-    lines.finish()
 }
 
-/// Describes a run in detail, without its duration.
-pub(super) fn report(report: &Report) -> String {
+/// Shows the verdict and all details of the run.
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut lines = Lines::new(false);
+        add_verdict(&mut lines, self);
+        lines.add("trace", format_args!("{:016x}", self.trace_hash));
+        details::run(&mut lines, self);
+        f.write_str(&lines.finish())
+    }
+}
+
+impl SwarmResult<'_> {
+    /// Returns the result as lines of text.
+    #[must_use]
+    pub fn render(&self, style: Style) -> String {
+        if style.format == Format::Json {
+            return format!("{}\n", json::swarm(self));
+        }
+        let Self { report, wall, files, shrunk, requires_coverage } = *self;
+        let mut lines = Lines::new(style.colour);
+        let (seeds, violations) = (report.seeds, report.failures.len());
+        let (differing, unknown) = (report.nondeterministic.len(), report.unknown.len());
+        let summary = format!(
+            "{seeds} seeds: {violations} violations, {differing} not repeatable, {unknown} unknown"
+        );
+        match report.passed() {
+            true => lines.add_coloured(Colour::Green, "passed", summary),
+            false => lines.add_coloured(Colour::Red, "FAILED", summary),
+        }
+        lines.add("trace", format_args!("{:016x} over all seeds", report.trace_hash()));
+        lines.add("speed", Speed { simulated: report.simulated, wall });
+        if style.verbose {
+            details::swarm(&mut lines, report, wall);
+            details::operations(&mut lines, &report.tally);
+            details::counts(&mut lines, &report.counts);
+            details::coverage(&mut lines, &report.coverage);
+        }
+        let missing: Vec<&str> = report.coverage.missing().map(Mark::name).collect();
+        if !missing.is_empty() && (requires_coverage || style.verbose) {
+            lines.add_coloured(Colour::Red, "not reached", missing.join("; "));
+        }
+        let shown = if style.verbose { usize::MAX } else { SHOWN };
+        add_findings(&mut lines, report, shown);
+        add_shrunk(&mut lines, shrunk);
+        files.iter().take(shown).for_each(|file| lines.add("written", file));
+        add_remaining(&mut lines, files.len(), shown);
+        let failures = report.failures.iter().chain(&report.nondeterministic);
+        if let Some(first) = failures.min_by_key(|failure| failure.seed) {
+            lines.add("reproduce", &first.command);
+        }
+        lines.finish()
+    }
+}
+
+/// Describes the failure of a test. `hints` are the files and commands that explain it, with labels.
+pub(crate) fn test_failure(
+    report: &Report,
+    shrunk: Option<&Shrunk>,
+    hints: &[(&str, String)],
+) -> String {
     let mut lines = Lines::new(false);
     add_verdict(&mut lines, report);
-    lines.add("trace", format_args!("{:016x}", report.trace_hash));
-    details::run(&mut lines, report);
+    lines.add("ended", report.ended);
+    if let Some(shrunk) = shrunk {
+        lines.add("smaller", shrunk);
+        if let Some(Violation { text, .. }) = shrunk.report.verdict.violation()
+            && report.verdict.violation().is_none_or(|it| it.text != *text)
+        {
+            lines.add("", text);
+        }
+    }
+    hints.iter().for_each(|(label, text)| lines.add(label, text));
     lines.finish()
 }
 
-/// Describes a swarm.
-pub(super) fn swarm(result: &SwarmResult<'_>, style: Style) -> String {
-    let SwarmResult { report, wall, files, shrunk, requires_coverage } = *result;
-    let mut lines = Lines::new(style.colour);
-    let (seeds, violations) = (report.seeds, report.failures.len());
-    let (differing, unknown) = (report.nondeterministic.len(), report.unknown.len());
-    let summary = format!(
-        "{seeds} seeds: {violations} violations, {differing} not repeatable, {unknown} unknown"
-    );
-    match report.passed() {
-        true => lines.add_coloured(Colour::Green, "passed", summary),
-        false => lines.add_coloured(Colour::Red, "FAILED", summary),
-    }
-    lines.add("trace", format_args!("{:016x} over all seeds", report.trace_hash()));
-    lines.add("speed", Speed { simulated: report.simulated, wall });
-    if style.verbose {
-        details::swarm(&mut lines, report, wall);
-        details::operations(&mut lines, &report.tally);
-        details::counts(&mut lines, &report.counts);
-        details::coverage(&mut lines, &report.coverage);
-    }
-    let missing: Vec<&str> = report.coverage.missing().map(Mark::name).collect();
-    if !missing.is_empty() && (requires_coverage || style.verbose) {
-        lines.add_coloured(Colour::Red, "not reached", missing.join("; "));
-    }
-    let shown = if style.verbose { usize::MAX } else { SHOWN };
-    add_findings(&mut lines, report, shown);
-    add_shrunk(&mut lines, shrunk);
-    files.iter().take(shown).for_each(|file| lines.add("written", file));
-    add_remaining(&mut lines, files.len(), shown);
-    let failures = report.failures.iter().chain(&report.nondeterministic);
-    if let Some(first) = failures.min_by_key(|failure| failure.seed) {
-        lines.add("reproduce", &first.command);
-    }
-    lines.finish()
-}
-
-pub(super) fn add_verdict(lines: &mut Lines, report: &Report) {
+fn add_verdict(lines: &mut Lines, report: &Report) {
     match &report.verdict {
         RunVerdict::Passed => lines.add_coloured(Colour::Green, "passed", "no violation"),
         RunVerdict::Violated(violation) => add_violation(lines, violation),
@@ -146,15 +180,9 @@ mod tests {
             (RunVerdict::Violated(violation), "VIOLATION   of the rule: the rule in words"),
         ] {
             report.verdict = verdict;
-            let (tally, files) = (clients.tally(), &["a.json".to_owned()][..]);
-            let result = RunResult {
-                report: &report,
-                tally,
-                wall: 5,
-                files,
-                shrunk: None,
-                command: "run it",
-            };
+            let (report, tally, files) = (&report, clients.tally(), &["a.json".to_owned()][..]);
+            let result =
+                RunResult { report, tally, wall: 5, files, shrunk: None, command: "run it" };
             let text = result.render(Style::default());
             let lines: Vec<&str> = text.lines().collect();
             assert!(lines.len() <= 8, "{text}");

@@ -8,7 +8,7 @@ use crate::observation::Violation;
 use crate::simulation::{Report, RunSize, RunVerdict, SeedResult, Shrunk};
 
 /// Returns the result of one run.
-pub(super) fn run(result: &RunResult<'_>) -> String {
+pub(super) fn run(result: &RunResult<'_>) -> Value {
     let RunResult { report, tally, wall, files, shrunk, command } = result;
     let Report { seed, plan, overrides, verdict, ended, trace_hash, counts, invariants, .. } =
         report;
@@ -19,7 +19,7 @@ pub(super) fn run(result: &RunResult<'_>) -> String {
         RunVerdict::Unknown(reason) => ("unknown", Value::Null, json!(reason)),
     };
     let checks: Vec<&str> = invariants.iter().map(|invariant| invariant.code).collect();
-    one_line(&json!({
+    json!({
         "verdict": verdict,
         "violation": violation,
         "unknown": unknown,
@@ -37,14 +37,14 @@ pub(super) fn run(result: &RunResult<'_>) -> String {
         "files": files,
         "smaller": shrunk.map(smaller),
         "reproduce": command,
-    }))
+    })
 }
 
 /// Returns the result of a swarm.
-pub(super) fn swarm(result: &SwarmResult<'_>) -> String {
+pub(super) fn swarm(result: &SwarmResult<'_>) -> Value {
     let SwarmResult { report, wall, files, shrunk, .. } = result;
     let seeds = |results: &[SeedResult]| -> Vec<Value> { results.iter().map(seed).collect() };
-    one_line(&json!({
+    json!({
         "verdict": if report.passed() { "passed" } else { "failed" },
         "seeds": report.seeds,
         "trace": format!("{:016x}", report.trace_hash()),
@@ -62,7 +62,7 @@ pub(super) fn swarm(result: &SwarmResult<'_>) -> String {
         "slowest": seeds(&report.slowest),
         "files": files,
         "smaller": shrunk.map(smaller),
-    }))
+    })
 }
 
 pub(super) fn violation(Violation { invariant, node, text }: &Violation) -> Value {
@@ -90,8 +90,4 @@ fn seed(result: &SeedResult) -> Value {
         "wall_micros": result.wall,
         "reproduce": result.command,
     })
-}
-
-fn one_line(value: &Value) -> String {
-    format!("{value}\n")
 }

@@ -8,12 +8,12 @@ pub(super) struct Lines {
     colour: bool,
 }
 
-/// The colour of a label.
+/// The colour of a label, with its code for terminals.
 #[derive(Clone, Copy)]
 pub(super) enum Colour {
-    Red,
-    Green,
-    Yellow,
+    Red = 31,
+    Green = 32,
+    Yellow = 33,
 }
 
 /// Microseconds, shown as seconds.
@@ -37,13 +37,9 @@ impl Lines {
 
     /// Adds a line with a coloured label.
     pub(super) fn add_coloured(&mut self, colour: Colour, label: &str, text: impl fmt::Display) {
-        let painted = match colour {
-            _ if !self.colour => label.to_owned(),
-            Colour::Red => format!("\x1b[31m{label}\x1b[0m"),
-            Colour::Green => format!("\x1b[32m{label}\x1b[0m"),
-            Colour::Yellow => format!("\x1b[33m{label}\x1b[0m"),
-        };
-        self.add_padded(&painted, label.chars().count(), &text.to_string());
+        let painted = format!("\x1b[{}m{label}\x1b[0m", colour as u8);
+        let shown = if self.colour { &painted } else { label };
+        self.add_padded(shown, label.chars().count(), &text.to_string());
     }
 
     pub(super) fn finish(self) -> String {

@@ -8,11 +8,9 @@ mod human;
 mod json;
 mod lines;
 mod picture;
-mod render;
 mod result;
-mod test_failure;
 
 pub use exploration::ExplorationResult;
+pub(crate) use human::test_failure;
 pub use picture::Picture;
 pub use result::{Format, RunResult, Style, SwarmResult};
-pub(crate) use test_failure::TestFailure;

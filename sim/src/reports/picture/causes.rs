@@ -111,11 +111,8 @@ impl Causes {
 
 impl Subject {
     fn of_application(recording: &Recording) -> Self {
-        let lines = recording.rows.iter().flat_map(|row| &row.lines);
-        let entries = lines.filter_map(|line| match line {
-            Line::Note(Note { topic: Topic::Changes, entry, .. }) => *entry,
-            Line::Note(_) | Line::Sends(_) | Line::Receives(_) => None,
-        });
+        let changes = recording.notes(0).filter(|note| note.topic == Topic::Changes);
+        let entries = changes.filter_map(|note| note.entry);
         Self { entries: entries.collect(), data: true, ..Self::default() }
     }
 
@@ -146,11 +143,7 @@ impl Subject {
 
     /// Returns the log entries that change the keys.
     fn entries_of_keys(&self, recording: &Recording) -> BTreeSet<u64> {
-        let lines = recording.rows.iter().flat_map(|row| &row.lines);
-        let changes = lines.filter_map(|line| match line {
-            Line::Note(note) if note.topic == Topic::Changes => Some(note),
-            Line::Note(_) | Line::Sends(_) | Line::Receives(_) => None,
-        });
+        let changes = recording.notes(0).filter(|note| note.topic == Topic::Changes);
         let changes = changes.filter(|note| self.has_key(&note.keys));
         changes.filter_map(|note| note.entry).collect()
     }

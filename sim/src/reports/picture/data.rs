@@ -8,8 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::causes::Causes;
-use crate::observation::Violation;
-use crate::recording::{FIELDS, Line, Message, Place, Recording, Summary, Topic};
+use crate::recording::{FIELDS, Line, Message, Period, Place, Recording, Summary, Topic};
 use crate::simulation::{Report, RunVerdict};
 
 /// Returns the data of the page.
@@ -21,66 +20,58 @@ pub(super) fn of(report: &Report, command: &str, causes: Option<&Causes>) -> Val
         RunVerdict::Violated(violation) => ("failed", Some(violation), None),
         RunVerdict::Unknown(reason) => ("unknown", None, Some(reason)),
     };
-    let tables = Tables::of(recording, first);
+    let tables = Tables::of(recording, first, causes);
     let places: Vec<String> = tables.places.iter().map(ToString::to_string).collect();
+    let violation = violation.map(|violation| {
+        json!({
+            "rule": violation.invariant.name,
+            "node": violation.node.map(|node| node.to_string()),
+            "text": violation.text,
+            "row": recording.violation.map(|row| row - first),
+            "about": causes.and_then(Causes::subject),
+        })
+    });
     json!({
         "verdict": verdict,
-        "violation": violation.map(|it| describe(it, recording, first, causes)),
+        "violation": violation,
         "reason": reason,
         "seed": report.seed,
         "ended": report.ended.to_string(),
         "command": command,
         "omitted": first,
         "places": places,
-        "topics": Topic::ALL.map(Topic::name),
+        "topics": Topic::NAMES.map(|(_, name)| name),
         "fields": FIELDS,
         "keys": tables.keys,
-        "rows": rows(recording, first, &tables, causes),
-        "messages": messages(recording, first, &tables, causes),
-        "periods": periods(recording, first, &tables),
+        "rows": rows(&tables),
+        "messages": messages(&tables),
+        "periods": periods(&tables),
     })
 }
 
-fn describe(
-    violation: &Violation,
-    recording: &Recording,
+/// What is shown, and its places and keys, to refer to them by position.
+struct Tables<'a> {
+    recording: &'a Recording,
+    /// The first row that is shown.
     first: usize,
-    causes: Option<&Causes>,
-) -> Value {
-    json!({
-        "rule": violation.invariant.name,
-        "node": violation.node.map(|node| node.to_string()),
-        "text": violation.text,
-        "row": recording.violation.map(|row| row - first),
-        "about": causes.and_then(Causes::subject),
-    })
-}
-
-/// Places and keys, to refer to them by position.
-struct Tables {
+    causes: Option<&'a Causes>,
     places: Vec<Place>,
     keys: Vec<String>,
     /// The keys that each log entry concerns.
     entries: BTreeMap<u64, BTreeSet<usize>>,
 }
 
-impl Tables {
-    fn of(recording: &Recording, first: usize) -> Self {
+impl<'a> Tables<'a> {
+    fn of(recording: &'a Recording, first: usize, causes: Option<&'a Causes>) -> Self {
         let rows = &recording.rows[first..];
         let places: BTreeSet<Place> =
             rows.iter().map(|row| row.place).filter(|place| *place != Place::Run).collect();
-        let notes = || {
-            rows.iter().flat_map(|row| &row.lines).filter_map(|line| match line {
-                Line::Note(note) => Some(note),
-                Line::Sends(_) | Line::Receives(_) => None,
-            })
-        };
+        let notes = || recording.notes(first);
         let of_messages = recording.messages.iter().flat_map(|message| &message.keys);
         let keys: BTreeSet<&String> =
             notes().flat_map(|note| &note.keys).chain(of_messages).collect();
-        let keys: Vec<String> = keys.into_iter().cloned().collect();
-        let mut tables =
-            Self { places: places.into_iter().collect(), keys, entries: BTreeMap::new() };
+        let (places, keys) = (Vec::from_iter(places), keys.into_iter().cloned().collect());
+        let mut tables = Self { recording, first, causes, places, keys, entries: BTreeMap::new() };
         for note in notes() {
             if let Some(entry) = note.entry {
                 let keys = tables.keys(&note.keys);
@@ -116,12 +107,7 @@ impl Tables {
 ///
 /// A line is the number of the message that is sent, or -1 minus the number of the one that is
 /// received, or `[topic, text, keys, whether it is a cause]`.
-fn rows(
-    recording: &Recording,
-    first: usize,
-    tables: &Tables,
-    causes: Option<&Causes>,
-) -> Vec<Value> {
+fn rows(tables @ &Tables { recording, first, causes, .. }: &Tables<'_>) -> Vec<Value> {
     let mut states: BTreeMap<Place, &Summary> = BTreeMap::new();
     let mut shown = Vec::new();
     for (number, row) in recording.rows.iter().enumerate() {
@@ -165,13 +151,7 @@ fn changes<'a>(before: Option<&Summary>, after: &'a Summary) -> BTreeMap<usize, 
 
 /// Each message is `[from, to, topic, text, row that sends it, row that receives it, whether it is
 /// lost, whether it is a cause, keys]`.
-fn messages(
-    recording: &Recording,
-    first: usize,
-    tables: &Tables,
-    causes: Option<&Causes>,
-) -> Vec<Value> {
-    let end = recording.rows.last().map_or_else(Default::default, |row| row.moment.at);
+fn messages(tables @ &Tables { recording, first, causes, .. }: &Tables<'_>) -> Vec<Value> {
     let place = |row: Option<usize>| row.and_then(|row| row.checked_sub(first));
     let message = |(number, message): (usize, &Message)| {
         let (sent, received) = (place(message.sent), place(message.received));
@@ -186,7 +166,7 @@ fn messages(
             message.text,
             sent,
             received,
-            u8::from(message.is_lost(end)),
+            u8::from(recording.is_lost(message)),
             u8::from(causes.is_some_and(|causes| causes.messages[number])),
             tables.keys_of(message),
         ])
@@ -195,10 +175,10 @@ fn messages(
 }
 
 /// Each period is `[place, kind, text, first row, last row]`.
-fn periods(recording: &Recording, first: usize, tables: &Tables) -> Vec<Value> {
+fn periods(tables @ &Tables { recording, first, .. }: &Tables<'_>) -> Vec<Value> {
     let visible = recording.periods.iter().filter(|it| it.ends.is_none_or(|end| end >= first));
     let visible = visible.filter_map(|it| Some((tables.place(it.place)?, it)));
-    let period = |(place, it): (usize, &crate::recording::Period)| {
+    let period = |(place, it): (usize, &Period)| {
         let ends = it.ends.map(|end| end - first);
         json!([place, it.kind.name(), it.text, it.begins.saturating_sub(first), ends])
     };

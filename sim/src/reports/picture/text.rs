@@ -13,7 +13,6 @@ pub(super) fn write(
     recording: &Recording,
     causes: Option<&Causes>,
 ) -> fmt::Result {
-    let end = recording.rows.last().map_or_else(Default::default, |row| row.moment.at);
     let mark = |is_cause| if is_cause { '*' } else { ' ' };
     let mut states: BTreeMap<Place, &Summary> = BTreeMap::new();
     for (number, row) in recording.rows.iter().enumerate() {
@@ -32,7 +31,7 @@ pub(super) fn write(
             let message = &recording.messages[number];
             let mark = mark(causes.is_some_and(|causes| causes.messages[number]));
             let other = if arrow == '→' { message.to } else { message.from };
-            let lost = if arrow == '→' && message.is_lost(end) { " (lost)" } else { "" };
+            let lost = if arrow == '→' && recording.is_lost(message) { " (lost)" } else { "" };
             writeln!(f, "{mark}     {arrow} {other} {}{lost}", message.text)?;
         }
         if let Some(state) = &row.state {
