@@ -1,11 +1,10 @@
 //! The arguments of the command line.
 
-use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::RangedI64ValueParser;
+use clap::builder::{PossibleValuesParser, RangedI64ValueParser, TypedValueParser};
 use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
 use hamok_sim::checkers::invariants;
 use hamok_sim::collections::Kind;
@@ -164,8 +163,8 @@ pub(super) struct ExploreArguments {
     #[arg(long, value_name = "ID", num_args = 1.., conflicts_with = "format")]
     pub(super) planted: Vec<String>,
     /// The format of the results
-    #[arg(long, value_enum, default_value = "human")]
-    pub(super) format: FormatArgument,
+    #[arg(long, value_parser = format(), default_value = "human")]
+    pub(super) format: Format,
 }
 
 #[derive(Debug, Args)]
@@ -198,8 +197,8 @@ pub(super) struct PowerArguments {
     #[arg(long, value_name = "N")]
     pub(super) jobs: Option<usize>,
     /// The format of the results
-    #[arg(long, value_enum, default_value = "human")]
-    pub(super) format: FormatArgument,
+    #[arg(long, value_parser = format(), default_value = "human")]
+    pub(super) format: Format,
     /// Update the results beside the planted bugs, and the table in their README
     #[arg(long, conflicts_with = "without")]
     pub(super) write: bool,
@@ -268,17 +267,11 @@ pub(super) struct OutputArguments {
     #[arg(long, short)]
     pub(super) verbose: bool,
     /// The format of the results
-    #[arg(long, value_enum, default_value = "human")]
-    pub(super) format: FormatArgument,
+    #[arg(long, value_parser = format(), default_value = "human")]
+    pub(super) format: Format,
     /// The folder for the schedules and histories of failing runs
     #[arg(long, value_name = "DIR", default_value = "hamok-sim-failures")]
     pub(super) out: PathBuf,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-pub(super) enum FormatArgument {
-    Human,
-    Json,
 }
 
 /// The options for [`Settings`].
@@ -329,12 +322,6 @@ enum ProfileArgument {
 pub(super) enum Omitted {
     Fault(Fault),
     Invariant(&'static str),
-}
-
-/// The error for a name that is neither a fault nor the code of an invariant.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct UnknownName {
-    name: String,
 }
 
 /// One option for the rate of each fault.
@@ -392,9 +379,12 @@ impl SettingsArguments {
 }
 
 impl Omitted {
-    fn parse(name: &str) -> Result<Self, UnknownName> {
+    fn parse(name: &str) -> Result<Self, String> {
         let found = Self::all().find(|omitted| omitted.name() == name);
-        found.ok_or_else(|| UnknownName { name: name.to_owned() })
+        found.ok_or_else(|| {
+            let known = Vec::from_iter(Self::all().map(Self::name)).join(", ");
+            format!("{name:?} is neither a fault nor an invariant; use one of {known}")
+        })
     }
 
     fn all() -> impl Iterator<Item = Self> {
@@ -407,24 +397,6 @@ impl Omitted {
         match self {
             Self::Fault(fault) => fault.name(),
             Self::Invariant(code) => code,
-        }
-    }
-}
-
-impl fmt::Display for UnknownName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let known = Omitted::all().map(Omitted::name).collect::<Vec<&str>>().join(", ");
-        write!(f, "{:?} is neither a fault nor an invariant; use one of {known}", self.name)
-    }
-}
-
-impl std::error::Error for UnknownName {}
-
-impl From<FormatArgument> for Format {
-    fn from(format: FormatArgument) -> Self {
-        match format {
-            FormatArgument::Human => Self::Human,
-            FormatArgument::Json => Self::Json,
         }
     }
 }
@@ -458,6 +430,11 @@ impl Args for FaultArguments {
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
         Self::augment_args(command)
     }
+}
+
+fn format() -> impl TypedValueParser<Value = Format> {
+    let format = |name: String| if name == "json" { Format::Json } else { Format::Human };
+    PossibleValuesParser::new(["human", "json"]).map(format)
 }
 
 /// Parses the number of events in an exploration.
@@ -516,7 +493,7 @@ mod tests {
         let given = settings("hamok-sim run --drop 7 --without drop --without RL");
         assert_eq!(given.faults, [(Fault::Drop, 0)].into());
         assert_eq!(given.unchecked, ["RL".to_owned()].into());
-        let error = Omitted::parse("rain").expect_err("there is no such fault").to_string();
+        let error = Omitted::parse("rain").expect_err("there is no such fault");
         assert!(error.starts_with("\"rain\" is neither") && error.contains("drop, "), "{error}");
         assert!(error.contains(" LV, ") && error.contains(" MX, "), "{error}");
     }

@@ -1,10 +1,10 @@
 //! Runs of the profile `deployments`.
 
-use hamok_sim::reports::{Style, SwarmResult};
+use hamok_sim::reports::SwarmResult;
 use hamok_sim::{Settings, Stopwatch, Swarm, SwarmReport, deployments};
 
 use super::arguments::{OutputArguments, RunArguments, RunOutputArguments, SwarmArguments};
-use super::output::{Error, Exit, RealTime, coloured, print};
+use super::output::{Error, Exit, RealTime, print, style};
 use super::saved_deployments::save;
 use super::swarms::{SAVED, run_in_threads};
 
@@ -44,7 +44,6 @@ fn print_result(report: &SwarmReport, wall: u64, output: &OutputArguments) -> Re
     let files = &saved.collect::<Result<Vec<_>, _>>()?.concat();
     let result = SwarmResult { report, wall, files, shrunk: None, requires_coverage: false };
     // The details are about the other profiles.
-    let style = Style { format: output.format.into(), colour: coloured(), verbose: false };
-    print(&result.render(style))?;
+    print(&result.render(style(output.format, false)))?;
     Ok(Exit::of_swarm(report))
 }

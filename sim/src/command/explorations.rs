@@ -1,14 +1,13 @@
 //! Explorations of everything that can happen within small bounds.
 
 use std::cell::Cell;
-use std::io::{self, IsTerminal};
 
-use hamok_sim::reports::{ExplorationResult, Style};
+use hamok_sim::reports::ExplorationResult;
 use hamok_sim::{Exploration, ExplorationVerdict, Stopwatch};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::arguments::{ExploreArguments, micros};
-use super::output::{Error, Exit, RealTime, coloured, print};
+use super::output::{Error, Exit, RealTime, print, style};
 use super::power;
 
 pub(super) fn explore(arguments: &ExploreArguments) -> Result<Exit, Error> {
@@ -30,8 +29,7 @@ pub(super) fn explore(arguments: &ExploreArguments) -> Result<Exit, Error> {
     bar.finish_and_clear();
     let result =
         ExplorationResult { exploration: &exploration, report: &report, wall: time.micros() };
-    let format = arguments.format.into();
-    print(&result.render(Style { format, colour: coloured(), verbose: false }))?;
+    print(&result.render(style(arguments.format, false)))?;
     Ok(match report.verdict {
         ExplorationVerdict::Complete => Exit::Pass,
         ExplorationVerdict::Incomplete => Exit::Unknown,
@@ -40,9 +38,6 @@ pub(super) fn explore(arguments: &ExploreArguments) -> Result<Exit, Error> {
 }
 
 fn progress_bar() -> ProgressBar {
-    if !io::stderr().is_terminal() {
-        return ProgressBar::hidden();
-    }
     let style = ProgressStyle::with_template("{pos} states, {per_sec}, {elapsed}");
     ProgressBar::new_spinner().with_style(style.expect("the template is valid"))
 }

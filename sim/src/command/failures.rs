@@ -1,13 +1,12 @@
 //! The files about failing runs, and the search for smaller ones.
 
-use std::fs::{self, File};
-use std::io::{BufWriter, Write};
+use std::fs;
 use std::path::Path;
 
 use hamok_sim::history::History;
 use hamok_sim::{Report, Schedule, Shrunk, Simulation, shrink};
 
-use super::output::Error;
+use super::output::{self, Error};
 
 /// Returns the name of the files about the run of a seed.
 pub(super) fn name_of(seed: u64) -> String {
@@ -22,11 +21,8 @@ pub(super) fn save(
 ) -> Result<Vec<String>, Error> {
     fs::create_dir_all(folder).map_err(|error| Error::internal(&folder.display(), &error))?;
     let name = name_of(report.seed);
-    let (schedule, lines) =
-        (folder.join(format!("{name}.json")), folder.join(format!("{name}.history.jsonl")));
-    save_schedule(&schedule, report)?;
-    save_history(&lines, history)?;
-    Ok(vec![schedule.display().to_string(), lines.display().to_string()])
+    let schedule = save_schedule(&folder.join(format!("{name}.json")), report)?;
+    Ok(vec![schedule, save_history(&folder.join(format!("{name}.history.jsonl")), history)?])
 }
 
 /// Searches for a smaller run with the same failure. Saves it in `folder` as a schedule and as a
@@ -45,13 +41,10 @@ pub(super) fn save_smaller(
     let shrunk = shrink(report, &run, steps);
     let Some(smaller) = shrunk.as_ref().map(|shrunk| &shrunk.report) else { return Ok(None) };
     fs::create_dir_all(folder).map_err(|error| Error::internal(&folder.display(), &error))?;
-    let (schedule, function) =
-        (folder.join(small_name(name)), name.replace(|c: char| !c.is_alphanumeric(), "_"));
-    let test = folder.join(format!("{function}.rs"));
-    save_schedule(&schedule, smaller)?;
-    fs::write(&test, test_of(&function, &small_name(name)))
-        .map_err(|error| Error::internal(&test.display(), &error))?;
-    files.extend([schedule, test].map(|path| path.display().to_string()));
+    files.push(save_schedule(&folder.join(small_name(name)), smaller)?);
+    let function = name.replace(|c: char| !c.is_alphanumeric(), "_");
+    let test = test_of(&function, &small_name(name));
+    files.push(output::save(&folder.join(format!("{function}.rs")), |it| write!(it, "{test}"))?);
     Ok(shrunk)
 }
 
@@ -65,18 +58,12 @@ fn small_name(name: &str) -> String {
     format!("{name}.small.json")
 }
 
-pub(super) fn save_schedule(path: &Path, report: &Report) -> Result<(), Error> {
-    let file = File::create(path).map_err(|error| Error::internal(&path.display(), &error))?;
-    let mut writer = BufWriter::new(file);
-    Schedule::of(report)
-        .write(&mut writer)
-        .and_then(|()| writer.flush())
-        .map_err(|error| Error::internal(&path.display(), &error))
+pub(super) fn save_schedule(path: &Path, report: &Report) -> Result<String, Error> {
+    output::save(path, |file| Schedule::of(report).write(file))
 }
 
-pub(super) fn save_history(path: &Path, history: &History) -> Result<(), Error> {
-    let file = File::create(path).map_err(|error| Error::internal(&path.display(), &error))?;
-    history.write(BufWriter::new(file)).map_err(|error| Error::internal(&path.display(), &error))
+pub(super) fn save_history(path: &Path, history: &History) -> Result<String, Error> {
+    output::save(path, |file| history.write(file))
 }
 
 /// Returns the source code of a test for a failure. `schedule` is the file beside it.

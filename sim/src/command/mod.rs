@@ -45,7 +45,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Usage { write } => usage::report(None, write),
     };
     match result {
-        Ok(exit) => exit.into(),
+        Ok(exit) => ExitCode::from(exit as u8),
         Err(error) => {
             eprintln!("hamok-sim: {error}");
             ExitCode::from(error.exit())

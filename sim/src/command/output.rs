@@ -1,23 +1,24 @@
 //! Standard output, real time and exit codes.
 
 use std::fmt::{self, Display};
-use std::io::{self, IsTerminal, Write};
+use std::fs::File;
+use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
-use std::process::ExitCode;
 
+use hamok_sim::reports::{Format, Style};
 use hamok_sim::{Report, RunVerdict, Stopwatch, SwarmReport};
 
 /// The exit code of the program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exit {
-    Pass,
-    Violation,
-    Unknown,
-    Nondeterminism,
+    Pass = 0,
+    Violation = 1,
+    Unknown = 3,
+    Nondeterminism = 4,
     /// No checker objects to a planted bug.
-    Survived,
+    Survived = 5,
     /// A swarm has not reached a required situation.
-    NotReached,
+    NotReached = 6,
 }
 
 /// The reason why the program failed.
@@ -44,11 +45,22 @@ pub(super) fn print(text: &str) -> Result<(), Error> {
     })
 }
 
-/// Returns whether to print colours.
-pub(super) fn coloured() -> bool {
+/// Writes a file with results. Returns its path.
+pub(super) fn save(
+    path: &Path,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> Result<String, Error> {
+    let file = File::create(path).map(BufWriter::new);
+    let written = file.and_then(|mut file| write(&mut file).and_then(|()| file.flush()));
+    written.map_err(|error| Error::internal(&path.display(), &error))?;
+    Ok(path.display().to_string())
+}
+
+/// Returns how results are printed: with colours on a terminal.
+pub(super) fn style(format: Format, verbose: bool) -> Style {
     #[expect(clippy::disallowed_methods, reason = "https://no-color.org")]
     let refused = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    io::stdout().is_terminal() && !refused
+    Style { format, colour: io::stdout().is_terminal() && !refused, verbose }
 }
 
 impl Exit {
@@ -71,19 +83,6 @@ impl Exit {
         } else {
             Self::Pass
         }
-    }
-}
-
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> Self {
-        Self::from(match exit {
-            Exit::Pass => 0,
-            Exit::Violation => 1,
-            Exit::Unknown => 3,
-            Exit::Nondeterminism => 4,
-            Exit::Survived => 5,
-            Exit::NotReached => 6,
-        })
     }
 }
 

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use hamok_sim::reports::{RunResult, Style};
+use hamok_sim::reports::RunResult;
 use hamok_sim::{Report, RunVerdict, Simulation, Stopwatch};
 
 use super::arguments::{RunArguments, RunOutputArguments};
-use super::output::{Error, Exit, RealTime, coloured, print};
+use super::output::{Error, Exit, RealTime, print, style};
 use super::{failures, showing};
 
 pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
@@ -55,7 +55,6 @@ pub(super) fn simulate(
     let tally = clients.tally();
     let (files, shrunk) = (&files[..], shrunk.as_ref());
     let result = RunResult { report: &report, tally, wall, files, shrunk, command };
-    let (format, verbose) = (output.format.into(), output.verbose);
-    print(&result.render(Style { format, colour: coloured(), verbose }))?;
+    print(&result.render(style(output.format, output.verbose)))?;
     Ok(report)
 }

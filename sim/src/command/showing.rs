@@ -1,6 +1,5 @@
 //! Shows what happened in a run.
 
-use std::fs;
 use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -9,7 +8,7 @@ use hamok_sim::reports::Picture;
 use hamok_sim::{Report, Schedule};
 
 use super::arguments::ShowArguments;
-use super::output::{Error, print};
+use super::output::{Error, print, save};
 
 /// Repeats a run to record it, and shows it as requested. `command` is the one that the page shows.
 pub(super) fn show(arguments: &ShowArguments, report: &Report, command: &str) -> Result<(), Error> {
@@ -22,8 +21,7 @@ pub(super) fn show(arguments: &ShowArguments, report: &Report, command: &str) ->
         print(&picture.to_string())?;
     }
     if let Some(path) = &arguments.html {
-        fs::write(path, picture.html())
-            .map_err(|error| Error::internal(&path.display(), &error))?;
+        save(path, |file| file.write_all(picture.html().as_bytes()))?;
         open(path);
     }
     Ok(())

@@ -1,25 +1,23 @@
 //! Runs of many seeds.
 
-use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use hamok_sim::deployments::{has_failed, mixed_swarm};
-use hamok_sim::reports::{Style, SwarmResult};
+use hamok_sim::reports::SwarmResult;
 use hamok_sim::{RunVerdict, Shrunk, Simulation, Stopwatch, Swarm, SwarmReport};
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{ProgressBar, ProgressStyle};
 
 use super::arguments::{SwarmArguments, micros};
-use super::output::{Error, Exit, RealTime, coloured, print};
+use super::output::{Error, Exit, RealTime, print, style};
 use super::{failures, saved_deployments, usage};
 
 pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
     let (swarm, report, wall) = run_in_threads(arguments, &|swarm, time, go_on, bar| {
         if arguments.settings.is_default() {
             return mixed_swarm(swarm, time, go_on, &|report| {
-                report
-                    .failures
-                    .iter()
-                    .for_each(|it| bar.println(format!("seed {}: {}", it.seed, it.text)));
+                for failure in &report.failures {
+                    bar.println(format!("seed {}: {}", failure.seed, failure.text));
+                }
                 bar.inc(1);
             });
         }
@@ -34,8 +32,7 @@ pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
     let (files, shrunk, requires_coverage) =
         (&files[..], shrunk.as_ref(), arguments.require_coverage);
     let result = SwarmResult { report: &report, wall, files, shrunk, requires_coverage };
-    let (format, verbose) = (arguments.output.format.into(), arguments.output.verbose);
-    print(&result.render(Style { format, colour: coloured(), verbose }))?;
+    print(&result.render(style(arguments.output.format, arguments.output.verbose)))?;
     let exit = Exit::of_swarm(&report);
     let usage =
         arguments.usage.as_ref().map(|it| usage::report(Some(&report.usage), it == "write"));
@@ -93,13 +90,10 @@ fn save_failures(
     Ok((files, shrunk))
 }
 
+/// It is hidden unless standard error is a terminal.
 fn progress_bar(seeds: u64) -> ProgressBar {
-    if !io::stderr().is_terminal() {
-        return ProgressBar::hidden();
-    }
-    let bar = ProgressBar::with_draw_target(Some(seeds), ProgressDrawTarget::stderr());
     let style = ProgressStyle::with_template("{bar:40} {pos}/{len} seeds, {per_sec}, {eta} left");
-    bar.set_style(style.expect("the template is valid"));
+    let bar = ProgressBar::new(seeds).with_style(style.expect("the template is valid"));
     bar.enable_steady_tick(Duration::from_millis(200));
     bar
 }

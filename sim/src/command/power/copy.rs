@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 use super::child;
 use super::mutant::{Edit, Mutant};
-use super::planting::{Misplaced, add_switch, plant};
+use super::planting::{Misplaced, SWITCH, plant};
 use crate::command::output::Error;
 
 /// Returns the root of the workspace from which this program was built.
@@ -53,9 +53,8 @@ pub(super) fn planted_sources(
             let mutant = mutants.iter().find(|mutant| Some(mutant.id.as_str()) == bug);
             Error::file(mutant.map_or(root, |mutant| &mutant.path), &reason)
         })?;
-        let planted = format!("#![allow(warnings)]\n{planted}");
-        let planted = if file == LIBRARY { add_switch(&planted) } else { planted };
-        sources.insert(PathBuf::from(file), planted);
+        let switch = if file == LIBRARY { SWITCH } else { "" };
+        sources.insert(PathBuf::from(file), format!("#![allow(warnings)]\n{planted}{switch}"));
     }
     Ok(sources)
 }
@@ -141,10 +140,8 @@ mod tests {
     #[test]
     fn a_missing_file_is_the_error_of_its_bug() {
         let root = source_tree().expect("tests run in the source tree");
-        let header = "X1: a\nHarm: b\nBreaks: SM\nNeeds: c\n";
-        let text = format!("{header}\n--- src/gone.rs\n-a\n+b\n");
-        let mutant = Mutant::parse(Path::new("X1.diff"), &text).expect("it is valid");
-        let error = planted_sources(&root, &[mutant]).expect_err("the file does not exist");
-        assert!(error.to_string().starts_with("X1.diff: src/gone.rs: "), "{error}");
+        let error = planted_sources(&root, &[Mutant::example("X1", "")])
+            .expect_err("the file does not exist");
+        assert!(error.to_string().starts_with("X1.diff: src/a.rs: "), "{error}");
     }
 }

@@ -84,8 +84,7 @@ mod tests {
 
     #[test]
     fn a_row_names_the_invariant_or_the_verdict() {
-        let header = "X1: it adds\nHarm: b\nBreaks: SM\nNeeds: c\n\n--- src/a.rs\n-a\n+b\n";
-        let mutant = Mutant::parse(Path::new("X1.diff"), header).expect("it is valid");
+        let mutant = Mutant::example("X1", "");
         let found = json!({
             "verdict": "violated",
             "violation": { "code": "SM" },
@@ -93,10 +92,10 @@ mod tests {
             "states": 70,
             "wall_micros": 2_500_000,
         });
-        let expected = "X1    SM          2       70        2.5 s    it adds\n";
+        let expected = "X1    SM          2       70        2.5 s    title X1\n";
         assert_eq!(describe(&mutant, &found), expected);
         let missed = json!({ "verdict": "complete", "states": 70, "wall_micros": 0 });
-        let expected = "X1    complete    –       70        0 ms     it adds\n";
+        let expected = "X1    complete    –       70        0 ms     title X1\n";
         assert_eq!(describe(&mutant, &missed), expected);
     }
 }

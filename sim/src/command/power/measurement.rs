@@ -138,26 +138,21 @@ impl fmt::Display for Time {
     }
 }
 
+/// Returns the measurement of a bug that `code` detected after these numbers of seeds.
 #[cfg(test)]
-pub(super) mod testing {
-    use super::*;
-
-    /// Returns the measurement of a bug that `code` detected after these numbers of seeds.
-    pub(in super::super) fn measured(code: &str, seeds: &[u64]) -> Measurement {
-        let detection = |&seeds: &u64| Detection {
-            code: code.to_owned(),
-            seeds,
-            simulated: seeds * 90_000_000,
-            real: seeds * 250_000,
-        };
-        let detections: Vec<Detection> = seeds.iter().map(detection).collect();
-        Measurement::new(seeds.iter().sum(), &detections, None)
-    }
+pub(super) fn measured(code: &str, seeds: &[u64]) -> Measurement {
+    let detection = |&seeds: &u64| Detection {
+        code: code.to_owned(),
+        seeds,
+        simulated: seeds * 90_000_000,
+        real: seeds * 250_000,
+    };
+    let detections: Vec<Detection> = seeds.iter().map(detection).collect();
+    Measurement::new(seeds.iter().sum(), &detections, None)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::testing::measured;
     use super::*;
 
     #[test]

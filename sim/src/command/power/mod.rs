@@ -98,7 +98,7 @@ fn print_results(
     mutants: &[&Mutant],
     results: &Results,
 ) -> Result<(), Error> {
-    if let Format::Json = arguments.format.into() {
+    if arguments.format == Format::Json {
         return print(&table::json(mutants, results));
     }
     print(&table::human(mutants, results))?;

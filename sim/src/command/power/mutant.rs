@@ -112,10 +112,7 @@ fn unfold(header: &str) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for line in header.lines().filter(|line| !line.is_empty()) {
         match lines.last_mut() {
-            Some(last) if line.starts_with(' ') => {
-                last.push(' ');
-                last.push_str(line.trim());
-            }
+            Some(last) if line.starts_with(' ') => last.extend([" ", line.trim()]),
             Some(_) | None => lines.push(line.trim().to_owned()),
         }
     }
@@ -156,16 +153,23 @@ fn parse_edits(diff: &str) -> Result<Vec<Edit>, String> {
 }
 
 fn push_line(text: &mut String, line: &str) {
-    if !text.is_empty() {
-        text.push('\n');
-    }
-    text.push_str(line);
+    text.extend([if text.is_empty() { "" } else { "\n" }, line]);
 }
 
 /// Orders `E2` before `E10`.
 fn sort_key(id: &str) -> (String, u64) {
     let digits = id.find(|c: char| c.is_ascii_digit()).unwrap_or(id.len());
     (id[..digits].to_owned(), id[digits..].parse().unwrap_or(0))
+}
+
+#[cfg(test)]
+impl Mutant {
+    /// Returns a valid bug. `field` is a further line of its header.
+    pub(super) fn example(id: &str, field: &str) -> Self {
+        let header = format!("{id}: title {id}\nHarm: much\nBreaks: SM\nNeeds: luck\n{field}");
+        let text = format!("{header}\n\n--- src/a.rs\n-a\n+b\n");
+        Self::parse(Path::new(&format!("{id}.diff")), &text).expect("it is valid")
+    }
 }
 
 #[cfg(test)]

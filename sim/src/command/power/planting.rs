@@ -37,11 +37,6 @@ pub(super) fn plant(text: &str, edits: &[(&str, &Edit)]) -> Result<String, Mispl
     Ok(planted)
 }
 
-/// Adds the function that reads the switch to the root of the library.
-pub(super) fn add_switch(root: &str) -> String {
-    format!("{root}{SWITCH}")
-}
-
 /// Writes the part `range` of `text`. The original code of an edit may contain that of others.
 fn write(
     text: &str,
@@ -142,7 +137,8 @@ fn functions(text: &str, name: &str) -> Vec<Range<usize>> {
     found
 }
 
-const SWITCH: &str = r#"
+/// The function that reads the switch, for the root of the library.
+pub(super) const SWITCH: &str = r#"
 extern crate self as hamok;
 extern crate std as planting;
 

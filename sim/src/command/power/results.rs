@@ -56,7 +56,7 @@ fn lines(results: &Results) -> String {
 #[cfg(test)]
 mod tests {
     use super::super::copy::source_tree;
-    use super::super::measurement::testing::measured;
+    use super::super::measurement::measured;
     use super::*;
 
     #[test]

@@ -46,17 +46,12 @@ const MARGIN: u64 = 20;
 #[cfg(test)]
 mod tests {
     use super::super::copy::source_tree;
-    use super::super::measurement::testing::measured;
+    use super::super::measurement::measured;
     use super::*;
-
-    fn mutant(id: &str) -> Mutant {
-        let header = format!("{id}: a\nHarm: b\nBreaks: SM\nNeeds: c\n\n--- src/a.rs\n-a\n+b\n");
-        Mutant::parse(Path::new(&format!("{id}.diff")), &header).expect("it is valid")
-    }
 
     #[test]
     fn only_bugs_that_few_seeds_detect_are_easy() {
-        let mutants = ["X1", "X2", "X3", "X4"].map(mutant);
+        let mutants = ["X1", "X2", "X3", "X4"].map(|id| Mutant::example(id, ""));
         let results = Results::from([
             ("X1".to_owned(), measured("SM", &[2; 20])),
             ("X2".to_owned(), measured("SM", &[3; 20])),

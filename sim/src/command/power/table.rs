@@ -181,17 +181,8 @@ const END: &str = "<!-- end of results -->";
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
-    use super::super::measurement::testing::measured;
+    use super::super::measurement::measured;
     use super::*;
-
-    fn mutant(id: &str, field: &str) -> Mutant {
-        let text = format!(
-            "{id}: title {id}\nHarm: much\nBreaks: SM\nNeeds: luck\n{field}\n\n--- src/a.rs\n-a\n+b\n"
-        );
-        Mutant::parse(Path::new(&format!("{id}.diff")), &text).expect("it is valid")
-    }
 
     fn results() -> Results {
         let survived = Measurement::new(2000, &[], None);
@@ -200,13 +191,9 @@ mod tests {
     }
 
     fn mutants() -> [Mutant; 4] {
-        let missing = "Missing: a fault";
-        [
-            mutant("X1", missing),
-            mutant("X2", missing),
-            mutant("X3", missing),
-            mutant("X4", "Prevented by: a rule"),
-        ]
+        let (missing, prevented) = ("Missing: a fault", "Prevented by: a rule");
+        let fields = [("X1", missing), ("X2", missing), ("X3", missing), ("X4", prevented)];
+        fields.map(|(id, field)| Mutant::example(id, field))
     }
 
     #[test]

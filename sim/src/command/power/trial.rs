@@ -171,9 +171,7 @@ mod tests {
             shrink_steps: 0,
             settings: &["--profile calm".into(), "--profile storm".into()],
         };
-        let text = "X1: a\nHarm: b\nBreaks: SM\nNeeds: c\n\n--- src/a.rs\n-a\n+b\n";
-        let mutant = Mutant::parse(Path::new("X1.diff"), text).expect("it is valid");
-        trials.measure(&mutant).expect("it runs").expect("the control passes")
+        trials.measure(&Mutant::example("X1", "")).expect("it runs").expect("the control passes")
     }
 
     #[cfg(unix)]
