@@ -90,15 +90,19 @@ impl Leader {
         }
     }
 
+    /// Whether the first waiting request can begin. After a step, this only holds if the step has
+    /// begun the handover of a removed leader.
+    #[inline]
+    pub(super) fn may_begin_request(&self, core: &Core) -> bool {
+        self.admin.waiting.first().is_some_and(|(_, task)| {
+            self.may_begin_change(core)
+                && !self.admin.has_delayed_handover
+                && !core.awaits_promotion(task, self.next_check)
+        })
+    }
+
     fn begin_waiting_requests(&mut self, core: &mut Core) {
-        while self.may_begin_change(core)
-            && !self.admin.has_delayed_handover
-            && self
-                .admin
-                .waiting
-                .first()
-                .is_some_and(|(_, task)| !core.awaits_promotion(task, self.next_check))
-        {
+        while self.may_begin_request(core) {
             let (requester, task) = self.admin.waiting.remove(0);
             let outcome = match task {
                 Task::Change(changes) => self.begin_requested_change(core, requester, changes),

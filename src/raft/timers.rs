@@ -55,6 +55,7 @@ impl Raft {
             return u64::MAX;
         }
         let role = match &self.role {
+            Role::Leader(leader) if leader.may_begin_request(&self.core) => self.core.clock.now,
             Role::Leader(leader) => leader.next_tick().min(leader.next_free_seat(&self.core)),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_)
                 if self.expects_no_leader() =>

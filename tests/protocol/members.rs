@@ -646,3 +646,21 @@ fn a_leader_announces_the_tick_that_begins_its_next_change() {
     assert_eq!(lobby.status(1).idle_ticks, Ticks::new(1));
     lobby.run_until(1, |it| it.is_done(second));
 }
+
+#[test]
+fn a_leader_that_hands_over_announces_the_tick_that_begins_a_waiting_request() {
+    for phase in 0..2 {
+        let mut lobby = Lobby::new(5, 0);
+        lobby.run(phase);
+        lobby.call(1, leave());
+        lobby.call(2, change_members([MemberChange::Remove(5.into())]));
+        lobby.call(3, change_members([MemberChange::Promote(9.into())]));
+        while lobby.status(1).transferring_to.is_none() {
+            // The successor lacks the last entry, so it is not asked to campaign yet.
+            lobby.call(1, hamok::submit(Vec::new()));
+            let (_, envelope) = lobby.wire.pop_front().expect("a change is in progress");
+            lobby.step(envelope.to().get(), Input::Receive(envelope));
+        }
+        assert_eq!(lobby.status(1).idle_ticks, Ticks::new(1), "in phase {phase}");
+    }
+}
