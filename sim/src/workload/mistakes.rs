@@ -83,6 +83,7 @@ impl Task for Mistakes {
             before.zip(after).is_some_and(|(old, new)| old != new) && self.name != FOREIGN;
         // Checker AN judges the failures that faults cause.
         let is_fault = matches!(outcome, Outcome::NotExecuted(_) | Outcome::Unknown(_))
+            || outcome == refused(Refusal::NotAMember)
             || outcome == refused(Refusal::RemoteQueueFull { operations: queue_limit(context) });
         if is_right && !has_changed {
             self.send(context, node);
