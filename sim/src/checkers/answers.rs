@@ -6,7 +6,7 @@ use hamok::{Index, NodeId, RequestId, Term, Ticks};
 
 use super::committed_log::CommittedLog;
 use super::committed_members::CommittedMembers;
-use super::reasons::{self, Asked, Queues, Replied, Sessions};
+use super::reasons::{self, Asked, Ignored, Queues, Replied, Sessions};
 use super::rule::Rule;
 use super::steps::{earliest_tick, replies, requests};
 use crate::observation::{Cluster, Invariant, Step, Subject};
@@ -21,6 +21,7 @@ pub(super) struct Answers {
     sessions: Sessions,
     members: CommittedMembers,
     queues: Queues,
+    ignored: Ignored,
 }
 
 #[derive(Debug, Default)]
@@ -56,6 +57,9 @@ impl Rule for Answers {
         }
         self.sessions.update(cluster, step)?;
         self.queues.update(step, &node.config);
+        if let Some(request) = self.ignored.find(cluster, step, &self.sessions) {
+            return Err(format!("the leader ignores {request}"));
+        }
         process.calls.update(step, node.ticks);
         for reply in replies(step) {
             let (id, ticks) = (reply.id(), (earliest_tick(cluster, step), node.ticks));

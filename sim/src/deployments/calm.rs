@@ -21,6 +21,7 @@ impl Deployment<'_> {
     pub(super) fn check_calm(&mut self) {
         let n = self.any();
         let pid = self.machines[n].pid.expect("all were just ready");
+        self.world.run_for(Duration::from_secs(1));
         self.check_survey(pid);
         self.check_health(pid);
         let calls = async |node: hamok_server::Handle| {
@@ -35,6 +36,7 @@ impl Deployment<'_> {
                 self.check_slow_links(pid)
             }
             1 => self.check_intruder(n),
+            2 if self.plan.has_disks => self.check_slow_disks(pid),
             _ => {}
         }
     }
@@ -60,7 +62,6 @@ impl Deployment<'_> {
 
     /// A survey finds exactly the servers that run, and each new voter has taken the seat of a lost one.
     fn check_survey(&mut self, pid: Pid) {
-        self.world.run_for(Duration::from_secs(1));
         self.world.pass(pid, Input::Command(Command::Survey));
         self.world.wait_until("a survey ends", |it| it.surveyed.is_some());
         let reports = self.world.surveyed.take().expect("it has ended");
@@ -121,6 +122,18 @@ impl Deployment<'_> {
             STREAMS,
             format_args!("on slow links, {}", fault.unwrap_or_default()),
         );
+    }
+
+    /// Servers remain ready while their disks are so slow that a write is always pending.
+    fn check_slow_disks(&mut self, pid: Pid) {
+        self.world.note("all disks are slow");
+        self.world.folders.iter_mut().for_each(|it| it.set_slowness(Duration::from_millis(120)));
+        for _ in 0..150 {
+            self.world.spawn(pid, async |node| drop(node.call(VALUES.set(9, "z")).await));
+            self.world.run_for(Duration::from_millis(40));
+        }
+        self.check_survey(pid);
+        self.world.folders.iter_mut().for_each(|it| it.set_slowness(Duration::ZERO));
     }
 
     /// A server of another cluster, or with the certificate of an operator, does not join.

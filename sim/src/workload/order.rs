@@ -1,12 +1,16 @@
 //! A task beside each node that sets a key to 1, 2, 3 … and reads it, without waiting for the replies.
 //!
 //! The value must never decrease, and a read must see each earlier call that succeeds. The calls have
-//! different timeouts, and some are cancelled, so they leave gaps.
+//! different timeouts, and some are cancelled, so they leave gaps. The task also checks that `sync` on a
+//! remote map waits for the operations that are queued.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use hamok::{Event, Failure, Map, MapEvent, NodeId, Reply, RequestId, Ticket, Ticks};
+use hamok::{
+    Collection, Event, Failure, Index, Map, MapEvent, NodeId, Outcome, RemoteMap, Reply, RequestId,
+    Ticket, Ticks,
+};
 
 use super::context::Context;
 use super::rounds::{self, Rounds};
@@ -20,6 +24,8 @@ pub(super) const ROUNDS: Rounds = Rounds::new(Stream::Order);
 const POSITIONS: Map<(u64, u64), u64> = Map::new("positions");
 /// Its deadline is so distant that the leader seldom appends the time.
 const DISTANT: Map<(), ()> = Map::new("distant");
+/// The clients write it.
+const FAR: RemoteMap<String, String> = RemoteMap::new("far-keys");
 
 /// The tasks of all nodes.
 #[derive(Debug, Default)]
@@ -38,6 +44,9 @@ struct Process {
     not_executed: BTreeSet<u64>,
     /// For each read that has not seen all earlier calls, the calls from the first missed one to the read.
     missed: Vec<Range<u64>>,
+    /// What was committed at each pending call of `sync`, and at the last one that has succeeded.
+    syncs: BTreeMap<u64, Index>,
+    synced: Index,
 }
 
 #[derive(Debug)]
@@ -74,6 +83,10 @@ impl rounds::Task for Order {
         let Some(process) = self.processes.get_mut(&(node.get(), context.starts(node))) else {
             return;
         };
+        if let (Some(index), Outcome::Done { .. }) = (process.syncs.remove(&token), reply.outcome())
+        {
+            process.synced = process.synced.max(index);
+        }
         let Some(Pending { is_read, ticket, .. }) = process.pending.remove(&token) else { return };
         match ticket.redeem(reply) {
             Ok(seen) if is_read => {
@@ -89,6 +102,12 @@ impl rounds::Task for Order {
 
     fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
         let Event::Changed(change) = event else { return };
+        if let Some(operation) = change.operation().filter(|_| change.collection() == FAR.name()) {
+            let process = self.processes.get(&(node.get(), context.starts(node)));
+            let is_late = process.is_some_and(|it| operation <= it.synced);
+            let text = is_late.then(|| format!("`sync` has not waited for {change}"));
+            return context.judge(IN_ORDER, Some(node), text.map_or(Ok(()), Err));
+        }
         let (key, old, new) = match POSITIONS.event(change) {
             Some(Ok(MapEvent::Update { key, old, new })) => (key, old, new),
             Some(Ok(MapEvent::Insert { key, value })) => (key, 0, value),
@@ -113,6 +132,13 @@ impl Order {
         {
             let (request, _) = parts_of(counted!(uses, cancel(RequestId::new(token))));
             context.request_here(client, 0, node, request);
+        }
+        if let Some(status) = context.status(node).filter(|it| it.load.queued_operations > 0)
+            && process.syncs.len() < 2
+        {
+            self.last += 1;
+            process.syncs.insert(self.last, status.committed);
+            context.request_here(client, self.last, node, parts_of(FAR.sync()).0);
         }
         if rng.chance(10_000) && !context.plan().options.model {
             let ticks = context.plan().knobs.election_timeout * rng.magnitude(100, 10_000);

@@ -6,12 +6,14 @@
 mod busy;
 mod calls;
 mod events;
+mod ignored;
 mod members;
 mod queues;
 mod sessions;
 
 pub(super) use calls::{Asked, Process, Replied};
 pub(super) use events::Events;
+pub(super) use ignored::Ignored;
 pub(super) use members::unexplained_change;
 pub(super) use queues::Queues;
 pub(super) use sessions::Sessions;

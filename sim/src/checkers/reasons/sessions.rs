@@ -97,6 +97,18 @@ impl Sessions {
         (after.get()..last.get()).filter_map(|index| self.at(Index::new(index).next()))
     }
 
+    /// Returns whether a committed or one of the `later` entries has this command, or ends the wait for it.
+    pub(super) fn has_reached<'a>(
+        &self,
+        [session, number, _]: CommandId,
+        later: impl Iterator<Item = &'a Entry>,
+    ) -> bool {
+        let committed = self.entries.iter().rev().filter_map(|it| it.command);
+        let committed = committed.filter(|it| it.1 != Fate::Skipped).map(|it| it.0);
+        let mut all = later.filter_map(|it| id_in(it.command()?)).chain(committed);
+        all.any(|it| it[0] == session && (it[1] == number || it[2] > number))
+    }
+
     fn apply(&mut self, entry: &Entry, limits: SessionLimits, predicted: &mut Predicted) {
         self.version = entry.configuration().map_or(self.version, |it| it.version());
         if entry.command().is_none() && matches!(entry.content(), Some(EntryContent::Time(_))) {
@@ -173,6 +185,13 @@ impl Sessions {
     fn close(&mut self, id: u64, predicted: &mut Predicted) {
         predicted.expired.extend(self.open.remove(&id).map(|it| (id, it.owner)));
     }
+}
+
+/// Returns the id in an encoded command, if it has one.
+pub(super) fn id_in(command: &[u8]) -> Option<CommandId> {
+    EXECUTE
+        .contains(&command[1])
+        .then(|| postcard::from_bytes(&command[2..]).expect("it has an id"))
 }
 
 /// Returns the id of a command in a session of the application. Only its `Debug` text has it.

@@ -23,6 +23,7 @@ pub(crate) struct Folder {
     /// The time at which the operation completes, or at which new jobs begin.
     due: Option<Duration>,
     is_hung: bool,
+    slowness: Duration,
     timing: Timing,
     rng: Rng,
 }
@@ -38,8 +39,8 @@ impl Folder {
     /// Returns a folder that does not exist yet.
     pub(crate) fn new(seed: u64, timing: Timing) -> Self {
         let rng = Draws::new(seed, &[]).rng(Stream::DiskLatency, 0, 0);
-        let files = FileSystem::default();
-        Self { files, process: None, operation: None, due: None, is_hung: false, timing, rng }
+        let (files, process, operation, due, is_hung, slowness) = Default::default();
+        Self { files, process, operation, due, is_hung, slowness, timing, rng }
     }
 
     /// Adds a job. The first one after a process has ended belongs to a new process.
@@ -124,6 +125,11 @@ impl Folder {
         self.due = self.due.map(|due| due.max(now));
     }
 
+    /// Sets the time that each sync takes in addition.
+    pub(crate) fn set_slowness(&mut self, time: Duration) {
+        self.slowness = time;
+    }
+
     pub(crate) fn set_out_of_descriptors(&mut self, is_out: bool) {
         self.files.faults.is_out_of_descriptors = is_out;
     }
@@ -150,7 +156,8 @@ impl Folder {
             Operation::Sync(_) | Operation::SyncFolder | Operation::SyncParents
         );
         let longest = if syncs { self.timing.sync } else { self.timing.operation };
-        Some(Duration::from_nanos(self.rng.between(0, longest.as_nanos() as u64)))
+        let time = Duration::from_nanos(self.rng.between(0, longest.as_nanos() as u64));
+        Some(time + self.slowness * u32::from(syncs))
     }
 }
 
