@@ -149,7 +149,7 @@ fn a_failing_run_shrinks_to_what_it_needs() {
         let checkers: Vec<Box<dyn Checker>> = vec![Box::<OneLeader>::default()];
         simulation.run_checked(&mut Clients::new(), checkers)
     };
-    let storm = Simulation::new(1).profile(Profile::Storm).nodes(5).time(SimTime::from_secs(30));
+    let storm = Simulation::new(2).profile(Profile::Storm).nodes(5).time(SimTime::from_secs(30));
     let report = run(storm);
     let shrunk = shrink(&report, &run, SHRINK_STEPS).expect("the run fails");
     let (before, after) = (shrunk.before, shrunk.after);
