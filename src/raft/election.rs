@@ -247,7 +247,6 @@ impl Leader {
             admin: AdminQueue::default(),
             removed_members: Vec::new(),
             applicants: LiteMap::new(),
-            last_hello: 0,
             transfer: None,
             next_automatic_transfer: core.clock.now,
             last_confirmed: (core.outbox.confirmed(), core.clock.now),

@@ -73,8 +73,6 @@ pub(super) struct Leader {
     pub(super) removed_members: Vec<Identity>,
     /// Nodes that asked to join and have not yet answered the leader's `Hello`.
     pub(super) applicants: LiteMap<NodeId, Applicant>,
-    /// The number of the last `Hello` that was sent to an applicant.
-    pub(super) last_hello: u64,
     pub(super) transfer: Option<Transfer>,
     /// A leader that should not lead does not start a transfer before this time.
     pub(super) next_automatic_transfer: u64,

@@ -55,6 +55,8 @@ pub(super) struct Core {
     pub(super) has_refused_candidate: bool,
     /// Whether the group may be new, and still lack its [first limit](super::default_limit).
     pub(super) may_set_limit: bool,
+    /// The number of the last `Hello` to an applicant. It continues across terms, since a reply has no term.
+    pub(super) last_hello: u64,
     pub(super) peers: Peers,
     pub(super) backlogs: Backlogs,
     pub(super) seats: Seats,
@@ -109,6 +111,7 @@ impl Raft {
             may_set_limit: is_new
                 && config.newest_version >= LIMIT_FROM_VERSION
                 && config.has_first_limit(),
+            last_hello: 0,
             me,
             config,
             hard,

@@ -664,3 +664,28 @@ fn a_leader_that_hands_over_announces_the_tick_that_begins_a_waiting_request() {
         assert_eq!(lobby.status(1).idle_ticks, Ticks::new(1), "in phase {phase}");
     }
 }
+
+#[test]
+fn a_node_that_leads_again_admits_nobody_for_a_reply_to_its_earlier_term() {
+    let mut lobby = Lobby::new(3, 0);
+    let lead_again = |lobby: &mut Lobby| {
+        for id in [2, 1] {
+            lobby.complete(id, transfer_leadership(Some(id.into())));
+        }
+        lobby.run(2);
+    };
+    lead_again(&mut lobby);
+    let (sender, copies) = std::sync::mpsc::channel();
+    lobby.loses = Box::new(move |it| {
+        let is_of_applicant = it.from().peer.id.get() == 4;
+        is_of_applicant && sender.send(it.clone()).is_ok() && it.kind() == "HelloReply"
+    });
+    lobby.start(4, 1);
+    lobby.run(5);
+    lobby.paused = vec![4];
+    lead_again(&mut lobby);
+    let copies = Vec::from_iter(copies.try_iter());
+    assert!(copies.iter().any(|it| it.kind() == "HelloReply"));
+    copies.into_iter().for_each(|it| lobby.step(1, Input::Receive(it)));
+    assert_eq!(lobby.status(1).configuration.peers().count(), 3);
+}

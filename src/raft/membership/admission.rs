@@ -77,8 +77,8 @@ impl Leader {
         // number, then no reply would be in time on a slow link.
         let pending = self.applicants.get(&joiner.peer.id);
         let pending = pending.filter(|it| it.joiner == joiner && it.role == applicant.role);
-        self.last_hello += u64::from(pending.is_none());
-        let attempt = pending.map_or(self.last_hello, |it| it.hello);
+        core.last_hello += u64::from(pending.is_none());
+        let attempt = pending.map_or(core.last_hello, |it| it.hello);
         applicant.hello = attempt;
         self.applicants.insert(joiner.peer.id, applicant);
         if self.applicants.len() > MAX_MEMBERS {
