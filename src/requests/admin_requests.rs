@@ -193,7 +193,7 @@ impl Requests {
             self.forward_matching(|kind| {
                 matches!(
                     kind,
-                    PendingKind::Read(PendingRead { needs_membership: true, number: None, .. })
+                    PendingKind::Read(PendingRead { needs_membership: true, index: None, .. })
                 )
             });
         }

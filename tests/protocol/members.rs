@@ -689,3 +689,16 @@ fn a_node_that_leads_again_admits_nobody_for_a_reply_to_its_earlier_term() {
     copies.into_iter().for_each(|it| lobby.step(1, Input::Receive(it)));
     assert_eq!(lobby.status(1).configuration.peers().count(), 3);
 }
+
+#[test]
+fn a_pending_call_of_ready_completes_when_its_removed_node_is_a_member_again() {
+    let mut lobby = Lobby::new(3, 0);
+    lobby.loses = Box::new(|it| it.kind() == "ReadIndex");
+    let call = lobby.call(3, hamok::ready());
+    lobby.complete(1, change_members([MemberChange::Remove(3.into())]));
+    lobby.run(15);
+    lobby.loses = Box::new(|_| false);
+    assert_eq!(lobby.outcome(call), None);
+    lobby.complete(3, join(true));
+    lobby.run_until(2, |it| it.is_done(call));
+}
