@@ -31,7 +31,7 @@ pub(super) fn request_change(world: &mut World, request: GroupRequest, mut rng: 
     world.request_as_admin(receiver, request)
 }
 
-/// Draws a request that the group must decline as a whole, whoever its members are.
+/// Draws an invalid request. Every group must decline it, and change nothing.
 fn mistake(ids: &[NodeId], rng: &mut Rng) -> Request {
     let (known, unknown) = (*rng.pick(ids), NodeId::new(u64::MAX));
     let (peer, metadata) =
