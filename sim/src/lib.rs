@@ -98,6 +98,9 @@ pub use observation::{
     CatchUpResult, Checker, Cluster, EndOfRun, Invariant, LivenessResult, LoadResult, NodeState,
     Phase, RejoinResult, Step, Subject, TransferResult, Violation,
 };
+// For the npm package, whose tests repeat all that a simulated node gets.
+#[doc(hidden)]
+pub use observation::replaceable;
 pub use recording::Recording;
 pub use setup::{
     Fault, Knobs, Load, Moment, Options, Override, Plan, Profile, RandomEvent, Settings, SimTime,

@@ -16,7 +16,7 @@ pub use checker::{Checker, EndOfRun};
 pub use cluster::{Cluster, NodeState, Step};
 pub(crate) use commits::{newly_committed, writes_its_log};
 pub use phase::{CatchUpResult, LivenessResult, LoadResult, Phase, RejoinResult, TransferResult};
-pub(crate) use seats::replaceable;
+pub use seats::replaceable;
 pub(crate) use selection::Selection;
 pub use subject::Subject;
 pub use violation::{Invariant, Violation};

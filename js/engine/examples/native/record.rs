@@ -12,6 +12,7 @@ use hamok::{Input, Life, NodeId, Output, Role, Stored, Write, WriteId};
 use hamok_js::{Value, describe_config, describe_outputs, list};
 use hamok_sim::{
     Checker, Cluster, Invariant, Profile, Settings, SimTime, Simulation, Step, Violation,
+    replaceable,
 };
 
 use crate::workload::Calls;
@@ -106,11 +107,13 @@ impl Checker for Recorder {
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), Violation> {
         // The simulator makes this call before such a step, and it is no input.
-        let removes = cluster.node(step.node).config.remove_after.is_some();
-        if removes && step.node.get() % 2 == 1 && step.before.role == Role::Leader {
-            let seats = step.before.configuration.peers().flat_map(|peer| {
-                [peer.id.into(), Value::id(peer.incarnation.get()), Value::id(u64::MAX)]
-            });
+        let config = &cluster.node(step.node).config;
+        if config.remove_after.is_some() && step.before.role == Role::Leader {
+            let marked = |peer| Some((peer, replaceable(config, peer)?));
+            let seats =
+                step.before.configuration.peers().filter_map(marked).flat_map(|(peer, after)| {
+                    [peer.id.into(), Value::id(peer.incarnation.get()), Value::id(after.get())]
+                });
             self.record(&list![step.node, list!["replaceable", Value::list(seats)], ()]);
         }
         // Checkers get no step for ticks without an effect.
