@@ -74,7 +74,7 @@ impl Raft {
         let is_member = self.core.configurations.configuration().contains(me);
         let is_voter = self.core.configurations.configuration().is_voter(me);
         let (index, committed) = self.core.configurations.at(self.core.commit_index);
-        let is_outdated = committed.contains(me) && by.index <= index;
+        let is_outdated = by.index < index || committed.contains(me) && by.index == index;
         // This node's own committed entries confirm that it was removed.
         let is_confirmed = self.core.configurations.was_removed(self.core.commit_index)
             && by.index >= index
