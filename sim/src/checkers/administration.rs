@@ -53,6 +53,8 @@ struct Asked {
     sent: (u64, u64),
     /// Whether its node has had no other such request since the call.
     is_alone: bool,
+    /// Whether it asks a leader for a transfer during another one. It is repeated an election timeout later.
+    is_postponed: bool,
     /// Whether a transfer has failed since, whose target may have been asked to campaign.
     may_be_unknown: bool,
 }
@@ -105,7 +107,9 @@ impl Administration {
             let earlier = self.pending.iter_mut().filter(|((node, _), _)| *node == step.node);
             earlier.for_each(|(_, asked)| asked.is_replaced |= asked.request != request);
         }
+        let is_transfer = matches!(request, AdminRequest::Transfer(_));
         let asked = Asked {
+            is_postponed: is_transfer && step.before.transferring_to.is_some(),
             request,
             unanswered: 0,
             last_number: None,
@@ -149,7 +153,7 @@ impl Administration {
         waiting.drop_ended(step);
         let is_answered = |id| replies(step).any(|it| it.id() == id);
         let has_own = self.pending.iter().any(|((node, id), it)| {
-            *node == step.node && it.needs_only_leader() && !is_answered(*id)
+            *node == step.node && it.needs_only_leader() && !it.is_postponed && !is_answered(*id)
         });
         if waiting.is_neglected(step, has_own) {
             return Err("a request waits, although the leader is free and has a quorum".to_owned());

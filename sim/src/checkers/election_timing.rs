@@ -37,7 +37,7 @@ impl Rule for ElectionTiming {
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
         let Step { before, after, node: id, .. } = *step;
-        if before.role == Role::Leader {
+        if before.role == Role::Leader && after.role == Role::Leader {
             return Ok(());
         }
         let follower = self.0.entry(id).or_default();
@@ -49,6 +49,9 @@ impl Rule for ElectionTiming {
         let has_contact = step.received().any(|it| Some(it.from().peer.id) == after.leader);
         follower.contact =
             if has_contact { Some(cluster.node(id).ticks) } else { follower.contact };
+        if before.role == Role::Leader {
+            return Ok(());
+        }
         follower.heartbeat.take_if(|_| has_ended);
         if let Some(text) = follower
             .early_pre_vote(cluster, step, is_same)
@@ -57,9 +60,11 @@ impl Rule for ElectionTiming {
         {
             return Err(text);
         }
-        for event in events(step).filter(|_| is_same && !has_contact) {
+        for event in events(step).filter(|_| is_same) {
             let timeout = || cluster.node(id).config.election_timeout.get();
-            if let Event::VoteRefused { reason: VoteRefusal::LeaderAlive { .. }, .. } = event
+            if let Event::VoteRefused { reason: VoteRefusal::LeaderAlive { leader, .. }, .. } =
+                event
+                && step.received().all(|it| it.from().peer.id != *leader)
                 && follower.contact.is_none_or(|at| earliest_tick(cluster, step) >= at + timeout())
             {
                 return Err("it refuses a vote for a leader that is silent or has ended".to_owned());

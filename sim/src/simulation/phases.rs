@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Index, Map, Membership, NodeId, Role};
+use hamok::{Entry, EntryContent, Index, Map, Membership, NodeId, Role};
 
 use super::progress::{LastStage, Stage, copy_served};
 use super::recovered::check_recovered;
@@ -76,6 +76,8 @@ impl Run<'_> {
         let deadline = began.plus(ELECTIONS_TO_RECOVER * world.plan.longest_election());
         let deadline = deadline.plus(joining_nodes(world, &healthy) * joining_time(world));
         let deadline = deadline.plus(replication_time(world, &healthy) + world.plan.longest_hang());
+        let lasts = healthy.iter().map(|id| world.nodes[id].issued.last().index);
+        self.phases.earlier_entries = lasts.max().unwrap_or_default();
         self.phases.liveness = Some(LivenessResult {
             began,
             deadline,
@@ -89,14 +91,20 @@ impl Run<'_> {
     }
 
     /// Lets the workers of a group that has recovered in time finish their jobs. The nodes cannot agree
-    /// while they write, so they must do so again afterwards.
+    /// while they write, so they must do so again afterwards. If the workers leave no moment to agree, a
+    /// group counts as recovered once all nodes have applied 100 entries that were written after the faults.
     fn awaits_application(&mut self) -> bool {
         let (now, Some(liveness)) = (self.world.now, &mut self.phases.liveness) else {
             return false;
         };
-        let is_working = self.phases.settled
-            && (self.world.plan.application || self.world.plan.options.model)
-            && !self.workload.is_idle();
+        let (plan, busy) = (&self.world.plan, Index::new(self.phases.earlier_entries.get() + 100));
+        let applied = |id| self.world.nodes[id].status.as_ref().map(|it| it.applied);
+        let keeps_up = now.plus(CHECK_INTERVAL) >= liveness.deadline
+            && liveness.healthy.iter().all(|id| applied(id) >= Some(busy));
+        let is_working = match self.phases.settled {
+            true => (plan.application || plan.options.model) && !self.workload.is_idle(),
+            false => plan.application && keeps_up,
+        };
         let waits = is_working && now <= liveness.deadline.min(liveness.began.plus(3 * PATIENCE));
         if waits {
             liveness.deadline = liveness.deadline.max(now.plus(serving_time(&self.world)));
@@ -104,11 +112,11 @@ impl Run<'_> {
         waits
     }
 
-    /// Whether the last entry of the leader only contains time.
+    /// Whether the last entry of the leader only contains time, or is hidden by a snapshot.
     fn ends_with_time(&self) -> bool {
         let log = self.world.leader().map(|it| &self.world.nodes[&it.identity.peer.id].issued);
-        let last = log.and_then(|log| log.entries().last()?.content());
-        matches!(last, Some(hamok::EntryContent::Time(_)))
+        let is_time = |it: &Entry| matches!(it.content(), Some(EntryContent::Time(_)));
+        log.is_some_and(|log| log.entries().last().is_none_or(is_time))
     }
 
     fn check_liveness(&mut self) {

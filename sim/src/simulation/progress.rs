@@ -17,6 +17,8 @@ pub(super) struct Phases {
     pub(super) recovers_silently: bool,
     /// The group has recovered once.
     pub(super) settled: bool,
+    /// The end of the longest log when the faults ended.
+    pub(super) earlier_entries: hamok::Index,
     pub(super) transfer: Option<TransferResult>,
     pub(super) catch_up: Option<CatchUpResult>,
     pub(super) last_stage: LastStage,

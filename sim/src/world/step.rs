@@ -347,7 +347,7 @@ pub(crate) fn check_torn_write(id: NodeId, image: &Stored, part: &Write) -> Resu
 }
 
 /// Returns whether a step brought the node forward: it stored, committed or delivered something
-/// new.
+/// new, or one of its events was answered.
 fn is_progress(before: &Status, after: &Status) -> bool {
     let state = |status: &Status| {
         let Status { group, term, membership, last, durable, committed, applied, .. } = *status;
@@ -356,6 +356,7 @@ fn is_progress(before: &Status, after: &Status) -> bool {
         (group, term, membership, last, durable, committed, applied, received, delivered)
     };
     state(before) != state(after)
+        || after.load.unacknowledged_events < before.load.unacknowledged_events
 }
 
 fn not_idle(id: NodeId, input: &Input, outputs: &[Output]) -> Violation {

@@ -479,3 +479,95 @@ fn a_command_that_was_overtaken_before_an_upgrade_completes() {
         })
     });
 }
+
+/// Checker EN missed the message with which a leader learned of its successor.
+#[test]
+fn a_deposed_leader_refuses_a_vote_for_its_successor() {
+    let mut deposed = BTreeMap::new();
+    let faults = [Fault::IsolateLeader, Fault::ClockStall, Fault::PartialMesh, Fault::Drop]
+        .map(|it| (it, OFTEN));
+    let change = |plan: &mut Plan| {
+        (plan.nodes, plan.clients, plan.latency) = (7, 1, (500, 100_000));
+        (plan.knobs.election_timeout, plan.knobs.heartbeat_interval) = (5, 2);
+        plan.time = SimTime::from_secs(100);
+    };
+    assert_reaches(&faults, change, move |it| {
+        let Step { node, before, after, .. } = *it.step;
+        if it.step.received().any(|it| Some(it.from().peer.id) == after.leader) {
+            deposed.insert(node, before.role == Role::Leader);
+        }
+        deposed.get(&node) == Some(&true) && it.events().any(is_refusal_for_leader)
+    });
+}
+
+fn is_refusal_for_leader(event: &Event) -> bool {
+    matches!(event, Event::VoteRefused { reason: hamok::VoteRefusal::LeaderAlive { .. }, .. })
+}
+
+/// Checker AD expected a leader to repeat its own request for a transfer as soon as another transfer had failed.
+#[test]
+fn a_second_transfer_waits_after_the_first_has_failed() {
+    let change = |plan: &mut Plan| (plan.transfers, plan.clients) = (true, 5);
+    let mut asked = None;
+    assert_reaches(&[(Fault::Transfer, ALWAYS), (Fault::Drop, 2 * OFTEN)], change, move |it| {
+        let is_transfer = |input: &Input| {
+            let Input::Request(_, request) = input else { return false };
+            matches!(request.administration(), Some(hamok::AdminRequest::Transfer(_)))
+        };
+        if it.step.before.transferring_to.is_some() && it.step.inputs.iter().any(is_transfer) {
+            asked = Some((it.step.node, it.step.after.term));
+        }
+        let Step { node, after, .. } = *it.step;
+        asked == Some((node, after.term)) && it.leads() && after.transferring_to.is_none()
+    });
+}
+
+/// The model dropped the empty collections that a schedule had created at the end of a process.
+#[test]
+fn a_call_starts_a_schedule_while_the_state_is_full() {
+    let change = |plan: &mut Plan| {
+        (plan.options.model, plan.options.state_limit) = (true, Some(2_000));
+        (plan.latest_format, plan.leases, plan.jobs, plan.clients) = (true, false, false, 1);
+        plan.time = SimTime::from_secs(100);
+    };
+    assert_reaches(&[], change, |it| {
+        let load = &it.step.before.load;
+        let is_run = |event: &Event| {
+            let text = event.to_string();
+            text.contains("model schedule") && text.contains("executed")
+        };
+        load.state_limit.is_some_and(|limit| load.data_bytes > limit)
+            && it.outcomes().any(|it| matches!(it, Outcome::Done { .. }))
+            && it.events().any(is_run)
+    });
+}
+
+/// The entry with time was in transit, and already in the leader's snapshot.
+#[test]
+fn a_snapshot_of_an_entry_with_time_does_not_count_as_a_disagreement() {
+    let change = |plan: &mut Plan| {
+        with_ordered_calls(plan);
+        (plan.knobs.max_log_entries, plan.knobs.trailing_log_bytes) = (1, 0);
+    };
+    let mut time = None;
+    assert_reaches(&[], change, move |it| {
+        if it.appended().any(|it| matches!(it, EntryContent::Time(_))) {
+            time = Some(it.step.after.last);
+        }
+        let is_compacted = it.cluster.node(it.step.node).issued.entries().is_empty();
+        it.phase == Phase::Settled && it.leads() && is_compacted && time == Some(it.step.after.last)
+    });
+}
+
+/// With one entry per message and much reordering, the workers never left the nodes a moment to agree.
+#[test]
+fn a_slow_group_recovers_while_its_workers_write() {
+    let change = |plan: &mut Plan| {
+        (plan.application, plan.nodes, plan.latency) = (true, 7, (4_000, 40_000));
+        (plan.knobs.max_message_bytes, plan.knobs.heartbeat_interval) = (200, 4);
+    };
+    assert_reaches(&[(Fault::Drop, OFTEN)], change, |it| {
+        let Step { after, .. } = it.step;
+        it.phase == Phase::Liveness && it.leads() && after.last.index.since(after.committed) > 5
+    });
+}
