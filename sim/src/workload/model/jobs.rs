@@ -35,6 +35,15 @@ impl Draw<'_> {
         let (value, delay, priority) = (self.value(), self.delay(), self.below(3));
         let max_attempts = u32::from(self.below(3)) + 1;
         let ordering_key = *self.rng.pick(&[None, Some("a"), Some("a"), Some("ab")]);
+        self.push_job((value, delay, priority), max_attempts, ordering_key)
+    }
+
+    pub(super) fn push_job(
+        &mut self,
+        (value, delay, priority): (i64, Ticks, u8),
+        max_attempts: u32,
+        ordering_key: Option<&'static str>,
+    ) -> Option<Operation> {
         let jobs = Jobs::<i64>::new(JOBS);
         let jobs = counted!(self.uses, jobs.with_timeout(self.timeout()));
         let jobs = counted!(self.uses, jobs.with_delay(delay));
@@ -62,7 +71,9 @@ impl Draw<'_> {
         // A long attempt outlasts the process of its worker.
         let long = Ticks::new(self.knobs.election_timeout * self.rng.between(1, 20));
         let time = if self.below(2) == 0 { long } else { self.ticks() };
-        let (jobs, limit) = (Jobs::<i64>::new(JOBS), self.below(4).into());
+        let limit =
+            if self.state.jobs.0.len() as u64 >= BUDGET { 256 } else { self.below(4).into() };
+        let jobs = Jobs::<i64>::new(JOBS);
         let owner = self.process;
         let claim =
             Claim { owner, limit: usize::max(limit, 1), time: time.get(), jobs: Vec::new() };

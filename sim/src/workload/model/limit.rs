@@ -60,6 +60,7 @@ impl Parts {
 impl State {
     /// Executes the command of a log entry.
     pub(super) fn execute_within_limit(&mut self, effect: &Effect) -> Answer {
+        self.named.clear();
         let Some(full) = self.full else { return self.execute(effect) };
         match (effect.allowance)(self) {
             Allowance::Reserve if !self.is_above_reserve() => {}
@@ -78,7 +79,9 @@ impl State {
             (RECORD, self.field.is_none()),
             (SCHEDULE, self.schedule.0.is_empty()),
         ];
-        self.existing.retain(|name| before.contains(name) || !is_empty.contains(&(name, true)));
+        for name in self.named.iter().filter(|it| !before.contains(*it)) {
+            self.existing.retain(|it| it != name || !is_empty.contains(&(name, true)));
+        }
         answer
     }
 

@@ -84,6 +84,9 @@ impl rounds::Task for Model {
         self.kinds = families.concat();
         self.kinds.push(FAMILIES[0][0]);
         self.rests = rng.chance(200_000);
+        if rng.chance(250_000) {
+            self.kinds.push(|it| it.job_crowd());
+        }
         if context.plan().options.state_limit.is_some() {
             self.follower.state.may_be_limited = true;
             self.kinds.push(|it| it.limit());

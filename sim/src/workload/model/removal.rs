@@ -134,7 +134,9 @@ impl State {
             self.schedule.write(&mut self.now, key, (period, parts.clone()), Expiry::After(next));
         }
         let failed = |failure| ScheduleEvent::Failed { key, failure };
-        let event = match self.transact(&parts) {
+        let (named, outcome) = (self.named.len(), self.transact(&parts));
+        self.named.truncate(named);
+        let event = match outcome {
             Ok(Ok(_)) => ScheduleEvent::Executed { key },
             Ok(Err(position)) => failed(ScheduleFailure::Condition { position: position as u64 }),
             Err(reason) => failed(ScheduleFailure::Refused(reason)),

@@ -29,6 +29,8 @@ pub(super) struct State {
     pub(super) version: u8,
     pub(super) members: BTreeSet<Peer>,
     pub(super) existing: BTreeSet<&'static str>,
+    /// The collections that the current call names. A schedule that it starts names its own.
+    pub(super) named: Vec<&'static str>,
     pub(super) maps: [Table<Key, i64>; 2],
     pub(super) indexed: [bool; 2],
     pub(super) queue: VecDeque<i64>,
@@ -129,6 +131,7 @@ impl State {
     pub(super) fn execute(&mut self, effect: &Effect) -> Answer {
         self.check(effect)?;
         self.existing.extend(effect.creates);
+        self.named.extend(effect.creates);
         (effect.apply)(self)
     }
 

@@ -10,6 +10,7 @@ use hamok::{
 use serde::Deserialize;
 
 use super::draw::{Decode, Draw, Operation, pair, pair_by};
+use super::removal::BUDGET;
 use super::state::{
     Allowance, Changed, JOBS, Key, LOCK, MAPS, Parts, Predicate, QUEUE, RECORD, SCHEDULE, State,
 };
@@ -49,7 +50,31 @@ fn holds(
 
 impl Draw<'_> {
     pub(super) fn transaction(&mut self) -> Option<Operation> {
-        let Both { transaction, parts, results } = self.parts(false);
+        let both = self.parts(false);
+        self.commit(both)
+    }
+
+    /// Lets a process end that has more jobs than the group takes back at once, and waits for further ones.
+    pub(super) fn job_crowd(&mut self) -> Option<Operation> {
+        let (claims, me) = (&self.state.claims, Owner::Process(self.process));
+        if self.state.jobs.0.len() as u64 >= BUDGET {
+            return match (claims.0.len(), claims.owned(me).len()) {
+                (0, _) | (1, 1) => self.job_claim(),
+                (_, 2..) => self.process_end(),
+                _ => None,
+            };
+        }
+        let fits = self.knobs.max_entry_bytes >= 64_000 && self.knobs.snapshot_chunk_bytes >= 2_000;
+        (fits && self.state.jobs.0.is_empty() && !self.state.may_be_limited && self.below(4) == 0)
+            .then_some(())?;
+        let mut both = Both::default();
+        for _ in 0..BUDGET {
+            both.add(self.push_job((0, Ticks::ZERO, 0), 2, None)?);
+        }
+        self.commit(both)
+    }
+
+    fn commit(&mut self, Both { transaction, parts, results }: Both) -> Option<Operation> {
         let decode = |outcome: Result<Results, ConditionFailed>| {
             let all = outcome.map_err(|failed| failed.position)?;
             let texts = results.into_iter().map(|decode| decode(&all));
