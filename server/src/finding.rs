@@ -39,3 +39,17 @@ impl Finding {
         self.kind == kind.name()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_is_cut_after_the_limit_of_characters() {
+        let most = MAX_TEXT_CHARS;
+        for (chars, kept) in [(most - 1, most - 1), (most, most), (most + 1, most)] {
+            let problem = Problem::new(ProblemKind::NoLeader, "é".repeat(chars));
+            assert_eq!(Finding::new(&problem, None).text, "é".repeat(kept));
+        }
+    }
+}

@@ -288,3 +288,36 @@ fn is_damage(error: RestoreError) -> bool {
             | RestoreError::TooManyLives
     )
 }
+
+#[cfg(test)]
+mod tests {
+    use hamok::backup::Image;
+    use hamok::{Cluster, GroupId, Peer};
+
+    use super::*;
+
+    /// Returns why a server with this id cannot start with this log.
+    fn failure(id: u64, log: &[u8]) -> Option<Error> {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let log = Some(Stored::decode(log).map(Box::new));
+        let contents = Contents { id: Some(NodeId::new(id)), log, can_append: false };
+        Claim::new(context, &mut Storage::new(true), &mut Settings::new("a"), contents).err()
+    }
+
+    #[test]
+    fn a_damaged_log_and_the_log_of_another_node_have_different_errors() {
+        let stored = Cluster::new(1).expect("it is valid").node(1).stored();
+        let peer = Peer { id: 1.into(), incarnation: 9.into() };
+        let image = Image::for_new_group(stored, GroupId::new(5), peer).expect("it has a group");
+        let mut frames: Vec<Vec<u8>> = image.frames().collect();
+        assert!(failure(1, &frames.concat()).is_none());
+        let error = failure(2, &frames.concat());
+        assert!(
+            matches!(error, Some(Error::Restore { error: RestoreError::WrongNode { .. }, .. })),
+            "{error:?}"
+        );
+        *frames[1].last_mut().expect("a frame has bytes") ^= 1;
+        let error = failure(1, &frames.concat());
+        assert!(matches!(error, Some(Error::Damaged { .. })), "{error:?}");
+    }
+}

@@ -191,3 +191,22 @@ impl core::error::Error for ImageError {}
 
 /// A life that has no successor.
 const NEVER_STARTS: u32 = u32::MAX;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Cluster;
+
+    #[test]
+    fn a_snapshot_whose_state_has_another_digest_is_invalid() {
+        let cluster = Cluster::new(1).unwrap();
+        let mut image = Image::of_stored(cluster.node(1).stored()).unwrap();
+        let error = |image: &Image| {
+            let file: Vec<u8> = image.frames().flatten().collect();
+            Image::of_stored(Stored::decode(&file).expect("its checksums are valid")).err()
+        };
+        assert_eq!(error(&image), None);
+        image.state.digest ^= 1;
+        assert_eq!(error(&image), Some(ImageError::InvalidSnapshot));
+    }
+}

@@ -91,3 +91,53 @@ impl Incoming {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::io::{Connection, Output};
+
+    /// Admits a connection of this node. Returns the connections that the server then closes.
+    fn admit(incoming: &mut Incoming, context: &mut Context, node: u64, number: u64) -> Vec<u64> {
+        let card = Card { id: NodeId::new(node), ..context.card() };
+        let socket = context.io.adopt(Connection::new(number));
+        incoming.admit(context, &card, Source::Plain(plain::Receiver::new(socket, Duration::ZERO)));
+        context.io.end_step(Duration::ZERO);
+        let closed = |output| if let Output::Close(it) = output { Some(it.get()) } else { None };
+        context.io.outputs.drain(..).filter_map(closed).collect()
+    }
+
+    #[test]
+    fn at_the_limit_a_further_node_is_refused_until_one_has_left() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let incoming = &mut Incoming::default();
+        for node in 1..=MAX_CONNECTIONS as u64 {
+            assert_eq!(admit(incoming, context, node, node), [0; 0]);
+        }
+        assert_eq!(admit(incoming, context, 1000, 1000), [1000]);
+        assert_eq!(admit(incoming, context, 1, 1001), [1], "a node can replace its connection");
+        context.io.on_closed(Connection::new(2), Cause::Unreachable("ended".into()));
+        for now in [Duration::ZERO, MAX_STALL] {
+            context.io.now = now;
+            incoming.poll(context, &mut drop);
+        }
+        assert_eq!(admit(incoming, context, 1000, 1002), [0; 0]);
+    }
+
+    #[test]
+    fn the_oldest_ended_stream_is_forgotten_above_the_limit() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let mut incoming = Incoming::default();
+        for later in 0..=MAX_CONNECTIONS + 1 {
+            let mut sender = Sender {
+                address: "b".into(),
+                source: Err(Duration::ZERO),
+                stream: Stream::default(),
+            };
+            sender.stream.id = later as u64;
+            incoming.senders.insert(NodeId::new(1), sender);
+            incoming.poll(context, &mut drop);
+            assert_eq!(incoming.ended.contains(&0), later <= MAX_CONNECTIONS, "{later}");
+        }
+    }
+}

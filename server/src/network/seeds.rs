@@ -184,3 +184,46 @@ impl Probes {
         self.dials.is_empty()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::io::Output;
+
+    fn names(count: usize) -> Vec<String> {
+        (0..count).map(|number| format!("host{number}")).collect()
+    }
+
+    fn begin(seeds: usize) -> (Round, Context) {
+        let mut context = Context::new("a".into(), "hamok".into(), [0; 32]);
+        (Round::new(&mut context, &Seeds { addresses: names(seeds), ..Seeds::default() }), context)
+    }
+
+    #[test]
+    fn a_survey_omits_the_addresses_above_the_limit() {
+        // The address of this server counts, and needs no lookup.
+        let most = MAX_ADDRESSES - 1;
+        for (seeds, expected) in [(most - 1, most - 1), (most, most), (most + 1, most)] {
+            let outputs = begin(seeds).1.io.outputs;
+            assert_eq!(
+                outputs.iter().filter(|it| matches!(it, Output::Resolve(..))).count(),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn a_survey_omits_the_targets_above_the_limit() {
+        let most = MAX_ADDRESSES;
+        for (targets, expected) in [(most - 1, most - 1), (most, most), (most + 1, most)] {
+            let (mut round, mut context) = begin(1);
+            let Some(Output::Resolve(lookup, _)) = context.io.outputs.pop() else {
+                panic!("no lookup")
+            };
+            context.io.on_resolved(lookup, Ok(names(targets)));
+            round.poll(&mut context);
+            let dials = context.io.outputs.iter().filter(|it| matches!(it, Output::Connect { .. }));
+            assert_eq!(dials.count(), expected);
+        }
+    }
+}

@@ -141,3 +141,40 @@ fn report(
     }
     context.io.log(level, format!("refused a connection: {error} from={from}"));
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_visit_above_the_limit_closes_the_oldest_one() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let mut visits = Visits::default();
+        let mut accept = |number| {
+            visits.accept(context, Connection::accepted(number), "b:1".into());
+            context.io.end_step(Duration::ZERO);
+            let closed = |output| if let Output::Close(it) = output { Some(it) } else { None };
+            Vec::from_iter(context.io.outputs.drain(..).filter_map(closed))
+        };
+        (0..MAX_VISITS as u64).for_each(|number| assert_eq!(accept(number), []));
+        assert_eq!(accept(1000), [Connection::accepted(0)]);
+        assert_eq!(accept(1001), [Connection::accepted(1)]);
+    }
+
+    #[test]
+    fn refusals_above_the_limit_are_no_warnings_until_earlier_ones_expire() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let mut refused = BTreeMap::new();
+        let mut level = |host: usize, now| {
+            context.io.now = now;
+            report(&mut refused, context, &HandshakeError::NotHamok, &format!("host{host}:1"));
+            let Some(Output::Notice(level, _)) = context.io.outputs.pop() else {
+                panic!("no line")
+            };
+            level
+        };
+        (0..MAX_WARNINGS).for_each(|host| assert_eq!(level(host, Duration::ZERO), Level::Warn));
+        assert_eq!(level(MAX_WARNINGS, Duration::ZERO), Level::Debug);
+        assert_eq!(level(MAX_WARNINGS, WARNING_INTERVAL), Level::Warn);
+    }
+}

@@ -252,6 +252,20 @@ fn opening_reports_an_invalid_id_and_only_removes_an_incomplete_log() {
 }
 
 #[test]
+fn only_the_first_4096_bytes_of_an_id_are_read() {
+    for (bytes, expected) in [(4_096, Some(NodeId::new(7))), (4_097, None)] {
+        let root = tempdir().expect("a folder");
+        fs::write(root.path().join("id"), format!("{:>bytes$}", 7)).expect("it is written");
+        let outcomes = on_thread(root.path(), [Job::Open]);
+        let [.., Outcome::Opened { id, .. }, _] = &outcomes[..] else { panic!("{outcomes:?}") };
+        assert_eq!(
+            (*id, matches!(outcomes[0], Outcome::Warning(_))),
+            (expected, expected.is_none())
+        );
+    }
+}
+
+#[test]
 #[cfg(unix)]
 fn a_link_that_changes_later_does_not_redirect_the_writes() {
     let root = tempdir().expect("a folder");

@@ -4,12 +4,12 @@ use std::fmt::Debug;
 
 use hamok::backup::{Image, ImageError};
 use hamok::{
-    AdminRefusal, Bootstrap, Call, Cluster, Collection, CollectionKind, Config, ConfigError,
-    DecodeError, Emitter, EncodeError, Envelope, Export, Failure, GroupId, ImportError,
-    Incarnation, InstanceError, Leases, Lock, MAX_ENVELOPE_BYTES, Map, MemberChange, Node, NodeId,
-    NotExecuted, Peer, Queue, Record, Refusal, RestoreError, Schedule, Sequence, Stored, Ticks,
-    Transaction, Unknown, ValueError, ViewError, change_members, end_process, leave, open_session,
-    set_state_limit, stop,
+    AdminRefusal, Bootstrap, Call, Cbor, Cluster, Codec, Collection, CollectionKind, Config,
+    ConfigError, DecodeError, Emitter, EncodeError, Envelope, Export, Failure, GroupId,
+    GroupVersion, ImportError, Incarnation, InstanceError, Leases, Lock, MAX_ENVELOPE_BYTES, Map,
+    MemberChange, Node, NodeId, NotExecuted, Peer, Postcard, Queue, Record, Refusal, RestoreError,
+    Schedule, Sequence, Stored, Ticks, Transaction, Unknown, Unreadable, ValueError, ViewError,
+    change_members, end_process, leave, open_session, set_state_limit, stop,
 };
 use serde::{Deserialize, Serialize};
 
@@ -265,6 +265,49 @@ fn the_wrong_file() {
     );
     let without = Image::for_new_group_without(backup, GroupId::new(1), stored, &["map", "mop"]);
     assert_eq!(without.err(), Some(ImageError::NoCollection { position: 1 }));
+}
+
+#[test]
+fn the_file_of_a_later_version() {
+    let error = |configure| Image::of_stored(cluster(1, configure).node(1).stored()).err();
+    assert_eq!(error(|it| it.newest_version = Config::LATEST_VERSION), None);
+    assert_eq!(
+        error(|it| it.newest_version = Config::LATEST_VERSION + 1),
+        Some(ImageError::Unsupported(GroupVersion::Format(Config::LATEST_VERSION + 1)))
+    );
+}
+
+#[test]
+fn values_that_cannot_be_read_back() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Untagged {
+        Number(u8),
+    }
+    #[derive(Serialize, Deserialize)]
+    struct NotRead {
+        #[serde(skip_deserializing)]
+        sum: u8,
+        id: u8,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Positive(#[serde(deserialize_with = "positive")] u8);
+    fn positive<'de, D: serde::Deserializer<'de>>(input: D) -> Result<u8, D::Error> {
+        std::num::NonZeroU8::deserialize(input).map(u8::from)
+    }
+    fn reason<C: Codec<T>, T>(value: T) -> Option<Unreadable> {
+        let error = C::encode(&value).err()?;
+        let EncodeError::Unreadable { reason, .. } = error else { panic!("{error}") };
+        Some(reason)
+    }
+
+    assert_eq!(reason::<Postcard, _>(Untagged::Number(1)), Some(Unreadable::NeedsNames));
+    assert_eq!(reason::<Cbor, _>(Untagged::Number(1)), None);
+    assert_eq!(reason::<Postcard, _>(NotRead { sum: 1, id: 2 }), Some(Unreadable::Different));
+    assert_eq!(reason::<Postcard, _>(Pair { a: 1, b: 2 }), None);
+    assert_eq!(reason::<Postcard, _>(Positive(0)), Some(Unreadable::Rejected));
+    assert_eq!(reason::<Cbor, _>(Positive(0)), Some(Unreadable::RejectedAsCbor));
+    assert_eq!([reason::<Postcard, _>(Positive(1)), reason::<Cbor, _>(Positive(1))], [None; 2]);
 }
 
 #[test]

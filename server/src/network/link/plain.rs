@@ -98,3 +98,30 @@ fn has_flipped_length(frame: &[u8]) -> bool {
     let lengths = (0..u32::BITS).map(|bit| (u32::from_be_bytes(*length) & !(1 << bit)) as usize);
     lengths.filter_map(|length| content.get(..length)).any(|it| Envelope::decode(it).is_ok())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::io::Connection;
+    use crate::network::link::queue::tests::queue;
+
+    #[test]
+    fn messages_wait_while_the_unsent_bytes_are_at_the_limit() {
+        let (mut io, mut queue) = (Io::new([0; 32]), queue(2, 0));
+        let socket = io.adopt(Connection(1));
+        io.send(&socket, |output| output.resize(MAX_UNSENT + 1, 0));
+        // The bytes that the system takes, whether a message follows, and whether one still waits.
+        for (taken, sends, waits) in [
+            (0, false, true),
+            (1, false, true),
+            (1, true, true),
+            (1, false, true),
+            (MAX_UNSENT, true, false),
+        ] {
+            io.outputs.clear();
+            io.on_sent(Connection(1), taken);
+            assert_eq!(send(&mut io, &socket, &mut queue), Ok(()));
+            assert_eq!((!io.outputs.is_empty(), !queue.is_empty()), (sends, waits));
+        }
+    }
+}

@@ -131,7 +131,7 @@ impl Queue {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId};
 
     use super::*;
@@ -153,7 +153,7 @@ mod tests {
     }
 
     /// Queues messages, each of which finds a spare buffer of this size.
-    fn queue(messages: usize, capacity: usize) -> Queue {
+    pub(crate) fn queue(messages: usize, capacity: usize) -> Queue {
         let (mut queue, mut io, envelope) =
             (Queue::new(Duration::ZERO), Io::new([0; 32]), envelope());
         for _ in 0..messages {
@@ -195,6 +195,7 @@ mod tests {
                     queue.add(&mut io, &envelope, Ticks::ZERO);
                     queue.end_bundle(&mut io);
                 }
+                assert!(io.outputs.iter().all(|it| matches!(it, Output::MessageDropped)));
                 assert_eq!((queue.waiting.len(), io.outputs.drain(..).len()), (accepted, dropped));
                 let message = queue.take().expect("some are waiting");
                 queue.on_written(message);

@@ -9,6 +9,7 @@ mod pauses;
 mod problems;
 mod seats;
 mod seeds;
+mod streams;
 
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
-//! Servers that cannot become ready report why.
+//! Servers report their problems and those of their group.
 
-use hamok::{Config, MemberChange, ProblemKind, change_members, join};
+use hamok::{Config, MemberChange, Peer, ProblemKind, change_members, join};
 use hamok_sim::deployments::{Spec, World};
 
-use super::{newcomer, three_with_disks};
+use super::{SECOND, newcomer, three_with_disks};
 
 #[test]
 fn a_removed_server_reports_it_at_each_start() {
@@ -80,4 +80,53 @@ fn a_state_that_exceeds_the_limit_of_snapshots_is_reported() {
     let second = world.start(spec);
     let text = world.refusal(second, ProblemKind::SnapshotTooLarge);
     assert!(text.contains("`max_snapshot_bytes` is 20"), "{text}");
+}
+
+/// Runs for longer than a server waits before it logs a problem. Returns whether these kinds are logged.
+fn logs<const N: usize>(world: &mut World, kinds: [ProblemKind; N]) -> [bool; N] {
+    world.run_for(70 * SECOND);
+    kinds.map(|kind| world.is_logged(&format!("  {kind:?}: ")))
+}
+
+#[test]
+fn an_older_program_halts_as_a_member_and_cannot_join_as_a_new_server() {
+    let kinds = [ProblemKind::Halted, ProblemKind::MemberNotReady, ProblemKind::ServerNotJoined];
+    let world = &mut World::new(1);
+    let (seeds, folders) = (world.addresses::<3>(), [(); 3].map(|()| world.folder()));
+    let spec = |n: usize| Spec::new(&seeds[n], &seeds).folder(folders[n]);
+    let nodes = world.group((0..3).map(|n| spec(n).configure(|it| it.schema_version = 1)));
+    assert_eq!(logs(world, kinds), [false; 3]);
+    world.stop(nodes[2]);
+    world.start(spec(2));
+    assert_eq!(logs(world, kinds), [true, true, false]);
+    let older = newcomer(world, &seeds);
+    world.start(older);
+    assert_eq!(logs(world, [ProblemKind::ServerNotJoined]), [true]);
+}
+
+#[test]
+fn a_new_voter_that_never_catches_up_is_reported() {
+    for voter in [false, true] {
+        let world = &mut World::new(1);
+        // A group without disks removes a silent member.
+        let spec = newcomer(world, &[]).folder(world.folder());
+        let node = world.start_ready(spec);
+        let peer = Peer { id: 7.into(), incarnation: 7.into() };
+        let metadata = world.address().as_bytes().into();
+        let addition =
+            change_members([MemberChange::Add { peer, metadata, voter, replaces: None }]);
+        world.spawn(node, async |node| drop(node.call(addition).await));
+        assert_eq!(logs(world, [ProblemKind::MembersChanging]), [voter]);
+        assert_eq!(world.members(node), 2);
+    }
+}
+
+#[test]
+fn a_group_whose_version_has_no_limit_of_the_state_reports_that() {
+    for (version, is_reported) in [(3, true), (4, false)] {
+        let world = &mut World::new(1);
+        let spec = newcomer(world, &[]).configure(move |it| it.newest_version = version);
+        world.start_ready(spec);
+        assert_eq!(logs(world, [ProblemKind::NoStateLimit]), [is_reported]);
+    }
 }

@@ -1,0 +1,52 @@
+//! A stream of changes reports what it cannot deliver.
+
+use hamok::{Config, Map, MapEvent};
+use hamok_sim::Missed;
+use hamok_sim::deployments::{Cut, Spec, World};
+
+use super::{SECOND, newcomer};
+
+const FLAGS: Map<u8, bool> = Map::new("flags");
+
+#[test]
+fn a_value_that_cannot_be_decoded_is_reported() {
+    const NUMBERS: Map<u8, u8> = Map::new("flags");
+    let world = &mut World::new(1);
+    let spec = newcomer(world, &[]);
+    let node = world.start_ready(spec);
+    let (mut flags, mut numbers) =
+        (world.node(node).changes(&FLAGS), world.node(node).changes(&NUMBERS));
+    world.call(node, async |it| it.retry(NUMBERS.set(1, 2)).await).expect("it leads");
+    let (flag, number) = (flags.try_take(), numbers.try_take());
+    assert!(matches!(flag, Some(Err(Missed::Undecodable(_)))), "{flag:?}");
+    assert_eq!(number, Some(Ok(MapEvent::Insert { key: 1, value: 2 })));
+}
+
+#[test]
+fn changes_that_arrive_in_a_snapshot_are_reported() {
+    for (max_log_entries, is_restored) in [(10, true), (1_000, false)] {
+        let limit = move |it: &mut Config| {
+            (it.max_log_entries, it.trailing_log_bytes) = (max_log_entries, 0)
+        };
+        let world = &mut World::new(1);
+        let (seeds, folders) = (world.addresses::<3>(), [(); 3].map(|()| world.folder()));
+        let spec = |n: usize| Spec::new(&seeds[n], &seeds).folder(folders[n]).configure(limit);
+        let nodes = world.group((0..3).map(spec));
+        let leader = world.leader(&nodes).expect("the group is ready");
+        let (writer, reader) = (nodes[leader], nodes[(leader + 1) % 3]);
+        let mut changes = world.node(reader).changes(&FLAGS);
+        // The connections end in this time, so the entries on them are lost.
+        world.cut(reader, Cut::Host, 30 * SECOND);
+        world.run_for(15 * SECOND);
+        for key in 0..50 {
+            world
+                .call(writer, async move |it| it.retry(FLAGS.set(key, true)).await)
+                .expect("two voters are left");
+        }
+        world.wait_until("it has caught up", |it| {
+            it.node(reader).read(|view| view.map(&FLAGS).len()) == 50
+        });
+        let first = changes.try_take().expect("the map has changed");
+        assert_eq!(first.err(), is_restored.then_some(Missed::Restored));
+    }
+}
