@@ -3,6 +3,7 @@
 #![no_std]
 
 pub mod backup;
+pub mod clients;
 mod cluster;
 mod collections;
 mod commands;
@@ -12,6 +13,7 @@ mod interface;
 mod log;
 pub mod manual;
 mod node;
+mod protocol;
 mod raft;
 mod remote;
 mod replica;

@@ -9,7 +9,7 @@ use std::{fmt, mem};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use hamok::{Event, Failure, Reply, Request, RequestId, Unknown};
+use hamok::{Event, Failure, Index, Reply, Request, RequestId, Unknown};
 
 use crate::caller::Caller;
 use crate::calls::Calls;
@@ -99,9 +99,14 @@ impl Backend {
         if let Event::Changed(change) = event
             && let Some(index) = change.granted()
         {
-            let holding = self.shared.process.get().by_index.get(&index).cloned();
-            holding.inspect(|holding| holding.state.wake());
+            self.on_granted(index);
         }
+    }
+
+    /// Wakes the task that waits for a lock request or a claim.
+    pub(crate) fn on_granted(&self, index: Index) {
+        let holding = self.shared.process.get().by_index.get(&index).cloned();
+        holding.inspect(|holding| holding.state.wake());
     }
 
     /// Returns a function that is a [sign of life](AppNode::keep_alive), and does not keep the node

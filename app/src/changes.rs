@@ -1,5 +1,6 @@
 //! Streams of events.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -35,6 +36,12 @@ pub struct Changes<C> {
     shared: Arc<Shared>,
     /// The reader does not get the changes up to this entry.
     skipped: Index,
+    /// That of the last returned change.
+    index: Index,
+    /// The changes from the history, which precede those of the feed.
+    earlier: VecDeque<Change>,
+    /// The first item, if the stream cannot begin as it should.
+    obstacle: Option<Missed>,
 }
 
 /// The events that members publish with an emitter and to which this node subscribes. Returned by
@@ -66,10 +73,16 @@ pub enum Missed {
         items: u64,
     },
     /// The collection was replaced by its state in a snapshot, because this node was too far behind
-    /// or has restarted. The individual changes are not known.
+    /// or has restarted. Or a client has received its contents. The individual changes are not known.
     Restored,
     /// One item could not be decoded: it was encoded by another codec or from another type.
     Undecodable(ValueError),
+    /// The history of this node does not reach back to the index of
+    /// [`changes_after`](crate::AppNode::changes_after). The stream begins with the next change.
+    Forgotten,
+    /// This is a [client](hamok::manual::clients), and it does not [follow](Collection::follow) the collection.
+    /// The stream gets changes once it does.
+    NotFollowed,
 }
 
 /// A collection whose changes can be observed.
@@ -99,7 +112,34 @@ impl<C> Changes<C> {
     {
         let feed =
             locked(&shared.subscribers).changes(collection.name(), collection.stream_filter());
-        Self { collection, feed, skipped: shared.applied(), shared }
+        let (index, follows) =
+            shared.inspect(|node| (node.status().applied, node.follows(&collection)));
+        let (earlier, obstacle) = (VecDeque::new(), (!follows).then_some(Missed::NotFollowed));
+        Self { collection, feed, shared, skipped: index, index, earlier, obstacle }
+    }
+
+    /// Lets a new stream begin after this index instead.
+    pub(crate) fn after(mut self, index: Index) -> Self
+    where
+        C: Observe,
+    {
+        let name = self.collection.name();
+        let (earlier, applied) =
+            self.shared.inspect(|node| (node.changes_after(name, index), node.status().applied));
+        self.obstacle = self.obstacle.or(earlier.is_none().then_some(Missed::Forgotten));
+        (self.earlier, self.skipped, self.index) =
+            (earlier.unwrap_or_default().into(), applied.max(index), index);
+        self
+    }
+
+    /// Returns the log index of the last change that the stream has returned, or else the index after which it
+    /// continues. Store it for [`changes_after`](crate::AppNode::changes_after).
+    ///
+    /// The changes of one call or transaction have the same index. If the program can stop between two of them,
+    /// store the [previous](Index::previous) index. It then gets some of them again.
+    #[must_use]
+    pub fn index(&self) -> Index {
+        self.index
     }
 
     /// Reads the state of this node, and skips the changes that it already contains.
@@ -138,6 +178,8 @@ impl<C> Changes<C> {
         let view = self.shared.view();
         // The node may have continued, or may not have published all changes of its last step.
         self.skipped = view.status().applied;
+        (self.index, self.earlier) = (self.skipped, VecDeque::new());
+        self.obstacle.take_if(|it| *it == Missed::Forgotten);
         read(&view)
     }
 }
@@ -159,10 +201,21 @@ impl<C: Observe> Changes<C> {
     }
 
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<C::Event, Missed>>> {
-        let decode = |change: &Change| {
-            (change.index() > self.skipped).then(|| self.collection.decode(change))?
-        };
-        poll(&self.feed, context, decode)
+        let Self { collection, feed, shared, skipped, index, earlier, obstacle } = self;
+        let is_followed = || shared.inspect(|node| node.follows(collection));
+        if let Some(missed) =
+            obstacle.take().filter(|it| *it != Missed::NotFollowed || !is_followed())
+        {
+            return Poll::Ready(Some(Err(missed)));
+        }
+        let mut decode =
+            |change: &Change| collection.decode(change).inspect(|_| *index = change.index());
+        while let Some(change) = earlier.pop_front() {
+            if let Some(event) = decode(&change) {
+                return Poll::Ready(Some(event.map_err(Missed::Undecodable)));
+            }
+        }
+        poll(feed, context, |change| (change.index() > *skipped).then(|| decode(change))?)
     }
 }
 
@@ -220,7 +273,7 @@ impl Events {
 fn poll<T, E>(
     feed: &Feed<T>,
     context: &Context<'_>,
-    decode: impl Fn(&T) -> Option<Result<E, ValueError>>,
+    mut decode: impl FnMut(&T) -> Option<Result<E, ValueError>>,
 ) -> Poll<Option<Result<E, Missed>>> {
     loop {
         let item = match ready!(feed.poll(context)) {
@@ -315,6 +368,8 @@ impl fmt::Display for Missed {
         match self {
             Self::Lagged { items } => write!(f, "the reader was too slow and lost {items} items"),
             Self::Restored => f.write_str("the collection was restored from a snapshot"),
+            Self::Forgotten => f.write_str("the history does not reach back to the index"),
+            Self::NotFollowed => ValueError::NotFollowed.fmt(f),
             Self::Undecodable(error) => write!(f, "an item could not be decoded: {error}"),
         }
     }

@@ -7,6 +7,7 @@
 //! - To write a function for both, take an [`AppNode`].
 //! - To use it without `async`, as in a game loop, wrap the futures in [`Pending`].
 //! - To run a node with your own connections and storage, use a [`Runner`].
+//! - To run a [client](hamok::manual::clients) on your own connections, use a [`ClientRunner`].
 //! - To control its ticks, too, implement [`Host`], and connect a [`Backend`] to the node.
 
 mod acquisitions;
@@ -14,6 +15,7 @@ mod backend;
 mod caller;
 mod calls;
 mod changes;
+mod client_runner;
 mod ending;
 mod feed;
 mod holding;
@@ -37,6 +39,7 @@ mod workers;
 pub use crate::backend::Backend;
 pub use crate::caller::Caller;
 pub use crate::changes::{Changes, EmittedEvents, Events, Missed, Observe};
+pub use crate::client_runner::ClientRunner;
 pub use crate::ending::WoundDown;
 pub use crate::host::{Host, Settings};
 pub use crate::locks::LockGuard;

@@ -282,6 +282,16 @@ impl AppNode {
         Changes::new(collection.clone(), Arc::clone(self.shared()))
     }
 
+    /// Returns the changes of a collection after a log index that the program has [stored](Changes::index), on
+    /// this member or on another one.
+    ///
+    /// The member must [keep a history](hamok::Node::keep_history). If that does not reach back far enough, the
+    /// first item is [`Missed::Forgotten`](crate::Missed::Forgotten). Then continue with
+    /// [`catch_up`](Changes::catch_up). A client has no history.
+    pub fn changes_after<C: Observe>(&self, collection: &C, index: hamok::Index) -> Changes<C> {
+        self.changes(collection).after(index)
+    }
+
     /// Returns the events that this node receives from an emitter from now on.
     ///
     /// The node receives those to which it subscribes with [`Emitter::subscribe`].

@@ -6,6 +6,7 @@ use std::task::Waker;
 use std::time::Duration;
 use std::{fmt, mem};
 
+use hamok::clients::Gateway;
 use hamok::{Failure, Input, Node, NodeView, Output, Status};
 
 use crate::backend::Backend;
@@ -81,13 +82,14 @@ impl Runner {
         now
     }
 
-    /// Adds an input for the next step. The ids of requests belong to the application layer.
+    /// Adds an input for the next step. The ids of requests belong to the application layer, except for those of
+    /// a [`Gateway`].
     pub fn push(&mut self, input: Input) {
         self.inputs.push(input);
     }
 
-    /// Passes the inputs and the calls of the application to the node. Adds all outputs except the replies
-    /// to `outputs`. The streams of the application have already received the events.
+    /// Passes the inputs and the calls of the application to the node. Adds all outputs to `outputs`, except
+    /// the replies to those calls. The streams of the application have already received the events.
     ///
     /// Once the node has [stopped](Runner::stop), it only runs the timers of the application.
     pub fn step(&mut self, outputs: &mut Vec<Output>) {
@@ -105,14 +107,18 @@ impl Runner {
         self.due = Some(self.ticker.plan(replica.node.idle_ticks()));
         drop(replica);
         for output in self.outputs.drain(..) {
-            if let Output::Reply(reply) = output {
-                self.backend.on_reply(reply.id(), Some(reply));
-                continue;
+            match output {
+                Output::Reply(reply) if !Gateway::owns(reply.id()) => {
+                    self.backend.on_reply(reply.id(), Some(reply))
+                }
+                Output::Event(ref event) => {
+                    self.backend.on_event(event);
+                    outputs.push(output);
+                }
+                Output::Reply(_) | Output::Persist(_) | Output::Send(_) | Output::Remote(_) => {
+                    outputs.push(output)
+                }
             }
-            if let Output::Event(event) = &output {
-                self.backend.on_event(event);
-            }
-            outputs.push(output);
         }
     }
 

@@ -62,6 +62,7 @@ pub(crate) fn show(console: Console, status: &GroupStatus, voters: usize) -> Res
             "role": if member.is_voter { "voter" } else { "learner" },
             "state": member.state.as_str(),
             "lag": member.lag,
+            "clients": status.clients.iter().find(|(id, _)| *id == member.id).map(|(_, count)| count),
             "missing_seconds": member.missing_for.map(|time| time.as_secs()),
         })
     });
@@ -88,7 +89,8 @@ pub(crate) fn show(console: Console, status: &GroupStatus, voters: usize) -> Res
         "members": members,
         "largest_collections": largest,
     });
-    let columns = ["address", "role", "state", "lag", "missing_seconds", "id"];
+    let mut columns = vec!["address", "role", "state", "lag", "missing_seconds", "id"];
+    columns.extend((!status.clients.is_empty()).then_some("clients"));
     let mut fields = for_text(all.clone());
     if !problems.is_empty() {
         fields["problem"] = Value::Null;

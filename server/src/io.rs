@@ -3,6 +3,7 @@
 use std::{fmt, io};
 
 use bytes::Bytes;
+use hamok::clients::{GatewayInput, GatewayOutput};
 use hamok::{Event, Problem, RemoteCall, RemoteCallId, RemoteResult};
 
 use crate::disk::{DiskJob, Done};
@@ -37,6 +38,8 @@ pub enum Input {
     Slept,
     /// A request of the program.
     Command(Command),
+    /// An input for the gateway of a server that [serves clients](crate::Settings::clients).
+    Client(GatewayInput),
 }
 
 /// What the adapter must do for a server, or may show. Ignore the variants that a later version adds.
@@ -80,6 +83,8 @@ pub enum Output {
     Started(Handle),
     /// The server has closed its connections and its folder, or could not start. Stop listening.
     Stopped(Result<(), Error>),
+    /// An output of the gateway of a server that [serves clients](crate::Settings::clients).
+    Client(GatewayOutput),
 }
 
 /// A request of the program that runs a server. The application uses its [`Handle`] instead.

@@ -75,6 +75,7 @@
 //! | [`Operator`](Output::Operator) | none; close the connection unless you serve operators |
 //! | [`Disk`](Output::Disk), with [`has_disk`](Settings::has_disk) | [`Disk`](Input::Disk), from `os::Disk` or a [`disk::Folder`] |
 //! | [`Remote`](Output::Remote), with [`has_remote_store`](Settings::has_remote_store) | [`Remote`](Input::Remote) |
+//! | [`Client`](Output::Client), with [`clients`](Settings::clients) | [`Client`](Input::Client), as [`GatewayOutput`](hamok::clients::GatewayOutput) describes |
 //!
 //! - **A connection is an ordered stream of bytes** in both directions. It may end at any time, and may split
 //!   or join what was sent. Any two members must be able to open one to each other.
@@ -113,6 +114,7 @@
 //! - It needs `std`. Devices without it use the core.
 
 pub mod address;
+mod clients;
 pub mod disk;
 mod error;
 mod finding;

@@ -24,6 +24,8 @@ pub struct MemberReport {
     pub index: Option<u64>,
     /// The largest state that it accepts from a leader. Servers up to version 0.1.1 do not report it.
     pub max_snapshot_bytes: Option<u64>,
+    /// The number of its clients. `None` if it serves none, or does not reply.
+    pub clients: Option<u64>,
     /// The problems that it reports about itself.
     pub(crate) findings: Vec<Finding>,
 }
@@ -49,6 +51,7 @@ pub(crate) fn reports<'a>(
             is_ready: card.is_some() && progress.is_none_or(|it| it.is_ready),
             index: progress.map(|it| it.index),
             max_snapshot_bytes: condition.map(|it| it.max_snapshot_bytes),
+            clients: condition.and_then(|it| it.clients),
             findings: condition.map_or_else(Vec::new, |it| it.findings.clone()),
         }
     };

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use hamok::{Event, Input, NodeId, RemoteResult, Role};
 use hamok_app::Runner;
 
+use crate::clients::Clients;
 use crate::error::Error;
 use crate::handle::Handle;
 use crate::identity::card::{Card, Progress};
@@ -19,6 +20,7 @@ use crate::identity::survey::Survey;
 use crate::io::Output;
 use crate::lobby::{Observer, rank_of_log};
 use crate::members::{self, MemberReport};
+use crate::network::Io;
 use crate::network::{Context, Endpoint, Probes, Watch};
 use crate::overview::Overview;
 use crate::settings::Settings;
@@ -29,6 +31,7 @@ pub(crate) struct Running {
     pub(crate) runner: Runner,
     overview: Arc<Overview>,
     pub(crate) watch: Watch,
+    pub(crate) clients: Option<Clients>,
     /// The surveys that the program has requested.
     pub(crate) probes: VecDeque<Probes>,
     vacancies: Vacancies,
@@ -64,6 +67,7 @@ impl Running {
         let mut watch = Watch::new(seeds, overview.clone(), election_timeout, begun);
         watch.lobby = settings.lobby.map(|_| Observer::new(election_timeout, lock_timeout, begun));
         let (vacancies, greets_absent) = (Vacancies::new(&config), config.remove_after.is_some());
+        let clients = Clients::start(&mut node, &config, settings);
         let mut for_app = hamok_app::Settings::new(config, settings.tick);
         for_app.stuck_after = settings.stuck_after;
         for_app.waiting_bytes = settings.waiting_bytes;
@@ -73,6 +77,7 @@ impl Running {
             runner,
             overview: Arc::clone(overview),
             watch,
+            clients,
             probes: VecDeque::new(),
             vacancies,
             greets_absent,
@@ -115,6 +120,9 @@ impl Running {
                 break;
             }
         }
+        if let Some(clients) = &mut self.clients {
+            clients.flush(&self.runner, &mut endpoint.context.io);
+        }
         for id in endpoint.flush() {
             self.runner.push(Input::PeerEnded(id));
             self.vacancies.on_peer_ended(id, &self.runner.node().status().configuration);
@@ -126,7 +134,8 @@ impl Running {
     }
 
     /// Ends the node and its surveys.
-    pub(crate) fn stop(&mut self) {
+    pub(crate) fn stop(&mut self, io: &mut Io) {
+        self.clients.take().into_iter().for_each(|clients| clients.stop(io));
         self.runner.stop();
         self.watch.stop();
         self.probes.clear();
@@ -164,10 +173,15 @@ impl Running {
         endpoint.backlogs().for_each(|(to, since)| node.report_backlog(to, since));
         let uptime = node.uptime();
         drop(node);
+        self.clients.iter_mut().for_each(|clients| clients.make_requests(&mut self.runner));
         let mut outputs = mem::take(&mut self.outputs);
         self.runner.step(&mut outputs);
         for output in outputs.drain(..) {
-            let io = &mut endpoint.context.io;
+            let output = match &mut self.clients {
+                Some(clients) => clients.gateway.observe(output),
+                None => Some(output),
+            };
+            let (Some(output), io) = (output, &mut endpoint.context.io) else { continue };
             match output {
                 hamok::Output::Persist(write) => {
                     let durable = storage.persist(io, write).map(Input::Persisted);

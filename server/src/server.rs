@@ -6,9 +6,11 @@ use std::task::Waker;
 use std::time::Duration;
 use std::{fmt, mem};
 
+use hamok::clients::GatewayStatus;
 use hamok::{Node, NodeId};
 use hamok_app::{Platform, Runner};
 
+use crate::clients::Clients;
 use crate::disk::{Job, Outcome};
 use crate::error::Error;
 use crate::health::{Certificate, Checks, DiskSpace, Facts, Finding};
@@ -132,6 +134,12 @@ impl Server {
         self.running.as_ref().map(|running| &running.runner)
     }
 
+    /// Returns the load of the gateway, while the server [serves clients](Settings::clients).
+    #[must_use]
+    pub fn clients(&self) -> Option<GatewayStatus> {
+        Some(self.running.as_ref()?.clients.as_ref()?.gateway.status())
+    }
+
     /// Returns the name of the cluster. That of a [host](Settings::host) is random.
     #[must_use]
     pub fn cluster(&self) -> &str {
@@ -210,6 +218,10 @@ impl Server {
             }
             (Input::Remote(id, result), Some(it)) => {
                 it.runner.push(hamok::Input::Remote(id, result))
+            }
+            (Input::Client(input), running) => {
+                let clients = running.as_mut().and_then(|it| it.clients.as_mut());
+                Clients::accept(clients, input, &mut self.endpoint.context.io);
             }
             (Input::Slept, Some(running)) => running.runner.push(hamok::Input::Resumed),
             (_, None | Some(_)) => {}
@@ -329,7 +341,8 @@ impl Server {
             return;
         }
         let Some(facts) = self.facts() else { return };
-        self.endpoint.context.own.condition = Some(self.checks.condition(&facts));
+        self.endpoint.context.own.condition =
+            Some(self.checks.condition(&facts, self.clients().map(|it| it.clients)));
         if is_due {
             self.checks.measured.record_disk_wait(self.storage.take_longest_wait(now));
         }
@@ -367,7 +380,7 @@ impl Server {
         });
         let log = log.transpose()?.map(|stored| Ok(Box::new(stored)));
         let probes = mem::take(&mut running.probes);
-        running.stop();
+        running.stop(&mut endpoint.context.io);
         running.probes = probes;
         endpoint.close();
         let next = Arc::new(self.overview.replace());
@@ -404,7 +417,7 @@ impl Server {
             Phase::Opening | Phase::Claiming(..) | Phase::Running | Phase::Leaving(_) => {}
         }
         // This ends all guards. The next process may start as soon as this one has closed the folder.
-        self.running.iter_mut().for_each(Running::stop);
+        self.running.iter_mut().for_each(|it| it.stop(&mut self.endpoint.context.io));
         self.endpoint.close();
         let io = &mut self.endpoint.context.io;
         self.storage.submit(io, Job::Close { has_left: reason == Stop::Left });

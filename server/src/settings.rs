@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use hamok::clients::GatewaySettings;
 use hamok::{Config, GroupId};
 
 use crate::address::shown;
@@ -56,6 +57,11 @@ pub struct Settings {
     pub stream_bytes: u64,
     /// Whether the adapter serves [operators](crate::Output::Operator). Advice then names the command `hamok`.
     pub serves_operators: bool,
+    /// The limits for [clients](hamok::manual::clients), if the adapter has a port for them.
+    pub clients: Option<GatewaySettings>,
+    /// The memory for the [history](hamok::Node::keep_history) of the latest changes. By default, a server that
+    /// serves clients keeps 64 MiB, and another one keeps none.
+    pub history_bytes: Option<u64>,
     pub(crate) lobby: Option<Lobby>,
     pub(crate) configure: Option<Configure>,
 }
@@ -86,6 +92,8 @@ impl Settings {
             waiting_bytes: hamok_app::Settings::WAITING_BYTES,
             stream_bytes: hamok_app::Settings::STREAM_BYTES,
             serves_operators: false,
+            clients: None,
+            history_bytes: None,
             lobby: None,
             configure: None,
         }

@@ -90,6 +90,9 @@ pub enum ValueError {
         /// The encoded values, in the order of their removal.
         values: Vec<Bytes>,
     },
+    /// This is a [client](crate::manual::clients#following), and it does not
+    /// [follow](crate::Collection::follow) the whole collection.
+    NotFollowed,
 }
 
 impl fmt::Display for EncodeError {
@@ -148,6 +151,9 @@ impl fmt::Display for ValueError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Malformed => f.write_str("the bytes are not the encoding of a value"),
+            Self::NotFollowed => {
+                f.write_str("this client does not follow the data; call `follow` first")
+            }
             Self::LeftOver { bytes } => write!(f, "{bytes} bytes remain after the value"),
             Self::OtherShape { stored, expected } => {
                 write!(f, "the collection contains {stored}, not {expected}")

@@ -6,7 +6,9 @@ use super::call::{Call, Decode};
 use super::codec::EncodeError;
 use super::results::{flag, nothing};
 use crate::commands::{CollectionCommand, CollectionKind, Operation, Query};
+use crate::interface::Follow;
 use crate::interface::{NodeRequest, Request, RequestKind};
+use crate::types::Bytes;
 use crate::types::{Name, NameTooLong, Ticks};
 
 /// Methods of every collection handle: [`Map`](crate::Map), [`Queue`](crate::Queue),
@@ -34,6 +36,18 @@ pub trait Collection: sealed::Sealed {
     fn ready(&self) -> Call<()> {
         let query = Query::Usable { name: self.handle().to_name(), kind: Self::KIND };
         Call::new(self.handle().request(RequestKind::Ready(query)), nothing)
+    }
+
+    /// Lets a [client](crate::manual::clients#following) read this collection or prefix locally, and
+    /// receive its changes. Completes once the contents are readable. On a member, it does nothing.
+    fn follow(&self) -> Call<()> {
+        self.handle().follow(self.followed_keys(), Self::KIND, true)
+    }
+
+    /// Ends a [`follow`](Collection::follow) of the same collection or prefix. The client drops the data,
+    /// unless it follows that data in another way, too.
+    fn unfollow(&self) -> Call<()> {
+        self.handle().follow(self.followed_keys(), Self::KIND, false)
     }
 
     /// Closes the collection on the node that executes this call. Other nodes are not affected.
@@ -142,6 +156,14 @@ impl Handle {
     ) -> Call<R> {
         Call::encoded(command.map(|command| self.command(command)), decode)
     }
+
+    fn follow(&self, prefix: Bytes, kind: CollectionKind, is_wanted: bool) -> Call<()> {
+        let follow = Follow { name: self.to_name(), prefix };
+        Call::new(
+            self.request(RequestKind::NodeRequest(NodeRequest::Follow { follow, kind, is_wanted })),
+            nothing,
+        )
+    }
 }
 
 pub(super) mod sealed {
@@ -155,5 +177,11 @@ pub(super) mod sealed {
 
         #[doc(hidden)]
         fn handle(&self) -> &Handle;
+
+        /// Returns the prefix of the keys that the handle stands for.
+        #[doc(hidden)]
+        fn followed_keys(&self) -> crate::types::Bytes {
+            crate::types::Bytes::default()
+        }
     }
 }

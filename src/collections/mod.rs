@@ -32,6 +32,7 @@ pub(crate) mod testing;
 mod trace;
 pub(crate) mod transaction;
 mod view_error;
+mod visible;
 
 use crate::commands::{
     Answer, AnswerData, ChangeKind, CollectionKind, Contents, Expiry, Query, ScheduledTransaction,
@@ -44,6 +45,7 @@ pub(crate) use self::local_process::LocalProcess;
 pub(crate) use self::queue::state::MAX_POPPED;
 pub(crate) use self::remote_map::state::{QueuedOperation, QueuedOperations};
 pub(crate) use self::transaction::conditions::holds;
+pub(crate) use self::visible::Visible;
 
 pub use self::call::{BulkResult, Call, Failure, Ticket};
 pub use self::codec::{Cbor, Codec, Postcard};

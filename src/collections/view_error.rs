@@ -22,6 +22,11 @@ pub enum ViewError {
     /// A read of a [prefix](crate::MapPrefix) or a [range](crate::MapRange) needs the complete
     /// [index](crate::Map::build_index) of its map.
     NoIndex,
+    /// This is a [client](crate::manual::clients#following), and it does not
+    /// [follow](crate::Collection::follow) the collection or the key.
+    NotFollowed,
+    /// This is a client. Only members have the deadlines and the owners of entries.
+    NotForClients,
 }
 
 impl From<EncodeError> for ViewError {
@@ -32,7 +37,7 @@ impl From<EncodeError> for ViewError {
 
 impl From<ValueError> for ViewError {
     fn from(error: ValueError) -> Self {
-        Self::Value(error)
+        if error == ValueError::NotFollowed { Self::NotFollowed } else { Self::Value(error) }
     }
 }
 
@@ -42,6 +47,10 @@ impl fmt::Display for ViewError {
             Self::Encode(error) => error.fmt(f),
             Self::Value(error) => error.fmt(f),
             Self::Instance(error) => error.fmt(f),
+            Self::NotFollowed => ValueError::NotFollowed.fmt(f),
+            Self::NotForClients => {
+                f.write_str("a client has no deadlines and owners; use a member")
+            }
             Self::NoIndex => Refusal::NoIndex.fmt(f),
             Self::WrongKind { actual } => write!(f, "the collection is of another kind: {actual}"),
         }

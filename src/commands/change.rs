@@ -63,6 +63,17 @@ impl ChangeKind {
 }
 
 impl Change {
+    /// Returns the key, if the change concerns one entry of a map.
+    pub(crate) fn map_key(&self) -> Option<&[u8]> {
+        use EntryChange::{Insert, Remove, Update};
+        let (ChangeKind::Expired(entry)
+        | ChangeKind::Map(Insert(entry) | Update { new: entry, .. } | Remove(entry))) = &self.kind
+        else {
+            return None;
+        };
+        Some(entry.key())
+    }
+
     /// Returns what has changed, if that was in the collection with this name.
     pub(crate) fn kind_in(&self, name: &str) -> Option<&ChangeKind> {
         (self.collection() == name).then_some(&self.kind)

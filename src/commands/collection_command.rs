@@ -121,7 +121,7 @@ impl CollectionCommand {
         match self {
             Self::Lock { owner: place, .. }
             | Self::Jobs(JobsCommand::Claim { owner: place, .. }) => {
-                *place = Some(owner);
+                place.get_or_insert(owner);
             }
             Self::Schedule(ScheduleCommand::Set { expiry, .. })
             | Self::ExpiringMap { expiry, .. } => expiry.set_owner(owner),
@@ -153,7 +153,7 @@ impl CollectionCommand {
     pub(crate) fn owner(&self) -> Option<Owner> {
         match self {
             Self::Lock { owner, .. } | Self::Jobs(JobsCommand::Claim { owner, .. }) => {
-                owner.map(Owner::Process)
+                owner.map(Owner::from)
             }
             Self::Schedule(ScheduleCommand::Set { expiry, .. })
             | Self::ExpiringMap { expiry, .. } => expiry.owner(),
@@ -194,5 +194,22 @@ impl Contents {
             Self::Queue(values) => size_of_values(values),
             Self::ExpiringMap(entries) => entries.iter().map(|(entry, _)| entry.len_u64()).sum(),
         }
+    }
+}
+
+impl CollectionCommand {
+    /// Returns whether [`set_owner`](Self::set_owner) would insert an owner.
+    pub(crate) fn lacks_owner(&self) -> bool {
+        const OWNED: Expiry = Expiry::WithOwner(None);
+        if let Self::Create(Contents::ExpiringMap(entries)) = self {
+            return entries.iter().any(|(_, expiry)| *expiry == OWNED);
+        }
+        matches!(
+            self,
+            Self::Lock { owner: None, .. }
+                | Self::Jobs(JobsCommand::Claim { owner: None, .. })
+                | Self::Schedule(ScheduleCommand::Set { expiry: OWNED, .. })
+                | Self::ExpiringMap { expiry: OWNED, .. }
+        )
     }
 }

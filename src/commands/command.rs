@@ -77,6 +77,10 @@ pub(crate) enum Operation {
     },
     /// Sets or removes the limit of the state.
     SetLimit(Option<u64>),
+    /// Opens an ordered session in the table of the clients.
+    OpenClientSession,
+    /// Opens the lease of a client, with this time in ticks.
+    OpenClientLease(u64),
 }
 
 /// An operation on what a process run owns.
@@ -273,7 +277,11 @@ impl Operation {
                 transaction.commands.iter().any(|(_, command)| command.needs_time())
             }
             Self::Process { command, .. } => *command == ProcessCommand::End,
-            Self::OpenSession | Self::Submit(_) | Self::SetLimit(_) => false,
+            Self::OpenSession
+            | Self::Submit(_)
+            | Self::SetLimit(_)
+            | Self::OpenClientSession
+            | Self::OpenClientLease(_) => false,
         }
     }
 
@@ -286,8 +294,12 @@ impl Operation {
                 let commands = transaction.commands.iter_mut();
                 commands.for_each(|(_, command)| command.set_owner(owner));
             }
-            Self::Process { process, .. } => *process = Some(owner),
-            Self::OpenSession | Self::Submit(_) | Self::SetLimit(_) => {}
+            Self::Process { process, .. } => _ = process.get_or_insert(owner),
+            Self::OpenSession
+            | Self::Submit(_)
+            | Self::SetLimit(_)
+            | Self::OpenClientSession
+            | Self::OpenClientLease(_) => {}
         }
     }
 
@@ -296,7 +308,12 @@ impl Operation {
         match self {
             Self::Collection { command, .. } => matches!(command, CollectionCommand::Schedule(_)),
             Self::Transaction(transaction) => transaction.schedules(),
-            Self::OpenSession | Self::Submit(_) | Self::Process { .. } | Self::SetLimit(_) => false,
+            Self::OpenSession
+            | Self::Submit(_)
+            | Self::Process { .. }
+            | Self::SetLimit(_)
+            | Self::OpenClientSession
+            | Self::OpenClientLease(_) => false,
         }
     }
 
@@ -310,7 +327,11 @@ impl Operation {
     #[inline]
     pub(crate) fn size(&self) -> u64 {
         match self {
-            Self::OpenSession | Self::Process { .. } | Self::SetLimit(_) => 0,
+            Self::OpenSession
+            | Self::Process { .. }
+            | Self::SetLimit(_)
+            | Self::OpenClientSession
+            | Self::OpenClientLease(_) => 0,
             Self::Submit(payload) => payload.len_u64(),
             Self::Collection { name, command } => name.len_u64() + command.size(),
             Self::Transaction(transaction) => transaction.size(),
@@ -320,7 +341,12 @@ impl Operation {
     /// Returns whether it uses the collection with this name.
     pub(crate) fn uses(&self, name: &Name) -> bool {
         match self {
-            Self::OpenSession | Self::Submit(_) | Self::Process { .. } | Self::SetLimit(_) => false,
+            Self::OpenSession
+            | Self::Submit(_)
+            | Self::Process { .. }
+            | Self::SetLimit(_)
+            | Self::OpenClientSession
+            | Self::OpenClientLease(_) => false,
             Self::Collection { name: used, .. } => used == name,
             Self::Transaction(transaction) => {
                 transaction.collections().any(|(used, _)| used == name)

@@ -4,6 +4,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::types::Name;
 use crate::types::{Bytes, Lease};
 
 /// An operation on leases.
@@ -43,3 +44,6 @@ impl fmt::Display for LeaseChange {
         }
     }
 }
+
+/// The collection with the leases of all clients. No call can open or end one of them.
+pub(crate) const CLIENT_LEASES: Name = Name::constant("\0clients");

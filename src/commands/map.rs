@@ -145,7 +145,7 @@ impl Expiry {
     /// Sets the owner to this process if there is to be one.
     pub(super) fn set_owner(&mut self, process: Identity) {
         if let Self::WithOwner(owner) = self {
-            owner.get_or_insert(Owner::Process(process));
+            owner.get_or_insert(process.into());
         }
     }
 

@@ -31,7 +31,7 @@ pub(crate) use self::collection_command::{CollectionCommand, Contents};
 pub(crate) use self::command::{Command, CommandError, Operation, ProcessCommand};
 pub(crate) use self::emitter::{EmitterChange, EmitterQuery, SubscriptionChange};
 pub(crate) use self::jobs::{JobOptions, JobsChange, JobsCommand, MAX_CLAIMED};
-pub(crate) use self::lease::{LeaseChange, LeaseCommand};
+pub(crate) use self::lease::{CLIENT_LEASES, LeaseChange, LeaseCommand};
 pub(crate) use self::lock::{LockChange, LockCommand};
 pub(crate) use self::map::{EntryChange, Expiry, MapCommand, MapQuery, PrefixCommand};
 pub(crate) use self::query::Query;
@@ -44,7 +44,7 @@ pub(crate) use self::schedule::{ScheduleChange, ScheduleCommand};
 pub(crate) use self::transaction::{
     ConditionKind, MAX_STEPS, NamedCondition, ScheduledTransaction, TransactionCommand,
 };
-pub(crate) use self::versions::LIMIT_FROM_VERSION;
+pub(crate) use self::versions::{CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION};
 
 pub use self::answer::Answer;
 pub use self::change::Change;

@@ -1,4 +1,4 @@
-//! Reads of a range of keys. They are local to a node, so they have no encoding.
+//! Reads of a range of keys. They never enter the log.
 
 use crate::types::Bytes;
 
@@ -39,6 +39,13 @@ impl KeyRange {
     pub(crate) fn with_prefix(prefix: &Bytes) -> Self {
         let (start, end) = (Boundary::Before(prefix.clone()), Boundary::After(prefix.clone()));
         Self { start, end, is_reversed: false }
+    }
+
+    /// Returns a prefix that all keys in the range have.
+    pub(crate) fn common_prefix(&self) -> &[u8] {
+        let (Boundary::Before(start) | Boundary::After(start)) = &self.start;
+        let (Boundary::Before(end) | Boundary::After(end)) = &self.end;
+        &start[..start.iter().zip(end.iter()).take_while(|(one, other)| one == other).count()]
     }
 }
 

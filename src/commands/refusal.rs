@@ -67,6 +67,9 @@ pub enum Refusal {
         /// The limit in bytes.
         limit: u64,
     },
+    /// The collection contains the leases of [clients](crate::manual::clients), which only the group opens
+    /// and ends.
+    ReservedName,
 }
 
 impl fmt::Display for Refusal {
@@ -101,6 +104,7 @@ impl fmt::Display for Refusal {
                 "the state of the group exceeds its limit of {limit} bytes; remove data, or raise \
                  the limit"
             ),
+            Self::ReservedName => f.write_str("the name is reserved for the leases of clients"),
             Self::LeasesOpen => f.write_str("some leases are open"),
         }
     }

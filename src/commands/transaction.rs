@@ -8,10 +8,9 @@ use super::collection_command::CollectionCommand;
 use super::jobs::{JobReceipt, JobsCommand, MAX_CLAIMED};
 use super::kind::CollectionKind;
 use super::lease::LeaseCommand;
-use super::map::{Expiry, MapCommand, PrefixCommand};
+use super::map::{MapCommand, PrefixCommand};
 use super::queue::QueueCommand;
 use super::record::RecordCommand;
-use super::schedule::ScheduleCommand;
 use crate::types::{Bytes, Index, KeyValue, Name, Shape};
 
 /// Commands that are executed together if all conditions hold.
@@ -86,17 +85,7 @@ impl TransactionCommand {
 
     /// Returns whether a command writes entries that belong to the process that executes it.
     pub(crate) fn writes_owned_entries(&self) -> bool {
-        let is_owned = |command: &CollectionCommand| {
-            matches!(
-                command,
-                CollectionCommand::ExpiringMap { expiry: Expiry::WithOwner(None), .. }
-                    | CollectionCommand::Schedule(ScheduleCommand::Set {
-                        expiry: Expiry::WithOwner(None),
-                        ..
-                    })
-            )
-        };
-        self.commands.iter().any(|(_, command)| is_owned(command))
+        self.commands.iter().any(|(_, command)| command.lacks_owner())
     }
 
     /// Encodes the transaction for a schedule.

@@ -10,6 +10,9 @@ use crate::types::OLDEST_VERSION;
 /// The first format version in which the state can have a limit.
 pub(crate) const LIMIT_FROM_VERSION: u8 = 4;
 
+/// The first format version with sessions and leases of clients.
+pub(crate) const CLIENTS_FROM_VERSION: u8 = 4;
+
 impl Operation {
     /// Returns the first format version that has this operation and all of its parts.
     pub(crate) fn first_version(&self) -> u8 {
@@ -19,6 +22,7 @@ impl Operation {
             Self::Transaction(transaction) => transaction.first_version(),
             Self::Process { .. } => 3,
             Self::SetLimit(_) => LIMIT_FROM_VERSION,
+            Self::OpenClientSession | Self::OpenClientLease(_) => CLIENTS_FROM_VERSION,
         }
     }
 }

@@ -14,7 +14,7 @@ mod status;
 
 pub(crate) use self::io::move_outputs;
 pub(crate) use self::request::{
-    CommandId, ComparedValue, ExpectedTypes, NodeRequest, OutsideField, Patience, Publish,
+    CommandId, ComparedValue, ExpectedTypes, Follow, NodeRequest, OutsideField, Patience, Publish,
     RemoteRead, RequestKind, UsedTypes,
 };
 

@@ -125,6 +125,8 @@ pub enum NotExecuted {
     CodecPanicked,
     /// The request was [cancelled](crate::cancel).
     Cancelled,
+    /// A [client](crate::manual::clients#what-differs-from-a-member) has made a call that needs a member.
+    NotForClients,
 }
 
 /// Why the result of a command is unknown.
@@ -204,6 +206,7 @@ impl fmt::Display for NotExecuted {
             Self::Closed => f.write_str("the collection is closed on this node"),
             Self::Stopped => f.write_str("this node was stopped"),
             Self::Cancelled => f.write_str("cancelled"),
+            Self::NotForClients => f.write_str("the group does not offer this call to clients"),
             Self::TooManyItems { count, limit } => {
                 write!(f, "{count} items exceed the limit of {limit} per command")
             }

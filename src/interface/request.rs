@@ -4,7 +4,9 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;
 
+use crate::commands::CollectionKind;
 use crate::commands::{Operation, Query, RemoteQuery, SubscriptionChange};
+use crate::types::Shape;
 use crate::types::{
     Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, RequestId, Sequence, SessionId, Ticks,
 };
@@ -36,6 +38,8 @@ pub(crate) enum ExpectedTypes {
     OfHandle(Option<HandleTypes>),
     /// Those of a transaction, or of a record.
     OfCollections(Box<UsedTypes>),
+    /// Those that a client has stated.
+    Stated(Box<[(Name, Shape)]>),
 }
 
 /// The types that the parts of a request use.
@@ -117,6 +121,20 @@ pub(crate) enum NodeRequest {
     Cancel(RequestId),
     Stop,
     Snapshot,
+    /// Begins or ends to follow. A member has all data, so it does nothing.
+    Follow {
+        follow: Follow,
+        kind: CollectionKind,
+        is_wanted: bool,
+    },
+}
+
+/// A collection, or the keys of a map that have a prefix.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Follow {
+    pub(crate) name: Name,
+    /// Empty for the whole collection. For an emitter, the name of an event.
+    pub(crate) prefix: Bytes,
 }
 
 /// A request to change the members or the leader. Returned by [`Request::administration`].
@@ -282,9 +300,13 @@ impl fmt::Display for Request {
         match &*self.kind {
             RequestKind::Command { operation: Operation::Collection { name, .. }, .. }
             | RequestKind::Subscription { emitter: name, .. } => write!(f, "change of {name:?}"),
-            RequestKind::Command { operation: Operation::OpenSession, .. } => {
-                f.write_str("new session")
+            RequestKind::Command { operation: Operation::OpenClientLease(_), .. } => {
+                f.write_str("new lease")
             }
+            RequestKind::Command {
+                operation: Operation::OpenSession | Operation::OpenClientSession,
+                ..
+            } => f.write_str("new session"),
             RequestKind::Command { operation: Operation::Submit(_), .. } => {
                 f.write_str("message to all nodes")
             }

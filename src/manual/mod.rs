@@ -39,6 +39,10 @@ pub mod locks {}
 pub mod leases {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/clients.md")]
+pub mod clients {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/transactions.md")]
 pub mod transactions {}
 

@@ -55,6 +55,7 @@ impl Engine {
         };
         let index = last.index;
         self.raft.on_applied(index);
+        self.history.iter_mut().for_each(|history| history.restart(index));
         self.emit(Event::SnapshotLoaded { last });
         self.requests.on_restored(index, self.machine.state());
         self.requests.serve_reads(index, self.machine.state(), &self.raft);
@@ -89,7 +90,7 @@ impl Engine {
 
     /// Applies the next committed entry. Returns its cost in bytes of the step's budget.
     fn apply_next(&mut self) -> u64 {
-        let Self { machine, raft, requests, applied, .. } = self;
+        let Self { machine, raft, requests, applied, history, .. } = self;
         let entry = raft.entry_to_apply(machine.applied().next());
         let (id, size) = (entry.id(), entry.size());
         let index = id.index;
@@ -100,6 +101,9 @@ impl Engine {
         }
 
         let cost = size + CHANGE_COST * (applied.changes.len() as u64 + applied.indexed);
+        if let Some(history) = history {
+            history.record(index, &applied.changes, machine.state().marks.at(index));
+        }
         let mut emit = |event| raft.output(Output::Event(event));
         if applied.unreadable {
             emit(Event::CommandUnreadable { index });

@@ -1,5 +1,8 @@
 //! The components of a node that can be stepped.
 
+use alloc::boxed::Box;
+
+use super::history::History;
 use crate::commands::Calls;
 use crate::config::Config;
 use crate::delivery::ReceiveWindows;
@@ -20,6 +23,7 @@ pub(super) struct Engine {
     pub(super) receive_windows: ReceiveWindows,
     /// Whether the application was last informed that it can use its locks.
     pub(super) locks_confirmed: bool,
+    pub(super) history: Option<Box<History>>,
     pub(super) verbose: bool,
     pub(super) now: u64,
     /// Ticks that were received but not processed yet.
@@ -37,6 +41,7 @@ impl Engine {
             receive_windows: ReceiveWindows::new(config),
             raft,
             locks_confirmed: false,
+            history: None,
             verbose: config.verbose,
             now: 0,
             remaining_ticks: 0,

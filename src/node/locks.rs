@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use super::engine::Engine;
 use crate::commands::Command;
 use crate::interface::{Event, Output};
+use crate::types::Lease;
 use crate::types::Owner;
 
 impl Engine {
@@ -16,7 +17,9 @@ impl Engine {
         let is_worker = |process| state.is_worker(process);
         let processes = self.raft.ended_owners(processes, is_worker, state.lock_timeout());
         let is_open = |lease| state.time_of(lease).is_some();
-        let leases = self.raft.silent_leases(|latest| state.leases_after(latest), is_open);
+        let has_claims = |lease: Lease| lease.client().is_some_and(is_worker);
+        let leases =
+            self.raft.silent_leases(|latest| state.leases_after(latest), is_open, has_claims);
         let processes = processes.into_iter().map(Owner::Process);
         let owners = processes.chain(leases.into_iter().map(Owner::Lease));
         // The others follow after the next check.

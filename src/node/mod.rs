@@ -3,8 +3,11 @@
 mod apply;
 mod deployment;
 mod engine;
+mod for_clients;
+mod history;
 mod image;
 mod locks;
+mod serving;
 mod source;
 mod status;
 mod step;
@@ -15,6 +18,9 @@ use alloc::vec::Vec;
 use core::ops::Deref;
 
 use self::engine::Engine;
+pub(crate) use self::history::Recorded;
+pub(crate) use self::serving::Serving;
+pub(crate) use self::source::Followed;
 use self::source::{Captured, Source};
 use crate::collections::{
     Collection, Emitter, EmitterView, Jobs, JobsView, Leases, LeasesView, Lock, LockView, Map,
@@ -275,24 +281,26 @@ impl Node {
     #[must_use]
     pub fn map<K, V, C>(&self, map: &Map<K, V, C>) -> MapView<'_, K, V, C> {
         MapView::new(self.0.directory().get(map.name()), self.0.time())
+            .within(self.0.visible(map.name()))
     }
 
     /// Returns a view of a queue in the state that this node has applied.
     #[must_use]
     pub fn queue<T, C>(&self, queue: &Queue<T, C>) -> QueueView<'_, T, C> {
-        QueueView::new(self.0.directory().get(queue.name()))
+        QueueView::new(self.0.directory().get(queue.name())).within(self.0.visible(queue.name()))
     }
 
     /// Returns a view of a record in the state that this node has applied.
     #[must_use]
     pub fn record<T>(&self, record: &Record<T>) -> RecordView<'_, T> {
-        RecordView::new(self.0.directory().get(record.name()))
+        RecordView::new(self.0.directory().get(record.name())).within(self.0.visible(record.name()))
     }
 
     /// Returns a view of a lock in the state that this node has applied.
     #[must_use]
     pub fn lock<T, C>(&self, lock: &Lock<T, C>) -> LockView<'_, T, C> {
         LockView::new(self.0.directory().get(lock.name()), self.0.process())
+            .within(self.0.visible(lock.name()))
     }
 
     /// Returns a view of a job queue in the state that this node has applied.
@@ -310,7 +318,7 @@ impl Node {
     /// Returns a view of leases in the state that this node has applied.
     #[must_use]
     pub fn leases<T, C>(&self, leases: &Leases<T, C>) -> LeasesView<'_, T, C> {
-        LeasesView::new(self.0.directory().get(leases.name()))
+        LeasesView::new(self.0.directory().get(leases.name())).within(self.0.visible(leases.name()))
     }
 
     /// Returns the number of ticks after which this process must stop using its [locks](Lock), unless

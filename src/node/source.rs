@@ -2,12 +2,15 @@
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use super::engine::Engine;
+use crate::collections::Visible;
 use crate::collections::{self, LocalProcess};
 use crate::commands::CollectionKind;
 use crate::interface::{CollectionStatus, Status};
 use crate::tables::Directory;
+use crate::types::{Bytes, SortedMap};
 use crate::types::{Configuration, Name, SortedSet, Ticks};
 
 #[derive(Debug)]
@@ -26,9 +29,43 @@ pub(super) struct Captured {
     status: Status,
     uptime: Ticks,
     locks_confirmed_for: Ticks,
+    /// `None` on a member.
+    followed: Option<Arc<Followed>>,
+}
+
+/// What the views of a client need besides its collections.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Followed {
+    pub(crate) prefixes: SortedMap<Name, Vec<Bytes>>,
+    /// The kinds of the collections in which the client owns something.
+    pub(crate) owned: Vec<CollectionKind>,
+}
+
+impl Followed {
+    pub(crate) fn visible(&self, name: &str) -> Visible<'_> {
+        Visible(Some(self.prefixes.get(name).map_or(&[], Vec::as_slice)))
+    }
 }
 
 impl Captured {
+    pub(super) fn of_client(
+        (directory, followed): (Directory, Arc<Followed>),
+        status: Status,
+        uptime: Ticks,
+        locks_confirmed_for: Ticks,
+    ) -> Self {
+        let (members, closed) = (Arc::clone(&status.configuration), Some(Arc::default()));
+        Self {
+            directory,
+            members,
+            closed,
+            status,
+            uptime,
+            locks_confirmed_for,
+            followed: Some(followed),
+        }
+    }
+
     pub(super) fn without_locks(self) -> Self {
         Self { locks_confirmed_for: Ticks::ZERO, ..self }
     }
@@ -43,7 +80,17 @@ impl Source {
             status: self.status(),
             uptime: self.uptime(),
             locks_confirmed_for: self.locks_confirmed_for(),
+            followed: self.followed().cloned(),
         }
+    }
+
+    fn followed(&self) -> Option<&Arc<Followed>> {
+        if let Self::Captured(captured) = self { captured.followed.as_ref() } else { None }
+    }
+
+    #[inline]
+    pub(super) fn visible(&self, name: &str) -> Visible<'_> {
+        self.followed().map_or(Visible(None), |followed| followed.visible(name))
     }
 
     pub(super) fn collections(&self) -> impl Iterator<Item = CollectionStatus<'_>> {
@@ -55,6 +102,9 @@ impl Source {
     }
 
     pub(super) fn owns_any(&self, kind: CollectionKind) -> bool {
+        if let Some(followed) = self.followed() {
+            return followed.owned.contains(&kind);
+        }
         let owner = self.process().identity.into();
         self.directory().after(None).any(|(_, it)| it.kind() == kind && it.has_owner(owner))
     }

@@ -24,9 +24,10 @@ impl Raft {
         &mut self,
         opened_after: impl FnOnce(Option<Lease>) -> I,
         is_open: impl Fn(Lease) -> bool,
+        is_worker: impl Fn(Lease) -> bool,
     ) -> Vec<Lease> {
         let Role::Leader(leader) = &mut self.role else { return Vec::new() };
-        leader.silent_leases(&self.core, opened_after, is_open)
+        leader.silent_leases(&self.core, opened_after, is_open, is_worker)
     }
 }
 
@@ -47,8 +48,9 @@ impl Leader {
         core: &Core,
         opened_after: impl FnOnce(Option<Lease>) -> I,
         is_open: impl Fn(Lease) -> bool,
+        is_worker: impl Fn(Lease) -> bool,
     ) -> Vec<Lease> {
-        let Leases { latest, listed, ends, check_is_due } = &mut self.leases;
+        let Leases { latest, listed, ends, postponed, check_is_due } = &mut self.leases;
         if !core::mem::take(check_is_due) {
             return Vec::new();
         }
@@ -73,12 +75,19 @@ impl Leader {
                 listed.remove(&lease);
                 continue;
             }
-            let end = listed.get(&lease).expect("leases with an end are listed").end();
+            let renewal = listed.get(&lease).expect("leases with an end are listed");
+            let mut end = renewal.end();
+            // Clients renew five times per lease time. So after this wait, all that have stopped together are
+            // silent, and no job passes from one of them to the next.
+            if end < core.clock.now && is_worker(lease) {
+                end = *postponed.get_or_insert(core.clock.now.saturating_add(renewal.time / 4));
+            }
             if end < core.clock.now && !self.owners.removals.contains_key(&Owner::Lease(lease)) {
                 silent.push(lease);
             }
             ends.insert((end.clamp(core.clock.now, next_check), lease));
         }
+        postponed.take_if(|end| *end < core.clock.now && silent.len() < MOST_AT_ONCE);
         silent
     }
 }

@@ -50,6 +50,8 @@ pub(super) struct Leases {
     pub(super) listed: SortedMap<Lease, Renewal>,
     /// When to check each of them: at its end, unless it is renewed until then, or earlier.
     pub(super) ends: SortedSet<(u64, Lease)>,
+    /// Until when the leader waits before it ends the silent leases that have claims.
+    pub(super) postponed: Option<u64>,
     /// Whether to look for leases that have ended.
     pub(super) check_is_due: bool,
 }

@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use super::duplicates::CommandCheck;
 use super::effects::{Applied, Effect};
+use super::marks::Mark;
 use super::session::StoredResult;
 use super::sessions::OpenResult;
 use super::state::ReplicatedState;
@@ -23,7 +24,7 @@ use crate::commands::{
 };
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
-use crate::types::{Configuration, Identity, Index, Name, Owner, Peer, Shape};
+use crate::types::{Configuration, Identity, Index, Name, Peer, Shape};
 
 /// Executes the command of one log entry.
 pub(super) struct Executor<'a> {
@@ -192,7 +193,9 @@ impl Executor<'_> {
                     Err(reason) => Err(reason),
                 }
             }
-            Operation::Collection { name, command: CollectionCommand::Map(command) } => {
+            Operation::Collection { name, command: CollectionCommand::Map(command) }
+                if !matches!(command, MapCommand::Renew(_)) =>
+            {
                 self.edit_map(name, command)
             }
             Operation::Collection { name, command } => self.edit_collection(name, command),
@@ -200,6 +203,10 @@ impl Executor<'_> {
             Operation::Process { process, command } => process
                 .map(|process| self.edit_process(process, *command))
                 .ok_or(Refusal::NotAMember),
+            Operation::OpenClientSession => {
+                Ok(Answer(AnswerData::Session(self.state.sessions.open_for_client(self.index))))
+            }
+            Operation::OpenClientLease(time) => self.open_client_lease(*time),
             Operation::SetLimit(bytes) => {
                 self.state.set_limit(*bytes);
                 Ok(Answer(AnswerData::Nothing))
@@ -226,8 +233,12 @@ impl Executor<'_> {
         name: &Name,
         command: &CollectionCommand,
     ) -> Result<Answer, Refusal> {
-        self.check_owner(command)?;
+        self.check_owner(name, command)?;
         match command {
+            CollectionCommand::Map(MapCommand::Renew(key)) => self.renew(name, key, None),
+            CollectionCommand::ExpiringMap { expiry, command: MapCommand::Renew(key) } => {
+                self.renew(name, key, Some(*expiry))
+            }
             CollectionCommand::Map(command) => self.edit_map(name, command),
             CollectionCommand::ExpiringMap { expiry, command } => {
                 let expiry = Some(*expiry);
@@ -262,6 +273,7 @@ impl Executor<'_> {
                 self.fill(name, contents)?;
                 if !events {
                     self.applied.changes.clear();
+                    self.state.marks.add(self.index, Mark::Replaced(name.clone()));
                 }
                 Ok(Answer(AnswerData::Nothing))
             }
@@ -270,22 +282,6 @@ impl Executor<'_> {
             CollectionCommand::Clear(kind) => self.clear(name, *kind),
             CollectionCommand::Prefix(command) => self.edit_prefix(name, command),
             CollectionCommand::RemoteMap(_) => unreachable!("operations on remote maps are queued"),
-        }
-    }
-
-    /// Refuses entries whose owner does not exist. The group would not detect its end.
-    pub(super) fn check_owner(&self, command: &CollectionCommand) -> Result<(), Refusal> {
-        match command.owner() {
-            Some(Owner::Process(process)) if !self.state.members.contains(process.peer) => {
-                Err(Refusal::NotAMember)
-            }
-            Some(Owner::Process(process)) if self.state.has_ended(process) => {
-                Err(Refusal::ProcessEnded)
-            }
-            Some(Owner::Lease(lease)) if self.state.time_of(lease).is_none() => {
-                Err(Refusal::LeaseEnded)
-            }
-            Some(_) | None => Ok(()),
         }
     }
 
@@ -330,7 +326,11 @@ impl Executor<'_> {
         }
     }
 
-    fn edit_leases(&mut self, name: &Name, command: &LeaseCommand) -> Result<Answer, Refusal> {
+    pub(super) fn edit_leases(
+        &mut self,
+        name: &Name,
+        command: &LeaseCommand,
+    ) -> Result<Answer, Refusal> {
         let len = self.state.collection(name.as_str()).map_or(0, CollectionRef::len);
         if matches!(command, LeaseCommand::Open { .. }) && len >= MAX_LEASES {
             return Err(Refusal::TooManyLeases);

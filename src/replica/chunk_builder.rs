@@ -69,6 +69,7 @@ impl ChunkBuilder {
             | Item::Time { .. }
             | Item::StateLimit(_)
             | Item::Session { .. }
+            | Item::ClientSession { .. }
             | Item::Reply { .. }
             | Item::Forgotten(_)
             | Item::End { .. } => {}

@@ -3,7 +3,7 @@
 //! A client that gets no reply sends its command again, with the same session and sequence number.
 //! If the number was executed, the session still has the reply.
 //!
-//! From format version 4 on, the session of a node is *ordered*: a number runs only if each lower one has
+//! From format version 4 on, the session of a node or a client is *ordered*: a number runs only if each lower one has
 //! run or is below `answered_below`. Those below never run. So the commands that run do so in the order of
 //! their numbers, whatever the network and the leaders do.
 
@@ -60,7 +60,8 @@ impl Sessions {
             return CommandCheck::Execute;
         }
         if sequence > session.end() {
-            let is_ordered = session.owner.is_some() && members.version() >= ORDERED_FROM_VERSION;
+            let is_ordered = session.is_of_client
+                || session.owner.is_some() && members.version() >= ORDERED_FROM_VERSION;
             return if is_ordered { CommandCheck::Skip } else { CommandCheck::Execute };
         }
         match session.queued_operation(sequence) {
@@ -74,7 +75,8 @@ impl Sessions {
 
     /// Returns the number that an ordered session executes next.
     pub(super) fn next_of(&self, session: SessionId) -> Option<Sequence> {
-        self.get(session).map(Session::end)
+        // The leader does not reorder the commands of a client, which may come through several members.
+        self.get(session).filter(|it| !it.is_of_client).map(Session::end)
     }
 
     /// Returns the outcome of a command, if it was executed and its session is open.

@@ -69,7 +69,9 @@ impl ReplicatedState {
             Operation::OpenSession
             | Operation::Submit(_)
             | Operation::Process { .. }
-            | Operation::SetLimit(_) => Allowance::Any,
+            | Operation::SetLimit(_)
+            | Operation::OpenClientSession
+            | Operation::OpenClientLease(_) => Allowance::Any,
         };
         let Some(limit) = self.limit().filter(|_| self.exceeds(allowance)) else { return Ok(()) };
         self.limit = Some(StateLimit { bytes: Some(limit), last_refusal: index });
@@ -84,7 +86,9 @@ impl ReplicatedState {
             Operation::OpenSession
             | Operation::Submit(_)
             | Operation::Process { .. }
-            | Operation::SetLimit(_) => Vec::new(),
+            | Operation::SetLimit(_)
+            | Operation::OpenClientSession
+            | Operation::OpenClientLease(_) => Vec::new(),
         };
         names.into_iter().filter(|it| self.collection(it.as_str()).is_none()).cloned().collect()
     }

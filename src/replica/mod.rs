@@ -6,12 +6,16 @@
 mod apply;
 mod backup;
 mod chunk_builder;
+mod client_sessions;
 mod difference;
 mod duplicates;
 mod effects;
 mod limit;
+mod marks;
 mod older_forms;
+mod owners;
 mod removal;
+mod renewal;
 mod session;
 mod sessions;
 mod shapes;
@@ -26,5 +30,6 @@ pub(crate) use self::backup::{SKIPPED_ENTRIES, SKIPS_IDS_FROM_VERSION, SavedStat
 pub(crate) use self::difference::Difference;
 pub(crate) use self::duplicates::ORDERED_FROM_VERSION;
 pub(crate) use self::effects::{Applied, Effect};
+pub(crate) use self::marks::Mark;
 pub(crate) use self::state::ReplicatedState;
 pub(crate) use self::state_machine::{SnapshotError, StateMachine};

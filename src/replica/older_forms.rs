@@ -58,7 +58,9 @@ impl ReplicatedState {
             Operation::OpenSession
             | Operation::Submit(_)
             | Operation::Process { .. }
-            | Operation::SetLimit(_) => {}
+            | Operation::SetLimit(_)
+            | Operation::OpenClientSession
+            | Operation::OpenClientLease(_) => {}
         }
     }
 

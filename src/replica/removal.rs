@@ -16,6 +16,7 @@ use crate::collections::lock::state as lock;
 use crate::collections::map::state as map;
 use crate::commands::{Change, CollectionKind};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
+use crate::types::Lifetime;
 use crate::types::{Identity, Index, Lease, Name, Owner, Ticks};
 
 impl ReplicatedState {
@@ -77,6 +78,8 @@ impl ReplicatedState {
                 Owner::Lease(lease) => {
                     if let Some(name) = self.leases_with(lease).cloned() {
                         self.edit(index, &name, &mut changes, |leases| lease::end(leases, lease));
+                        // A client ends like a process, so its waiting claims get no further jobs.
+                        self.ended.extend(lease.client());
                     }
                 }
             }
@@ -163,7 +166,7 @@ impl ReplicatedState {
         changes: &mut Vec<Change>,
     ) -> u64 {
         let steps = self.remove_owned(index, process.into(), limit, changes);
-        if !self.is_owner(process) {
+        if !self.collections.owners().contains(process.into()) {
             self.ended.remove(&process);
         }
         steps
@@ -200,15 +203,15 @@ impl ReplicatedState {
             && let Some((name, kind)) = self.collection_of(owner)
         {
             let (name, left) = (name.clone(), limit - steps);
-            let removed = match (kind, owner) {
+            let removed = match (kind, Lifetime::Owned(owner).process()) {
                 (CollectionKind::Schedule, _) => {
                     let due = self.edit(index, &name, changes, |it| it.remove_owned(owner));
                     self.run_scheduled(index, &name, due, self.time, changes)
                 }
-                (CollectionKind::Lock, Owner::Process(process)) => {
+                (CollectionKind::Lock, Some(process)) => {
                     self.edit(index, &name, changes, |it| lock::remove_owned(it, process, left))
                 }
-                (CollectionKind::Jobs, Owner::Process(process)) => {
+                (CollectionKind::Jobs, Some(process)) => {
                     self.edit(index, &name, changes, |it| jobs::remove_owned(it, process, left))
                 }
                 _ => self.edit(index, &name, changes, |it| map::remove_owned(it, owner, left)),

@@ -12,6 +12,8 @@ use crate::types::{Digest, Element, Identity, Index, Sequence, SessionId};
 #[derive(Clone, Debug)]
 pub(super) struct Session {
     pub(super) owner: Option<Identity>,
+    /// Whether it is in the [table of the clients](super::client_sessions).
+    pub(super) is_of_client: bool,
     /// The last entry that used it. Entries with time are not counted.
     pub(super) last_used: Index,
     /// The key of the session in [`Sessions::by_last_use`](super::sessions::Sessions).
@@ -59,6 +61,7 @@ impl Session {
     pub(super) fn new(owner: Option<Identity>, last_used: Index, answered_below: Sequence) -> Self {
         Self {
             owner,
+            is_of_client: false,
             last_used,
             listed_at: last_used,
             answered_below,
@@ -99,6 +102,7 @@ impl Session {
             .number(self.end().get())
             .number(self.reply_bytes)
             .number(self.commands);
+        let digest = if self.is_of_client { digest.number(0) } else { digest };
         self.owner.map_or(digest, |owner| digest.identity(owner))
     }
 

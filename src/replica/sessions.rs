@@ -4,6 +4,7 @@
 //! command is sent again. Three limits bound the memory: the window of sequence numbers, the bytes
 //! of stored replies, and the number of log entries after which an unused session expires.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
@@ -29,6 +30,8 @@ pub(super) struct Sessions {
     by_last_use: SortedSet<(Index, SessionId)>,
     /// The session that each node has opened for itself, with the life of the node that opened it.
     by_node: SortedMap<NodeId, (Identity, SessionId)>,
+    /// `None` until a client has opened a session.
+    pub(super) clients: Option<Box<ClientSessions>>,
 }
 
 /// The frozen sessions that were not returned yet.
@@ -50,6 +53,15 @@ pub(super) enum OpenResult {
     Superseded,
 }
 
+/// `client_sessions.rs` has its rules.
+#[derive(Debug)]
+pub(super) struct ClientSessions {
+    pub(super) table: Sessions,
+    /// The digests of all sessions but `changed`. There are too many to compute them for each status.
+    pub(super) settled: SetDigest,
+    pub(super) changed: Option<SessionId>,
+}
+
 impl Sessions {
     pub(super) fn new(limits: SessionLimits) -> Self {
         Self {
@@ -60,6 +72,7 @@ impl Sessions {
             closed: Vec::new(),
             by_last_use: SortedSet::new(),
             by_node: SortedMap::new(),
+            clients: None,
         }
     }
 
@@ -95,12 +108,13 @@ impl Sessions {
 
     /// Returns the size of all stored replies. O(n) for *n* sessions.
     pub(super) fn reply_bytes(&self) -> u64 {
-        self.open.iter().map(|(_, session)| session.reply_bytes).sum()
+        let of_clients = self.clients.as_ref().map_or(0, |it| it.table.reply_bytes());
+        self.open.values().map(|session| session.reply_bytes).sum::<u64>() + of_clients
     }
 
     /// Returns a digest of all sessions. O(n) for *n* sessions.
     pub(super) fn digest(&self) -> u64 {
-        let mut digest = SetDigest::default();
+        let mut digest = self.clients.as_ref().map_or_else(SetDigest::default, |it| it.digest());
         self.open.iter().for_each(|(id, session)| digest.add(session.digest(*id)));
         digest.get()
     }
@@ -131,7 +145,7 @@ impl Sessions {
     }
 
     /// Returns the session that is unused for longest, and when it was used.
-    fn unused_for_longest(&mut self) -> Option<(Index, SessionId)> {
+    pub(super) fn unused_for_longest(&mut self) -> Option<(Index, SessionId)> {
         loop {
             let first = *self.by_last_use.first()?;
             let session = self.open.get_mut(&first.1).expect("indexed sessions are open");
@@ -191,13 +205,15 @@ impl Sessions {
     }
 
     pub(super) fn get(&self, session: SessionId) -> Option<&Session> {
-        self.open.get(&session)
+        self.open.get(&session).or_else(|| self.clients.as_ref()?.table.get(session))
     }
 
     /// Returns an open session, to change it.
     #[inline(always)]
     pub(super) fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
-        let session = self.open.get_mut(&id)?;
+        let Some(session) = self.open.get_mut(&id) else {
+            return self.clients.as_mut()?.get_mut(id);
+        };
         if let Some(frozen) = &mut self.frozen {
             frozen.preserve(id, session);
         }
@@ -240,10 +256,14 @@ impl Sessions {
             }
         }
         !self.closed.is_empty()
+            || self.clients.as_mut().is_some_and(|it| it.table.free_closed(budget))
     }
 
     pub(super) fn discard(mut self, discarded: &mut Discarded) {
         self.unfreeze();
+        if let Some(clients) = self.clients {
+            clients.table.discard(discarded);
+        }
         let sessions = self.open.into_values().chain(self.closed);
         discarded.add_costs(
             sessions.flat_map(|mut session| {
@@ -260,6 +280,7 @@ impl Sessions {
     /// If the sessions are frozen.
     pub(super) fn freeze(&mut self) {
         assert!(self.frozen.is_none(), "the sessions are already frozen");
+        self.clients.iter_mut().for_each(|it| it.table.freeze());
         let last = self.open.last().map(|(id, _)| id.opened_at());
         self.frozen = Some(Frozen {
             next: SessionId::new(Index::ZERO),
@@ -270,6 +291,10 @@ impl Sessions {
 
     /// Returns the next frozen session, ordered by id.
     pub(super) fn next_frozen(&mut self) -> Option<(SessionId, Session)> {
+        self.next_own_frozen().or_else(|| self.clients.as_mut()?.table.next_own_frozen())
+    }
+
+    fn next_own_frozen(&mut self) -> Option<(SessionId, Session)> {
         let frozen = self.frozen.as_mut()?;
         let unchanged = self.open.iter_from(Bound::Included(&frozen.next)).next();
         let unchanged = unchanged.filter(|(id, _)| **id < frozen.end);
@@ -285,6 +310,7 @@ impl Sessions {
     }
 
     pub(super) fn unfreeze(&mut self) {
+        self.clients.iter_mut().for_each(|it| it.table.unfreeze());
         let changed = self.frozen.take().map(|frozen| frozen.changed);
         self.closed.extend(changed.into_iter().flat_map(SortedMap::into_values));
     }
@@ -294,7 +320,7 @@ impl Sessions {
     #[must_use]
     pub(super) fn load(&mut self, id: SessionId, session: Session) -> bool {
         let has_room = self.len() < self.limits.max_sessions.max(1);
-        let is_next = self.open.last().is_none_or(|(last, _)| *last < id);
+        let is_next = self.clients.is_none() && self.open.last().is_none_or(|(last, _)| *last < id);
         let is_only_of_node =
             session.owner.is_none_or(|owner| !self.by_node.contains_key(&owner.peer.id));
         let is_used = session.last_used >= self.without_time_entries(id.opened_at());
@@ -310,7 +336,11 @@ impl Sessions {
     #[must_use]
     pub(super) fn load_executed(&mut self, sequence: Sequence, reply: Option<StoredReply>) -> bool {
         let SessionLimits { window, max_reply_bytes, .. } = self.limits;
-        let Some((_, session)) = self.open.last_mut() else { return false };
+        let last = match &mut self.clients {
+            Some(clients) => clients.last_mut(),
+            None => self.open.last_mut().map(|(_, session)| session),
+        };
+        let Some(session) = last else { return false };
         let bytes = reply.as_ref().map_or(0, StoredReply::size);
         let is_valid = sequence >= session.end()
             && sequence.get() - session.answered_below().get() < window
@@ -324,7 +354,7 @@ impl Sessions {
         is_valid
     }
 
-    fn add(&mut self, id: SessionId, session: Session) {
+    pub(super) fn add(&mut self, id: SessionId, session: Session) {
         self.by_last_use.insert((session.listed_at, id));
         if let Some(owner) = session.owner {
             self.by_node.insert(owner.peer.id, (owner, id));
@@ -333,7 +363,7 @@ impl Sessions {
         assert!(before.is_none(), "session {id} exists already");
     }
 
-    fn close(&mut self, id: SessionId) {
+    pub(super) fn close(&mut self, id: SessionId) {
         let session = self.open.remove(&id).expect("indexed sessions are open");
         if let Some(frozen) = &mut self.frozen {
             frozen.preserve(id, &session);

@@ -34,6 +34,9 @@ impl ReplicatedState {
                     .unknown_shape(name, types)
                     .map_or_else(Vec::new, |it| vec![(name.clone(), it)]);
             }
+            ExpectedTypes::Stated(shapes) => {
+                return self.unknown_shapes(operation, shapes.into());
+            }
             ExpectedTypes::OfCollections(types) => {
                 self.accept_older_forms(operation, &types);
                 types.handles
@@ -73,8 +76,19 @@ impl ReplicatedState {
         }
     }
 
-    fn shape(&self, name: &Name) -> Option<&Shape> {
+    pub(crate) fn shape(&self, name: &Name) -> Option<&Shape> {
         self.collections.get(name).and_then(CollectionRef::shape)
+    }
+
+    /// Returns those shapes of a client that its command must state.
+    #[inline(never)]
+    fn unknown_shapes(
+        &self,
+        operation: &Operation,
+        mut shapes: Vec<(Name, Shape)>,
+    ) -> Vec<(Name, Shape)> {
+        shapes.retain(|(name, shape)| operation.schedules() || self.shape(name) != Some(shape));
+        shapes
     }
 }
 

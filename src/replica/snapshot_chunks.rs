@@ -84,7 +84,10 @@ impl SnapshotWriter {
                     Some((id, session)) => {
                         let (owner, last_used) = (session.owner, session.last_used);
                         let answered_below = session.answered_below();
-                        let item = Item::Session { id, owner, last_used, answered_below };
+                        let item = match session.is_of_client {
+                            true => Item::ClientSession { id, last_used, answered_below },
+                            false => Item::Session { id, owner, last_used, answered_below },
+                        };
                         (Some(item), Stage::Executed(Box::new(session), answered_below))
                     }
                     None => (None, Stage::Collections),

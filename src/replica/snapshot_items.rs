@@ -57,6 +57,12 @@ pub(super) enum Item {
     IndexedFrom(u64),
     /// Follows the time, if a limit was ever set or removed. From format version 4 on.
     StateLimit(StateLimit),
+    /// Like `Session`. The sessions of clients follow all others.
+    ClientSession {
+        id: SessionId,
+        last_used: Index,
+        answered_below: Sequence,
+    },
 }
 
 /// The limit of the state of a group in which one was set or removed.

@@ -88,6 +88,10 @@ impl Loader {
                 let session = Session::new(owner, last_used, answered_below);
                 (in_sessions && sessions.load(id, session), Section::Sessions)
             }
+            Item::ClientSession { id, last_used, answered_below } => {
+                let session = Session::of_client(last_used, answered_below);
+                (in_sessions && sessions.load_for_client(id, session), Section::Sessions)
+            }
             Item::Reply { sequence, index, result } => {
                 let reply = StoredReply::new(index, result.into());
                 (in_sessions && sessions.load_executed(sequence, Some(reply)), Section::Sessions)

@@ -6,6 +6,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use super::marks::Marks;
 use super::sessions::Sessions;
 use super::snapshot_chunks::SnapshotWriter;
 use super::snapshot_items::{Item, StateLimit};
@@ -17,6 +18,7 @@ use crate::commands::{Answer, CollectionKind, MapQuery, Query, Refusal};
 use crate::config::{DEFAULT_LOCK_TIMEOUT, RemoteQueueLimits, SessionLimits};
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionRef, Collections, Directory, Discarded, Next, Slot};
+use crate::types::Owner;
 use crate::types::{
     Bytes, Configuration, Digest, Element, Identity, Index, Name, Peer, Sequence, SessionId,
     SortedSet,
@@ -42,6 +44,7 @@ pub(crate) struct ReplicatedState {
     pub(super) queued: QueuedOperations,
     /// The progress of the snapshot, while one is written.
     writer: Option<SnapshotWriter>,
+    pub(crate) marks: Marks,
     discarded: Discarded,
 }
 
@@ -61,6 +64,7 @@ impl ReplicatedState {
             members: Arc::default(),
             queued: QueuedOperations::default(),
             writer: None,
+            marks: Marks::default(),
             discarded: Discarded::default(),
         }
     }
@@ -84,7 +88,16 @@ impl ReplicatedState {
     /// Returns whether a process run owns entries.
     #[inline]
     pub(crate) fn is_owner(&self, process: Identity) -> bool {
-        self.collections.owners().contains(process.into())
+        self.collections.owners().contains(Owner::Process(process))
+    }
+
+    /// Returns the collections in which an owner has something.
+    pub(crate) fn owned_by(
+        &self,
+        owner: Owner,
+    ) -> impl Iterator<Item = (&Name, CollectionRef<'_>)> {
+        let names = self.collections.owners().collections(owner);
+        names.filter_map(|name| Some((name, self.collections.get(name)?)))
     }
 
     /// Returns whether a process run has a claim of jobs, which may be waiting.

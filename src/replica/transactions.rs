@@ -164,7 +164,7 @@ impl Executor<'_> {
         }
         let (mut scheduled, mut ended) = (0, Vec::new());
         for (name, command) in &transaction.commands {
-            self.check_owner(command)?;
+            self.check_owner(name, command)?;
             if command.owner().is_some_and(|owner| ended.contains(&owner)) {
                 return Err(Refusal::LeaseEnded);
             }

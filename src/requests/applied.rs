@@ -28,6 +28,7 @@ impl Requests {
             Effect::Executed { command, outcome, .. } => return self.on_executed(command, outcome),
             Effect::Queued { command, operation, .. } => self.on_queued(command, operation),
             Effect::Skipped { command } => {
+                self.end_skipped(command, entry);
                 self.on_skipped(self.own_key_of(command)?, command.sequence, entry);
             }
             Effect::Completed { operation, outcome } => {
@@ -82,6 +83,9 @@ impl Requests {
         match self.pending.get(&key).map(|pending| &pending.kind) {
             Some(PendingKind::Read(read)) => {
                 let outcome = match self.guarded(|| state.query_types(&read.query, read.types)) {
+                    Some(Ok(_)) if read.has_other_shape(state) => {
+                        Outcome::Refused { index: applied, reason: Refusal::OtherShape }
+                    }
                     Some(Ok(answer)) => Outcome::Done { index: applied, answer },
                     Some(Err(reason)) => Outcome::Refused { index: applied, reason },
                     None => Outcome::NotExecuted(NotExecuted::CodecPanicked),

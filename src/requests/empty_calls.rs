@@ -12,8 +12,8 @@ use crate::interface::{RemoteRead, RequestKind};
 use crate::types::List;
 
 /// Returns the answer to a request if it is an empty bulk call.
-#[inline]
-pub(super) fn answer_if_empty(request: &RequestKind) -> Option<Answer> {
+#[inline(always)]
+pub(crate) fn answer_if_empty(request: &RequestKind) -> Option<Answer> {
     let answer = match request {
         RequestKind::Command { operation: Operation::Collection { command, .. }, .. } => {
             of_command(command)

@@ -36,6 +36,7 @@
 //! - Closing a collection, cancelling a request and stopping the node concern only this node
 //!   (`node_requests.rs`).
 //!
+//! A gateway makes the requests of clients (`of_clients.rs`).
 //! The number and the size of the pending requests are limited (`usage.rs`).
 //! A command is only proposed if the group has its format version (`versions.rs`).
 
@@ -45,6 +46,7 @@ mod bulk;
 mod empty_calls;
 mod forwarding;
 mod node_requests;
+mod of_clients;
 mod order;
 mod pending;
 mod proposals;
@@ -57,4 +59,6 @@ mod table;
 mod usage;
 mod versions;
 
+pub(crate) use self::empty_calls::answer_if_empty;
+pub(crate) use self::of_clients::FIRST_CLIENT_REQUEST;
 pub(crate) use self::table::Requests;

@@ -50,6 +50,7 @@ impl Requests {
                 }
             }
             NodeRequest::Stop => self.stop(state),
+            NodeRequest::Follow { .. } => {}
             // The engine has passed it to the state machine.
             NodeRequest::Snapshot => answer = Answer(AnswerData::Index(self.applied)),
         }
@@ -57,7 +58,10 @@ impl Requests {
     }
 
     fn close(&mut self, name: Name) {
-        self.cancel(|pending| pending.kind.uses(&name), CancelReason::Closed);
+        self.cancel(
+            |all, it| it.kind.uses(&name) && !all.is_of_client(it.id),
+            CancelReason::Closed,
+        );
         if !self.closed.contains(&name) {
             self.report_closed(&name);
             Arc::make_mut(&mut self.closed).insert(name);
@@ -65,7 +69,7 @@ impl Requests {
     }
 
     fn stop(&mut self, state: &ReplicatedState) {
-        self.cancel(|_| true, CancelReason::Stopped);
+        self.cancel(|_, _| true, CancelReason::Stopped);
         if self.is_stopped {
             return;
         }
@@ -80,8 +84,8 @@ impl Requests {
     }
 
     /// Ends the pending requests that match.
-    fn cancel(&mut self, matches: impl Fn(&Pending) -> bool, reason: CancelReason) {
-        let matching = self.pending.iter().filter(|(_, pending)| matches(pending));
+    fn cancel(&mut self, matches: impl Fn(&Self, &Pending) -> bool, reason: CancelReason) {
+        let matching = self.pending.iter().filter(|(_, pending)| matches(self, pending));
         let keys: Vec<RequestKey> = matching.map(|(key, _)| *key).collect();
         keys.into_iter().for_each(|key| self.cancel_request(key, reason));
     }

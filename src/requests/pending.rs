@@ -6,9 +6,11 @@ use alloc::vec::Vec;
 use super::bulk::BulkCall;
 use crate::commands::{Answer, AnswerData, Operation, Query};
 use crate::delivery::SendWindows;
+use crate::interface::ExpectedTypes;
 use crate::interface::{
     AdminRequest, CommandId, NotExecuted, Outcome, Patience, Publish, RemoteRead, Unknown, WaitsFor,
 };
+use crate::replica::ReplicatedState;
 use crate::types::{
     EntryId, HandleTypes, Index, Name, NodeId, Peer, RemoteCallId, RequestId, Sequence, Sequential,
     Shape, SortedMap, SortedSet, Term,
@@ -87,6 +89,8 @@ pub(super) struct PendingRead {
     pub(super) query: Query,
     /// The types that the collection must contain.
     pub(super) types: Option<HandleTypes>,
+    /// The types that a client has stated.
+    pub(super) shape: Option<Shape>,
     /// Whether it waits until this node is a member.
     pub(super) needs_membership: bool,
     /// The number of its messages to the leader.
@@ -296,7 +300,21 @@ impl PendingKind {
 
 impl PendingRead {
     pub(super) fn new(query: Query, needs_membership: bool) -> Self {
-        Self { query, types: None, needs_membership, number: None, index: None }
+        Self { query, types: None, shape: None, needs_membership, number: None, index: None }
+    }
+
+    pub(super) fn with_types(query: Query, expected: ExpectedTypes) -> Self {
+        let (types, shape) = match expected {
+            ExpectedTypes::OfHandle(types) => (types, None),
+            ExpectedTypes::Stated(shapes) => (None, shapes.first().map(|(_, it)| it.clone())),
+            ExpectedTypes::OfCollections(_) => (None, None),
+        };
+        Self { types, shape, ..Self::new(query, false) }
+    }
+
+    pub(super) fn has_other_shape(&self, state: &ReplicatedState) -> bool {
+        let stored = || state.shape(self.query.collection()?);
+        self.shape.as_ref().is_some_and(|stated| stored().is_some_and(|it| it != stated))
     }
 }
 

@@ -34,7 +34,9 @@ impl Requests {
         let timeout = request.timeout();
         let Request { kind: mut requested, types, patience, .. } = request;
         let deadline = now.saturating_add(timeout.map_or(self.limits.timeout, |it| it.get()));
-        if let Some(reason) = self.refusal(&requested, is_halted) {
+        if let Some(reason) = self.refusal(&requested, is_halted)
+            && !(reason == NotExecuted::Closed && self.is_of_client(Some(id)))
+        {
             return self.reply(id, Outcome::NotExecuted(reason));
         }
         if let Some(answer) = answer_if_empty(&requested) {
@@ -64,10 +66,7 @@ impl Requests {
                     (deadline, patience),
                 );
             }
-            RequestKind::Read(query) => {
-                let types = if let ExpectedTypes::OfHandle(types) = types { types } else { None };
-                PendingKind::Read(PendingRead { types, ..PendingRead::new(query, false) })
-            }
+            RequestKind::Read(query) => PendingKind::Read(PendingRead::with_types(query, types)),
             RequestKind::Ready(query) => PendingKind::Read(PendingRead::new(query, true)),
             RequestKind::RemoteRead(read) => {
                 PendingKind::RemoteRead(PendingRemoteRead::new(read, self.limits.remote_retry))

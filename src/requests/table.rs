@@ -23,6 +23,8 @@ pub(crate) struct Requests {
     /// The requests without a reply.
     pub(super) keys: RecentMap<RequestId, RequestKey>,
     pub(super) usages: Usages,
+    /// The requests and bytes that a gateway has added to the limits.
+    pub(super) reserved: Option<(u64, u64)>,
     pub(super) session: OwnSession,
     pub(super) order: Order,
     /// The requests that wait for a command in a session of the application to be applied.
@@ -139,6 +141,7 @@ impl Requests {
             pending: RecentMap::new(),
             keys: RecentMap::new(),
             usages: Usages::new(config),
+            reserved: None,
             session: OwnSession::Closed,
             order: Order::default(),
             by_command: RecentMap::new(),

@@ -50,6 +50,16 @@ impl Usages {
     }
 }
 
+impl Usages {
+    /// Replaces the requests and bytes by which all limits are raised.
+    pub(super) fn reserve(&mut self, before: (u64, u64), (requests, bytes): (u64, u64)) {
+        for usage in [&mut self.group, &mut self.external_store, &mut self.subscribers] {
+            usage.max_requests = (usage.max_requests - before.0).saturating_add(requests);
+            usage.max_bytes = (usage.max_bytes - before.1).saturating_add(bytes);
+        }
+    }
+}
+
 impl Usage {
     fn new(max_requests: u64, max_bytes: u64) -> Self {
         Self { requests: 0, bytes: 0, max_requests, max_bytes }

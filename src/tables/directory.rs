@@ -53,3 +53,12 @@ impl Directory {
         make_mut(&mut self.0).pop_last().map(|(_, found)| Arc::unwrap_or_clone(found))
     }
 }
+
+impl Directory {
+    /// Returns a copy that has only this collection, and so keeps no other in memory.
+    pub(crate) fn only(&self, name: &Name) -> Self {
+        let mut only = PagedMap::new();
+        self.0.get(name).map(|found| only.insert(name.clone(), Arc::clone(found)));
+        Self(Arc::new(only))
+    }
+}

@@ -3,9 +3,15 @@
 use super::collection::{CollectionMut, CollectionRef};
 use super::contents::{Contents, Slot};
 use crate::commands::{ChangeKind, CollectionKind, EntryChange, Expiry, JobCounts};
+use crate::types::Owner;
 use crate::types::{KeyValue, List};
 
-impl CollectionRef<'_> {
+impl<'a> CollectionRef<'a> {
+    /// Returns the entries that belong to this owner, in their order.
+    pub(crate) fn owned_by(self, owner: Owner) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
+        self.0.keyed().into_iter().flat_map(move |slots| slots.all_of(owner))
+    }
+
     /// Returns whether the map has an index of prefixes, which may be incomplete.
     pub(crate) fn has_index(self) -> bool {
         self.0.metadata.indexed_from.is_some()

@@ -116,6 +116,10 @@ impl KeyedSlots {
         self.lifetimes.first_of(owner)
     }
 
+    pub(super) fn all_of(&self, owner: Owner) -> impl Iterator<Item = &KeyValue> {
+        self.lifetimes.all_of(owner).map(|place| &self.slots[at(place)].entry)
+    }
+
     /// Returns the owners of slots, each once.
     pub(super) fn owners(&self) -> impl Iterator<Item = Owner> {
         self.lifetimes.owners()

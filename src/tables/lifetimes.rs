@@ -66,9 +66,14 @@ impl Lifetimes {
 
     /// Returns the place of the first slot that belongs to this owner.
     pub(super) fn first_of(&self, owner: Owner) -> Option<Place> {
-        let ((lifetime, _), place) =
-            self.places.iter_from(Bound::Included(&(Lifetime::Owned(owner), 0))).next()?;
-        (*lifetime == Lifetime::Owned(owner)).then_some(*place)
+        self.all_of(owner).next()
+    }
+
+    /// Returns the places of the slots that belong to this owner, in their order.
+    pub(super) fn all_of(&self, owner: Owner) -> impl Iterator<Item = Place> {
+        let owned = Lifetime::Owned(owner);
+        let later = self.places.iter_from(Bound::Included(&(owned, 0)));
+        later.map_while(move |((lifetime, _), place)| (*lifetime == owned).then_some(*place))
     }
 
     /// Returns the owners of slots, each once.

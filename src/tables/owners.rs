@@ -35,6 +35,10 @@ impl Owners {
         self.entries.contains_key(&owner)
     }
 
+    pub(crate) fn collections(&self, owner: Owner) -> impl Iterator<Item = &Name> {
+        self.entries.get(&owner).into_iter().flat_map(SortedMap::keys).map(|(_, name)| name)
+    }
+
     /// Returns the first collection of a kind that contains entries of this owner. O(log n).
     pub(crate) fn first_collection(&self, owner: Owner, kind: CollectionKind) -> Option<&Name> {
         let first = (kind, Name::new("").expect("it is short"));

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::digest::Digest;
 use super::ids::{Identity, Index};
+use super::ids::{Life, NodeId, Peer};
 
 /// How long an entry of a collection exists, unless it is removed earlier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -49,7 +50,10 @@ impl Lifetime {
 
     /// Returns the process run that owns the entry.
     pub(crate) fn process(self) -> Option<Identity> {
-        if let Self::Owned(Owner::Process(process)) = self { Some(process) } else { None }
+        match self.owner()? {
+            Owner::Process(process) => Some(process),
+            Owner::Lease(lease) => lease.client(),
+        }
     }
 
     #[inline(always)]
@@ -67,9 +71,40 @@ impl Lifetime {
 
 impl From<Identity> for Owner {
     fn from(process: Identity) -> Self {
-        Self::Process(process)
+        process.lease().map_or(Self::Process(process), Self::Lease)
     }
 }
+
+impl Lease {
+    /// Returns the lease that owns the entries, lock requests and claims of a client.
+    pub(crate) fn of_client(opened_at: Index) -> Self {
+        Self { opened_at, mark: CLIENT_MARK }
+    }
+
+    /// Returns the identity of the client that has this lease.
+    pub(crate) fn client(self) -> Option<Identity> {
+        (self.mark == CLIENT_MARK).then(|| Identity::of_client(self.opened_at))
+    }
+}
+
+impl Identity {
+    /// Returns the identity of the client whose lease was opened at this index.
+    ///
+    /// No member has life 0. The id is not the index, so that no program mistakes it for a member's.
+    pub(crate) fn of_client(lease: Index) -> Self {
+        let (id, incarnation) = (NodeId::new(CLIENT_MARK ^ lease.get()), lease.get().into());
+        Self { peer: Peer { id, incarnation }, life: Life::new(0) }
+    }
+
+    /// Returns the lease of a client, and `None` for a member.
+    pub(crate) fn lease(self) -> Option<Lease> {
+        let opened_at = Index::try_from(self.peer.incarnation.get()).ok()?;
+        (self == Self::of_client(opened_at)).then(|| Lease::of_client(opened_at))
+    }
+}
+
+/// The mark of other leases is a digest. A client stays with its group, so its index is unique.
+const CLIENT_MARK: u64 = u64::from_be_bytes(*b"\xffclients");
 
 impl fmt::Display for Lease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -2,6 +2,7 @@
 
 mod bulk;
 mod changing_types;
+mod clients;
 mod conditions;
 mod ended_owners;
 mod expiry;

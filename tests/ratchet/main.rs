@@ -26,10 +26,10 @@ const LIBRARY: &[&[&str]] = &[
     &["raft", "tables"],
     &["collections"],
     &["replica"],
-    &["backup", "delivery", "remote"],
+    &["backup", "delivery", "protocol", "remote"],
     &["requests"],
     &["node"],
-    &["cluster", "manual", "running_node"],
+    &["clients", "cluster", "manual", "running_node"],
     &["lib"],
 ];
 

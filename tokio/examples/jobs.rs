@@ -11,21 +11,25 @@
 use std::error::Error;
 use std::io;
 
-use hamok_tokio::{Jobs, Node};
+use hamok_tokio::{AppNode, Jobs, Node};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 const JOBS: Jobs<String> = Jobs::new("jobs");
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [address, seeds @ ..] = &arguments[..] else {
         return Err("expected ADDRESS SEED…".into());
     };
     let node = Node::builder(address).seeds(seeds).in_memory().start().await?;
     node.ready().await?;
-    println!("ready");
+    run(&node).await
+}
 
+/// `clients.rs` runs this on a client.
+pub(crate) async fn run(node: &AppNode) -> Result<(), Box<dyn Error + Send + Sync>> {
+    println!("ready");
     let worker = node.clone();
     let worker = tokio::spawn(async move { worker.work(&JOBS, |job| execute(job.value)).await });
     let mut lines = BufReader::new(stdin()).lines();

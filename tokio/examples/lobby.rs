@@ -19,17 +19,17 @@
 
 use std::error::Error;
 
-use hamok_tokio::{Map, Node};
+use hamok_tokio::{AppNode, Map, Node};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Player {
+pub(crate) struct Player {
     level: u32,
 }
 
-const ONLINE: Map<String, Player> = Map::new("online");
+pub(crate) const ONLINE: Map<String, Player> = Map::new("online");
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -43,17 +43,22 @@ async fn main() -> Result<()> {
     let folder = format!("target/lobby/{address}");
     let node = Node::builder(address).seeds(seeds).data_dir(folder).start().await?;
     node.ready().await?;
-    let listener = TcpListener::bind(players).await?;
-    loop {
-        tokio::select! {
-            player = listener.accept() => drop(tokio::spawn(serve(node.clone(), player?.0))),
-            // The node has ended, for example because the disk is full.
-            stopped = node.stopped() => return Ok(stopped?),
-        }
+    tokio::select! {
+        result = run(&node, players) => result,
+        // The node has ended, for example because the disk is full.
+        stopped = node.stopped() => Ok(stopped?),
     }
 }
 
-async fn serve(node: Node, mut stream: TcpStream) -> Result<()> {
+/// `clients.rs` runs this on a client.
+pub(crate) async fn run(node: &AppNode, players: &str) -> Result<()> {
+    let listener = TcpListener::bind(players).await?;
+    loop {
+        tokio::spawn(serve(node.clone(), listener.accept().await?.0));
+    }
+}
+
+async fn serve(node: AppNode, mut stream: TcpStream) -> Result<()> {
     let (reader, mut writer) = stream.split();
     let mut lines = BufReader::new(reader).lines();
     while let Some(line) = lines.next_line().await? {

@@ -10,11 +10,11 @@
 
 use std::error::Error;
 
-use hamok_tokio::{Map, MapEvent, Node};
+use hamok_tokio::{AppNode, Map, MapEvent, Node};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 /// The players and their servers. An entry ends with the process that has written it.
-const ONLINE: Map<String, String> = Map::new("online").owned();
+pub(crate) const ONLINE: Map<String, String> = Map::new("presence").owned();
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -26,18 +26,23 @@ async fn main() -> Result<()> {
     };
     let node = Node::builder(address).seeds(seeds).in_memory().start().await?;
     node.ready().await?;
-    println!("ready");
+    run(&node, address).await?;
+    Ok(node.stopped().await?)
+}
 
+/// `clients.rs` runs this on a client.
+pub(crate) async fn run(node: &AppNode, address: &str) -> Result<()> {
+    println!("ready");
     tokio::spawn(report(node.clone()));
     let mut lines = BufReader::new(stdin()).lines();
     while let Some(player) = lines.next_line().await? {
         node.retry(ONLINE.set(player, address)).await?;
     }
-    Ok(node.stopped().await?)
+    Ok(())
 }
 
 /// Prints who comes and goes.
-async fn report(node: Node) {
+async fn report(node: AppNode) {
     let mut changes = node.changes(&ONLINE);
     while let Some(change) = changes.next().await {
         match change {

@@ -1,11 +1,10 @@
 //! How a node is configured. `start.rs` starts it.
 
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use hamok::{Config, GroupId};
 use hamok_server::{Invitation, Settings};
@@ -24,6 +23,8 @@ pub struct Builder {
     pub(crate) remote_store: Option<AnyStore>,
     pub(crate) tls: Option<Tls>,
     pub(crate) allow_unencrypted: bool,
+    #[cfg(feature = "clients")]
+    pub(crate) clients: Option<crate::clients::ClientPort>,
 }
 
 /// What a node does at its start if its stored data is damaged.
@@ -58,6 +59,8 @@ impl Builder {
             remote_store: None,
             tls: None,
             allow_unencrypted: false,
+            #[cfg(feature = "clients")]
+            clients: None,
         }
     }
 
@@ -177,6 +180,23 @@ impl Builder {
     /// Without it, calls on remote maps time out.
     pub fn remote_store(mut self, store: impl RemoteStore) -> Self {
         self.remote_store = Some(AnyStore::new(store));
+        self
+    }
+
+    /// Serves [clients](hamok::manual::clients) on a separate port.
+    #[cfg(feature = "clients")]
+    pub fn clients(mut self, port: crate::clients::ClientPort) -> Self {
+        self.settings.clients = Some(port.settings.clone());
+        self.clients = Some(port);
+        self
+    }
+
+    /// Sets the memory for the latest changes. They let [`changes_after`](crate::AppNode::changes_after) and
+    /// reconnecting clients continue where they were.
+    ///
+    /// By default, a node that serves clients keeps 64 MiB, and another one keeps none.
+    pub fn history_bytes(mut self, bytes: u64) -> Self {
+        self.settings.history_bytes = Some(bytes);
         self
     }
 

@@ -14,7 +14,7 @@ use hamok_server::{Error, Input, Output, Platform as _, Server};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::yield_now;
-use tokio::time::{Instant, Sleep, sleep, sleep_until};
+use tokio::time::{Instant, Sleep, sleep_until};
 
 use crate::admin::{Admin, server as operators};
 use crate::error::StopError;
@@ -37,6 +37,8 @@ pub(crate) struct Driver {
     pub(crate) platform: Arc<Platform>,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) sockets: Sockets,
+    #[cfg(feature = "clients")]
+    pub(crate) clients: Option<crate::clients::Port>,
     pub(crate) disk: Option<Disk>,
     /// With the runtime for its calls.
     pub(crate) remote_store: Option<(AnyStore, Handle)>,
@@ -169,6 +171,10 @@ impl Driver {
             }
             Output::Started(handle) => self.on_started(handle),
             Output::Stopped(result) => self.on_stopped(result),
+            #[cfg(feature = "clients")]
+            Output::Client(output) => {
+                self.clients.iter().for_each(|port| port.carry_out(output.clone()))
+            }
             _ => {}
         }
     }
@@ -177,12 +183,7 @@ impl Driver {
         let Some(runner) = self.server.runner() else { return };
         let (settings, backend) = (runner.settings(), runner.backend());
         if let Some((caller, limit)) = self.caller.as_ref().zip(settings.stuck_after) {
-            let is_alive = backend.sign_of_life();
-            caller.spawn(async move {
-                while is_alive() {
-                    sleep(limit / 4).await;
-                }
-            });
+            crate::platform::show_life(caller, backend, limit);
         }
         let admin = Admin { caller: backend.caller(), driver: Arc::clone(&self.inbox) };
         let Some(start) = self.start.take() else {
@@ -200,6 +201,8 @@ impl Driver {
 
     fn on_stopped(&mut self, result: Result<(), Error>) {
         self.sockets.close_all();
+        #[cfg(feature = "clients")]
+        drop(self.clients.take());
         self.inbox.close();
         (self.operators, self.remote_store, self.disk, self.work.observers) = Default::default();
         match (self.start.take(), result) {

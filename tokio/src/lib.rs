@@ -44,6 +44,7 @@
 //! | observe the leader and the members | [`Node::members`], [`Node::status`], [`Node::events`] |
 //! | test the same functions with [simulated faults](hamok::manual::simulator) | [`AppNode`] |
 //! | let players form a [lobby](hamok::manual::embedding#lobbies) | [`Builder::host`], [`Node::invitation`], [`Builder::join`], [`Node::recover`] |
+//! | use a group [without joining it](hamok::manual::clients) | `Client` and `ClientPort`, with the feature `clients` |
 //! | call from a game loop, without `async` | [`Pending`] |
 //! | stop, or leave the group | [`Node::shutdown`], [`Node::leave`] |
 //! | exit when the disk is full | [`Node::stopped`] |
@@ -116,6 +117,8 @@
 pub mod admin;
 mod blocking;
 mod builder;
+#[cfg(feature = "clients")]
+mod clients;
 mod driver;
 mod error;
 mod health;
@@ -135,12 +138,12 @@ mod tls;
 pub use hamok;
 #[doc(no_inline)]
 pub use hamok::{
-    Ascending, Call, Cbor, Codec, Descending, Emitter, EmitterEvent, EncodeError, Failure, Fence,
-    Field, Fields, GroupId, JobClaim, JobId, JobReceipt, Jobs, JobsEvent, Lease, LeaseEvent,
-    Leases, Lock, LockEvent, LockRequest, Map, MapEvent, MapPrefix, MapRange, MemberChange,
-    MemberRole, NodeId, NotExecuted, Problem, ProblemKind, Queue, QueueEvent, Record, RecordEvent,
-    Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent, Severity, Status,
-    Ticks, Transaction, Unknown, ValueError, ViewError,
+    Ascending, Call, Cbor, Codec, Collection, Descending, Emitter, EmitterEvent, EncodeError,
+    Failure, Fence, Field, Fields, GroupId, JobClaim, JobId, JobReceipt, Jobs, JobsEvent, Lease,
+    LeaseEvent, Leases, Lock, LockEvent, LockRequest, Map, MapEvent, MapPrefix, MapRange,
+    MemberChange, MemberRole, NodeId, NotExecuted, Problem, ProblemKind, Queue, QueueEvent, Record,
+    RecordEvent, Refusal, RemoteMap, RemoteMapEvent, RunningNode, Schedule, ScheduleEvent,
+    Severity, Status, Ticks, Transaction, Unknown, ValueError, ViewError,
 };
 pub use hamok_app::{
     AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Missed, Observe, Pending,
@@ -148,6 +151,8 @@ pub use hamok_app::{
 pub use hamok_server::{Invitation, InvitationError, RecoverError};
 
 pub use crate::builder::{Builder, OnDamage};
+#[cfg(feature = "clients")]
+pub use crate::clients::{Client, ClientPort, Connect, ConnectError};
 pub use crate::error::{StartError, StopError};
 pub use crate::node::{Member, Node};
 #[cfg(feature = "postgres")]

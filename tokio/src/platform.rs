@@ -55,8 +55,7 @@ impl hamok_server::Platform for Platform {
     }
 
     fn task(&self) -> Option<u64> {
-        let id = tokio::task::try_id().ok_or_else(|| thread::current().id());
-        Some(BuildHasherDefault::<DefaultHasher>::default().hash_one(id))
+        Some(current_task())
     }
 
     fn await_readers(&self, view: &NodeView) {
@@ -86,4 +85,20 @@ pub(crate) fn is_paused() -> bool {
     let (before, real) = (Instant::now(), std::time::Instant::now());
     while real.elapsed().is_zero() {}
     Instant::now() == before
+}
+
+/// Identifies the task, or else the thread.
+pub(crate) fn current_task() -> u64 {
+    let id = tokio::task::try_id().ok_or_else(|| thread::current().id());
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(id)
+}
+
+/// Gives signs of life for as long as the runtime of the application runs tasks.
+pub(crate) fn show_life(runtime: &Handle, backend: &hamok_app::Backend, stuck_after: Duration) {
+    let is_alive = backend.sign_of_life();
+    runtime.spawn(async move {
+        while is_alive() {
+            tokio::time::sleep(stuck_after / 4).await;
+        }
+    });
 }

@@ -242,7 +242,7 @@ impl Wake for Flag {
     }
 }
 
-async fn accept(listener: TcpListener) -> Accepted {
+pub(crate) async fn accept(listener: TcpListener) -> Accepted {
     let mut has_warned = false;
     loop {
         match listener.accept().await {

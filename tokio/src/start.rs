@@ -53,7 +53,7 @@ impl Builder {
         let starting = if is_here {
             self.start_here(folder, None, caller).await?
         } else {
-            let thread = NodeThread::start().await.map_err(StartError::Thread)?;
+            let thread = NodeThread::start("hamok-node").await.map_err(StartError::Thread)?;
             let task = thread.runtime.clone().spawn(self.start_here(folder, Some(thread), caller));
             let starting = AbortOnDropHandle::new(task).await;
             starting.unwrap_or_else(|error| resume_unwind(error.into_panic()))?
@@ -79,9 +79,8 @@ impl Builder {
         let ((ended, ending), (closing, closed)) =
             (watch::channel(None), std::sync::mpsc::channel());
         let (platform, inbox) = (Arc::new(Platform::new(closed)), Arc::<Inbox>::default());
-        let (address, mut random) = (settings.address.clone(), [0; 32]);
-        getrandom::fill(&mut random)?;
-        let server = Server::new(settings, random, platform.clone(), inbox.clone().into());
+        let address = settings.address.clone();
+        let server = Server::new(settings, random()?, platform.clone(), inbox.clone().into());
         let server = server.map_err(StartError::of)?;
         let ((sender, started), (operators, visits)) =
             (oneshot::channel(), mpsc::channel(MAX_OPERATORS));
@@ -92,6 +91,8 @@ impl Builder {
             inbox: Arc::clone(&inbox),
             sockets: Sockets::new(listener, tls.clone(), resolver, Arc::clone(&inbox)),
             disk: folder.clone().map(|it| start_disk(it, Arc::clone(&inbox))).transpose()?,
+            #[cfg(feature = "clients")]
+            clients: crate::clients::Port::open(self.clients, &inbox, caller.as_ref()).await?,
             remote_store,
             operators: Some(operators),
             start: Some(Start { started: sender, address, folder, tls, visits }),
@@ -113,6 +114,11 @@ impl Starting {
         self.inbox = None;
         Ok(Node { app, admin, ending: self.ending.clone() })
     }
+}
+
+fn random() -> Result<[u8; 32], getrandom::Error> {
+    let mut random = [0; 32];
+    getrandom::fill(&mut random).map(|()| random)
 }
 
 impl Drop for Starting {

@@ -26,10 +26,10 @@ pub(crate) struct NodeThread {
 const PAUSE_INTERVAL: Duration = Duration::from_millis(50);
 
 impl NodeThread {
-    pub(crate) async fn start() -> io::Result<Self> {
+    pub(crate) async fn start(name: &str) -> io::Result<Self> {
         let (started, result) = oneshot::channel();
         let log = tracing::dispatcher::get_default(Clone::clone);
-        thread::Builder::new().name("hamok-node".into()).spawn(move || {
+        thread::Builder::new().name(name.into()).spawn(move || {
             // Without one, the program may still set a global subscriber.
             let _log = (!log.is::<NoSubscriber>()).then(|| tracing::dispatcher::set_default(&log));
             let runtime = match runtime::Builder::new_current_thread().enable_all().build() {

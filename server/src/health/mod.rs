@@ -49,9 +49,9 @@ impl Checks {
     }
 
     /// Returns what the server reports about itself to others.
-    pub(crate) fn condition(&self, facts: &Facts) -> Condition {
+    pub(crate) fn condition(&self, facts: &Facts, clients: Option<u64>) -> Condition {
         let findings = sorted(self.own_findings(facts).collect()).take(MAX_SENT).collect();
-        Condition { max_snapshot_bytes: facts.max_snapshot_bytes, findings }
+        Condition { max_snapshot_bytes: facts.max_snapshot_bytes, findings, clients }
     }
 
     pub(crate) fn findings(
@@ -100,4 +100,33 @@ fn sorted(mut findings: Vec<Finding>) -> impl Iterator<Item = Finding> {
     // Waiting is a result of most other problems.
     findings.sort_by_key(|it| (Reverse(it.severity), it.is(ProblemKind::Waiting)));
     findings.into_iter()
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Bootstrap, Cluster, Config};
+
+    use super::*;
+    use crate::settings::Settings;
+
+    #[test]
+    fn only_the_gravest_problems_are_sent_above_the_limit() {
+        let context = Context::new("a".into(), "hamok".into(), [0; 32]);
+        let config = Config::latest(1.into(), 1.into(), Bootstrap::Found);
+        let status = Cluster::new(1).expect("it is valid").node(1).status();
+        let for_app = hamok_app::Settings::new(config, INTERVAL);
+        let facts = Facts::new(status, &context, &Settings::new("a"), &for_app);
+        let certificate = |now| Certificate::new(CertificateRole::Own, "CN=a".into(), (0, 90), now);
+        for (count, expected) in
+            [(MAX_SENT - 1, MAX_SENT - 1), (MAX_SENT, MAX_SENT), (MAX_SENT + 1, MAX_SENT)]
+        {
+            let mut checks = Checks::default();
+            // All expire soon, and the last one has expired.
+            checks.measured.certificates.0 = vec![certificate(89); count - 1];
+            checks.measured.certificates.0.push(certificate(91));
+            let sent = checks.condition(&facts, None).findings;
+            assert_eq!((sent.len(), checks.own_findings(&facts).count()), (expected, count));
+            assert!(sent[0].is(ProblemKind::CertificateExpired), "{sent:?}");
+        }
+    }
 }

@@ -76,6 +76,8 @@ pub(crate) struct Progress {
 pub(crate) struct Condition {
     pub(crate) max_snapshot_bytes: u64,
     pub(crate) findings: Vec<Finding>,
+    /// `None` if it has no port for clients.
+    pub(crate) clients: Option<u64>,
 }
 
 impl Card {

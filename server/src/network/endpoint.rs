@@ -41,7 +41,11 @@ impl Endpoint {
             Input::Received(id, bytes) => io.on_received(id, &bytes),
             Input::Sent(id, count) => io.on_sent(id, count),
             Input::Closed(id, cause) => io.on_closed(id, cause),
-            Input::Disk(_) | Input::Remote(..) | Input::Slept | Input::Command(_) => {
+            Input::Disk(_)
+            | Input::Remote(..)
+            | Input::Slept
+            | Input::Command(_)
+            | Input::Client(_) => {
                 return Some(input);
             }
         }

@@ -297,7 +297,11 @@ mod tests {
     fn a_condition_arrives_with_and_without_a_lobby() {
         let problem = hamok::Problem::new(hamok::ProblemKind::DiskSlow, "slow");
         let findings = vec![crate::finding::Finding::new(&problem, Some("a"))];
-        let condition = Some(crate::identity::card::Condition { max_snapshot_bytes: 9, findings });
+        let condition = Some(crate::identity::card::Condition {
+            max_snapshot_bytes: 9,
+            findings,
+            clients: Some(3),
+        });
         for last_entry in [None, Some((1, 2))] {
             let sent = Profile { last_entry, condition: condition.clone(), ..Profile::default() };
             let frame = encode(&(), Extension { profile: Some(sent.clone()), is_probe: false });

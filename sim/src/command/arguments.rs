@@ -8,6 +8,7 @@ use clap::builder::{PossibleValuesParser, RangedI64ValueParser, TypedValueParser
 use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
 use hamok_sim::checkers::invariants;
 use hamok_sim::collections::Kind;
+use hamok_sim::deployments::Scenario;
 use hamok_sim::reports::Format;
 use hamok_sim::{Bounds, Exploration, Fault, Profile, Settings, SimTime};
 
@@ -277,7 +278,7 @@ pub(super) struct OutputArguments {
 /// The options for [`Settings`].
 #[derive(Debug, Args)]
 pub(super) struct SettingsArguments {
-    /// The fault rates and the configuration [default: swarm; with many seeds, also deployments]
+    /// The fault rates and the configuration [default: swarm; with many seeds, also deployments and clients]
     #[arg(long, value_enum)]
     profile: Option<ProfileArgument>,
     /// The number of founding nodes [default: drawn, or 3]
@@ -315,6 +316,8 @@ enum ProfileArgument {
     Hostile,
     /// Whole servers, with connections, names and data folders. It has no other settings
     Deployments,
+    /// Whole servers and their clients. It has no other settings
+    Clients,
 }
 
 /// A fault that does not occur, or an invariant that is not checked.
@@ -344,7 +347,9 @@ impl SettingsArguments {
             ProfileArgument::Calm => Profile::Calm,
             ProfileArgument::Storm => Profile::Storm,
             ProfileArgument::Radioactive => Profile::Radioactive,
-            ProfileArgument::Swarm | ProfileArgument::Deployments => Profile::Swarm,
+            ProfileArgument::Swarm | ProfileArgument::Deployments | ProfileArgument::Clients => {
+                Profile::Swarm
+            }
             ProfileArgument::Hostile => Profile::Hostile,
         };
         settings.nodes = self.nodes;
@@ -363,11 +368,12 @@ impl SettingsArguments {
         settings
     }
 
-    pub(super) fn is_deployments(&self) -> bool {
-        matches!(self.profile, Some(ProfileArgument::Deployments))
+    pub(super) fn scenario(&self) -> Option<Scenario> {
+        let name = self.profile?.to_possible_value()?;
+        Scenario::ALL.into_iter().find(|it| it.name() == name.get_name())
     }
 
-    /// Whether no profile and no setting is given. A swarm then also runs deployments.
+    /// Whether no profile and no setting is given. A swarm then also runs whole servers.
     pub(super) fn is_default(&self) -> bool {
         self.profile.is_none() && self.settings() == Settings::new()
     }

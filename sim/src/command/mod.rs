@@ -33,10 +33,13 @@ use self::output::{Exit, print};
 pub(crate) fn main() -> ExitCode {
     let Arguments { command } = Arguments::parse();
     let result = match command {
-        Command::Run(it) if it.settings.is_deployments() => deployments::run(&it),
-        Command::Swarm(it) if it.settings.is_deployments() => deployments::swarm(&it),
-        Command::Run(arguments) => runs::run(&arguments),
-        Command::Swarm(arguments) => swarms::swarm(&arguments),
+        Command::Run(it) => {
+            it.settings.scenario().map_or_else(|| runs::run(&it), |of| deployments::run(of, &it))
+        }
+        Command::Swarm(it) => it
+            .settings
+            .scenario()
+            .map_or_else(|| swarms::swarm(&it), |of| deployments::swarm(of, &it)),
         Command::Replay(arguments) => replay(&arguments),
         Command::Shrink(arguments) => shrink(&arguments),
         Command::Explore(arguments) => explorations::explore(&arguments),
@@ -55,8 +58,8 @@ pub(crate) fn main() -> ExitCode {
 
 fn replay(arguments: &ReplayArguments) -> Result<Exit, output::Error> {
     let path = &arguments.file;
-    if let Some(seed) = saved_deployments::saved_seed(path) {
-        return deployments::run_seed(seed, &arguments.output);
+    if let Some((scenario, seed)) = saved_deployments::saved_seed(path) {
+        return deployments::run_seed(scenario, seed, &arguments.output);
     }
     let schedule = read_schedule(path)?;
     let command = format!("hamok-sim replay {}", path.display());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok_sim::deployments::{has_failed, mixed_swarm};
+use hamok_sim::deployments::{Scenario, mixed_swarm};
 use hamok_sim::reports::SwarmResult;
 use hamok_sim::{RunVerdict, Shrunk, Simulation, Stopwatch, Swarm, SwarmReport};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -75,7 +75,7 @@ fn save_failures(
     let (mut files, mut shrunk) = (Vec::new(), None);
     let (folder, steps) = (&arguments.output.out, arguments.shrinking.shrink_steps);
     for failure in report.failures.iter().take(SAVED) {
-        if has_failed(failure) {
+        if Scenario::of(failure).is_some() {
             files.extend(saved_deployments::save(folder, failure)?);
             continue;
         }

@@ -38,7 +38,7 @@ pub(super) type Repair = Box<dyn FnOnce(&mut World)>;
 
 /// What a seed decides once.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Plan {
+pub(crate) struct Plan {
     pub(super) size: usize,
     pub(super) seeds: Seeds,
     pub(super) max_servers: usize,
@@ -79,7 +79,7 @@ const NAME: &str = "servers.test:7401";
 const BALANCER: &str = "10.0.1.1:7401";
 
 impl Plan {
-    fn draw(rng: &mut Rng) -> Self {
+    pub(super) fn draw(rng: &mut Rng) -> Self {
         use Dialect::{Current, FirstRelease, WithoutStreams};
         let size = *rng.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 5]);
         let dialect =
@@ -113,8 +113,7 @@ impl Plan {
 }
 
 impl<'a> Deployment<'a> {
-    pub(super) fn new(world: &'a mut World, mut rng: Rng) -> Self {
-        let plan = Plan::draw(&mut rng);
+    pub(super) fn new(world: &'a mut World, rng: Rng, plan: Plan) -> Self {
         world.note(format_args!("{plan:?}"));
         world.set_links(|link| *link = plan.link);
         world.run_workload();
@@ -205,7 +204,9 @@ impl<'a> Deployment<'a> {
                 None => it.host(),
             }),
         };
+        let for_clients = self.world.fleet.as_ref().map(|it| it.plan());
         let mut spec = spec.dialect(machine.dialect).configure(move |config| {
+            for_clients.iter().for_each(|it| it.configure(config));
             if plan.is_game {
                 (config.election_timeout, config.lock_timeout) = (Ticks::new(20), Ticks::new(120));
             }
@@ -217,6 +218,7 @@ impl<'a> Deployment<'a> {
         spec.settings.is_voter = machine.is_voter;
         spec.settings.rejoins_if_damaged = machine.is_damaged || self.world.checks.is_forked;
         spec.speed = self.rng.between(950, 1_050) as u32;
+        for_clients.iter().for_each(|it| it.serve(&mut spec, &mut self.rng));
         if plan.is_game {
             spec = spec.steps_per_second(*self.rng.pick(&[20, 30, 30, 60, 144]));
         }

@@ -9,12 +9,15 @@
 //! | `workload.rs`, `streams.rs`, `checks.rs` | the application, and the rules that hold in every step |
 //! | `world.rs`, `faults.rs`, `script.rs` | a [`World`], which tests and random runs control |
 //! | `deployment.rs`, `chaos.rs`, `operator.rs`, `verdict.rs`, `calm.rs`, `run.rs` | a random run |
+//! | `clients/` | the profile `clients`: a deployment whose servers have clients |
 
 mod calm;
 mod chaos;
 mod checks;
+mod clients;
 mod deployment;
 mod faults;
+mod fleet_plan;
 mod folder;
 mod names;
 mod network;
@@ -34,6 +37,6 @@ pub use self::faults::Cut;
 pub use self::names::Names;
 pub use self::network::{Host, Link};
 pub use self::proxy::{Damage, Dialect};
-pub use self::run::{Run, has_failed, mixed_swarm, run, swarm};
+pub use self::run::{Run, Scenario, mixed_swarm, run, swarm};
 pub use self::spec::{FolderId, Spec};
 pub use self::world::{Pid, World};

@@ -40,20 +40,23 @@ pub(super) struct Process {
     frame: Option<Duration>,
     clock: Arc<Clock>,
     wakeup: Arc<Wakeup>,
-    tasks: Vec<(Task, Arc<Wakeup>)>,
+    tasks: Tasks,
 }
 
 type Task = Pin<Box<dyn Future<Output = ()>>>;
 
 /// All times are in nanoseconds.
-struct Clock {
+pub(super) struct Clock {
     world: Arc<AtomicU64>,
     /// The time of the world that it has missed.
     missed: AtomicU64,
     speed: u32,
 }
 
-struct Wakeup(AtomicBool);
+pub(super) struct Wakeup(pub(super) AtomicBool);
+
+#[derive(Default)]
+pub(super) struct Tasks(Vec<(Task, Arc<Wakeup>)>);
 
 /// The time that a step takes.
 const STEP: Duration = Duration::from_micros(100);
@@ -61,7 +64,7 @@ const STEP: Duration = Duration::from_micros(100);
 impl Process {
     pub(super) fn new(spec: Spec, host: usize, random: [u8; 32], time: &Arc<AtomicU64>) -> Self {
         let Spec { settings, folder, frame, speed, .. } = spec;
-        let clock = Arc::new(Clock { world: Arc::clone(time), missed: AtomicU64::new(0), speed });
+        let clock = Clock::new(time, speed);
         let (address, wakeup) = (settings.address.clone(), Arc::new(Wakeup(false.into())));
         let server = Server::new(settings, random, clock.clone(), Arc::clone(&wakeup).into());
         let now = Duration::from_nanos(time.load(Relaxed));
@@ -84,7 +87,7 @@ impl Process {
             frame,
             clock,
             wakeup,
-            tasks: Vec::new(),
+            tasks: Tasks::default(),
         }
     }
 
@@ -106,31 +109,27 @@ impl Process {
     /// Makes one step with the collected inputs. Returns whether it had no cause but its timer.
     pub(super) fn step(&mut self, now: Duration, outputs: &mut Vec<Output>) -> bool {
         if let Some(sleep) = self.sleep.take() {
-            self.clock.missed.fetch_add(sleep.as_nanos() as u64, Relaxed);
+            self.clock.miss(sleep);
             self.inputs.insert(0, Input::Slept);
         }
         self.inputs.extend(self.lookups.extract_if(.., |it| it.0 <= now).map(|it| it.1));
         let is_idle = !self.wakeup.0.swap(false, Relaxed) && self.inputs.is_empty();
         let wait = self.server.as_mut().expect("it runs").step(&mut self.inputs, outputs);
-        let wait = wait.saturating_mul(1_000) / self.clock.speed + Duration::from_nanos(2);
+        let wait = self.clock.real(wait);
         self.due = self.lookups.iter().map(|it| it.0).fold(now + wait, Duration::min);
         self.last_step = now;
         is_idle
     }
 
     pub(super) fn spawn(&mut self, task: impl Future<Output = ()> + 'static) {
-        self.tasks.push((Box::pin(task), Arc::new(Wakeup(true.into()))));
+        self.tasks.spawn(task);
     }
 
     /// Lets the application continue until it waits, unless the process is paused.
     pub(super) fn run_tasks(&mut self, now: Duration) {
         let runs = self.paused_until <= now && self.sleep.is_none();
-        while runs && self.tasks.iter().any(|(_, wakeup)| wakeup.0.load(Relaxed)) {
-            self.tasks.retain_mut(|(task, wakeup)| {
-                let waker = || Waker::from(Arc::clone(wakeup));
-                !wakeup.0.swap(false, Relaxed)
-                    || task.as_mut().poll(&mut Context::from_waker(&waker())).is_pending()
-            });
+        if runs {
+            self.tasks.run();
         }
         if !runs || self.wakeup.0.load(Relaxed) {
             self.wake(now);
@@ -140,7 +139,39 @@ impl Process {
     /// Ends the process without a further step.
     pub(super) fn end(&mut self) {
         (self.server, self.handle) = (None, None);
-        self.tasks.clear();
+        self.tasks = Tasks::default();
+    }
+}
+
+impl Tasks {
+    pub(super) fn spawn(&mut self, task: impl Future<Output = ()> + 'static) {
+        self.0.push((Box::pin(task), Arc::new(Wakeup(true.into()))));
+    }
+
+    /// Runs them until all wait.
+    pub(super) fn run(&mut self) {
+        while self.0.iter().any(|(_, wakeup)| wakeup.0.load(Relaxed)) {
+            self.0.retain_mut(|(task, wakeup)| {
+                let waker = || Waker::from(Arc::clone(wakeup));
+                !wakeup.0.swap(false, Relaxed)
+                    || task.as_mut().poll(&mut Context::from_waker(&waker())).is_pending()
+            });
+        }
+    }
+}
+
+impl Clock {
+    pub(super) fn new(world: &Arc<AtomicU64>, speed: u32) -> Arc<Self> {
+        Arc::new(Self { world: Arc::clone(world), missed: AtomicU64::new(0), speed })
+    }
+
+    pub(super) fn miss(&self, sleep: Duration) {
+        self.missed.fetch_add(sleep.as_nanos() as u64, Relaxed);
+    }
+
+    /// Returns how long it takes until this clock has counted a time.
+    pub(super) fn real(&self, time: Duration) -> Duration {
+        time.saturating_mul(1_000) / self.speed + Duration::from_nanos(2)
     }
 }
 

@@ -5,7 +5,8 @@ use std::hash::Hasher;
 use std::mem::take;
 use std::time::Duration;
 
-use super::deployment::{Deployment, Seeds};
+use super::clients;
+use super::deployment::{Deployment, Plan, Seeds};
 use super::proxy::Dialect;
 use super::world::World;
 use crate::checkers::same_trace;
@@ -13,6 +14,15 @@ use crate::observation::{Invariant, Violation};
 use crate::setup::{Draws, Stream};
 use crate::simulation::{SeedResult, Stopwatch, Swarm, SwarmReport, is_repeated};
 use crate::world::catch_panic;
+
+/// A profile that runs whole servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scenario {
+    /// The servers are changed, and their operator makes mistakes.
+    Deployments,
+    /// The servers have clients.
+    Clients,
+}
 
 /// The result of a random run.
 #[derive(Debug)]
@@ -26,11 +36,16 @@ pub struct Run {
 
 /// Runs a seed. With `is_verbose`, the trace also contains the events of all nodes and each notice.
 #[must_use]
-pub fn run(seed: u64, is_verbose: bool) -> Run {
+pub fn run(scenario: Scenario, seed: u64, is_verbose: bool) -> Run {
     let mut world = World::new(seed);
     world.is_verbose = is_verbose;
-    let rng = Draws::new(seed, &[]).rng(Stream::Plan, 0, 0);
-    let panic = catch_panic(|| Deployment::new(&mut world, rng).run()).err();
+    let mut rng = Draws::new(seed, &[]).rng(Stream::Plan, 0, 0);
+    let plan = Plan::draw(&mut rng);
+    let panic = catch_panic(|| match scenario {
+        Scenario::Deployments => Deployment::new(&mut world, rng, plan).run(),
+        Scenario::Clients => clients::run(&mut world, rng, plan),
+    });
+    let panic = panic.err();
     let panic = panic.map(|text| Invariant::NO_PANIC.violated(None, text));
     let (violation, trace) = (world.violation.take().or(panic), take(&mut world.trace));
     Run { violation, trace, hash: world.hash.finish(), ended: world.now() }
@@ -38,6 +53,7 @@ pub fn run(seed: u64, is_verbose: bool) -> Run {
 
 /// Runs the seeds of a swarm, whose settings do not matter. See [`Swarm::run`].
 pub fn swarm(
+    scenario: Scenario,
     swarm: &Swarm,
     stopwatch: &dyn Stopwatch,
     go_on: &(dyn Fn() -> bool + Sync),
@@ -45,12 +61,13 @@ pub fn swarm(
 ) -> SwarmReport {
     swarm.run_each(go_on, &|seed| {
         let began = stopwatch.micros();
-        let Run { violation, hash, ended, .. } = run(seed, false);
+        let Run { violation, hash, ended, .. } = run(scenario, seed, false);
         let (wall, code) =
             (stopwatch.micros() - began, violation.as_ref().map(|it| it.invariant.code));
-        let command = format!("hamok-sim run --seed {seed} {OPTIONS}");
+        let command = format!("hamok-sim run --seed {seed} {}", scenario.options());
         let result = |text| SeedResult { seed, wall, code, text, command: command.clone() };
-        let difference = is_repeated(seed).then(|| same_trace(hash, run(seed, false).hash).err());
+        let difference =
+            is_repeated(seed).then(|| same_trace(hash, run(scenario, seed, false).hash).err());
         done();
         SwarmReport {
             seeds: 1,
@@ -66,7 +83,7 @@ pub fn swarm(
 }
 
 /// Runs the default swarm. Each third seed also runs its deployment, and each ninth runs only that. So the
-/// deployments need no additional time.
+/// deployments need no additional time. Each twelfth also runs its clients.
 pub fn mixed_swarm(
     all: &Swarm,
     stopwatch: &dyn Stopwatch,
@@ -76,7 +93,8 @@ pub fn mixed_swarm(
     all.run_each(go_on, &|seed| {
         let one = Swarm { seeds: seed..seed + 1, shard: (0, 1), ..all.clone() };
         let mut report = one.run(stopwatch, &|| seed % 9 != 8, &|_| {});
-        let servers = swarm(&one, stopwatch, &|| seed % 3 == 2, &|| {});
+        let scenario = if seed % 3 == 2 { Scenario::Deployments } else { Scenario::Clients };
+        let servers = swarm(scenario, &one, stopwatch, &|| seed % 3 == 2 || seed % 12 == 1, &|| {});
         *report.traces.entry(seed).or_default() ^= servers.traces.get(&seed).unwrap_or(&0);
         (report.seeds, report.repeated) = (1, report.repeated.max(servers.repeated));
         report.simulated += servers.simulated;
@@ -87,13 +105,29 @@ pub fn mixed_swarm(
     })
 }
 
-/// Returns whether a failure is that of a deployment.
-#[must_use]
-pub fn has_failed(failure: &SeedResult) -> bool {
-    failure.command.ends_with(OPTIONS)
-}
+impl Scenario {
+    /// All of them.
+    pub const ALL: [Self; 2] = [Self::Deployments, Self::Clients];
 
-const OPTIONS: &str = "--profile deployments --trace";
+    /// Returns the scenario of a failure in a [`mixed_swarm`], if it had one.
+    #[must_use]
+    pub fn of(failure: &SeedResult) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| failure.command.ends_with(&it.options()))
+    }
+
+    /// Returns the name of its profile.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Deployments => "deployments",
+            Self::Clients => "clients",
+        }
+    }
+
+    fn options(self) -> String {
+        format!("--profile {} --trace", self.name())
+    }
+}
 
 impl Deployment<'_> {
     fn run(mut self) {

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use hamok::clients::GatewayOutput;
 use hamok_server::{Error, Input, Level, Lookup, MemberReport, Output};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::checks::Checks;
+use super::fleet_plan::FleetPlan;
 use super::folder::Folder;
 use super::network::Network;
 use super::process::Process;
@@ -36,9 +38,11 @@ pub struct World {
     pub(super) addresses: usize,
     /// The result of the last survey that a program has requested.
     pub(super) surveyed: Option<Vec<MemberReport>>,
+    /// Only in the profile `clients`.
+    pub(super) fleet: Option<Box<dyn Guests>>,
     store: ExternalStore,
     /// In nanoseconds.
-    time: Arc<AtomicU64>,
+    pub(super) time: Arc<AtomicU64>,
     outputs: Vec<Output>,
 }
 
@@ -51,6 +55,18 @@ enum Next {
     Segment,
     Disk(Pid),
     Step(Pid),
+    Fleet,
+}
+
+/// The clients of the servers.
+pub(super) trait Guests: std::any::Any {
+    fn plan(&self) -> FleetPlan;
+    fn next_time(&self) -> Option<Duration>;
+    fn advance(&mut self, world: &mut World);
+    fn on_output(&mut self, world: &mut World, pid: Pid, output: GatewayOutput);
+    fn on_server_started(&mut self, world: &mut World, pid: Pid);
+    fn on_server_step(&mut self, world: &mut World, pid: Pid);
+    fn on_server_ended(&mut self, world: &World, pid: Pid, has_power: bool);
 }
 
 impl World {
@@ -69,6 +85,7 @@ impl World {
             violation: None,
             addresses: 0,
             surveyed: None,
+            fleet: None,
             store: ExternalStore::default(),
             time: Arc::default(),
             outputs: Vec::new(),
@@ -111,6 +128,7 @@ impl World {
                 }
                 Next::Disk(pid) => self.advance_disk(pid),
                 Next::Step(pid) => self.step(pid),
+                Next::Fleet => self.with_fleet(|it, world| it.advance(world)),
             }
         }
         self.set_time(end);
@@ -120,7 +138,9 @@ impl World {
         for process in self.network.woken.drain(..) {
             self.processes[process].wake(self.network.now);
         }
-        let mut next = self.network.next_due().map(|it| (it, Next::Segment));
+        let fleet = self.fleet.as_ref().and_then(|it| it.next_time()).map(|it| (it, Next::Fleet));
+        let mut next =
+            self.network.next_due().map(|it| (it, Next::Segment)).into_iter().chain(fleet).min();
         for (number, process) in self.processes.iter().enumerate() {
             let Some(step) = process.next_step() else { continue };
             let disk = process.folder.and_then(|it| self.folders[it.0].next_time());
@@ -128,6 +148,13 @@ impl World {
             next = [next, disk, Some((step, Next::Step(Pid(number))))].into_iter().flatten().min();
         }
         next
+    }
+
+    pub(super) fn with_fleet(&mut self, act: impl FnOnce(&mut dyn Guests, &mut Self)) {
+        if let Some(mut fleet) = self.fleet.take() {
+            act(&mut *fleet, self);
+            self.fleet = Some(fleet);
+        }
     }
 
     fn set_time(&mut self, time: Duration) {
@@ -168,6 +195,7 @@ impl World {
         if let Err(violation) = limits.and(streams).and(self.checks.check_guards(&self.processes)) {
             self.fail(violation);
         }
+        self.with_fleet(|fleet, world| fleet.on_server_step(world, pid));
         if self.processes[pid.0].stopped.is_some() {
             self.end(pid, true);
         }
@@ -204,6 +232,7 @@ impl World {
                 let result = self.store.execute(&call, false);
                 self.pass(pid, Input::Remote(call.id(), result));
             }
+            Output::Client(output) => self.with_fleet(|it, world| it.on_output(world, pid, output)),
             Output::Surveyed(reports) => self.surveyed = Some(reports),
             Output::Event(event) if self.is_verbose => {
                 self.add_line(pid, format_args!("{event:?}"))
@@ -215,6 +244,7 @@ impl World {
             Output::Started(handle) => {
                 let identity = handle.status().identity;
                 self.checks.on_started(pid.0, process, handle);
+                self.with_fleet(|fleet, world| fleet.on_server_started(world, pid));
                 self.note_of(pid, format_args!("runs as {identity}"));
             }
             // The hook for panics has stored or printed the message.
@@ -246,6 +276,8 @@ impl World {
             return;
         }
         process.end();
+        self.with_fleet(|fleet, world| fleet.on_server_ended(world, pid, has_power));
+        let process = &mut self.processes[pid.0];
         self.checks.on_end(pid.0);
         self.network.hosts[process.host].listener = None;
         for end in std::mem::take(&mut process.sockets).into_values() {

@@ -28,6 +28,6 @@ fn each_row_has_a_variant_a_reason_and_an_existing_file() {
         let variant = variant.trim_end_matches('`');
         assert!(variants.iter().any(|it| it == variant) && reason.len() > 10, "{row}");
         let path = file.split('`').nth(1).map(|it| Path::new("..").join(it));
-        assert!(path.map_or(file == "– |", |it| it.is_file()), "{row}");
+        assert!(path.is_some_and(|it| it.is_file()), "{row}");
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod backup;
 pub(crate) mod handle;
+pub(crate) mod held;
 #[cfg(test)]
 mod model;
 pub(crate) mod slots;

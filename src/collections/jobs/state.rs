@@ -28,7 +28,7 @@ pub(crate) fn apply(
             let request = WaitingClaim { limit: (*limit).clamp(1, MAX_CLAIMED), ticks: *ticks };
             if *waits || first_ready(jobs.as_ref()).is_some() {
                 let claim = Key::Waiting(JobClaim(jobs.index()));
-                write(jobs, &claim, &request, Expiry::WithOwner(owner.map(Owner::Process)));
+                write(jobs, &claim, &request, Expiry::WithOwner(owner.map(Owner::from)));
                 AnswerData::Index(jobs.index())
             } else {
                 AnswerData::Nothing

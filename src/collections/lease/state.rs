@@ -98,6 +98,12 @@ fn terms(value: &[u8]) -> Option<Terms> {
     postcard::from_bytes(value).ok()
 }
 
+/// Returns the change that has opened the lease in this slot.
+pub(crate) fn opening(slot: &Slot) -> Option<ChangeKind> {
+    let (lease, value) = (lease_of(&slot.key)?, terms(&slot.value)?.value);
+    Some(ChangeKind::Lease(LeaseChange::Opened { lease, value }))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,6 +6,7 @@ use core::marker::PhantomData;
 use super::state::{lease_of, value_of};
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::CollectionRef;
 use crate::types::Lease;
@@ -15,13 +16,18 @@ use crate::types::Lease;
 /// A collection that does not exist, or that is of another kind, reads as empty.
 pub struct LeasesView<'a, T, C = Postcard> {
     leases: Option<CollectionRef<'a>>,
+    visible: Visible<'a>,
     types: Types<T, T, C>,
 }
 
 impl<'a, T, C> LeasesView<'a, T, C> {
     pub(crate) fn new(found: Option<CollectionRef<'a>>) -> Self {
         let leases = found.filter(|found| found.kind() == CollectionKind::Leases);
-        Self { leases, types: PhantomData }
+        Self { leases, visible: Visible::default(), types: PhantomData }
+    }
+
+    pub(crate) fn within(self, visible: Visible<'a>) -> Self {
+        Self { visible, ..self }
     }
 
     /// Returns whether a lease is open. O(1).
@@ -37,6 +43,9 @@ impl<'a, T, C: Codec<T>> LeasesView<'a, T, C> {
     /// # Errors
     /// If the value cannot be decoded.
     pub fn get(&self, lease: Lease) -> Result<Option<T>, ValueError> {
+        if !self.visible.covers(&[]) {
+            return Err(ValueError::NotFollowed);
+        }
         let value = self.leases.and_then(|leases| value_of(leases, lease));
         value.map(|value| C::decode(&value)).transpose()
     }
@@ -45,10 +54,10 @@ impl<'a, T, C: Codec<T>> LeasesView<'a, T, C> {
     pub fn iter(&self) -> impl Iterator<Item = Result<(Lease, T), ValueError>> + use<'a, T, C> {
         let leases = self.leases.into_iter();
         let all = leases.flat_map(|leases| leases.entries().map(move |entry| (leases, entry)));
-        all.filter_map(|(leases, entry)| {
+        self.visible.all(all.filter_map(|(leases, entry)| {
             let lease = lease_of(entry.key())?;
             Some(C::decode(&value_of(leases, lease)?).map(|value| (lease, value)))
-        })
+        }))
     }
 }
 

@@ -13,7 +13,7 @@ use crate::tables::{CollectionMut, CollectionRef, Slot};
 use crate::types::{Bytes, Identity, Index, KeyValue, Lifetime};
 
 /// A request that holds a lock.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Holder {
     pub(crate) request: Index,
     pub(crate) owner: Identity,
@@ -71,14 +71,7 @@ pub(crate) fn apply(
         }
         LockCommand::Acquire { value, permits, .. } => {
             let request = lock.index();
-            edit(lock, |lock| {
-                let request = Request { permits: *permits, value: value.clone() };
-                let value = postcard::to_allocvec(&request).expect("it serialises into memory");
-                lock.write(
-                    KeyValue::new(&key(lock.index()), &value),
-                    Expiry::WithOwner(Some(owner.into())),
-                );
-            });
+            edit(lock, |lock| append(lock, request, owner, value, *permits));
             AnswerData::Index(request)
         }
         LockCommand::Release { request } => {
@@ -135,6 +128,39 @@ fn edit(lock: &mut CollectionMut<'_>, change: impl FnOnce(&mut CollectionMut<'_>
 /// Returns the key of a request.
 pub(super) fn key(request: Index) -> [u8; 8] {
     request.get().to_be_bytes()
+}
+
+/// Adds a request at the end of the queue, without an event.
+pub(crate) fn append(
+    lock: &mut CollectionMut<'_>,
+    request: Index,
+    owner: Identity,
+    value: &Bytes,
+    permits: u32,
+) {
+    let value = postcard::to_allocvec(&Request { permits, value: value.clone() });
+    let entry = KeyValue::new(&key(request), &value.expect("it serialises into memory"));
+    lock.write(entry, Expiry::WithOwner(Some(owner.into())));
+}
+
+/// A request of a client, as the client receives it.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct HeldRequest {
+    pub(crate) request: Index,
+    pub(crate) value: Bytes,
+    /// `None` while it waits.
+    pub(crate) granted_at: Option<Index>,
+}
+
+pub(crate) fn held_by(lock: CollectionRef<'_>, owner: Identity) -> Vec<HeldRequest> {
+    let granted: Vec<Holder> = holders(lock).filter(|it| it.owner == owner).collect();
+    let held = |entry: &KeyValue| {
+        let request = request_of(entry.key())?;
+        let Request { value, .. } = postcard::from_bytes(entry.value()).ok()?;
+        let granted_at = granted.iter().find(|it| it.request == request).map(|it| it.granted_at);
+        Some(HeldRequest { request, value, granted_at })
+    };
+    lock.owned_by(owner.into()).filter_map(held).collect()
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::local_process::LocalProcess;
 use crate::collections::view_error::ViewError;
+use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::CollectionRef;
 use crate::types::{Fence, Identity, Lifetime};
@@ -23,6 +24,7 @@ pub struct LockView<'a, T, C = Postcard> {
     lock: Option<CollectionRef<'a>>,
     wrong_kind: Option<CollectionKind>,
     process: LocalProcess,
+    visible: Visible<'a>,
     types: Types<T, T, C>,
 }
 
@@ -42,7 +44,17 @@ impl<'a, T, C> LockView<'a, T, C> {
     pub(crate) fn new(found: Option<CollectionRef<'a>>, process: LocalProcess) -> Self {
         let is_lock = |found: &CollectionRef<'_>| found.kind() == CollectionKind::Lock;
         let wrong_kind = found.filter(|found| !is_lock(found)).map(CollectionRef::kind);
-        Self { lock: found.filter(is_lock), wrong_kind, process, types: PhantomData }
+        Self {
+            lock: found.filter(is_lock),
+            wrong_kind,
+            process,
+            visible: Visible::default(),
+            types: PhantomData,
+        }
+    }
+
+    pub(crate) fn within(self, visible: Visible<'a>) -> Self {
+        Self { visible, ..self }
     }
 
     /// Returns the fence of the lock if this process holds it by this request, and no other process
@@ -105,9 +117,9 @@ impl<'a, T, C: Codec<T>> LockView<'a, T, C> {
     pub fn holders(
         &self,
     ) -> impl Iterator<Item = Result<LockHolder<T>, ValueError>> + use<'a, T, C> {
-        self.holding().map(|Holder { request, owner, value, .. }| {
+        self.visible.all(self.holding().map(|Holder { request, owner, value, .. }| {
             Ok(LockHolder { request: LockRequest(request), owner, value: C::decode(&value)? })
-        })
+        }))
     }
 }
 

@@ -19,10 +19,9 @@ use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::results::{decode_entry, flag, nothing};
 use crate::collections::view_error::ViewError;
 use crate::commands::{
-    Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, KeyRange, MapQuery,
-    PrefixCommand, RangeQuery, Window,
+    Change, CollectionCommand, CollectionKind, KeyRange, MapQuery, PrefixCommand, RangeQuery,
+    Window,
 };
-use crate::tables::IndexedRange;
 use crate::types::Bytes;
 
 /// The entries of a [`Map`] whose keys begin with the same elements. [`Map::prefix`] returns it.
@@ -104,7 +103,7 @@ impl<K, V, C> MapPrefix<K, V, C> {
     pub fn is_affected_by(&self, change: &Change) -> bool {
         change.collection() == self.name()
             && change.kind() == CollectionKind::Map
-            && key_of(change).is_none_or(|key| key.starts_with(&self.prefix))
+            && change.map_key().is_none_or(|key| key.starts_with(&self.prefix))
     }
 
     /// Returns [`is_affected_by`](Self::is_affected_by) as a function that does not depend on the types.
@@ -175,7 +174,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     ) -> Result<impl Iterator<Item = Result<(K, V), ValueError>> + use<'a, K, V, C>, ViewError>
     {
         self.check()?;
-        let found = IndexedRange::new(self.indexed()?, &KeyRange::with_prefix(&prefix.prefix));
+        let found = self.indexed(&KeyRange::with_prefix(&prefix.prefix))?;
         Ok(found.map(decode_entry::<K, V, C>))
     }
 }
@@ -185,6 +184,10 @@ impl<K, V, C> Sealed for MapPrefix<K, V, C> {
 
     fn handle(&self) -> &Handle {
         self.map.handle()
+    }
+
+    fn followed_keys(&self) -> Bytes {
+        self.prefix.clone()
     }
 }
 
@@ -215,19 +218,5 @@ impl<K, V, C> Clone for MapPrefix<K, V, C> {
 impl<K, V, C> fmt::Debug for MapPrefix<K, V, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("MapPrefix").field(&self.name()).field(&self.prefix).finish()
-    }
-}
-
-/// Returns the key, if the change affects one entry of a map.
-fn key_of(change: &Change) -> Option<&[u8]> {
-    if let ChangeKind::Expired(entry) = &change.kind {
-        return Some(entry.key());
-    }
-    let ChangeKind::Map(change) = &change.kind else { return None };
-    match change {
-        EntryChange::Insert(entry)
-        | EntryChange::Update { new: entry, .. }
-        | EntryChange::Remove(entry) => Some(entry.key()),
-        EntryChange::Clear => None,
     }
 }

@@ -35,7 +35,8 @@ impl RangeAnswer {
     /// Stores the two numbers as a last entry, so that the answers of all other calls stay small. The answer
     /// to a read never leaves its process.
     pub(super) fn encode(mut self) -> AnswerData {
-        self.entries.push(KeyValue::new(&self.first_rank.to_le_bytes(), &self.total.to_le_bytes()));
+        let [first_rank, total] = [self.first_rank, self.total].map(|it| (it as u64).to_le_bytes());
+        self.entries.push(KeyValue::new(&first_rank, &total));
         AnswerData::Entries(self.entries.into())
     }
 
@@ -45,7 +46,8 @@ impl RangeAnswer {
         let (Ok(first_rank), Ok(total)) = (last.key().try_into(), last.value().try_into()) else {
             return Err(Failure::WrongReply);
         };
-        let [first_rank, total] = [first_rank, total].map(usize::from_le_bytes);
+        let [first_rank, total] = [first_rank, total]
+            .map(|it| usize::try_from(u64::from_le_bytes(it)).unwrap_or(usize::MAX));
         Ok(Self { entries, first_rank, total })
     }
 }

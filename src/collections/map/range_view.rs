@@ -35,7 +35,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     pub fn range(&self, range: &MapRange<K, V, C>) -> Result<RangeView<'a, K, V, C>, ViewError> {
         self.check()?;
         let keys = range.keys.as_ref().map_err(|error| *error)?;
-        Ok(RangeView { entries: IndexedRange::new(self.indexed()?, keys), types: PhantomData })
+        Ok(RangeView { entries: self.indexed(keys)?, types: PhantomData })
     }
 }
 

@@ -9,8 +9,9 @@ use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_
 use crate::collections::encode_as::{EncodeAs, to_find};
 use crate::collections::export::Export;
 use crate::collections::view_error::ViewError;
-use crate::commands::{CollectionKind, Contents, Expiry};
-use crate::tables::{CollectionRef, Slot};
+use crate::collections::visible::Visible;
+use crate::commands::{CollectionKind, Contents, Expiry, KeyRange};
+use crate::tables::{CollectionRef, IndexedRange, Slot};
 use crate::types::{Identity, Lifetime, Ticks};
 
 /// Local reads of a map: what one node has applied. It may lag behind the group.
@@ -24,6 +25,7 @@ pub struct MapView<'a, K, V, C = Postcard> {
     wrong_kind: Option<CollectionKind>,
     /// The committed time.
     time: u64,
+    visible: Visible<'a>,
     types: Types<K, V, C>,
 }
 
@@ -31,7 +33,17 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
     pub(crate) fn new(found: Option<CollectionRef<'a>>, time: u64) -> Self {
         let is_map = |found: &CollectionRef<'_>| found.kind() == CollectionKind::Map;
         let wrong_kind = found.filter(|found| !is_map(found)).map(CollectionRef::kind);
-        Self { map: found.filter(is_map), wrong_kind, time, types: PhantomData }
+        Self {
+            map: found.filter(is_map),
+            wrong_kind,
+            time,
+            visible: Visible::default(),
+            types: PhantomData,
+        }
+    }
+
+    pub(crate) fn within(self, visible: Visible<'a>) -> Self {
+        Self { visible, ..self }
     }
 
     /// Returns the number of entries. O(1).
@@ -53,6 +65,7 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
     /// # Errors
     /// If the name belongs to a collection of another kind.
     pub fn export(&self) -> Result<Export, ViewError> {
+        self.visible.check_member()?;
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
         }
@@ -73,6 +86,7 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
     }
 
     pub(super) fn slot(&self, key: &[u8]) -> Result<Option<Slot>, ViewError> {
+        self.visible.check(key)?;
         match self.wrong_kind {
             Some(actual) => Err(ViewError::WrongKind { actual }),
             None => Ok(self.map.and_then(|map| map.get(key))),
@@ -80,10 +94,13 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
     }
 
     /// Returns the map if it exists, and an error if it lacks a complete index.
-    pub(super) fn indexed(&self) -> Result<Option<CollectionRef<'a>>, ViewError> {
+    pub(super) fn indexed(&self, range: &KeyRange) -> Result<IndexedRange<'a>, ViewError> {
+        self.visible.check(range.common_prefix())?;
         match self.wrong_kind {
             Some(actual) => Err(ViewError::WrongKind { actual }),
-            None if self.map.is_none_or(CollectionRef::has_complete_index) => Ok(self.map),
+            None if self.map.is_none_or(CollectionRef::has_complete_index) => {
+                Ok(IndexedRange::new(self.map, range))
+            }
             None => Err(ViewError::NoIndex),
         }
     }
@@ -146,6 +163,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn time_left(&self, key: impl EncodeAs<K, C>) -> Result<Option<Ticks>, ViewError> {
+        self.visible.check_member()?;
         let key = to_find::<K, C>(key)?;
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
@@ -159,6 +177,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn owner(&self, key: impl EncodeAs<K, C>) -> Result<Option<Identity>, ViewError> {
+        self.visible.check_member()?;
         let key = to_find::<K, C>(key)?;
         Ok(self.slot(&key)?.and_then(|_| self.map?.lifetime(&key)?.process()))
     }
@@ -189,7 +208,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
         decode: fn(Slot) -> Result<T, ValueError>,
     ) -> impl DoubleEndedIterator<Item = Result<T, ValueError>> + use<'a, K, V, C, T> {
         let checked = self.check();
-        self.slots().map(move |slot| checked.clone().and_then(|()| decode(slot)))
+        self.visible.all(self.slots().map(move |slot| checked.clone().and_then(|()| decode(slot))))
     }
 }
 

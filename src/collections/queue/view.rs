@@ -8,6 +8,7 @@ use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError, check_types, types_of_queue};
 use crate::collections::export::Export;
 use crate::collections::view_error::ViewError;
+use crate::collections::visible::Visible;
 use crate::commands::{CollectionKind, Contents};
 use crate::tables::{CollectionRef, Slot};
 
@@ -19,6 +20,7 @@ use crate::tables::{CollectionRef, Slot};
 pub struct QueueView<'a, T, C = Postcard> {
     queue: Option<CollectionRef<'a>>,
     wrong_kind: Option<CollectionKind>,
+    visible: Visible<'a>,
     types: Types<T, T, C>,
 }
 
@@ -26,7 +28,16 @@ impl<'a, T, C> QueueView<'a, T, C> {
     pub(crate) fn new(found: Option<CollectionRef<'a>>) -> Self {
         let is_queue = |found: &CollectionRef<'_>| found.kind() == CollectionKind::Queue;
         let wrong_kind = found.filter(|found| !is_queue(found)).map(CollectionRef::kind);
-        Self { queue: found.filter(is_queue), wrong_kind, types: PhantomData }
+        Self {
+            queue: found.filter(is_queue),
+            wrong_kind,
+            visible: Visible::default(),
+            types: PhantomData,
+        }
+    }
+
+    pub(crate) fn within(self, visible: Visible<'a>) -> Self {
+        Self { visible, ..self }
     }
 
     /// Returns the number of values. O(1).
@@ -47,6 +58,7 @@ impl<'a, T, C> QueueView<'a, T, C> {
     /// # Errors
     /// If the name belongs to a collection of another kind.
     pub fn export(&self) -> Result<Export, ViewError> {
+        self.visible.check(&[])?;
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
         }
@@ -75,7 +87,9 @@ impl<'a, T, C: Codec<T>> QueueView<'a, T, C> {
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = Result<T, ValueError>> + use<'a, T, C> {
         let stored = self.queue.and_then(CollectionRef::shape);
         let checked = check_types(stored, types_of_queue::<T, C>());
-        self.slots().map(move |slot| checked.clone().and_then(|()| C::decode(&slot.value)))
+        self.visible.all(
+            self.slots().map(move |slot| checked.clone().and_then(|()| C::decode(&slot.value))),
+        )
     }
 }
 

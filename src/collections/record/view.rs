@@ -12,6 +12,7 @@ use crate::collections::codec::Codec;
 use crate::collections::export::Export;
 use crate::collections::record::instance;
 use crate::collections::view_error::ViewError;
+use crate::collections::visible::Visible;
 use crate::commands::{CollectionKind, Contents};
 use crate::tables::{CollectionRef, Slot};
 use crate::types::Bytes;
@@ -24,6 +25,7 @@ use crate::types::Bytes;
 pub struct RecordView<'a, T> {
     record: Option<CollectionRef<'a>>,
     wrong_kind: Option<CollectionKind>,
+    visible: Visible<'a>,
     types: Types<T, T, ()>,
 }
 
@@ -31,7 +33,16 @@ impl<'a, T> RecordView<'a, T> {
     pub(crate) fn new(found: Option<CollectionRef<'a>>) -> Self {
         let is_record = |found: &CollectionRef<'_>| found.kind() == CollectionKind::Record;
         let wrong_kind = found.filter(|found| !is_record(found)).map(CollectionRef::kind);
-        Self { record: found.filter(is_record), wrong_kind, types: PhantomData }
+        Self {
+            record: found.filter(is_record),
+            wrong_kind,
+            visible: Visible::default(),
+            types: PhantomData,
+        }
+    }
+
+    pub(crate) fn within(self, visible: Visible<'a>) -> Self {
+        Self { visible, ..self }
     }
 
     /// Returns the number of fields that have a value. O(1).
@@ -87,6 +98,7 @@ impl<'a, T> RecordView<'a, T> {
     /// # Errors
     /// If the name belongs to a collection of another kind.
     pub fn export(&self) -> Result<Export, ViewError> {
+        self.visible.check(&[])?;
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
         }
@@ -95,6 +107,7 @@ impl<'a, T> RecordView<'a, T> {
     }
 
     fn record(&self) -> Result<Option<CollectionRef<'a>>, ViewError> {
+        self.visible.check(&[])?;
         match self.wrong_kind {
             Some(actual) => Err(ViewError::WrongKind { actual }),
             None => Ok(self.record),

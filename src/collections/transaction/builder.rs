@@ -130,6 +130,8 @@ impl Transaction {
             | Operation::OpenSession
             | Operation::Process { .. }
             | Operation::SetLimit(_)
+            | Operation::OpenClientSession
+            | Operation::OpenClientLease(_)
             | Operation::Submit(_) => {
                 return Err(EncodeError::NotTransactional);
             }

@@ -5,11 +5,12 @@ use std::process::{Command, Stdio};
 
 use bytes::Bytes;
 use h2::client::SendRequest;
+use h2::{RecvStream, SendStream};
 use http::Request;
 use tokio::net::TcpStream;
 
 use super::ports::reserve_address;
-use super::{Client, Result, Servers};
+use super::{Result, Servers, System};
 
 /// Starts three servers with their default settings. Returns `None` if etcd is not installed.
 pub(super) fn start(folder: &Path) -> Result<Option<Servers>> {
@@ -19,7 +20,7 @@ pub(super) fn start(folder: &Path) -> Result<Option<Servers>> {
     let addresses = [(); 6].map(|()| reserve_address());
     let (peers, clients) = addresses.split_at(3);
     let members: Vec<String> = peers.iter().map(|peer| format!("{peer}=http://{peer}")).collect();
-    let mut servers = Servers { processes: Vec::new(), addresses: clients.to_vec() };
+    let mut servers = Servers::default();
     for (peer, client) in peers.iter().zip(clients) {
         let (peer_url, client_url) = (format!("http://{peer}"), format!("http://{client}"));
         let mut command = Command::new("etcd");
@@ -27,32 +28,54 @@ pub(super) fn start(folder: &Path) -> Result<Option<Servers>> {
         command.args(["--listen-peer-urls", &peer_url, "--initial-advertise-peer-urls", &peer_url]);
         command.args(["--listen-client-urls", &client_url, "--advertise-client-urls", &client_url]);
         command.args(["--log-level", "panic", "--data-dir"]).arg(folder.join(peer));
-        servers.processes.push(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);
+        command.stdout(Stdio::null()).stderr(Stdio::null());
+        servers.add(command, client.clone())?;
     }
     Ok(Some(servers))
 }
 
+#[derive(Clone)]
 pub(super) struct Connection(SendRequest<Bytes>);
 
-impl Client for Connection {
+/// A key that no other write uses.
+const WATCHED: u64 = u64::MAX;
+
+impl Connection {
+    /// Sends the first message of a call. The stream of further ones remains open unless it `is_last`.
+    async fn call(
+        &self,
+        method: &str,
+        message: &[u8],
+        is_last: bool,
+    ) -> Result<(RecvStream, SendStream<Bytes>)> {
+        let request = Request::post(format!("http://localhost/etcdserverpb.{method}"))
+            .header("content-type", "application/grpc")
+            .header("te", "trailers")
+            .body(())?;
+        let (response, mut body) = self.0.clone().ready().await?.send_request(request, false)?;
+        let size = u32::try_from(message.len())?.to_be_bytes();
+        body.send_data([&[0], &size[..], message].concat().into(), is_last)?;
+        Ok((response.await?.into_body(), body))
+    }
+}
+
+impl System for Connection {
+    type Follower = (RecvStream, SendStream<Bytes>);
+
     async fn connect(address: String) -> Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        let (requests, connection) = h2::client::handshake(stream).await?;
+        // By default, hundreds of small responses at once count as an attack.
+        let mut client = h2::client::Builder::new();
+        let (requests, connection) = client.data_frame_budget(1 << 20).handshake(stream).await?;
         // Its errors are those of the requests.
         tokio::spawn(connection);
         Ok(Self(requests))
     }
 
-    async fn put(&mut self, key: u64, value: &[u8]) -> Result<()> {
-        let request = Request::post("http://localhost/etcdserverpb.KV/Put")
-            .header("content-type", "application/grpc")
-            .header("te", "trailers")
-            .body(())?;
-        let mut requests = self.0.clone().ready().await?;
-        let (response, mut body) = requests.send_request(request, false)?;
-        body.send_data(message(key, value).into(), true)?;
-        let mut body = response.await?.into_body();
+    async fn put(&self, key: u64, value: &str) -> Result<()> {
+        let request = [field(1, &key.to_be_bytes()), field(2, value.as_bytes())].concat();
+        let (mut body, _) = self.call("KV/Put", &request, true).await?;
         while let Some(data) = body.data().await {
             body.flow_control().release_capacity(data?.len())?;
         }
@@ -62,16 +85,27 @@ impl Client for Connection {
             status => Err(format!("gRPC status {status:?}").into()),
         }
     }
+
+    async fn announce(&self, number: u64) -> Result<()> {
+        self.put(WATCHED, &number.to_string()).await
+    }
+
+    async fn follow(self) -> Result<Self::Follower> {
+        let mut watch =
+            self.call("Watch/Watch", &field(1, &field(1, &WATCHED.to_be_bytes())), false).await?;
+        // The first response confirms the watch.
+        Self::next(&mut watch).await.map(|()| watch)
+    }
+
+    async fn next((responses, _): &mut Self::Follower) -> Result<()> {
+        // Only one small response is under way at a time, so it is one piece of data.
+        let data = responses.data().await.ok_or("the watch has ended")??;
+        Ok(responses.flow_control().release_capacity(data.len())?)
+    }
 }
 
-/// Encodes a `PutRequest` in a gRPC message. Field 1 is the key, field 2 the value.
-fn message(key: u64, value: &[u8]) -> Vec<u8> {
-    let length = |bytes: &[u8]| {
-        let [low, high] = [bytes.len() & 0x7f, bytes.len() >> 7].map(|part| part.to_le_bytes()[0]);
-        [low | 0x80, high]
-    };
-    let key = key.to_be_bytes();
-    let fields = [&[0x0a], &length(&key)[..], &key, &[0x12], &length(value), value].concat();
-    let size = u32::try_from(fields.len()).unwrap_or(u32::MAX).to_be_bytes();
-    [&[0], &size[..], &fields].concat()
+/// Encodes bytes as a field of a protobuf message.
+fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
+    let [low, high] = [bytes.len() & 0x7f, bytes.len() >> 7].map(|part| part.to_le_bytes()[0]);
+    [&[number << 3 | 2, low | 0x80, high], bytes].concat()
 }

@@ -1,140 +1,155 @@
-//! Measures writes to three servers that sync their files, next to etcd if it is installed.
+//! Measures clients of three servers that sync their files, next to those of etcd if it is installed.
 //!
 //! ```text
-//! cargo bench -p hamok-tokio
+//! cargo bench -p hamok-tokio --features clients --bench servers
 //! ```
 //!
-//! Each client has its own connection, and sends its next write when the last one is acknowledged.
-//! All processes run on this machine, so they share its processors and its disk. Debian's package
-//! `etcd-server` contains etcd. Its clients use gRPC, as its own client does; those of hamok send
-//! the key and the value.
+//! - **Writes.** The callers share one connection to each server. Each makes its next write when the last one is
+//!   acknowledged.
+//! - **Followers.** Each has its own connection. The time is from the call until the last of them has the change.
+//!
+//! All processes run on this machine, so they share its processors and its disk. Debian's package `etcd-server`
+//! contains etcd. Its clients use gRPC, as its own client does.
 
 mod etcd;
 mod hamok;
 #[path = "../../tests/support/ports.rs"]
 mod ports;
+mod process;
 mod usage;
 
 use std::error::Error;
-use std::process::Child;
 use std::time::{Duration, Instant};
+
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use self::process::Servers;
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
-const CLIENTS: [u64; 3] = [1, 50, 500];
+const CALLERS: [u64; 3] = [1, 50, 500];
 const DURATION: Duration = Duration::from_secs(5);
-const VALUE: [u8; 256] = [7; 256];
-/// The number of keys that each client writes in turn.
+const VALUE_BYTES: usize = 256;
+/// The number of keys that each caller writes in turn.
 const KEYS: u64 = 100;
+const FOLLOWERS: usize = 1000;
+const ANNOUNCEMENTS: u64 = 40;
 
 /// A connection to one of the servers.
-trait Client: Sized + Send + 'static {
+trait System: Clone + Send + Sync + 'static {
+    type Follower: Send;
+
     fn connect(address: String) -> impl Future<Output = Result<Self>> + Send;
     /// Sets the value of a key. Completes when the write is acknowledged.
-    fn put(&mut self, key: u64, value: &[u8]) -> impl Future<Output = Result<()>> + Send;
+    fn put(&self, key: u64, value: &str) -> impl Future<Output = Result<()>> + Send;
+    /// Changes the key that the followers observe.
+    fn announce(&self, number: u64) -> impl Future<Output = Result<()>> + Send;
+    fn follow(self) -> impl Future<Output = Result<Self::Follower>> + Send;
+    /// Waits for the next change.
+    fn next(follower: &mut Self::Follower) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// Three servers, which are killed on drop.
-struct Servers {
-    processes: Vec<Child>,
-    /// The addresses for clients.
-    addresses: Vec<String>,
-}
-
-fn main() -> Result<()> {
-    if let Ok(arguments) = std::env::var(hamok::ARGUMENTS) {
-        return runtime()?.block_on(hamok::serve(&arguments));
-    }
+#[tokio::main]
+async fn main() -> Result<()> {
+    process::serve_if_asked().await?;
     println!(
-        "{:>6} {:>8} {:>9} {:>9} {:>9} {:>14}",
-        "", "clients", "writes/s", "median", "99 %", "CPU s/100,000"
+        "{:>6} {:>15} {:>9} {:>9} {:>9} {:>14}",
+        "", "", "writes/s", "median", "99 %", "CPU s/100,000"
     );
-    runtime()?.block_on(async {
-        let folder = tempfile::tempdir()?;
-        measure::<hamok::Connection>("hamok", hamok::start(folder.path())?).await?;
-        match etcd::start(folder.path())? {
-            Some(servers) => measure::<etcd::Connection>("etcd", servers).await?,
-            None => println!("etcd is not installed"),
-        }
-        Ok(())
-    })
-}
-
-fn runtime() -> Result<tokio::runtime::Runtime> {
-    Ok(tokio::runtime::Builder::new_multi_thread().enable_all().build()?)
-}
-
-async fn measure<C: Client>(name: &str, servers: Servers) -> Result<()> {
-    servers.wait_until_ready::<C>().await?;
-    for clients in CLIENTS {
-        let before = servers.processor_time()?;
-        let end = Instant::now() + DURATION;
-        let mut tasks = Vec::new();
-        for client in 0..clients {
-            let address = servers.addresses[usize::try_from(client % 3)?].clone();
-            tasks.push(tokio::spawn(write::<C>(address, client, end)));
-        }
-        let mut times = Vec::new();
-        for task in tasks {
-            times.extend(task.await??);
-        }
-        times.sort_unstable();
-        let used = servers.processor_time()?.saturating_sub(before);
-        let count = times.len();
-        println!(
-            "{name:>6} {clients:>8} {:>9.0} {:>6.1} ms {:>6.1} ms {:>14.2}",
-            count as f64 / DURATION.as_secs_f64(),
-            times[count / 2].as_secs_f64() * 1e3,
-            times[count * 99 / 100].as_secs_f64() * 1e3,
-            used.as_secs_f64() * 1e5 / count as f64,
-        );
+    let folder = tempfile::tempdir()?;
+    measure::<hamok_tokio::Client>("hamok", Servers::start(folder.path(), 3)?).await?;
+    match etcd::start(folder.path())? {
+        Some(servers) => measure::<etcd::Connection>("etcd", servers).await?,
+        None => println!("etcd is not installed"),
     }
     Ok(())
 }
 
+async fn measure<S: System>(name: &str, servers: Servers) -> Result<()> {
+    let mut connections = Vec::new();
+    for address in &servers.addresses {
+        connections.push(connect_when_ready::<S>(address).await?);
+    }
+    let processor_time = || {
+        servers.processes.iter().map(|it| usage::processor_time(it.id())).sum::<Result<Duration>>()
+    };
+    for callers in CALLERS {
+        let (before, end) = (processor_time()?, Instant::now() + DURATION);
+        let writers = (0..callers).zip(connections.iter().cycle());
+        let tasks = Vec::from_iter(
+            writers.map(|(caller, it)| tokio::spawn(write(it.clone(), caller, end))),
+        );
+        let mut times = Vec::new();
+        for task in tasks {
+            times.extend(task.await??);
+        }
+        let (used, count) = (processor_time()?.saturating_sub(before), times.len() as f64);
+        let (rate, cost) = (count / DURATION.as_secs_f64(), used.as_secs_f64() * 1e5 / count);
+        println!(
+            "{name:>6} {callers:>5} callers   {rate:>9.0} {} {cost:>14.2}",
+            percentiles(times)
+        );
+    }
+    let times = announce(&servers.addresses, &connections[0]).await?;
+    println!("{name:>6} {FOLLOWERS:>5} followers {:>9} {}", "", percentiles(times));
+    Ok(())
+}
+
 /// Writes until `end`, and returns the duration of each write.
-async fn write<C: Client>(address: String, client: u64, end: Instant) -> Result<Vec<Duration>> {
-    let mut connection = C::connect(address).await?;
-    let mut times = Vec::new();
+async fn write(connection: impl System, caller: u64, end: Instant) -> Result<Vec<Duration>> {
+    let (mut times, value) = (Vec::new(), "x".repeat(VALUE_BYTES));
     for number in 0.. {
         let begun = Instant::now();
         if begun >= end {
             break;
         }
-        connection.put(client * KEYS + number % KEYS, &VALUE).await?;
+        connection.put(caller * KEYS + number % KEYS, &value).await?;
         times.push(begun.elapsed());
     }
     Ok(times)
 }
 
-impl Servers {
-    async fn wait_until_ready<C: Client>(&self) -> Result<()> {
-        for address in &self.addresses {
-            let begun = Instant::now();
-            loop {
-                let attempt = async { C::connect(address.clone()).await?.put(0, &VALUE).await };
-                match attempt.await {
-                    Ok(()) => break,
-                    Err(error) if begun.elapsed() > Duration::from_secs(30) => return Err(error),
-                    Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
-                }
-            }
+/// Returns the time that each of some changes takes to reach all followers.
+async fn announce<S: System>(addresses: &[String], writer: &S) -> Result<Vec<Duration>> {
+    let ((sender, mut arrivals), mut followers) =
+        (mpsc::unbounded_channel(), tokio::task::JoinSet::new());
+    for address in addresses.iter().cycle().take(FOLLOWERS) {
+        let (mut follower, sender) =
+            (S::connect(address.clone()).await?.follow().await?, sender.clone());
+        followers.spawn(async move { while sender.send(S::next(&mut follower).await).is_ok() {} });
+    }
+    let mut times = Vec::new();
+    for number in 0..ANNOUNCEMENTS {
+        sleep(Duration::from_millis(50)).await;
+        let begun = Instant::now();
+        writer.announce(number).await?;
+        for _ in 0..FOLLOWERS {
+            arrivals.recv().await.ok_or("no followers")??;
         }
-        Ok(())
+        times.push(begun.elapsed());
     }
-
-    /// Returns the processor time that the servers have used.
-    fn processor_time(&self) -> Result<Duration> {
-        self.processes.iter().map(|process| usage::processor_time(process.id())).sum()
-    }
+    Ok(times)
 }
 
-impl Drop for Servers {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            // It may have ended already.
-            let _ = process.kill();
-            let _ = process.wait();
+fn percentiles(mut times: Vec<Duration>) -> String {
+    times.sort_unstable();
+    let [median, high] = [50, 99].map(|it| times[times.len() * it / 100].as_secs_f64() * 1e3);
+    format!("{median:>6.1} ms {high:>6.1} ms")
+}
+
+async fn connect_when_ready<S: System>(address: &str) -> Result<S> {
+    let begun = Instant::now();
+    loop {
+        let attempt = async {
+            let connection = S::connect(address.to_owned()).await?;
+            connection.put(0, "").await.map(|()| connection)
+        };
+        match attempt.await {
+            Err(_) if begun.elapsed() < Duration::from_secs(30) => {
+                sleep(Duration::from_millis(50)).await
+            }
+            result => return result,
         }
     }
 }

@@ -44,7 +44,7 @@ const PIECE_TIMEOUT: Duration = Duration::from_secs(300);
 impl Client {
     /// Starts a thread for the connections to a server.
     pub async fn new(address: impl Into<String>) -> Result<Self, AdminError> {
-        let thread = Arc::new(NodeThread::start().await.map_err(AdminError::System)?);
+        let thread = Arc::new(NodeThread::start("hamok-node").await.map_err(AdminError::System)?);
         Ok(Self { address: address.into(), cluster: None, tls: None, thread })
     }
 

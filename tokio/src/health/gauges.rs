@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use hamok::clients::GatewayStatus;
 use hamok::{Config, ProblemKind, Role, Status};
 use hamok_server::health::{CertificateRole, DiskSpace, Finding};
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge};
@@ -119,5 +120,29 @@ pub(super) fn of_certificates(ends: impl Iterator<Item = (CertificateRole, i64)>
         let first = ends.clone().filter(|(role, _)| roles.contains(role)).map(|(_, end)| end).min();
         // A renewal may remove the authority of the operators.
         gauge!(NAME, "certificate" => name).set(first.map_or(f64::INFINITY, |end| end as f64));
+    }
+}
+
+pub(super) fn of_clients(status: GatewayStatus) {
+    set("hamok_clients", "The connected clients.", status.clients);
+    set("hamok_client_leases", "The connected clients that have a lease.", status.leases);
+    set(
+        "hamok_client_follows",
+        "The collections and prefixes that clients follow.",
+        status.follows,
+    );
+    set("hamok_client_waiting_bytes", "What waits to be sent to clients.", status.waiting_bytes);
+    for (name, help, value) in [
+        ("hamok_client_calls_total", "Calls of clients.", status.calls),
+        (
+            "hamok_client_reloads_total",
+            "Clients that had missed too much to continue.",
+            status.reloads,
+        ),
+        ("hamok_client_too_slow_total", "Clients that read too slowly.", status.too_slow),
+        ("hamok_client_unauthorized_total", "Refused tokens.", status.unauthorized),
+    ] {
+        describe_counter!(name, help);
+        counter!(name).absolute(value);
     }
 }

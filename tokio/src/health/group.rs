@@ -44,6 +44,9 @@ pub struct GroupStatus {
     /// The five largest collections. The largest is first.
     #[serde(default)]
     pub largest: Vec<CollectionSize>,
+    /// The members that serve [clients](hamok::manual::clients), and how many each of them has.
+    #[serde(default)]
+    pub clients: Vec<(NodeId, u64)>,
 }
 
 /// The size of the state, and its limit.
@@ -161,6 +164,7 @@ impl GroupStatus {
                 highest_limit: highest_state_limit(accepted),
             }),
             largest: Vec::new(),
+            clients: reports.iter().filter_map(|it| Some((it.peer.id, it.clients?))).collect(),
         }
     }
 

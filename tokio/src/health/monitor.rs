@@ -69,6 +69,7 @@ impl Monitor {
         gauges::of_node(&status);
         gauges::of_limits(&status, &runner.settings().config);
         gauges::of_group(&group);
+        server.clients().into_iter().for_each(gauges::of_clients);
         gauges::of_problems(&group.problems, &self.address);
     }
 }

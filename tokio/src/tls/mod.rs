@@ -1,6 +1,8 @@
 //! Encrypted connections between nodes that authenticate each other.
 
 mod certificate;
+#[cfg(feature = "clients")]
+pub(crate) mod clients;
 pub(crate) mod pem;
 
 use std::fmt;

@@ -2,6 +2,8 @@
 
 mod blocked;
 mod calls;
+#[cfg(feature = "clients")]
+mod clients;
 mod group;
 mod jobs;
 mod links;

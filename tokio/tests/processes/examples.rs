@@ -96,6 +96,41 @@ fn presence() {
     assert!(!servers[1].lines().contains(&"bob is offline".to_owned()));
 }
 
+#[cfg(feature = "clients")]
+#[test]
+fn clients() {
+    let (addresses, folder) =
+        (addresses(8), TempDir::new().expect("a temporary folder can be created"));
+    let (ports, seeds, players) = (&addresses[..3], &addresses[3..6], &addresses[6..]);
+    let start = |first: &[&str], rest: &[String]| {
+        let first = first.iter().map(ToString::to_string);
+        Example::start("clients", &folder, &first.chain(rest.iter().cloned()).collect::<Vec<_>>())
+    };
+    let prints = |client: &Example, text: &str| {
+        wait_until(text, || client.lines().iter().any(|line| line.starts_with(text)));
+    };
+    let mut servers = Vec::from([0, 1, 2].map(|n| start(&["serve", &ports[n], &seeds[n]], seeds)));
+    let _lobbies = [0, 1].map(|n| start(&["lobby", &players[n]], ports));
+    let (mut jobs, mut kitchen, hall) = (
+        start(&["jobs"], ports),
+        start(&["presence", "kitchen"], ports),
+        start(&["presence", "hall"], ports),
+    );
+    [&jobs, &kitchen, &hall].into_iter().for_each(|client| prints(client, "ready"));
+    jobs.write("first");
+    prints(&jobs, "done: first");
+    kitchen.write("ada");
+    prints(&hall, "ada is online at kitchen");
+
+    drop(servers.remove(0));
+    jobs.write("second");
+    prints(&jobs, "done: second");
+    drop(kitchen.process.stdin.take());
+    prints(&hall, "ada is offline");
+    ask(&players[0], "JOIN bob 7", "Ok(None)");
+    ask(&players[1], "SHOW bob", "Ok(Some(Player { level: 7 }))");
+}
+
 #[test]
 fn cron() {
     let mut servers = start_three("cron");

@@ -37,8 +37,8 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
         (Some(count), Some(key)) => {
             sample::choose(folder, &mutants, arguments.seeds, (count, key))?
         }
-        _ if arguments.bugs.is_empty() && arguments.settings.is_deployments() => {
-            mutants.iter().filter(|it| it.needs_deployments()).collect()
+        _ if arguments.bugs.is_empty() && arguments.settings.scenario().is_some() => {
+            mutants.iter().filter(|it| it.scenario() == arguments.settings.scenario()).collect()
         }
         _ => mutant::select(folder, &mutants, &arguments.bugs)?,
     };

@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use hamok_sim::deployments::Scenario;
+
 use crate::command::output::Error;
 
 /// A planted bug.
@@ -40,10 +42,16 @@ pub(super) struct Edit {
 const SOURCES: [&str; 3] = ["src/", "app/src/", "server/src/"];
 
 impl Mutant {
-    /// Whether it changes code that only the profile `deployments` runs.
-    pub(super) fn needs_deployments(&self) -> bool {
+    /// Returns the only profile that runs the code which it changes.
+    pub(super) fn scenario(&self) -> Option<Scenario> {
+        if self.id.starts_with('F') {
+            return Some(Scenario::Clients);
+        }
         let files = ["server/", "app/src/runner.rs", "app/src/ticker.rs"];
-        self.edits.iter().any(|edit| files.iter().any(|it| edit.file.starts_with(it)))
+        self.edits
+            .iter()
+            .any(|edit| files.iter().any(|it| edit.file.starts_with(it)))
+            .then_some(Scenario::Deployments)
     }
 
     /// Reads all planted bugs in a folder, ordered by id.

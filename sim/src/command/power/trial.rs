@@ -7,6 +7,8 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
+use hamok_sim::deployments::Scenario;
+
 use super::child;
 use super::measurement::{Detection, Measurement, Smallest};
 use super::mutant::Mutant;
@@ -57,9 +59,10 @@ impl Trials<'_> {
     }
 
     fn settings_for(&self, mutant: &Mutant) -> Vec<&str> {
-        match mutant.needs_deployments() {
-            true => vec!["--profile deployments"],
-            false => self.settings.iter().map(String::as_str).collect(),
+        match mutant.scenario() {
+            Some(Scenario::Deployments) => vec!["--profile deployments"],
+            Some(Scenario::Clients) => vec!["--profile clients"],
+            None => self.settings.iter().map(String::as_str).collect(),
         }
     }
 

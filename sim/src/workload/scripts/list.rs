@@ -217,6 +217,8 @@ fn node_calls(s: &mut Script) {
     let emitter = counted!(s.uses, emitter.with_timeout(s.timeout));
     returns!(s, ready(), ());
     returns!(s, sync(), ());
+    returns!(s, emitter.follow(), ());
+    returns!(s, emitter.unfollow(), ());
     returns!(s, emitter.close(), ());
     s.expect(emitter.has_subscribers("any"), Err(Failure::NotExecuted(NotExecuted::Closed)));
     returns!(s, emitter.reopen(), ());

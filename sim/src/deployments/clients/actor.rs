@@ -1,0 +1,71 @@
+//! What the tasks of all processes share.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+use hamok::{JobReceipt, Lock};
+use hamok_app::{AppNode, LockGuard};
+
+use crate::observation::{Invariant, Violation};
+use crate::setup::Rng;
+
+pub(super) const SEAT: Lock<()> = Lock::new("seat");
+
+pub(super) type Book = Rc<RefCell<Ledger>>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Owner {
+    Member(usize),
+    Client(usize),
+}
+
+/// What the tasks have seen.
+#[derive(Default)]
+pub(super) struct Ledger {
+    /// Whether each call has run, if its result shows that.
+    pub(super) calls: BTreeMap<(usize, u64), bool>,
+    /// The highest result of an addition, by its key.
+    pub(super) counts: BTreeMap<u64, i64>,
+    pub(super) guards: BTreeMap<Owner, LockGuard>,
+    /// The last attempt of each worker.
+    pub(super) attempts: BTreeMap<Owner, (AppNode, JobReceipt)>,
+    pub(super) pushed: BTreeSet<(usize, u64)>,
+    pub(super) executed: BTreeSet<(usize, u64)>,
+    /// The number of each client's current connection.
+    pub(super) connections: BTreeMap<Owner, u64>,
+    /// Whether the tasks begin nothing new.
+    pub(super) is_over: bool,
+    pub(super) violation: Option<Violation>,
+}
+
+/// One task of a process.
+pub(super) struct Actor {
+    pub(super) node: AppNode,
+    pub(super) book: Book,
+    pub(super) rng: Rng,
+    pub(super) owner: Owner,
+}
+
+impl Ledger {
+    pub(super) fn forget(&mut self, owner: Owner) {
+        self.guards.remove(&owner);
+        self.attempts.remove(&owner);
+    }
+}
+
+impl Actor {
+    /// Waits for a random time. Returns whether to continue.
+    pub(super) async fn pause(&mut self, least: u64, most: u64) -> bool {
+        self.node.sleep(Duration::from_millis(self.rng.magnitude(least, most))).await;
+        !self.book.borrow().is_over
+    }
+
+    pub(super) fn require(&self, holds: bool, rule: Invariant, text: std::fmt::Arguments<'_>) {
+        if !holds {
+            let violation = rule.violated(None, format!("{:?}: {text}", self.owner));
+            self.book.borrow_mut().violation.get_or_insert(violation);
+        }
+    }
+}

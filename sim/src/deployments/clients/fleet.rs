@@ -1,0 +1,26 @@
+//! The state of all clients of a world.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hamok::{Index, NodeView};
+
+use super::actor::Book;
+use super::links::Links;
+use super::process::ClientProcess;
+use crate::deployments::fleet_plan::FleetPlan;
+use crate::setup::Rng;
+
+/// All clients of a world.
+pub(super) struct Fleet {
+    pub(super) plan: FleetPlan,
+    pub(super) rng: Rng,
+    /// The addresses of the servers.
+    pub(super) addresses: Vec<String>,
+    pub(super) clients: Vec<ClientProcess>,
+    pub(super) links: Links,
+    pub(super) book: Book,
+    /// The state of the group at each index at which a server has ended a step.
+    pub(super) views: BTreeMap<Index, NodeView>,
+    /// The leases that are open in the last of those.
+    pub(super) leases: BTreeSet<u64>,
+}

@@ -1,0 +1,53 @@
+//! How the world drives the clients.
+
+use std::time::Duration;
+
+use hamok::clients::GatewayOutput;
+
+use super::actor::Owner;
+use super::fleet::Fleet;
+use super::process::ClientProcess;
+use super::workload;
+use crate::deployments::fleet_plan::FleetPlan;
+use crate::deployments::world::{Guests, Pid, World};
+
+impl Guests for Fleet {
+    fn plan(&self) -> FleetPlan {
+        self.plan
+    }
+
+    fn on_output(&mut self, world: &mut World, pid: Pid, output: GatewayOutput) {
+        self.pass_on(world, pid, output);
+    }
+
+    fn on_server_step(&mut self, world: &mut World, pid: Pid) {
+        self.check_server(world, pid);
+    }
+
+    fn next_time(&self) -> Option<Duration> {
+        self.clients.iter().filter_map(ClientProcess::next_step).chain(self.links.next_time()).min()
+    }
+
+    /// Delivers the next frame, or makes the next step of a client.
+    fn advance(&mut self, world: &mut World) {
+        let now = world.now();
+        if self.links.next_time().is_some_and(|it| it <= now) {
+            return self.deliver(world);
+        }
+        let is_due = |it: &ClientProcess| it.next_step().is_some_and(|it| it <= now);
+        let number = self.clients.iter().position(is_due).expect("something is due");
+        self.step_client(world, number);
+    }
+
+    fn on_server_started(&mut self, world: &mut World, pid: Pid) {
+        let node = (**world.node(pid)).clone();
+        for task in workload::of_member(&node, Owner::Member(pid.0), &self.book, &mut self.rng) {
+            world.processes[pid.0].spawn(task);
+        }
+    }
+
+    fn on_server_ended(&mut self, world: &World, pid: Pid, has_power: bool) {
+        self.book.borrow_mut().forget(Owner::Member(pid.0));
+        self.links.on_server_ended(world.now(), pid, has_power);
+    }
+}

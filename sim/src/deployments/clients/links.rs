@@ -1,0 +1,88 @@
+//! The connections of clients. Like TCP, each delivers in order, and delays what it cannot deliver.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use hamok::clients::{ClientInput, GatewayInput};
+
+use crate::deployments::world::Pid;
+
+pub(super) const TOKEN: &str = "token";
+
+#[derive(Default)]
+pub(super) struct Links {
+    /// The position of each is its number at the gateway.
+    pub(super) all: Vec<Link>,
+    pub(super) under_way: BTreeMap<(Duration, u64), Delivery>,
+    pub(super) sent: u64,
+}
+
+pub(super) struct Link {
+    pub(super) client: usize,
+    /// Its number at the client.
+    pub(super) number: u64,
+    pub(super) server: Pid,
+    pub(super) latency: Duration,
+    /// Nothing arrives at the gateway, and at the client, before these times.
+    pub(super) blocked_until: [Duration; 2],
+    /// Whether the gateway has it.
+    pub(super) is_open: bool,
+}
+
+pub(super) enum Delivery {
+    Gateway(Pid, GatewayInput),
+    Client(usize, ClientInput),
+}
+
+impl Links {
+    pub(super) fn next_time(&self) -> Option<Duration> {
+        self.under_way.first_key_value().map(|((time, _), _)| *time)
+    }
+
+    pub(super) fn post(&mut self, at: Duration, delivery: Delivery) {
+        self.sent += 1;
+        self.under_way.insert((at, self.sent), delivery);
+    }
+
+    /// Returns when something that is sent now arrives.
+    pub(super) fn arrival(&mut self, now: Duration, id: usize, direction: usize) -> Duration {
+        let link = &mut self.all[id];
+        link.blocked_until[direction] = link.blocked_until[direction].max(now + link.latency);
+        link.blocked_until[direction]
+    }
+
+    pub(super) fn pass_to_gateway(&mut self, now: Duration, id: usize, input: GatewayInput) {
+        let at = self.arrival(now, id, 0);
+        self.post(at, Delivery::Gateway(self.all[id].server, input));
+    }
+
+    pub(super) fn pass_to_client(
+        &mut self,
+        now: Duration,
+        id: usize,
+        input: impl FnOnce(u64) -> ClientInput,
+    ) -> Duration {
+        let at = self.arrival(now, id, 1);
+        self.post(at, Delivery::Client(self.all[id].client, input(self.all[id].number)));
+        at
+    }
+
+    pub(super) fn close(&mut self, now: Duration, id: usize) {
+        self.all[id].is_open = false;
+        self.pass_to_client(now, id, |number| ClientInput::Closed(number, "closed".into()));
+    }
+
+    /// Ends a connection at both ends. What is under way still arrives.
+    pub(super) fn reset(&mut self, now: Duration, id: usize) {
+        self.close(now, id);
+        self.pass_to_gateway(now, id, GatewayInput::Closed(id as u64));
+    }
+
+    pub(super) fn on_server_ended(&mut self, now: Duration, pid: Pid, has_power: bool) {
+        for id in 0..self.all.len() {
+            if has_power && self.all[id].server == pid && self.all[id].is_open {
+                self.close(now, id);
+            }
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! The rules for clients.
+
+use crate::observation::Invariant;
+
+pub(super) const VIEWS: Invariant = Invariant::new(
+    "CV",
+    "the view of a client equals the followed state at its index, which never decreases",
+);
+
+pub(super) const CONTINUES: Invariant = Invariant::new(
+    "CC",
+    "a client gets each change in order, or the contents if the history lacks one",
+);
+
+pub(super) const FRESH: Invariant =
+    Invariant::new("CF", "a read sees the calls that have completed before it");
+
+pub(super) const ONCE: Invariant = Invariant::new(
+    "EO",
+    "the calls of a client run at most once, in order, and as their results report",
+);
+
+pub(super) const EXCLUSIVE: Invariant =
+    Invariant::new("MX", "a process is only certain of the locks, jobs and leases that it has");
+
+pub(super) const KEEPS: Invariant =
+    Invariant::new("CL", "what a client owns outlasts short faults, and ends with the client");
+
+pub(super) const BOUNDED: Invariant =
+    Invariant::new("BM", "buffers, connections and steps are bounded");

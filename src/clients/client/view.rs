@@ -1,0 +1,63 @@
+//! Local reads of a client.
+
+use alloc::sync::Arc;
+use core::time::Duration;
+
+use super::Client;
+use super::link::Stage;
+use crate::clients::limits::ticks;
+use crate::interface::{Counters, Load, Membership, Problem, ProblemKind, Role, Status};
+use crate::node::NodeView;
+use crate::types::{EntryId, Identity, Index, Term, Ticks};
+
+impl Client {
+    /// Returns the followed data, and the locks and jobs of this client at the time `now`. O(1).
+    ///
+    /// Without a connection, the data is readable and outdated. [`Status::ready`] is then false.
+    pub fn view(&self, now: Duration) -> NodeView {
+        let confirmed_for = ticks(self.certainty.until.saturating_sub(now), self.tick());
+        NodeView::of_client(
+            self.mirror.data(),
+            self.status(now),
+            ticks(now, self.tick()),
+            confirmed_for,
+        )
+    }
+
+    fn status(&self, now: Duration) -> Status {
+        let (moment, ready) = (&self.moment, self.link.stage == Stage::Open);
+        let text =
+            "a server belongs to another group than this client; restart the client to use it";
+        Status {
+            identity: Identity::of_client(moment.lease.unwrap_or(Index::ZERO)),
+            group: self.terms.as_ref().map(|terms| terms.group),
+            role: Role::Follower,
+            term: Term::ZERO,
+            leader: moment.leader.filter(|_| ready),
+            fence: None,
+            configuration: Arc::default(),
+            configuration_index: Index::ZERO,
+            membership: Membership::NotInConfiguration,
+            halted: false,
+            transferring_to: None,
+            version: moment.version,
+            schema_version: moment.schema_version,
+            snapshot: EntryId::ZERO,
+            compacted: EntryId::ZERO,
+            last: EntryId::ZERO,
+            durable: Index::ZERO,
+            committed: moment.index,
+            applied: moment.index,
+            time: self.certainty.group_time(now, moment, self.tick()),
+            digest: 0,
+            ready,
+            idle_ticks: Ticks::FOREVER,
+            load: Load { pending_requests: self.calls.len(), ..Load::default() },
+            counters: Counters::default(),
+            problem: self
+                .link
+                .has_found_other_group
+                .then(|| Problem::new(ProblemKind::WrongGroup, text)),
+        }
+    }
+}

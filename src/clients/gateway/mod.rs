@@ -1,0 +1,314 @@
+//! The state machine that serves clients beside the node of a member.
+//!
+//! `receive.rs` handles the frames of clients, `calls.rs` makes their requests, `routes.rs` finds the
+//! followers of a change, and `updates.rs` decides what a connection gets, and when.
+
+mod calls;
+mod connection;
+mod contents;
+mod receive;
+mod requests;
+mod routes;
+mod updates;
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use self::connection::{Connection, Stage};
+use self::requests::Requests;
+use self::routes::Routes;
+use super::limits::ticks;
+use crate::config::Config;
+use crate::interface::{Input, Membership};
+use crate::node::Node;
+use crate::protocol::{Goodbye, ToClient, Wire};
+use crate::requests::FIRST_CLIENT_REQUEST;
+use crate::types::{Bytes, Index, RequestId, SortedMap, SortedSet, Ticks};
+
+/// Serves the [`Client`](super::Client)s of one member. It owns no node, and is called around the steps of one:
+///
+/// 1. Pass what has arrived from clients to [`accept`](Gateway::accept).
+/// 2. Add its [`requests`](Gateway::requests) to the inputs of the node, and step the node.
+/// 3. Pass each output of the node to [`observe`](Gateway::observe).
+/// 4. Call [`flush`](Gateway::flush), and carry out its outputs.
+///
+/// Its requests have ids from 2⁶³ on. The other requests of the node must have lower ones.
+#[derive(Debug)]
+pub struct Gateway {
+    settings: GatewaySettings,
+    tick: Duration,
+    request_timeout: Ticks,
+    max_entry_bytes: u64,
+    connections: SortedMap<u64, Box<Connection>>,
+    /// The connections that have presented no token, by their age.
+    anonymous: SortedSet<(Duration, u64)>,
+    /// The tokens that wait for their check, and the number of checks in progress.
+    tokens: (VecDeque<(u64, String)>, usize),
+    /// The connections by their leases.
+    owners: SortedMap<Index, u64>,
+    routes: Routes,
+    requests: Requests,
+    /// The connections that get a frame at once.
+    due: VecDeque<u64>,
+    /// Those that only have changes, and when they get them.
+    batch: (Vec<u64>, Duration),
+    next_sweep: Duration,
+    /// Whether the node has halted or was removed.
+    is_unavailable: bool,
+    /// The format version of the group.
+    version: u8,
+    outputs: Vec<GatewayOutput>,
+    status: GatewayStatus,
+    buffer: Vec<u8>,
+}
+
+/// The limits of a [`Gateway`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct GatewaySettings {
+    /// How long a silent client keeps what it owns. A client pings five times in this time, and is certain of its
+    /// locks for about half of it. Default: 15 s.
+    pub lease_time: Duration,
+    /// The most connections. Default: 20,000.
+    pub max_clients: usize,
+    /// A client is disconnected when more bytes wait for it. It then reconnects. Default: 64 MiB.
+    pub max_waiting_bytes: u64,
+    /// The same for all clients together. The one that is furthest behind is disconnected. Default: 256 MiB.
+    pub max_total_waiting_bytes: u64,
+}
+
+/// An input of a [`Gateway`]. The adapter gives each connection a new number.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum GatewayInput {
+    /// A client has connected.
+    Opened(u64),
+    /// A frame has arrived.
+    Received(u64, Bytes),
+    /// The last frame was written. The gateway sends no other one on the connection until then.
+    Sent(u64),
+    /// The connection has ended.
+    Closed(u64),
+    /// The result of [`Authenticate`](GatewayOutput::Authenticate): whether the token admits the client.
+    Authenticated(u64, bool),
+}
+
+/// An output of a [`Gateway`].
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum GatewayOutput {
+    /// Send this frame, and return [`Sent`](GatewayInput::Sent).
+    Send(u64, Bytes),
+    /// Close the connection. Give a frame that is not written yet a moment, since it may contain the reason.
+    Close(u64, Goodbye),
+    /// Check this token. Always return [`Authenticated`](GatewayInput::Authenticated), also if the connection ends.
+    Authenticate(u64, String),
+}
+
+/// The load of a [`Gateway`], and counts since its start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct GatewayStatus {
+    /// The open connections.
+    pub clients: u64,
+    /// Those that have a lease.
+    pub leases: u64,
+    /// The collections and prefixes that they follow.
+    pub follows: u64,
+    /// The memory of what waits to be sent to them.
+    pub waiting_bytes: u64,
+    /// The calls that have arrived.
+    pub calls: u64,
+    /// How often a client has got the contents again, because it had missed too much.
+    pub reloads: u64,
+    /// How often a client was disconnected because it read too slowly.
+    pub too_slow: u64,
+    /// How often a token was refused.
+    pub unauthorized: u64,
+}
+
+impl Default for GatewaySettings {
+    fn default() -> Self {
+        Self {
+            lease_time: Duration::from_secs(15),
+            max_clients: 20_000,
+            max_waiting_bytes: 64 << 20,
+            max_total_waiting_bytes: 256 << 20,
+        }
+    }
+}
+
+impl Gateway {
+    /// Creates the gateway of a node with this configuration and this length of a tick.
+    ///
+    /// Let the node [keep a history](Node::keep_history). Otherwise a client that has missed a change gets all
+    /// contents again.
+    pub fn new(mut settings: GatewaySettings, config: &Config, tick: Duration) -> Self {
+        // A shorter lease would end during an election.
+        let shortest =
+            super::limits::duration(config.election_timeout, tick).saturating_mul(SHORTEST_LEASE);
+        settings.lease_time = settings.lease_time.min(LONGEST_LEASE).max(shortest);
+        Self {
+            settings,
+            tick,
+            request_timeout: config.request_timeout,
+            max_entry_bytes: config.max_entry_bytes,
+            connections: SortedMap::new(),
+            anonymous: SortedSet::new(),
+            tokens: Default::default(),
+            owners: SortedMap::new(),
+            routes: Routes::default(),
+            requests: Requests::new(),
+            due: VecDeque::new(),
+            batch: Default::default(),
+            next_sweep: Duration::ZERO,
+            is_unavailable: false,
+            version: 0,
+            outputs: Vec::new(),
+            status: GatewayStatus::default(),
+            buffer: Vec::new(),
+        }
+    }
+
+    /// Processes an input at the time `now`, which must never decrease. Accepts any input.
+    pub fn accept(&mut self, now: Duration, input: GatewayInput) {
+        match input {
+            GatewayInput::Opened(id) => self.on_opened(now, id),
+            GatewayInput::Received(id, frame) => {
+                if let Err(reason) = self.receive(now, id, &frame) {
+                    self.close(id, reason);
+                }
+            }
+            GatewayInput::Sent(id) => self.on_sent(id),
+            GatewayInput::Closed(id) => drop(self.remove(id)),
+            GatewayInput::Authenticated(id, is_admitted) => self.on_authenticated(id, is_admitted),
+        }
+    }
+
+    /// Adds the requests of clients to the inputs of the next step of the node.
+    pub fn requests(&mut self, node: &mut Node, add: &mut dyn FnMut(Input)) {
+        self.make_requests(add);
+        let (requests, bytes) = self.requests.usage();
+        node.reserve_for_clients(requests, bytes);
+    }
+
+    /// Adds the outputs after a step of the node. Returns the time of the next call without inputs.
+    pub fn flush(
+        &mut self,
+        now: Duration,
+        node: &mut Node,
+        outputs: &mut Vec<GatewayOutput>,
+    ) -> Duration {
+        self.route_changes(node);
+        if self.next_sweep <= now {
+            self.sweep(now, node);
+        }
+        self.check_tokens();
+        self.send_updates(now, &node.serving());
+        outputs.append(&mut self.outputs);
+        if !self.due.is_empty() || self.requests.has_work() {
+            return now;
+        }
+        let sweep = if self.connections.is_empty() && self.requests.usage().0 == 0 {
+            Duration::MAX
+        } else {
+            self.next_sweep
+        };
+        if self.batch.0.is_empty() { sweep } else { sweep.min(self.batch.1) }
+    }
+
+    /// Returns whether a request with this id may be that of a gateway.
+    pub fn owns(id: RequestId) -> bool {
+        id.get() >= FIRST_CLIENT_REQUEST
+    }
+
+    /// Closes all connections, for example because the node stops.
+    pub fn close_all(&mut self, outputs: &mut Vec<GatewayOutput>) {
+        self.close_where(Goodbye::Unavailable, &|_| true);
+        outputs.append(&mut self.outputs);
+    }
+
+    /// Returns the load and the counts.
+    pub fn status(&self) -> GatewayStatus {
+        let (clients, leases) = (self.connections.len() as u64, self.owners.len() as u64);
+        GatewayStatus { clients, leases, follows: self.routes.len(), ..self.status }
+    }
+
+    fn lease_ticks(&self) -> Ticks {
+        ticks(self.settings.lease_time, self.tick)
+    }
+
+    /// Closes the connections that are silent, or that this node cannot serve.
+    fn sweep(&mut self, now: Duration, node: &Node) {
+        self.next_sweep = now + SWEEP_INTERVAL;
+        let status = node.status();
+        self.is_unavailable = status.halted
+            || matches!(status.membership, Membership::Removed | Membership::OutOfService);
+        if self.is_unavailable {
+            self.close_where(Goodbye::Unavailable, &|_| true);
+        }
+        self.find_abandoned_calls();
+        let limit = self.settings.lease_time;
+        self.close_where(Goodbye::TooSlow, &|it| {
+            it.writing_since.is_some_and(|since| since + limit < now)
+        });
+        self.close_where(Goodbye::TimedOut, &|it| {
+            it.heard_at + if it.stage < Stage::Welcomed { GREETING_TIME } else { limit } < now
+        });
+    }
+
+    fn close_where(&mut self, reason: Goodbye, is_closed: &dyn Fn(&Connection) -> bool) {
+        let closed = self.connections.iter().filter(|(_, it)| is_closed(it)).map(|(id, _)| *id);
+        for id in closed.collect::<Vec<_>>() {
+            self.close(id, reason.clone());
+        }
+    }
+
+    fn close(&mut self, id: u64, reason: Goodbye) {
+        let Some(connection) = self.remove(id) else { return };
+        self.status.too_slow += u64::from(reason == Goodbye::TooSlow);
+        if connection.writing_since.is_none() {
+            let frame = self.encode(&ToClient::Bye(reason.clone()));
+            self.outputs.push(GatewayOutput::Send(id, frame));
+        }
+        self.outputs.push(GatewayOutput::Close(id, reason));
+    }
+
+    /// The lists of waiting connections may keep its number.
+    fn remove(&mut self, id: u64) -> Option<Box<Connection>> {
+        let connection = self.connections.remove(&id)?;
+        self.anonymous.remove(&(connection.heard_at, id));
+        connection.follows.iter().for_each(|follow| self.routes.remove(follow, id));
+        self.replace_lease(id, connection.lease, None);
+        self.status.waiting_bytes -= connection.queue.share();
+        Some(connection)
+    }
+
+    fn replace_lease(&mut self, id: u64, old: Option<Index>, new: Option<Index>) {
+        // The client may have a later connection to this gateway.
+        if let Some(old) = old.filter(|old| self.owners.get(old) == Some(&id)) {
+            self.owners.remove(&old);
+        }
+        if let Some(new) = new {
+            self.owners.insert(new, id);
+        }
+    }
+
+    fn encode(&mut self, message: &ToClient) -> Bytes {
+        self.buffer.clear();
+        message.put(&mut self.buffer);
+        Bytes::copy_from(&self.buffer)
+    }
+}
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The time for a client to present its token, and for the program to check it.
+const GREETING_TIME: Duration = Duration::from_secs(5);
+
+/// In election timeouts.
+const SHORTEST_LEASE: u32 = 5;
+const LONGEST_LEASE: Duration = Duration::from_secs(24 * 60 * 60);

@@ -1,0 +1,125 @@
+//! The requests that a gateway makes for its clients, which take turns.
+//!
+//! A ping is answered by a linearizable read that *starts after the ping has arrived*. One that is in progress
+//! may have reached the leader earlier. The clients without a lease share one such read.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use super::connection::Connection;
+use crate::interface::{Demand, Input, Request, WaitsFor};
+use crate::requests::FIRST_CLIENT_REQUEST;
+use crate::types::{Index, RecentMap, RequestId};
+
+#[derive(Debug)]
+pub(super) struct Requests {
+    pub(super) pending: RecentMap<RequestId, Purpose>,
+    next_id: u64,
+    /// The number and the size of the pending calls, by what they wait for.
+    pub(super) calls: [(u64, u64); 3],
+    /// The calls of closed connections that may wait for a long time.
+    pub(super) abandoned: Vec<RequestId>,
+    pub(super) renewals: u64,
+    /// The connections with calls that wait.
+    pub(super) callers: VecDeque<u64>,
+    /// The connections with a lease and a ping that waits.
+    pub(super) renewers: VecDeque<u64>,
+    /// The connections that wait for the next shared read, with their pings. Without one, they are resuming.
+    pub(super) readers: Vec<(u64, Option<u64>)>,
+    pub(super) is_reading: bool,
+    /// The renewals that the group has confirmed in this step: the connection, the ping and the lease.
+    pub(super) renewed: Vec<(u64, u64, Index)>,
+}
+
+#[derive(Debug)]
+pub(super) enum Purpose {
+    Call { connection: u64, id: u64, demand: Demand, opens_lease: bool },
+    Cancellation,
+    Renewal { connection: u64, ping: u64, lease: Index },
+    SharedRead(Vec<(u64, Option<u64>)>),
+}
+
+impl Requests {
+    pub(super) fn new() -> Self {
+        let (calls, renewals, callers, renewers, readers, is_reading, renewed) = Default::default();
+        let (pending, next_id, abandoned) = (RecentMap::new(), FIRST_CLIENT_REQUEST, Vec::new());
+        Self {
+            pending,
+            next_id,
+            calls,
+            abandoned,
+            renewals,
+            callers,
+            renewers,
+            readers,
+            is_reading,
+            renewed,
+        }
+    }
+
+    /// Returns the number and the size of the pending requests.
+    pub(super) fn usage(&self) -> (u64, u64) {
+        let bytes: u64 = self.calls.iter().map(|(_, bytes)| bytes).sum();
+        (self.pending.len() as u64, bytes + RENEWAL_BYTES * self.renewals)
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        self.may_call() || self.may_renew() || self.may_read() || !self.abandoned.is_empty()
+    }
+
+    pub(super) fn take_turn(&mut self, id: u64) {
+        self.callers.push_back(id);
+    }
+
+    pub(super) fn synchronize(&mut self, id: u64, ping: Option<u64>) {
+        self.readers.push((id, ping));
+    }
+
+    /// Lets the ping of a connection wait for its turn, unless an earlier one is not answered yet.
+    pub(super) fn on_ping(&mut self, id: u64, connection: &mut Connection) {
+        if connection.is_renewing || connection.ping.is_none() {
+            return;
+        }
+        connection.is_renewing = true;
+        match connection.lease {
+            Some(_) => self.renewers.push_back(id),
+            None => self.synchronize(id, connection.ping.take()),
+        }
+    }
+
+    pub(super) fn may_call(&self) -> bool {
+        !self.callers.is_empty() && has_room(self.calls[WaitsFor::Group as usize])
+    }
+
+    pub(super) fn calls_like(&mut self, demand: &Demand) -> &mut (u64, u64) {
+        &mut self.calls[demand.waits_for.unwrap_or(WaitsFor::Group) as usize]
+    }
+
+    pub(super) fn may_renew(&self) -> bool {
+        !self.renewers.is_empty() && self.renewals < MAX_RENEWALS
+    }
+
+    pub(super) fn may_read(&self) -> bool {
+        !self.readers.is_empty() && !self.is_reading
+    }
+
+    pub(super) fn make(&mut self, request: Request, purpose: Purpose) -> Input {
+        let id = RequestId::new(self.next_id);
+        self.next_id += 1;
+        self.pending.insert(id, purpose);
+        Input::Request(id, request)
+    }
+}
+
+pub(super) fn has_room((calls, bytes): (u64, u64)) -> bool {
+    calls < MAX_CALLS && bytes < MAX_CALL_BYTES
+}
+
+/// The most pending calls that wait for the same party, and their size.
+const MAX_CALLS: u64 = 1024;
+const MAX_CALL_BYTES: u64 = 8 << 20;
+
+const MAX_RENEWALS: u64 = 512;
+
+/// More than a renewal counts against the limits of the node.
+const RENEWAL_BYTES: u64 = 16;

@@ -1,0 +1,31 @@
+//! The numbers and conversions on which a client and a gateway agree.
+
+use core::time::Duration;
+
+use crate::types::Ticks;
+
+/// The largest frame that either side must accept.
+pub const MAX_FRAME_BYTES: usize = 64 << 20;
+
+/// The largest frame that a gateway accepts before it has sent one. It limits the length of a token.
+pub const MAX_HELLO_BYTES: usize = 4 << 10;
+
+/// A frame gets no further message once it has this size.
+pub(super) const FRAME_BYTES: usize = 64 << 10;
+
+/// The most commands that a client may have pending, and also the most other calls.
+pub(super) const MAX_PENDING_CALLS: u64 = 1024;
+
+/// A client pings this many times in the time of a lease.
+pub(super) const PINGS: u32 = 5;
+
+/// Converts ticks of the length `tick`. The result can be added to any realistic time.
+pub(super) fn duration(ticks: Ticks, tick: Duration) -> Duration {
+    let nanos = u128::from(ticks.get()).saturating_mul(tick.as_nanos());
+    Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
+}
+
+/// Returns the number of whole ticks in a time.
+pub(super) fn ticks(time: Duration, tick: Duration) -> Ticks {
+    Ticks::new(u64::try_from(time.as_nanos() / tick.as_nanos().max(1)).unwrap_or(u64::MAX))
+}

@@ -1,0 +1,17 @@
+//! The two state machines of [clients](crate::manual::clients): processes that use a group without joining it.
+//!
+//! A [`Client`] runs in such a process, and a [`Gateway`] beside the node of each member that serves clients.
+//! Neither has a clock or a socket. They exchange *frames*: whole messages on an ordered connection, such as a
+//! WebSocket.
+//!
+//! Most programs use `hamok_tokio::Client` instead. For another runtime, `hamok_app::ClientRunner` adds retries,
+//! guards, workers and streams to a client, and `hamok_server::Server` contains a gateway.
+
+mod client;
+mod gateway;
+mod limits;
+
+pub use self::client::{Client, ClientInput, ClientOutput};
+pub use self::gateway::{Gateway, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus};
+pub use self::limits::{MAX_FRAME_BYTES, MAX_HELLO_BYTES};
+pub use crate::protocol::Goodbye;

@@ -1,0 +1,60 @@
+//! The claims of a client: how its member reads them, and how the client stores them for its views.
+
+use alloc::vec::Vec;
+
+use super::slots::{Job, Key, WaitingClaim, decode, read, write};
+use crate::commands::{Expiry, JobClaim, JobId, JobState};
+use crate::tables::{CollectionMut, CollectionRef};
+use crate::types::{Bytes, Identity, KeyValue};
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct HeldClaim {
+    pub(crate) claim: JobClaim,
+    /// Empty while the claim waits.
+    pub(crate) jobs: Vec<HeldJob>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct HeldJob {
+    pub(crate) id: JobId,
+    pub(crate) value: Bytes,
+    pub(crate) attempts: u32,
+    /// In the time of the group.
+    pub(crate) deadline: u64,
+}
+
+pub(crate) fn held_by(jobs: CollectionRef<'_>, owner: Identity) -> Vec<HeldClaim> {
+    let job = |id| {
+        let Job { value, attempts, .. } = read::<Job>(jobs, &Key::Job(id))?;
+        let deadline = jobs.lifetime(&Key::Job(id).encode())?.deadline()?;
+        Some(HeldJob { id, value, attempts, deadline })
+    };
+    let held = |entry: &KeyValue| {
+        let key = Key::decode(entry.key())?;
+        let (Key::Waiting(claim) | Key::Claim(claim)) = key else { return None };
+        let ids: Vec<JobId> =
+            if key == Key::Claim(claim) { decode(entry.value())? } else { Vec::new() };
+        Some(HeldClaim { claim, jobs: ids.into_iter().filter_map(job).collect() })
+    };
+    jobs.owned_by(owner.into()).filter_map(held).collect()
+}
+
+/// Writes a claim with these jobs. The time of the edit must be 0.
+pub(crate) fn store(
+    queue: &mut CollectionMut<'_>,
+    owner: Identity,
+    claim: JobClaim,
+    jobs: &[HeldJob],
+) {
+    let owned = Expiry::WithOwner(Some(owner.into()));
+    if jobs.is_empty() {
+        return write(queue, &Key::Waiting(claim), &WaitingClaim { limit: 1, ticks: 0 }, owned);
+    }
+    write(queue, &Key::Claim(claim), &jobs.iter().map(|it| it.id).collect::<Vec<_>>(), owned);
+    for HeldJob { id, value, attempts, deadline } in jobs.iter().cloned() {
+        let state = JobState::Claimed(claim);
+        let job =
+            Job { value, priority: 0, attempts, max_attempts: attempts, ordering_key: None, state };
+        write(queue, &Key::Job(id), &job, Expiry::After(deadline));
+    }
+}

@@ -1,0 +1,40 @@
+//! Which part of a collection a local read can use.
+
+use core::iter::{Chain, Flatten};
+use core::option::IntoIter;
+
+use super::codec::ValueError;
+use super::view_error::ViewError;
+use crate::types::Bytes;
+
+/// The prefixes that a client follows, of which an empty one stands for the collection. `None` on a member.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Visible<'a>(pub(crate) Option<&'a [Bytes]>);
+
+impl Visible<'_> {
+    /// Returns whether all keys with this prefix are followed.
+    pub(crate) fn covers(self, keys: &[u8]) -> bool {
+        self.0.is_none_or(|followed| followed.iter().any(|prefix| keys.starts_with(prefix)))
+    }
+
+    pub(super) fn check(self, keys: &[u8]) -> Result<(), ViewError> {
+        if self.covers(keys) { Ok(()) } else { Err(ViewError::NotFollowed) }
+    }
+
+    /// Fails on a client, which receives neither deadlines nor owners.
+    pub(super) fn check_member(self) -> Result<(), ViewError> {
+        self.0.map_or(Ok(()), |_| Err(ViewError::NotForClients))
+    }
+
+    /// Returns the items if the whole collection is followed, and otherwise one error.
+    pub(super) fn all<T, I>(self, items: I) -> Checked<T, I>
+    where
+        I: Iterator<Item = Result<T, ValueError>>,
+    {
+        let error = (!self.covers(&[])).then_some(Err(ValueError::NotFollowed));
+        let items = error.is_none().then_some(items);
+        error.into_iter().chain(items.into_iter().flatten())
+    }
+}
+
+type Checked<T, I> = Chain<IntoIter<Result<T, ValueError>>, Flatten<IntoIter<I>>>;

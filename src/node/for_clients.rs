@@ -1,0 +1,86 @@
+//! The methods of a node for its history and its gateway, and how a client gets views of its data.
+
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::history::{History, Recorded};
+use super::serving::Serving;
+use super::source::{Captured, Followed, Source};
+use super::{Node, NodeView};
+use crate::collections::Collection;
+use crate::commands::Change;
+use crate::interface::Status;
+use crate::tables::Directory;
+use crate::types::{Index, Ticks};
+
+impl Node {
+    /// Keeps the latest changes in up to `bytes` of memory, for [`changes_after`](Node::changes_after) and for
+    /// [clients](crate::manual::clients) that reconnect.
+    ///
+    /// The history is not stored. After a start or a loaded snapshot, it begins at the snapshot.
+    pub fn keep_history(&mut self, bytes: u64) {
+        self.history_mut().limit = bytes;
+    }
+
+    /// Returns the changes of a collection after a log index, up to the last applied entry. O(n) for *n*
+    /// changes of all collections since then.
+    ///
+    /// Returns `None` if the [history](Node::keep_history) does not reach back that far. A
+    /// [view](Node::view) has no history.
+    pub fn changes_after(&self, collection: &str, index: Index) -> Option<Vec<Change>> {
+        let Source::Engine(engine) = &self.0 else {
+            return (index >= self.status().applied).then(Vec::new);
+        };
+        if index >= engine.machine.applied() {
+            return Some(Vec::new());
+        }
+        let changes = engine.history.as_ref()?.after(index)?.filter_map(|item| match item {
+            Recorded::Change(change) if change.collection() == collection => Some(change.clone()),
+            Recorded::Change(_) | Recorded::Mark(..) => None,
+        });
+        Some(changes.collect())
+    }
+
+    pub(crate) fn history_mut(&mut self) -> &mut History {
+        let engine = self.engine();
+        let complete_after = engine.machine.applied();
+        engine.history.get_or_insert_with(|| Box::new(History::new(complete_after)))
+    }
+
+    /// Returns whether local reads of this collection or prefix work. That is always true on a member. A
+    /// [client](crate::manual::clients#following) must [follow](Collection::follow) it.
+    pub fn follows(&self, collection: &impl Collection) -> bool {
+        self.0.visible(collection.name()).covers(&collection.followed_keys())
+    }
+
+    pub(crate) fn serving(&mut self) -> Serving<'_> {
+        self.history_mut();
+        let engine = &*self.engine();
+        let (raft, history) = (&engine.raft, engine.history.as_ref().expect("it was just created"));
+        let (state, applied) = (engine.machine.state(), engine.machine.applied());
+        Serving {
+            state,
+            history,
+            applied,
+            group: raft.group(),
+            me: raft.identity().peer,
+            leader: raft.leader(),
+        }
+    }
+
+    pub(crate) fn reserve_for_clients(&mut self, requests: u64, bytes: u64) {
+        self.engine().requests.reserve_for_clients(requests, bytes);
+    }
+}
+
+impl NodeView {
+    pub(crate) fn of_client(
+        data: (Directory, Arc<Followed>),
+        status: Status,
+        uptime: Ticks,
+        locks_confirmed_for: Ticks,
+    ) -> Self {
+        Self::new(Captured::of_client(data, status, uptime, locks_confirmed_for))
+    }
+}

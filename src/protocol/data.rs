@@ -1,0 +1,199 @@
+//! Commands, queries, results and changes in frames.
+//!
+//! Each variant is listed, so a new one does not compile until it has an encoding. A client cannot name the
+//! process that owns something: its gateway inserts it.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::cbor::{Items, Via, Wire, begin_array, begin_variant};
+use crate::collections::jobs::held::{HeldClaim, HeldJob};
+use crate::collections::lock::state::HeldRequest;
+use crate::commands::{
+    Answer, AnswerData, Boundary, Change, ChangeKind, CollectionCommand, CollectionKind,
+    ConditionKind, Contents, EmitterChange, EmitterQuery, EntryChange, Expiry, JobClaim,
+    JobFailure, JobId, JobOptions, JobReceipt, JobsChange, JobsCommand, KeyRange, LeaseChange,
+    LeaseCommand, LockChange, LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand,
+    ProcessCommand, Query, QueueChange, QueueCommand, QueueQuery, RangeQuery, RecordCommand,
+    RecordQuery, Refusal, RemoteAnswer, RemoteCommand, RemoteOperation, RemoteOutcome, RemoteQuery,
+    ScheduleChange, ScheduleCommand, ScheduleFailure, StoreError, TransactionCommand, Window,
+};
+use crate::interface::{
+    CommandId, Emission, Follow, NotExecuted, Outcome, Publish, RemoteRead, Unknown,
+};
+use crate::types::{
+    Bytes, GroupId, Identity, Incarnation, Index, Lease, Life, List, Malformed, NodeId, Owner,
+    Peer, Sequence, SessionId, Ticks,
+};
+
+/// The commands of a scheduled transaction, which the log contains as bytes.
+struct Scheduled;
+
+/// The results of a transaction, which a session stores as bytes.
+struct Results;
+
+values! {
+    Index: |it, out| it.get().put(out), |items| u64::take(items)?.try_into().map_err(|_| Malformed);
+    Sequence: |it, out| it.get().put(out), |items| u64::take(items)?.try_into().map_err(|_| Malformed);
+    SessionId: |it, out| it.opened_at().put(out), |items| Index::take(items).map(Self::new);
+    GroupId: |it, out| it.get().put(out), |items| u64::take(items).map(Self::new);
+    NodeId: |it, out| it.get().put(out), |items| u64::take(items).map(Self::new);
+    Incarnation: |it, out| it.get().put(out), |items| u64::take(items).map(Self::new);
+    Ticks: |it, out| it.get().put(out), |items| u64::take(items).map(Self::new);
+    JobId: |it, out| it.0.put(out), |items| u64::take(items).map(Self);
+    JobClaim: |it, out| it.0.put(out), |items| Index::take(items).map(Self);
+    Answer: |it, out| it.0.put(out), |items| AnswerData::take(items).map(Self);
+    StoreError: |it, out| String::from(it.as_str()).put(out), |items| items.decode().map(Self::new);
+    Life: |it, out| (it.number(), it.mark()).put(out),
+        |items| Wire::take(items).map(|(number, mark)| Self::new(number).with_mark(mark));
+}
+
+structs! {
+    Peer { id, incarnation }
+    Identity { peer, life }
+    Lease { opened_at, mark }
+    CommandId { session, sequence, answered_below }
+    Follow { name, prefix }
+    JobOptions { delay, priority, max_attempts, ordering_key }
+    JobReceipt { claim, job }
+    TransactionCommand { conditions, commands }
+    NamedCondition { name, kind, condition }
+    KeyRange { start, end, is_reversed }
+    RangeQuery { range, window }
+    RemoteRead { map, query, ordered }
+    Publish { emitter, event, payload, answered }
+    Change { index, name, kind, shape }
+    Emission { emitter, event, payload, from }
+    HeldRequest { request, value, granted_at }
+    HeldClaim { claim, jobs }
+    HeldJob { id, value, attempts, deadline }
+}
+
+// Commands.
+enums! {
+    CollectionKind { Map, Queue, Record, Emitter, RemoteMap, Lock, Jobs, Schedule, Leases }
+    CollectionCommand {
+        Map(command), ExpiringMap { expiry, command }, Prefix(command), Queue(command), Record(command),
+        RemoteMap(command), Lock { command; owner }, Jobs(command), Schedule(command), Lease(command),
+        Create(contents), Import { contents, events }, Drop(kind), DropIfEmpty(kind), Clear(kind);
+        except Self::Emitter { .. }
+    }
+    Contents { Map(entries), ExpiringMap(entries), Queue(values), Record(fields) }
+    Expiry { Never, Unchanged, After(ticks), WithOwner(lease) }
+    Owner { Lease(lease); except Self::Process(_) }
+    MapCommand {
+        Set(entries), Insert(entries), UpdateIf { entry, expected }, UpdateIfVersion { entry, version },
+        Remove(keys), RemoveIf(entry), Delete(keys), Clear, Renew(key), Add { key, number, limits },
+        AddCbor { key, number, limits }
+    }
+    PrefixCommand { BuildIndex, Delete { prefix, limit } }
+    QueueCommand { Push(values), Pop(count), Clear }
+    RecordCommand { Set(field), Insert(fields), UpdateIf { fields, expected }, Delete { field }, Clear }
+    RemoteCommand { Run { operation, events }, Adopt }
+    RemoteOperation {
+        Set(entries), Insert(entries), UpdateIf { key, value, expected }, Remove(keys),
+        RemoveIf { key, expected }, Delete(keys), Clear, Adopt
+    }
+    LockCommand { Acquire { value, waits, permits }, Release { request } }
+    JobsCommand {
+        Push { value, options }, Claim { limit, ticks, waits; owner }, Release(claim), Complete(receipt),
+        Retry { receipt, delay, reason }, Extend { receipt, ticks }, Remove(job), RetryFailed(job)
+    }
+    ScheduleCommand { Set { key, expiry, period, transaction as Scheduled }, Cancel(key) }
+    LeaseCommand { Open { value, time; mark }, End(lease) }
+    ProcessCommand { End, RemoveEntries }
+    ConditionKind {
+        Contains(entry), ContainsEither { entry, other_form }, Lacks(key), HasKey(key), Within { key, limits },
+        Held(request), Claimed(receipt), Exists(exists), HasContents
+    }
+}
+
+// Reads.
+enums! {
+    Query {
+        Nothing, Map { name, query }, Queue { name, query }, Record { name, query }, Emitter { name, query },
+        Lease { name, lease }, Usable { name, kind }
+    }
+    MapQuery { Get(keys), Len, Range(query) }
+    Boundary { Before(prefix), After(prefix) }
+    Window { From { rank, limit }, After { key, limit }, Around { key, distance } }
+    QueueQuery { Front, Len }
+    RecordQuery { Get(names) }
+    EmitterQuery { HasSubscribers(event) }
+    RemoteQuery { Get(keys), Len, Keys { cursor, limit }, Entries { cursor, limit } }
+}
+
+// Results.
+enums! {
+    Outcome {
+        Done { index, answer }, Refused { index, reason }, NotExecuted(reason), Unknown(reason);
+        except Self::Partial { .. }
+    }
+    AnswerData {
+        Nothing, Entries(entries), Keys(keys), Flag(flag), Count(count), Session(session), Values(values),
+        Index(index), Remote(outcome), Delivered { received, unanswered }, Results(results as Results),
+        ConditionFailed(position)
+    }
+    RemoteOutcome { Done(answer), Failed(error) }
+    RemoteAnswer {
+        Nothing, Values(values), Flags(flags), Count(count), Keys { keys, next }, Entries { entries, next },
+        TooLarge { bytes }
+    }
+    Refusal {
+        OutsideWindow { window }, WrongKind { actual }, NotAMember, RemoteQueueFull { operations },
+        OperationsQueued { operations }, LockHeld, OtherPermits { actual }, NotTransactional, ScheduleFull,
+        OtherShape, ProcessEnded, LeaseEnded, TooManyLeases, LeasesOpen, NoIndex, StateFull { limit }, ReservedName
+    }
+    NotExecuted {
+        NoGroup, NoLeader, TimedOut, Busy, Halted, Closed, Stopped, TooManyItems { count, limit },
+        StoreUnavailable, TooLarge { bytes, limit }, DiskStalled, Removed, GroupTooOld { version, needed },
+        CodecPanicked, Cancelled, NotForClients;
+        except Self::Declined(_)
+    }
+    Unknown { TimedOut, SessionExpired, ResultUnavailable, Closed, Stopped, Cancelled }
+}
+
+// Changes.
+enums! {
+    ChangeKind {
+        Map(change), Expired(entry), Queue(change), Record(change), Emitter(change),
+        RemoteMap { operation, change }, RemoteFailed { operation, error }, Lock(change), Jobs(change),
+        Schedule(change), Lease(change), Dropped(kind)
+    }
+    EntryChange { Insert(entry), Update { old, new }, Remove(entry), Clear }
+    QueueChange { Add { value }, Remove { value }, NotEmpty, Empty, Clear }
+    EmitterChange {
+        Subscribed { event, subscriber, metadata }, Unsubscribed { event, subscriber, metadata },
+        MetadataUpdated { event, subscriber, old, new }
+    }
+    LockChange { Acquired { request, owner, value }, Released { request, owner, value } }
+    JobsChange {
+        Pushed { job, value }, Claimed { claim, owner, jobs }, Completed { job }, Released { claim },
+        Returned { job, failure }, Failed { job, value, failure }, Retried { job }, Removed { job }
+    }
+    JobFailure { Reported(reason), TimedOut, ProcessEnded }
+    ScheduleChange { Executed { key }, Failed { key, failure } }
+    ScheduleFailure { Condition { position }, Refused(reason) }
+    LeaseChange { Opened { lease, value }, Ended { lease, value } }
+}
+
+impl Via<Bytes> for Scheduled {
+    fn put(transaction: &Bytes, out: &mut Vec<u8>) {
+        TransactionCommand::decode(transaction).put(out);
+    }
+
+    fn take(items: &mut Items<'_>) -> Result<Bytes, Malformed> {
+        Ok(TransactionCommand::take(items)?.encode())
+    }
+}
+
+impl Via<List<Bytes>> for Results {
+    fn put(results: &List<Bytes>, out: &mut Vec<u8>) {
+        begin_array(results.len(), out);
+        results.iter().for_each(|result| AnswerData::decode(result).put(out));
+    }
+
+    fn take(items: &mut Items<'_>) -> Result<List<Bytes>, Malformed> {
+        Ok(Vec::<AnswerData>::take(items)?.iter().map(AnswerData::encode).collect())
+    }
+}

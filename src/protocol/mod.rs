@@ -1,0 +1,14 @@
+//! The protocol between a client and a gateway. It is CBOR, so that other languages can implement it.
+//!
+//! `frames.rs` has the messages, `data.rs` the commands, results and changes in them, and `cbor.rs` the
+//! rules of the encoding. The names of variants and the order of fields in these files are the protocol:
+//! only append to them.
+
+#[macro_use]
+mod cbor;
+mod data;
+mod frames;
+
+pub(crate) use self::cbor::{Items, Lenient, Wire};
+pub use self::frames::Goodbye;
+pub(crate) use self::frames::{Call, Held, Method, Moment, Terms, ToClient, ToGateway, VERSION};

@@ -1,0 +1,98 @@
+//! The sessions of clients. They have a separate table, so that they never evict the session of a member.
+//!
+//! A session is only dropped when another one opens: if it is older than the lifetime of sessions, or the
+//! oldest in a full table. So the table costs the commands of members nothing.
+
+use alloc::boxed::Box;
+
+use super::session::Session;
+use super::sessions::{ClientSessions, Sessions};
+use crate::config::SessionLimits;
+use crate::types::{Index, Sequence, SessionId, SetDigest};
+
+impl Sessions {
+    #[cold]
+    pub(super) fn open_for_client(&mut self, index: Index) -> SessionId {
+        let (used, lifetime) = (self.without_time_entries(index), self.limits.lifetime_entries);
+        let clients = self.clients_mut();
+        for _ in 0..MAX_DROPPED {
+            let Some((last_used, oldest)) = clients.table.unused_for_longest() else { break };
+            if used.since(last_used) > lifetime || clients.table.len() >= MAX_CLIENT_SESSIONS {
+                clients.settle(Some(oldest));
+                clients.table.close(oldest);
+            }
+        }
+        let id = SessionId::new(index);
+        clients.settle(None);
+        clients.table.add(id, Session::of_client(used, Sequence::new(0)));
+        clients.changed = Some(id);
+        id
+    }
+
+    /// Adds a session from a snapshot. Returns whether it is valid.
+    pub(super) fn load_for_client(&mut self, id: SessionId, session: Session) -> bool {
+        let (is_unique, time_entries) = (self.get(id).is_none(), self.time_entries());
+        let clients = self.clients_mut();
+        clients.settle(None);
+        clients.table.set_time_entries(time_entries);
+        let is_valid = is_unique && clients.table.load(id, session);
+        clients.changed = is_valid.then_some(id);
+        is_valid
+    }
+
+    fn clients_mut(&mut self) -> &mut ClientSessions {
+        let limits = SessionLimits { max_sessions: MAX_CLIENT_SESSIONS, ..self.limits };
+        self.clients.get_or_insert_with(|| {
+            let (table, settled) = (Self::new(limits), SetDigest::default());
+            Box::new(ClientSessions { table, settled, changed: None })
+        })
+    }
+}
+
+impl ClientSessions {
+    pub(super) fn digest(&self) -> SetDigest {
+        let mut digest = self.settled;
+        if let Some(id) = self.changed
+            && let Some(session) = self.table.get(id)
+        {
+            digest.add(session.digest(id));
+        }
+        digest
+    }
+
+    #[inline(never)]
+    pub(super) fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
+        self.settle(Some(id));
+        self.table.get_mut(id)
+    }
+
+    /// Returns the session that was loaded last.
+    pub(super) fn last_mut(&mut self) -> Option<&mut Session> {
+        self.table.get_mut(self.changed?)
+    }
+
+    /// Moves the last changed session into the sum, and takes the `next` one out of it.
+    fn settle(&mut self, next: Option<SessionId>) {
+        if self.changed != next {
+            (self.settled, self.changed) = (self.digest(), next);
+            if let Some(id) = next
+                && let Some(session) = self.table.get(id)
+            {
+                self.settled.remove(session.digest(id));
+            }
+        }
+    }
+}
+
+impl Session {
+    pub(super) fn of_client(last_used: Index, answered_below: Sequence) -> Self {
+        let mut session = Self::new(None, last_used, answered_below);
+        session.is_of_client = true;
+        session
+    }
+}
+
+const MAX_CLIENT_SESSIONS: u64 = 65_536;
+
+/// The most sessions that are dropped when one opens.
+const MAX_DROPPED: usize = 16;

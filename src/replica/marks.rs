@@ -1,0 +1,34 @@
+//! What an entry changes without an event. Clients that follow the collection need it, too.
+
+use alloc::vec::Vec;
+
+use crate::types::{Bytes, Index, Name};
+
+/// Its meaning does not depend on its order among the changes of its entry.
+#[derive(Clone, Debug, Hash)]
+pub(crate) enum Mark {
+    /// The key has a new version.
+    Renewed(Name, Bytes),
+    /// An import has replaced the contents.
+    Replaced(Name),
+}
+
+/// The marks of the last entry that had some. They are not part of the replicated state.
+#[derive(Debug, Default)]
+pub(crate) struct Marks {
+    index: Index,
+    marks: Vec<Mark>,
+}
+
+impl Marks {
+    pub(super) fn add(&mut self, index: Index, mark: Mark) {
+        if core::mem::replace(&mut self.index, index) != index {
+            self.marks.clear();
+        }
+        self.marks.push(mark);
+    }
+
+    pub(crate) fn at(&self, index: Index) -> &[Mark] {
+        if self.index == index { &self.marks } else { &[] }
+    }
+}

@@ -1,0 +1,12 @@
+//! Clients and the port for them. All rules are in the state machines of [`hamok::clients`]; these files only
+//! move frames over WebSocket.
+
+mod client;
+mod connect;
+mod port;
+mod socket;
+
+pub use self::client::Client;
+pub use self::connect::{Connect, ConnectError};
+pub use self::port::ClientPort;
+pub(crate) use self::port::Port;

@@ -1,0 +1,217 @@
+//! The port of a server for clients.
+//!
+//! Its sockets have their own thread. Otherwise thousands of handshakes would delay the heartbeats of the node.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fmt, io};
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use hamok::Bytes;
+use hamok::clients::{GatewayInput, GatewayOutput, GatewaySettings, MAX_HELLO_BYTES};
+use hamok_server::Input;
+use subtle::ConstantTimeEq;
+use tokio::net::{TcpListener, TcpStream, lookup_host};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::time::timeout;
+use tokio_websockets::{Limits, ServerBuilder};
+
+use super::socket::{self, Socket, Transport};
+use crate::error::StartError;
+use crate::inbox::Inbox;
+use crate::sockets::accept;
+use crate::threads::NodeThread;
+use crate::tls::{self, Tls};
+
+/// Where and how a server serves [clients](hamok::manual::clients). Pass it to
+/// [`Builder::clients`](crate::Builder::clients).
+///
+/// An admitted client can read and change all data. It cannot change the members or the limit of the state.
+#[must_use = "pass it to `Builder::clients`"]
+pub struct ClientPort {
+    pub(crate) settings: GatewaySettings,
+    address: String,
+    check: Check,
+    tls: Option<Tls>,
+}
+
+type Check = Arc<dyn Fn(String) -> BoxFuture<'static, bool> + Send + Sync>;
+
+/// The open port. It closes when it is dropped.
+pub(crate) struct Port {
+    shared: Arc<Shared>,
+    check: Check,
+    /// Where the checks of the program run.
+    runtime: Handle,
+    _thread: NodeThread,
+}
+
+struct Shared {
+    inbox: Arc<Inbox>,
+    connections: Mutex<BTreeMap<u64, UnboundedSender<Bytes>>>,
+    tls: Option<Tls>,
+}
+
+/// A check that takes longer refuses the token, so that it does not keep other checks waiting.
+const CHECK_TIME: Duration = Duration::from_secs(5);
+/// What a client may send before it is admitted. The WebSocket library limits neither headers nor pings.
+const ANONYMOUS_BYTES: u64 = 16 << 10;
+
+impl ClientPort {
+    /// Listens at `address`, and admits the clients that present this token.
+    pub fn new(address: impl Into<String>, token: impl Into<String>) -> Self {
+        let expected = token.into();
+        Self::with_check(address, move |token| {
+            std::future::ready(token.as_bytes().ct_eq(expected.as_bytes()).into())
+        })
+    }
+
+    /// Listens at `address`, and admits the clients for whose token `check` returns true.
+    ///
+    /// It runs for each connection, in the tokio runtime that starts the node. Up to 64 checks run at a time, for
+    /// up to five seconds each.
+    pub fn with_check<F>(
+        address: impl Into<String>,
+        check: impl Fn(String) -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        F: Future<Output = bool> + Send + 'static,
+    {
+        let check = Arc::new(move |token| check(token).boxed());
+        Self { settings: GatewaySettings::default(), address: address.into(), check, tls: None }
+    }
+
+    /// Encrypts the connections with the certificate of `tls`. Clients need no certificate.
+    ///
+    /// Without it, the port only listens on loopback addresses. It may be the [`Tls`] of the node.
+    pub fn tls(mut self, tls: Tls) -> Self {
+        self.tls = Some(tls);
+        self
+    }
+
+    /// Changes the limits, such as the time for which a silent client keeps what it owns.
+    pub fn configure(mut self, configure: impl FnOnce(&mut GatewaySettings)) -> Self {
+        configure(&mut self.settings);
+        self
+    }
+}
+
+impl Port {
+    pub(crate) async fn open(
+        port: Option<ClientPort>,
+        inbox: &Arc<Inbox>,
+        caller: Option<&Handle>,
+    ) -> Result<Option<Self>, StartError> {
+        let Some(ClientPort { address, check, tls, .. }) = port else { return Ok(None) };
+        let failed = |error| StartError::Listen { address: address.clone(), error };
+        let targets: Vec<SocketAddr> = lookup_host(&address).await.map_err(failed)?.collect();
+        if tls.is_none() && targets.iter().any(|target| !target.ip().is_loopback()) {
+            let text = "without TLS, clients can only connect on loopback; call `ClientPort::tls`";
+            return Err(failed(io::Error::new(io::ErrorKind::PermissionDenied, text)));
+        }
+        let listener =
+            TcpListener::bind(&*targets).await.and_then(TcpListener::into_std).map_err(failed)?;
+        let thread = NodeThread::start("hamok-clients").await.map_err(StartError::Thread)?;
+        let listener = {
+            let _entered = thread.runtime.enter();
+            TcpListener::from_std(listener).map_err(failed)?
+        };
+        let shared =
+            Arc::new(Shared { inbox: Arc::clone(inbox), connections: Mutex::default(), tls });
+        thread.runtime.spawn(Arc::clone(&shared).listen(listener));
+        let runtime = caller.unwrap_or(&thread.runtime).clone();
+        Ok(Some(Self { shared, check, runtime, _thread: thread }))
+    }
+
+    pub(crate) fn carry_out(&self, output: GatewayOutput) {
+        match output {
+            GatewayOutput::Send(id, frame) => {
+                // The connection may have ended, which the gateway is about to learn.
+                self.shared.connections().get(&id).map(|frames| frames.send(frame));
+            }
+            GatewayOutput::Close(id, reason) => {
+                tracing::debug!(%reason, "closing the connection of a client");
+                self.shared.connections().remove(&id);
+            }
+            GatewayOutput::Authenticate(id, token) => {
+                let (check, shared) = (Arc::clone(&self.check), Arc::clone(&self.shared));
+                self.runtime.spawn(async move {
+                    let checked = AssertUnwindSafe(async { check(token).await }).catch_unwind();
+                    let is_admitted = matches!(timeout(CHECK_TIME, checked).await, Ok(Ok(true)));
+                    shared.pass(GatewayInput::Authenticated(id, is_admitted));
+                });
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Shared {
+    async fn listen(self: Arc<Self>, mut listener: TcpListener) {
+        for id in 0.. {
+            let stream;
+            (listener, stream, _) = accept(listener).await;
+            let (sender, frames) = unbounded_channel();
+            self.connections().insert(id, sender);
+            // So the limits of the gateway include the handshakes.
+            self.pass(GatewayInput::Opened(id));
+            tokio::spawn(Arc::clone(&self).serve(id, stream, frames));
+        }
+    }
+
+    async fn serve(
+        self: Arc<Self>,
+        id: u64,
+        stream: TcpStream,
+        mut frames: UnboundedReceiver<Bytes>,
+    ) {
+        // In a box, since the task would otherwise keep the memory of the handshake.
+        let opened = tokio::select! {
+            opened = Box::pin(self.handshake(stream)) => opened,
+            _ = frames.recv() => Err(io::ErrorKind::TimedOut.into()),
+        };
+        let report = |frame: Option<Bytes>| {
+            self.pass(
+                frame.map_or(GatewayInput::Sent(id), |frame| GatewayInput::Received(id, frame)),
+            );
+        };
+        let reason = match opened {
+            Ok(socket) => socket::run(socket, frames, report).await,
+            Err(error) => error.to_string(),
+        };
+        if self.connections().remove(&id).is_some() {
+            tracing::debug!(%reason, "the connection of a client has ended");
+            self.pass(GatewayInput::Closed(id));
+        }
+    }
+
+    async fn handshake(&self, stream: TcpStream) -> io::Result<Socket> {
+        stream.set_nodelay(true)?;
+        let stream: Box<dyn Transport> = match &self.tls {
+            Some(tls) => Box::new(tls::clients::accept(tls, stream).await?),
+            None => Box::new(stream),
+        };
+        let server =
+            ServerBuilder::new().limits(Limits::default().max_payload_len(Some(MAX_HELLO_BYTES)));
+        Ok(server.accept(socket::limit(stream, ANONYMOUS_BYTES)).await.map_err(io::Error::other)?.1)
+    }
+
+    fn pass(&self, input: GatewayInput) {
+        self.inbox.push(Input::Client(input));
+    }
+
+    fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, UnboundedSender<Bytes>>> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for ClientPort {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientPort").field("address", &self.address).finish_non_exhaustive()
+    }
+}

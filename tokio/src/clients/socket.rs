@@ -1,0 +1,72 @@
+//! Moves the frames of one WebSocket.
+
+use std::future::poll_fn;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use futures_util::{SinkExt, StreamExt};
+use hamok::Bytes;
+use hamok::clients::MAX_FRAME_BYTES;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Join, ReadHalf, Take, WriteHalf};
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::timeout;
+use tokio_websockets::{Error, Message, WebSocketStream};
+
+pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
+
+pub(super) type Socket = WebSocketStream<Limited>;
+type Limited = Join<Take<ReadHalf<Box<dyn Transport>>>, WriteHalf<Box<dyn Transport>>>;
+
+/// Returns a stream that ends after `bytes`, unless [`run`] has sent a frame by then.
+pub(super) fn limit(stream: Box<dyn Transport>, bytes: u64) -> Limited {
+    let (reader, writer) = tokio::io::split(stream);
+    tokio::io::join(reader.take(bytes), writer)
+}
+
+/// The time for the last frame after the state machine has closed the connection.
+const CLOSE_TIME: Duration = Duration::from_secs(1);
+
+/// Sends `frames` until their sender is dropped. Reports each frame that arrives, and `None` whenever all frames
+/// are written. Returns why the connection has ended.
+pub(super) async fn run(
+    mut socket: Socket,
+    mut frames: UnboundedReceiver<Bytes>,
+    report: impl Fn(Option<Bytes>),
+) -> String {
+    let mut is_writing = false;
+    let ended = poll_fn(|context| {
+        while let Poll::Ready(frame) = frames.poll_recv(context) {
+            let Some(frame) = frame else { return Poll::Ready(Ok(())) };
+            // A gateway only sends to a client that it has admitted, or that it closes.
+            socket.get_mut().reader_mut().set_limit(u64::MAX);
+            socket.limits_mut().set_max_payload_len(Some(MAX_FRAME_BYTES));
+            socket.start_send_unpin(Message::binary(bytes::Bytes::from_owner(frame)))?;
+            is_writing = true;
+        }
+        if is_writing && socket.poll_flush_unpin(context)?.is_ready() {
+            is_writing = false;
+            report(None);
+        }
+        read(&mut socket, context, &report)
+    });
+    if let Err(error) = ended.await {
+        return error.to_string();
+    }
+    let _ = timeout(CLOSE_TIME, socket.flush()).await;
+    "the other side has closed the connection".into()
+}
+
+fn read(
+    socket: &mut Socket,
+    context: &mut Context<'_>,
+    report: &impl Fn(Option<Bytes>),
+) -> Poll<Result<(), Error>> {
+    while let Some(message) = ready!(socket.poll_next_unpin(context)?) {
+        if message.is_binary() || message.is_text() {
+            report(Some(Bytes::copy_from(message.as_payload())));
+        }
+    }
+    Poll::Ready(Ok(()))
+}
