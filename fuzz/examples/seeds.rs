@@ -31,7 +31,7 @@ fn main() -> io::Result<()> {
         let name = seed.to_string();
         let run = serde_json::to_vec(&schedule::small(seed))?;
         write("schedule", &name, &run)?;
-        for target in ["collections", "history", "step"] {
+        for target in ["clients", "collections", "history", "step"] {
             write(target, &name, &random::bytes(seed, SCRIPT_BYTES))?;
         }
     }

@@ -3,6 +3,7 @@
 //! Each file in `fuzz_targets/` passes its input to the module with the same name. So the corpus
 //! can also be replayed by `cargo test`, on a stable toolchain.
 
+pub mod clients;
 pub mod collections;
 pub mod envelope;
 pub mod history;

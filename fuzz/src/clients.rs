@@ -1,0 +1,283 @@
+//! Any frames for a client and for a gateway.
+//!
+//! A real client uses a group of one member. The input decides which calls it makes, when the frames arrive, and
+//! which of them are altered or invented.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use arbitrary::{Arbitrary, Result, Unstructured};
+use hamok::clients::{
+    Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
+};
+use hamok::{
+    Bootstrap, Bytes, Call, Collection, Config, Emitter, Incarnation, Input, Jobs, Leases, Lock,
+    Map, Node, NodeId, Output, Queue, Request, RequestId, Ticks, Transaction,
+};
+
+/// What happens to the client and its member.
+#[derive(Debug)]
+pub struct Script(Vec<Action>);
+
+#[derive(Debug)]
+enum Action {
+    /// Time passes, and all frames arrive.
+    Pass(u8),
+    Request(u8, u8),
+    /// The next frame in this direction arrives with this number of bytes at a position replaced.
+    Alter {
+        to: Side,
+        at: usize,
+        removed: usize,
+        bytes: Vec<u8>,
+    },
+    Invent(Side, Vec<u8>),
+    Disconnect,
+    Resume,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Side {
+    Gateway,
+    Client,
+}
+
+impl<'a> Arbitrary<'a> for Script {
+    fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
+        let mut actions = Vec::new();
+        while !u.is_empty() && actions.len() < MAX_ACTIONS {
+            actions.push(action(u)?);
+        }
+        Ok(Self(actions))
+    }
+}
+
+fn action(u: &mut Unstructured<'_>) -> Result<Action> {
+    let (kind, to) = (u.int_in_range(0..=15_u8)?, *u.choose(&[Side::Gateway, Side::Client])?);
+    let mut bytes = |most: usize| {
+        let length = u.int_in_range(0..=most)?.min(u.len());
+        u.bytes(length).map(<[u8]>::to_vec)
+    };
+    Ok(match kind {
+        0..=3 => {
+            let bytes = bytes(9)?;
+            Action::Alter {
+                to,
+                at: u.int_in_range(0..=255)?,
+                removed: u.int_in_range(0..=2)?,
+                bytes,
+            }
+        }
+        4 => Action::Invent(to, bytes(80)?),
+        5..=7 => Action::Pass(u.int_in_range(1..=12)?),
+        8..=13 => Action::Request(u.int_in_range(0..=21)?, u.int_in_range(0..=3)?),
+        14 => Action::Disconnect,
+        _ => Action::Resume,
+    })
+}
+
+/// Runs the script. Then all requests must be answered, and the gateway must forget the client.
+///
+/// # Panics
+/// If one of the two violates a rule.
+pub fn run(script: &Script) {
+    let mut pair = Pair::new();
+    pair.pass(4);
+    script.0.iter().for_each(|action| pair.act(action));
+    pair.pass(8);
+    pair.disconnect();
+    pair.now += Duration::from_secs(1 << 40);
+    pair.step_client(None);
+    assert!(pair.unanswered.is_empty(), "no reply to {:?}", pair.unanswered);
+    let status = pair.gateway.status();
+    assert_eq!((status.clients, status.leases, status.follows, status.waiting_bytes), (0, 0, 0, 0));
+}
+
+struct Pair {
+    now: Duration,
+    node: Node,
+    gateway: Gateway,
+    client: Client,
+    connection: u64,
+    /// The frames under way to each [`Side`].
+    frames: [VecDeque<Vec<u8>>; 2],
+    requests: u64,
+    unanswered: BTreeSet<RequestId>,
+}
+
+impl Pair {
+    fn new() -> Self {
+        let id = NodeId::new(1);
+        let bootstrap = Bootstrap::Discover { peers: vec![id] };
+        let mut config = Config::latest(id, Incarnation::new(1), bootstrap);
+        (config.election_timeout, config.heartbeat_interval) = (Ticks::new(3), Ticks::new(1));
+        let mut settings = GatewaySettings::default();
+        (settings.lease_time, settings.max_waiting_bytes) = (20 * TICK, 2_000);
+        let gateway = Gateway::new(settings, &config, TICK);
+        let mut node = Node::new(config).expect("the configuration is valid");
+        node.keep_history(2_000);
+        let (now, connection, frames, requests, unanswered) = Default::default();
+        let client = Client::new(1, 0);
+        let mut pair =
+            Self { now, node, gateway, client, connection, frames, requests, unanswered };
+        (0..10).for_each(|_| pair.step_member(Some(Input::Tick(Ticks::new(1)))));
+        pair
+    }
+
+    fn act(&mut self, action: &Action) {
+        match action {
+            Action::Pass(ticks) => self.pass(*ticks),
+            Action::Request(kind, detail) => {
+                self.requests += 1;
+                let id = RequestId::new(self.requests);
+                self.unanswered.insert(id);
+                let request = request(*kind, *detail, &self.client.view(self.now));
+                self.step_client(Some(ClientInput::Request(id, request)));
+            }
+            Action::Alter { to, at, removed, bytes } => {
+                if let Side::Client = to {
+                    self.deliver_next(Side::Gateway);
+                }
+                if let Some(mut frame) = self.frames[*to as usize].pop_front() {
+                    let at = at % frame.len();
+                    frame.splice(at..frame.len().min(at + removed), bytes.iter().copied());
+                    self.deliver(*to, frame);
+                }
+            }
+            Action::Invent(to, frame) => self.deliver(*to, frame.clone()),
+            Action::Disconnect => self.disconnect(),
+            Action::Resume => self.step_client(Some(ClientInput::Resumed)),
+        }
+    }
+
+    fn pass(&mut self, ticks: u8) {
+        for _ in 0..ticks {
+            self.now += TICK;
+            self.step_member(Some(Input::Tick(Ticks::new(1))));
+            self.step_client(None);
+            let rounds = (0..MAX_ROUNDS)
+                .take_while(|_| self.deliver_next(Side::Gateway) | self.deliver_next(Side::Client));
+            assert!(rounds.count() < MAX_ROUNDS, "the exchange does not end");
+        }
+    }
+
+    fn deliver_next(&mut self, to: Side) -> bool {
+        self.frames[to as usize].pop_front().map(|frame| self.deliver(to, frame)).is_some()
+    }
+
+    fn deliver(&mut self, to: Side, frame: Vec<u8>) {
+        let (number, frame) = (self.connection, Bytes::from(frame));
+        if let Side::Client = to {
+            self.gateway.accept(self.now, GatewayInput::Sent(number));
+            self.step_client(Some(ClientInput::Received(number, frame)));
+        } else {
+            self.gateway.accept(self.now, GatewayInput::Received(number, frame));
+        }
+        self.step_member(None);
+    }
+
+    fn disconnect(&mut self) {
+        self.step_client(Some(ClientInput::Closed(self.connection, String::new())));
+    }
+
+    fn step_client(&mut self, input: Option<ClientInput>) {
+        let mut outputs = Vec::new();
+        self.client.step(self.now, input, &mut outputs);
+        for output in outputs {
+            if let ClientOutput::Connect { connection, .. } = output {
+                // The last step of a run only ends the requests.
+                if self.now.as_secs() < 1 << 40 {
+                    self.connection = connection;
+                    self.gateway.accept(self.now, GatewayInput::Opened(connection));
+                    self.step_client(Some(ClientInput::Opened(connection, String::new())));
+                }
+            } else if let ClientOutput::Send(frame) = output {
+                self.frames[Side::Gateway as usize].push_back(frame.to_vec());
+            } else if let ClientOutput::Close(_) = output {
+                self.frames = Default::default();
+                self.gateway.accept(self.now, GatewayInput::Closed(self.connection));
+            } else if let ClientOutput::Reply(reply) = output {
+                assert!(self.unanswered.remove(&reply.id()), "a second reply: {reply}");
+            }
+        }
+    }
+
+    fn step_member(&mut self, input: Option<Input>) {
+        let mut inputs = Vec::from_iter(input);
+        for _ in 0..MAX_ROUNDS {
+            let (mut outputs, mut sent) = (Vec::new(), Vec::new());
+            self.gateway.requests(&mut self.node, &mut |request| inputs.push(request));
+            self.node.step_all(inputs.drain(..), &mut outputs);
+            for output in outputs.into_iter().filter_map(|it| self.gateway.observe(it)) {
+                if let Output::Persist(write) = output {
+                    inputs.push(Input::Persisted(write.id()));
+                }
+            }
+            let next = self.gateway.flush(self.now, &mut self.node, &mut sent);
+            if inputs.is_empty() && sent.is_empty() && next > self.now {
+                return;
+            }
+            for output in sent {
+                if let GatewayOutput::Send(_, frame) = output {
+                    self.frames[Side::Client as usize].push_back(frame.to_vec());
+                } else if let GatewayOutput::Authenticate(id, _) = output {
+                    self.gateway.accept(self.now, GatewayInput::Authenticated(id, true));
+                }
+            }
+        }
+        panic!("the steps of the member do not end");
+    }
+}
+
+/// Returns a request, and reads what the client has for it.
+fn request(kind: u8, detail: u8, view: &Node) -> Request {
+    fn of<R>(call: Call<R>) -> Request {
+        call.into_parts().expect("the arguments can be encoded").0
+    }
+    let (key, ticks) = ((detail, kind), Ticks::new(detail.into()));
+    let prefix = MAP.prefix(detail).expect("it is a number");
+    let _ = (view.map(&MAP).iter().count(), view.queue(&QUEUE).iter().count());
+    let _ = (view.lock(&LOCK).holders().count(), view.leases(&LEASES).iter().count());
+    let _ = (view.map(&MAP).with_prefix(&prefix).map(Iterator::count), view.jobs(&JOBS).counts());
+    match kind {
+        0 => of(MAP.follow()),
+        1 => of(prefix.follow()),
+        2 => of(prefix.unfollow()),
+        3 => of(QUEUE.follow()),
+        4 => of(LOCK.follow()),
+        5 => of(LEASES.follow()),
+        6 => of(JOBS.follow()),
+        7 => of(MAP.set(key, vec![detail; 40])),
+        8 => of(MAP.owned().set(key, Vec::new())),
+        9 => of(MAP.expires_after(ticks).renew((detail, 7))),
+        10 => of(MAP.read(key)),
+        11 => of(MAP.build_index()),
+        12 => of(MAP.drop_collection()),
+        13 => of(QUEUE.push(detail)),
+        14 => of(QUEUE.pop()),
+        15 => of(LOCK.acquire(detail)),
+        16 => of(JOBS.push(detail)),
+        17 => of(JOBS.claim(detail.into(), ticks)),
+        18 => of(LEASES.open(detail, ticks)),
+        19 => of(NEWS.publish("news", detail)),
+        20 => of(hamok::end_process()),
+        _ => {
+            let mut both = Transaction::new();
+            both.require(MAP.lacks(key));
+            both.add(MAP.set(key, Vec::new()));
+            both.add(QUEUE.push(detail));
+            of(both.commit())
+        }
+    }
+}
+
+const MAP: Map<(u8, u8), Vec<u8>> = Map::new("map");
+const QUEUE: Queue<u8> = Queue::new("queue");
+const LOCK: Lock<u8> = Lock::new("lock");
+const JOBS: Jobs<u8> = Jobs::new("jobs");
+const LEASES: Leases<u8> = Leases::new("leases");
+const NEWS: Emitter<u8, ()> = Emitter::new("news");
+const TICK: Duration = Duration::from_millis(50);
+/// Longer scripts take too much time.
+const MAX_ACTIONS: usize = 100;
+const MAX_ROUNDS: usize = 2_000;
