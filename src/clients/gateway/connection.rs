@@ -154,7 +154,7 @@ impl Queue {
                         continue;
                     }
                 }
-                // A large change is a frame of its own, so that its followers share the memory.
+                // A large change is sent as a separate frame, so that its followers share the memory.
                 Piece::Encoded(bytes, _) if bytes.len() >= FRAME_BYTES => {
                     return match frame.is_empty() {
                         true => (self.pop(), work),
