@@ -1,5 +1,4 @@
-//! How values are encoded. A struct is an array of its fields, and a variant is an array of its name and its
-//! fields. A receiver ignores further elements of both.
+//! Encodes structs and variants, as the section "Encoding" of `docs/client_protocol.md` specifies.
 
 use alloc::boxed::Box;
 use alloc::string::String;

@@ -1,13 +1,4 @@
-//! The messages of a connection.
-//!
-//! 1. The client sends `Hello`. The gateway checks the token, and replies with `Welcome` or `Bye`.
-//! 2. The client sends `Resume`. The gateway makes a linearizable read, so that it is not behind the client, and
-//!    sends the first update.
-//!    The client pings from now on.
-//! 3. The client sends calls, and the gateway sends updates.
-//!
-//! An *update* is all messages up to an `End`. It describes one moment between two log entries, and may span
-//! frames.
+//! The messages of a connection. `docs/client_protocol.md` specifies their meaning and their order.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -31,24 +22,20 @@ pub(crate) enum ToGateway {
         versions: Vec<u64>,
         token: String,
     },
-    /// What the client follows, complete up to `index`, and where its lease was opened.
     Resume {
         index: Index,
         follows: Vec<Follow>,
         lease: Option<Index>,
     },
     Call(Call),
-    /// Renews the lease. The numbers ascend.
     Ping(u64),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Call {
     pub(crate) id: u64,
-    /// Required for a command.
     pub(crate) session: Option<CommandId>,
     pub(crate) timeout: Option<Ticks>,
-    /// The types of its handles.
     pub(crate) shapes: List<(Name, Shape)>,
     pub(crate) method: Lenient<Method>,
 }
@@ -59,12 +46,10 @@ pub(crate) enum Method {
     Transaction(TransactionCommand),
     Submit(Bytes),
     Process(ProcessCommand),
-    /// Opens a session for the program of the client. It is a command in the client's own session.
     OpenSession,
     Read(Query),
     RemoteRead(RemoteRead),
     Publish(Publish),
-    /// Begins or ends to follow. The result is whether that has changed.
     Follow {
         follow: Follow,
         kind: CollectionKind,
@@ -78,54 +63,41 @@ pub(crate) enum Method {
 pub(crate) enum ToClient {
     Welcome(Terms),
     Change(Change),
-    /// The key has the version of this index.
     Renewed(Index, Name, Bytes),
-    /// The client follows this from now on. The items that come next replace what it has of it.
     Contents(Follow, Option<Shape>),
-    /// One entry, value, holder or lease, as its version and the change that adds it.
     Item(Index, ChangeKind),
     Unfollowed(Follow),
     Emitted(Emission),
-    /// Replaces what the client owns in a collection. The first update of a connection has all of them.
     Holdings(Name, Option<Held>),
     Reply(u64, Lenient<Outcome>),
-    /// With the lease that was renewed after this ping, and its time.
     Pong(u64, Option<(Index, Ticks)>),
     End(Moment),
     Bye(Goodbye),
 }
 
-/// The settings that a client must follow.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Terms {
     pub(crate) version: u64,
     pub(crate) group: GroupId,
     pub(crate) tick_nanos: u64,
     pub(crate) request_timeout: Ticks,
-    /// The time of the leases that this gateway opens.
     pub(crate) lease_time: Ticks,
-    /// The most commands from the first unanswered one on.
     pub(crate) window: u64,
     pub(crate) max_entry_bytes: u64,
 }
 
-/// The moment that an update describes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Moment {
     pub(crate) index: Index,
-    /// The committed time.
     pub(crate) time: Ticks,
-    /// Where the lease of the client was opened, while it is open.
     pub(crate) lease: Option<Index>,
     pub(crate) leader: Option<NodeId>,
     pub(crate) version: u8,
     pub(crate) schema_version: u32,
 }
 
-/// What a client owns in one collection.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Held {
-    /// Entries of a map, or scheduled transactions.
     Entries(CollectionKind),
     Requests(Vec<HeldRequest>),
     Claims(Option<Shape>, Vec<HeldClaim>),

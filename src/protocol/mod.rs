@@ -1,4 +1,4 @@
-//! The protocol between a client and a gateway. It is CBOR, so that other languages can implement it.
+//! The protocol between a client and a gateway. `docs/client_protocol.md` specifies it.
 //!
 //! `frames.rs` has the messages, `data.rs` the commands, results and changes in them, and `cbor.rs` the
 //! rules of the encoding. The names of variants and the order of fields in these files are the protocol:
