@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import zlib from 'node:zlib';
 import { compress } from 'lzma1';
 import { tsImport } from 'tsx/esm/api';
+import { writeClient } from './client.mjs';
 import { notices } from './notices.mjs';
 import { write, writeCode } from './parts.mjs';
 
@@ -32,9 +33,11 @@ await writeCode(engine, serverEngine);
 
 write('hamok.d.mts', `export * from './types/index.js';`);
 write('node.d.mts', `export * from './types/node/index.js';`);
+write('client.d.mts', `export * from './types/client/index.js';`);
 fs.rmSync('dist/types', { recursive: true, force: true });
 run(process.execPath, ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json']);
 removeUnusedTypes();
+await writeClient();
 for (const license of ['LICENSE-APACHE', 'LICENSE-MIT'])
   fs.copyFileSync(`../${license}`, `dist/${license}`);
 write('NOTICES', notices());
@@ -83,7 +86,9 @@ function run(program, args, env = {}) {
 
 /** Removes the declarations that no entry imports. */
 function removeUnusedTypes() {
-  const used = new Set(['index.d.ts', 'node/index.d.ts'].map((it) => path.join('dist/types', it)));
+  const used = new Set(
+    ['.', 'node', 'client'].map((it) => path.join('dist/types', it, 'index.d.ts')),
+  );
   for (const file of used) {
     for (const [, name] of fs.readFileSync(file, 'utf8').matchAll(/['"](\.[^'"]*)\.js['"]/g)) {
       used.add(path.join(path.dirname(file), `${name}.d.ts`));

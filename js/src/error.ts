@@ -20,11 +20,14 @@ export type ErrorCode =
   | 'Damaged'
   | 'DataLost'
   | 'Declined'
+  | 'Denied'
   | 'DiskStalled'
+  | 'Expired'
   | 'Failed'
   | 'FolderInUse'
   | 'GroupTooOld'
   | 'Halted'
+  | 'Incompatible'
   | 'InvalidArgument'
   | 'InvalidConfig'
   | 'JobLost'
@@ -53,6 +56,7 @@ export type ErrorCode =
   | 'OtherPermits'
   | 'OtherShape'
   | 'OutsideWindow'
+  | 'Overloaded'
   | 'OwnershipLost'
   | 'Partial'
   | 'ProcessEnded'
@@ -80,6 +84,10 @@ export type ErrorCode =
   | 'TooManyItems'
   | 'TooManyLeases'
   | 'TooManySteps'
+  | 'TooSlow'
+  | 'Transport'
+  | 'Unauthorized'
+  | 'Unavailable'
   | 'Undecodable'
   | 'Unencodable'
   | 'Unencrypted'
@@ -182,6 +190,11 @@ export function show(value: unknown): string {
 export function requireText(name: string, value: unknown): string {
   if (typeof value !== 'string') throw invalid(name, 'a string', value);
   return value;
+}
+
+export function requireTime(name: string, value: unknown): number {
+  if (typeof value === 'number' && value >= 0) return value;
+  throw invalid(name, 'a number of milliseconds', value);
 }
 
 export function requireInteger(name: string, value: unknown, min: number, max: number): number {

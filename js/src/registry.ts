@@ -2,7 +2,7 @@
 
 import { requireFunction, requireObject } from './collections/arguments.js';
 import type { Collection } from './collections/collection.js';
-import type { Driver, Receiver } from './engine/driver.js';
+import type { Host, Receiver } from './engine/driver.js';
 import { HamokError } from './error.js';
 
 /** Any collection, as in {@link Hamok.storages}. */
@@ -12,15 +12,15 @@ export type HamokCollection = Pick<Collection<object>, 'id' | 'closed' | 'close'
 export type OnExists = (exists: boolean) => void;
 
 /** @internal */
-type Kind<T> = new (driver: Driver, config: never) => T;
+type Kind<T> = new (driver: Host, config: never) => T;
 
 /** @internal */
 export class Registry {
-  readonly #driver: Driver;
+  readonly #driver: Host;
   /** The driver forgets the receiver of a collection when that is closed. */
   readonly #collections = new WeakMap<Receiver, HamokCollection>();
 
-  constructor(driver: Driver) {
+  constructor(driver: Host) {
     this.#driver = driver;
   }
 

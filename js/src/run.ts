@@ -1,11 +1,11 @@
-import type { Driver } from './engine/driver.js';
+import type { Host } from './engine/driver.js';
 import type { Value } from './engine/values.js';
 import { HamokError } from './error.js';
 import type { Call } from './transaction.js';
 
 /** Executes a call. Whatever `make` throws rejects the promise. */
 export function run<R>(
-  driver: Driver,
+  driver: Host,
   timeout: number | undefined,
   make: () => Call<R>,
   origin?: number,

@@ -1,5 +1,5 @@
 import { asyncDispose } from '../disposal.js';
-import type { Driver, Receiver } from '../engine/driver.js';
+import type { Host, Receiver } from '../engine/driver.js';
 import { errorOf } from '../engine/instance.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, invalid, show } from '../error.js';
@@ -55,8 +55,9 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   /** The name of the collection in the group. */
   readonly id: string;
   /** @internal */
-  protected readonly driver: Driver;
-  readonly #kind: Kind;
+  protected readonly driver: Host;
+  /** @internal */
+  readonly kind: Kind;
   /** @internal In ticks. */
   protected readonly timeout: number | undefined;
   #isClosed = false;
@@ -69,7 +70,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   #creating: Promise<void> | undefined;
 
   /** @internal */
-  constructor(driver: Driver, kind: Kind, config: CollectionConfig) {
+  constructor(driver: Host, kind: Kind, config: CollectionConfig) {
     super();
     const id = checkConfig(kind, config);
     if (driver.receivers.has(id)) {
@@ -78,7 +79,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     }
     this.id = id;
     this.driver = driver;
-    this.#kind = kind;
+    this.kind = kind;
     this.timeout = driver.timeout(config.requestTimeoutInMs);
   }
 
@@ -103,7 +104,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
 
   /** @internal For messages: `the map "scores"`. */
   get description(): string {
-    return `the ${KINDS[this.#kind].noun} "${this.id}"`;
+    return `the ${KINDS[this.kind].noun} "${this.id}"`;
   }
 
   /** Emits `close` and removes all listeners. The group keeps the contents, and calls continue. */
@@ -141,7 +142,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
       ...(remote && { remote }),
     });
     if (!initial) return;
-    this.#create = [this.#kind, this.id, 'create', ...initial];
+    this.#create = [this.kind, this.id, 'create', ...initial];
     this.#created = this.#initialize(undefined, true);
     this.#created.catch((error: HamokError) => {
       if (error.code !== 'Closed') this.report('error', error);
@@ -178,7 +179,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     method: string,
     args: Value[],
     decode: (result: never) => R,
-    kind: string = this.#kind,
+    kind: string = this.kind,
   ): Call<R> {
     this.requireOpen();
     return new Call([kind, this.id, method, ...args], decode, this.#prepare);
@@ -186,7 +187,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
 
   /** @internal */
   protected condition(method: string, ...args: Value[]): Condition {
-    return new Condition([this.#kind, this.id, method, ...args], this.#prepare);
+    return new Condition([this.kind, this.id, method, ...args], this.#prepare);
   }
 
   /** @internal */
@@ -223,7 +224,16 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   /** @internal */
   protected local<T extends Value>(method: string, ...args: Value[]): T {
     this.requireOpen();
-    return this.driver.ask('read', this.#kind, this.id, method, ...args) as T;
+    return this.driver.ask('read', this.kind, this.id, method, ...args) as T;
+  }
+
+  /** @internal Returns the value of a key on this node, or nothing on a client that does not follow it. */
+  protected known(key: Value): Value {
+    try {
+      return this.local('get', key);
+    } catch (error) {
+      if ((error as HamokError).code !== 'NotFollowed') throw error;
+    }
   }
 
   /** @internal */
@@ -250,14 +260,14 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   /** @internal */
   protected override listenerBegins(event: PropertyKey): number {
     if (event === 'close' || event === 'error') return 0;
-    const { events } = KINDS[this.#kind];
+    const { events } = KINDS[this.kind];
     if (!events.includes(event as string)) {
       warnOnce(
         `${this.description} never emits ${show(event)}; its events are ${events.join(', ')}`,
       );
     }
     // The engine applies several changes before the first of their events is emitted.
-    return this.driver.ask('read', this.#kind, this.id, 'applied') as number;
+    return this.driver.ask('read', this.kind, this.id, 'applied') as number;
   }
 
   #receive(type: string, args: Value[]): void {

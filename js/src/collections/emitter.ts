@@ -1,6 +1,6 @@
 import { Coder, type HamokCodec, type SomeCodec } from '../codec.js';
 import { type Context, currentContext } from '../context.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, invalid, requireText } from '../error.js';
 import { type EventEmitter, type EventMap, callListener } from '../events.js';
@@ -119,7 +119,7 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
   #mayLack = false;
 
   /** @internal */
-  constructor(driver: Driver, config: HamokEmitterConfig<T, M>) {
+  constructor(driver: Host, config: HamokEmitterConfig<T, M>) {
     super(driver, 'emitter', config);
     this.payloadsCodec = codecsOf(config.payloadsCodec);
     this.#metadata = new Coder(config.metadataCodec, `metadata of "${this.id}"`);

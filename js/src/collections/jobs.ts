@@ -1,5 +1,5 @@
 import { Coder, type HamokCodec } from '../codec.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { requireInteger, requireText } from '../error.js';
 import { type Fence, fenceOf } from '../fence.js';
@@ -116,7 +116,7 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
   readonly #lost = new Set<string>();
 
   /** @internal */
-  constructor(driver: Driver, config: HamokJobsConfig<T>) {
+  constructor(driver: Host, config: HamokJobsConfig<T>) {
     super(driver, 'jobs', config);
     this.#value = new Coder(config.codec, `a job of "${this.id}"`);
     this.register();

@@ -1,5 +1,5 @@
 import { Coder, type Equality, type HamokCodec } from '../codec.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import type { EventMap } from '../events.js';
 import { traceMethods } from '../traces.js';
@@ -76,7 +76,7 @@ export abstract class Keyed<
   readonly #limits: { keys: number; values: number };
 
   /** @internal */
-  constructor(driver: Driver, kind: 'map' | 'remoteMap', config: KeyedConfig<K, V>) {
+  constructor(driver: Host, kind: 'map' | 'remoteMap', config: KeyedConfig<K, V>) {
     super(driver, kind, config);
     this.key = new Coder(config.keyCodec, `a key of "${this.id}"`);
     this.value = new Coder(config.valueCodec, `a value of "${this.id}"`);

@@ -1,5 +1,5 @@
 import { Coder, type HamokCodec } from '../codec.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { traceMethods } from '../traces.js';
 import { requireFunction, requireToken } from './arguments.js';
@@ -31,7 +31,7 @@ export class HamokLeases<T> extends Collection<HamokLeasesEvents<T>> {
   readonly #value: Coder<T>;
 
   /** @internal */
-  constructor(driver: Driver, config: HamokLeasesConfig<T>) {
+  constructor(driver: Host, config: HamokLeasesConfig<T>) {
     super(driver, 'leases', config);
     this.#value = new Coder(config.codec, `a value of "${this.id}"`);
     this.register();

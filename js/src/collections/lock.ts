@@ -1,7 +1,7 @@
 import { Coder, type HamokCodec } from '../codec.js';
 import { currentContext } from '../context.js';
 import { asyncDispose } from '../disposal.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, requireInteger } from '../error.js';
 import { type Fence, fenceOf } from '../fence.js';
@@ -72,7 +72,7 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
   readonly #permits: number;
 
   /** @internal */
-  constructor(driver: Driver, config: HamokLockConfig<T>) {
+  constructor(driver: Host, config: HamokLockConfig<T>) {
     super(driver, 'lock', config);
     this.#value = new Coder(config.codec, `a value of "${this.id}"`);
     this.#permits = requireInteger('permits', config.permits ?? 1, 1, 2 ** 32 - 1);

@@ -1,4 +1,4 @@
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError } from '../error.js';
 import { traceAll, traceMethods } from '../traces.js';
@@ -130,7 +130,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   });
 
   /** @internal */
-  constructor(driver: Driver, config: HamokMapConfig<K, V>) {
+  constructor(driver: Host, config: HamokMapConfig<K, V>) {
     super(driver, 'map', config);
     this.#keyCodec = config.keyCodec;
     this.#valueCodec = config.valueCodec;
@@ -150,14 +150,14 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /** Returns a copy of the value on this node. {@link read} asks the group. */
   get(key: K): V | undefined {
-    return this.value.decodeOptional(this.stored(this.key.encode(key)));
+    return this.value.decodeOptional(this.local('get', this.key.encode(key)));
   }
 
   /** Returns the entries of these keys on this node. */
   getAll(keys: Several<K>): ReadonlyMap<K, V> {
     const found = new Map<K, V>();
     for (const key of itemsOf('keys', keys)) {
-      const stored = this.stored(this.key.encode(key));
+      const stored = this.local('get', this.key.encode(key));
       if (stored !== undefined) found.set(key, this.value.decode(stored));
     }
     return found;
@@ -307,7 +307,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /** @internal */
   protected stored(key: Uint8Array): Value {
-    return this.local('get', key);
+    return this.known(key);
   }
 
   /** @internal */

@@ -1,5 +1,5 @@
 import { Coder, type HamokCodec } from '../codec.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { requireInteger } from '../error.js';
 import { traceAll, traceMethods } from '../traces.js';
@@ -66,7 +66,7 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
   readonly #limit: number;
 
   /** @internal */
-  constructor(driver: Driver, config: HamokQueueConfig<T>) {
+  constructor(driver: Host, config: HamokQueueConfig<T>) {
     super(driver, 'queue', config);
     this.#value = new Coder(config.codec, `a value of "${this.id}"`);
     this.#limit = limitsOf(config).values;

@@ -87,6 +87,11 @@ export class MapRange<K, V> {
     return 'MapRange';
   }
 
+  /** @internal The bytes with which all of its keys begin. */
+  get start(): Uint8Array {
+    return this.#selection[0];
+  }
+
   /** The number of entries. */
   get size(): number {
     return this.from(0, 0).total;

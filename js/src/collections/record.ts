@@ -1,6 +1,6 @@
 import { Coder, type HamokCodec, type SomeCodec } from '../codec.js';
 import { define } from '../cbor/format.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { requireText } from '../error.js';
 import { traceAll, traceMethods } from '../traces.js';
@@ -107,7 +107,7 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
   readonly #comparesBytes: boolean;
 
   /** @internal */
-  constructor(driver: Driver, config: HamokRecordConfig<T>) {
+  constructor(driver: Host, config: HamokRecordConfig<T>) {
     super(driver, 'record', config);
     const { initialObject = {}, baseMap = [], equalValues } = config;
     this.#codecs = codecsOf(config.payloadsCodec);
@@ -256,6 +256,6 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
   }
 
   #expected<K extends Key<T>>(key: K, value: T[K]): Uint8Array {
-    return this.#coder(key).expected(value, this.local('get', key));
+    return this.#coder(key).expected(value, this.known(key));
   }
 }

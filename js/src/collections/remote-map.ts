@@ -1,5 +1,5 @@
 import { currentContext } from '../context.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { failureOf, HamokError, invalid } from '../error.js';
 import { traceMethods } from '../traces.js';
@@ -31,7 +31,7 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
   readonly #noEvents: boolean;
 
   /** @internal */
-  constructor(driver: Driver, config: HamokRemoteMapBuilderConfig<K, V>) {
+  constructor(driver: Host, config: HamokRemoteMapBuilderConfig<K, V>) {
     super(driver, 'remoteMap', config);
     const methods = ['getAll', 'size', 'iterator', 'token', 'commit'] as const;
     const missing = methods.filter((name) => typeof config.remoteMap?.[name] !== 'function');

@@ -2,7 +2,7 @@
 
 import { compareBytes } from '../bytes.js';
 import type { Coder } from '../codec.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { messageOf } from '../error.js';
 
@@ -49,12 +49,12 @@ type Changes<K, V> = Pick<RemoteChange<K, V>, 'clear' | 'set' | 'remove'>;
 
 /** @internal */
 export class RemoteStore<K, V> {
-  readonly #driver: Driver;
+  readonly #driver: Host;
   readonly #store: RemoteMap<K, V>;
   readonly #key: Coder<K>;
   readonly #value: Coder<V>;
 
-  constructor(driver: Driver, store: RemoteMap<K, V>, key: Coder<K>, value: Coder<V>) {
+  constructor(driver: Host, store: RemoteMap<K, V>, key: Coder<K>, value: Coder<V>) {
     this.#driver = driver;
     this.#store = store;
     this.#key = key;

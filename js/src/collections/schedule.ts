@@ -1,5 +1,5 @@
 import { Coder, type HamokCodec } from '../codec.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { traceMethods } from '../traces.js';
 import { Call, type Transaction, partsOf, prepareOf } from '../transaction.js';
@@ -44,7 +44,7 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   readonly #owned: OwnedKeys;
 
   /** @internal */
-  constructor(driver: Driver, config: HamokScheduleConfig<K>) {
+  constructor(driver: Host, config: HamokScheduleConfig<K>) {
     super(driver, 'schedule', config);
     this.#key = new Coder(config.keyCodec, `a key of "${this.id}"`);
     this.#owned = new OwnedKeys({

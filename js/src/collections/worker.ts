@@ -1,5 +1,5 @@
 import { currentContext } from '../context.js';
-import type { Driver } from '../engine/driver.js';
+import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, messageOf } from '../error.js';
 import { checkBeforeReading } from './signal.js';
@@ -11,7 +11,7 @@ const MAX_LOST = 1024;
 
 /** Executes one job at a time. It claims the next one only when `execute` has ended. */
 export class Worker {
-  readonly #driver: Driver;
+  readonly #driver: Host;
   readonly #jobsId: string;
   /**
    * The latest attempts that the workers of this node have lost. The group may not count them. A job
@@ -22,7 +22,7 @@ export class Worker {
   #isStopped = false;
   #task = 0;
 
-  constructor(driver: Driver, jobsId: string, lost: Set<string>) {
+  constructor(driver: Host, jobsId: string, lost: Set<string>) {
     this.#driver = driver;
     this.#jobsId = jobsId;
     this.#lost = lost;

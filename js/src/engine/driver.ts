@@ -4,7 +4,7 @@
 
 import { ByteWriter } from '../bytes.js';
 import { type DriverSettings, explained } from '../config.js';
-import { failureOf, HamokError, invalid } from '../error.js';
+import { failureOf, HamokError, requireTime } from '../error.js';
 import { Backlog } from './backlog.js';
 import { Instance, errorOf } from './instance.js';
 import { engineModule } from './module.js';
@@ -36,6 +36,23 @@ export interface Adapter {
   /** The engine has crashed, so it cannot stop the server. */
   abandon(): void;
 }
+
+/** What collections need. A member has a {@link Driver}, and a client has `client/driver.ts`. */
+export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
+  readonly isClient?: boolean;
+}
+type HostFields =
+  'tickInMs' | 'maxEntryBytes' | 'receivers' | 'nextTask' | 'isRunning' | 'isWindingDown';
+type HostMethods =
+  | 'requireOpen'
+  | 'ticks'
+  | 'timeout'
+  | 'ask'
+  | 'command'
+  | 'begin'
+  | 'perform'
+  | 'cancel'
+  | 'afterWaiting';
 
 export class Driver {
   readonly tickInMs: number;
@@ -205,10 +222,7 @@ export class Driver {
 
   /** Converts a duration of the application. It is rounded up. */
   ticks(name: string, milliseconds: unknown): number {
-    if (typeof milliseconds !== 'number' || !(milliseconds >= 0)) {
-      throw invalid(name, 'a number of milliseconds', milliseconds);
-    }
-    return Math.ceil(milliseconds / this.tickInMs);
+    return Math.ceil(requireTime(name, milliseconds) / this.tickInMs);
   }
 
   /** Converts the timeout of a call. A call without one is repeated until its outcome is known. */

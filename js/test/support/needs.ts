@@ -8,6 +8,7 @@ const target =
   process.env.CARGO_TARGET_DIR ?? fileURLToPath(new URL('../../../target', import.meta.url));
 const ELSEWHERE: Record<string, string> = {
   with_typescript: process.env.HAMOK_RUST_SERVER ?? join(target, 'debug/examples/with_typescript'),
+  clients: process.env.HAMOK_CLIENTS_SERVER ?? join(target, 'debug/examples/clients'),
   HAMOK_RELEASED_SERVER: process.env.HAMOK_RELEASED_SERVER ?? '',
   HAMOK_RELEASED_NODEJS: process.env.HAMOK_RELEASED_NODEJS ?? '',
 };

@@ -1,0 +1,268 @@
+import { itemsOf, optionsOf, requireFunction, requireObject } from '../collections/arguments.js';
+import { Collection, nothing } from '../collections/collection.js';
+import { HamokEmitter, type HamokEmitterConfig } from '../collections/emitter.js';
+import { HamokJobs, type HamokJobsConfig } from '../collections/jobs.js';
+import { HamokLeases, type HamokLeasesConfig } from '../collections/leases.js';
+import { HamokLock, type HamokLockConfig } from '../collections/lock.js';
+import { HamokMap, type HamokMapConfig } from '../collections/map.js';
+import { HamokQueue, type HamokQueueConfig } from '../collections/queue.js';
+import {
+  HamokRecord,
+  type HamokRecordConfig,
+  type HamokRecordObject,
+} from '../collections/record.js';
+import { HamokSchedule, type HamokScheduleConfig } from '../collections/schedule.js';
+import { MapRange } from '../collections/range.js';
+import { asyncDispose } from '../disposal.js';
+import { HamokError, invalid } from '../error.js';
+import { EventEmitter, type EventMap } from '../events.js';
+import { type HamokCollection, Registry } from '../registry.js';
+import { run } from '../run.js';
+import { traceMethods } from '../traces.js';
+import { Call, type Transaction, type TransactionResult, callOf } from '../transaction.js';
+import type { ClientSocket } from './connection.js';
+import { ClientDriver } from './driver.js';
+import type { Store, Subject } from './follows.js';
+import { OPEN } from './link.js';
+import { keyOf } from './wire.js';
+
+/** The options of a {@link HamokClient}. */
+export interface HamokClientConfig {
+  /** The ports for clients of the servers, such as `wss://a.example.com:7501`. `ws:` is only for loopback. */
+  urls: readonly string[];
+  /** What the servers check. A function is called for each connection, so it can renew an expired token. */
+  token: string | (() => string | Promise<string>);
+  /** By default the global `WebSocket`. Before Node.js 22, pass that of the package `ws`. */
+  WebSocket?: (new (url: string) => ClientSocket) | undefined;
+  /**
+   * The time after which a call fails. Default 5,000. With `Infinity`, a call is repeated until its outcome is
+   * known. Either way, it takes effect at most once.
+   */
+  requestTimeoutInMs?: number | undefined;
+}
+
+/** The events of a {@link HamokClient}. */
+export interface HamokClientEvents {
+  /** The client has a connection, and has caught up. */
+  connected: [];
+  /** A connection has ended, or an attempt has failed. The client connects again by itself. */
+  disconnected: [reason: HamokError];
+  /** A store cannot follow or read its data. */
+  error: [error: HamokError];
+  close: [];
+}
+
+/** A collection, or a prefix or a range of a map. */
+export type Followable =
+  HamokCollection | Pick<MapRange<unknown, unknown>, 'size' | 'readSize' | 'readFrom'>;
+
+/** The snapshot of a store: the fields of a record, the holders of a lock, or else all items. */
+export type SnapshotOf<T> = T extends { instance: infer Fields }
+  ? Readonly<Fields>
+  : T extends { holders: (infer Holder)[] }
+    ? readonly Holder[]
+    : T extends Iterable<infer Item>
+      ? readonly Item[]
+      : never;
+
+const OPTIONS = ['urls', 'token', 'WebSocket', 'requestTimeoutInMs'];
+/** Without TLS, others could read the token. */
+const SAFE_URL = /^(wss:\/\/.|ws:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?(\/|$))/;
+const CONNECT_TIME = 30_000;
+
+/**
+ * Uses a group through one of its servers, without being a member. It gets only the data that it follows.
+ *
+ * It connects at once, and again whenever the connection is lost. Calls wait for a connection.
+ *
+ * @example
+ * const client = new HamokClient({ urls: ['wss://example.com:7501'], token });
+ * const scores = await client.follow(client.createMap<string, number>({ mapId: 'scores' }));
+ * await scores.set('ada', 7);
+ */
+export class HamokClient extends EventEmitter<HamokClientEvents> {
+  static {
+    traceMethods(this, ['transaction', 'waitUntilCommitHead']);
+  }
+
+  readonly #driver: ClientDriver;
+  readonly #registry: Registry;
+  readonly #stores = new WeakMap<object, Store<unknown>>();
+  #closing: Promise<void> | undefined;
+
+  constructor(config: HamokClientConfig) {
+    super();
+    optionsOf('config', requireObject('config', config), OPTIONS);
+    const { token, WebSocket = globalThis.WebSocket, requestTimeoutInMs = 5000 } = config;
+    const urls = itemsOf('urls', config.urls);
+    for (const url of urls.length > 0 ? urls : [undefined]) {
+      if (!SAFE_URL.test(url!)) throw invalid('each URL', 'wss://, or ws:// on loopback', url);
+    }
+    if (typeof token !== 'string') requireFunction('a token that is no string', token);
+    const endpoints = { urls, token, Socket: requireFunction('the option WebSocket', WebSocket) };
+    this.#driver = new ClientDriver(endpoints, requestTimeoutInMs, (error) =>
+      error ? this.emit('disconnected', error) : this.emit('connected'),
+    );
+    this.#registry = new Registry(this.#driver);
+  }
+
+  /** Whether the client has a connection, and has caught up. Otherwise local reads may be outdated. */
+  get connected(): boolean {
+    const { isClosed, machine } = this.#driver.connection;
+    return !isClosed && machine.link.stage === OPEN;
+  }
+
+  /** Whether {@link close} was called. */
+  get closed(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  /** The open collections of this client, by their ids. */
+  get storages(): ReadonlyMap<string, HamokCollection> {
+    return this.#registry.all();
+  }
+
+  /**
+   * Gets the contents of a collection or a prefix, and from then on its changes. Local reads and events need
+   * that. It waits for a connection without a time limit, and returns its argument.
+   */
+  async follow<T extends Followable>(target: T): Promise<T> {
+    await this.#driver.follows.add(subjectOf(target));
+    return target;
+  }
+
+  /** Ends a {@link follow}. The client drops the data, unless another follow or a store needs it. */
+  async unfollow(target: Followable): Promise<void> {
+    await this.#driver.follows.delete(subjectOf(target));
+  }
+
+  /**
+   * Returns a store for React's `useSyncExternalStore` and its like. It follows the target while it has a
+   * listener. Its snapshot is `undefined` until the contents have arrived. The same target has the same store.
+   *
+   * @example
+   * const { subscribe, getSnapshot } = client.store(scores);
+   * const entries = useSyncExternalStore(subscribe, getSnapshot) ?? [];
+   */
+  store<T extends Followable>(target: T): Store<SnapshotOf<T> | undefined>;
+  /** Returns a new store, whose snapshot is the result of `read`. That may only read the target. */
+  store<T extends Followable, R>(target: T, read: (target: T) => R): Store<R | undefined>;
+  store(target: Followable, read?: (target: never) => unknown): Store<unknown> {
+    const onError = (error: unknown) => this.closed || this.emit('error', error as HamokError);
+    const create = (read: (target: never) => unknown) =>
+      this.#driver.follows.store(subjectOf(target), () => read(target as never), onError);
+    if (read) return create(requireFunction('read', read));
+    const store = this.#stores.get(target) ?? create(snapshotOf);
+    this.#stores.set(target, store);
+    return store;
+  }
+
+  /** Executes calls on maps, queues, records and job queues together, if all conditions hold. */
+  transaction<const Calls extends readonly Call<unknown>[]>(
+    transaction: Transaction<Calls>,
+  ): Promise<TransactionResult<Calls>> {
+    return run(this.#driver, this.#driver.timeout(), () => callOf(transaction));
+  }
+
+  /** Waits until local reads see everything that was committed before this call. */
+  waitUntilCommitHead(): Promise<void> {
+    return run(this.#driver, this.#driver.timeout(), () => new Call(['', '', 'sync'], nothing));
+  }
+
+  /** Replaces the connection, for example to present a token with other rights. Calls and follows continue. */
+  reconnect(): void {
+    const { connection } = this.#driver;
+    connection.machine.disconnect(connection.now(), ['Transport', 'reconnect() was called']);
+    connection.soon();
+  }
+
+  /**
+   * Closes the client and its collections for good.
+   *
+   * It aborts the signals of guards, and waits up to five seconds for calls, jobs and `withLock`. Then it asks
+   * the group to release its locks and owned entries.
+   */
+  close(): Promise<void> {
+    return (this.#closing ??= this.#driver.close().then(() => {
+      for (const collection of [...this.#driver.receivers.values()]) collection.close();
+      this.emit('close');
+    }));
+  }
+
+  /** Calls {@link close}, for `await using`. */
+  [asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Returns the map with this id. A client has one object for an id at a time. */
+  createMap<K, V>(config: HamokMapConfig<K, V>): HamokMap<K, V> {
+    return this.#registry.create(HamokMap<K, V>, config);
+  }
+
+  /** Returns the queue with this id. */
+  createQueue<T>(config: HamokQueueConfig<T>): HamokQueue<T> {
+    return this.#registry.create(HamokQueue<T>, config);
+  }
+
+  /** Returns the record with this id. */
+  createRecord<T extends HamokRecordObject>(config: HamokRecordConfig<T>): HamokRecord<T> {
+    return this.#registry.create(HamokRecord<T>, config);
+  }
+
+  /** Returns the emitter with this id. */
+  createEmitter<T extends EventMap<T>, M = unknown>(
+    config: HamokEmitterConfig<T, M>,
+  ): HamokEmitter<T, M> {
+    return this.#registry.create(HamokEmitter<T, M>, config);
+  }
+
+  /** Returns the lock with this id. */
+  createLock<T = void>(config: HamokLockConfig<T>): HamokLock<T> {
+    return this.#registry.create(HamokLock<T>, config);
+  }
+
+  /** Returns the job queue with this id. */
+  createJobs<T>(config: HamokJobsConfig<T>): HamokJobs<T> {
+    return this.#registry.create(HamokJobs<T>, config);
+  }
+
+  /** Returns the leases with this id. */
+  createLeases<T>(config: HamokLeasesConfig<T>): HamokLeases<T> {
+    return this.#registry.create(HamokLeases<T>, config);
+  }
+
+  /** Returns the schedule with this id. */
+  createSchedule<K = string>(config: HamokScheduleConfig<K>): HamokSchedule<K> {
+    return this.#registry.create(HamokSchedule<K>, config);
+  }
+}
+
+/**
+ * Returns a client once it is connected. It fails if a server refuses the token, and after 30 seconds. A page that
+ * should keep trying uses `new HamokClient` instead.
+ */
+export function connect(config: HamokClientConfig): Promise<HamokClient> {
+  return new Promise((resolve, reject) => {
+    const client = new HamokClient(config);
+    let last = new HamokError('TimedOut', 'no server has responded');
+    const fail = () => (end(), reject(last), void client.close());
+    const timer = setTimeout(fail, CONNECT_TIME);
+    const onEnded = (reason: HamokError) => {
+      last = reason;
+      if (/^(Unauthorized|Incompatible)$/.test(reason.code)) fail();
+    };
+    const end = () => (clearTimeout(timer), client.off('disconnected', onEnded));
+    client.on('disconnected', onEnded).once('connected', () => resolve(end()));
+  });
+}
+
+function subjectOf(target: Followable): Subject {
+  if (target instanceof MapRange) return ['map', target.id, keyOf(target.start)];
+  if (target instanceof Collection) return [target.kind, target.id, ''];
+  throw invalid('the target', 'a collection or a prefix', target);
+}
+
+function snapshotOf(target: Iterable<unknown>): unknown {
+  if (target instanceof HamokRecord) return target.instance;
+  return target instanceof HamokLock ? target.holders : [...target];
+}

@@ -1,0 +1,27 @@
+// The entry `hamok/client`. It must not import the engine.
+
+export * as cbor from '../cbor/types.js';
+export {
+  type Equality,
+  type HamokCodec,
+  type SomeCodec,
+  createHamokJsonBinaryCodec,
+} from '../codec.js';
+export type { CollectionConfig, CollectionEvents } from '../collections/collection.js';
+export type { Amount, Limits } from '../collections/counters.js';
+export type * from '../collections/emitter.js';
+export type * from '../collections/jobs.js';
+export type { MapChange } from '../collections/keyed.js';
+export type * from '../collections/leases.js';
+export type * from '../collections/lock.js';
+export type * from '../collections/map.js';
+export type * from '../collections/queue.js';
+export type { Bounds, MapPrefix, MapRange, RangePage } from '../collections/range.js';
+export type * from '../collections/record.js';
+export type * from '../collections/schedule.js';
+export { type ErrorCode, HamokError, type Outcome, isHamokError } from '../error.js';
+export { type Fence, checkFence } from '../fence.js';
+export type { Call, Condition, Transaction, TransactionResult } from '../transaction.js';
+export * from './client.js';
+export type { ClientSocket } from './connection.js';
+export type { Store } from './follows.js';

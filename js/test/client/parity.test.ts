@@ -1,0 +1,256 @@
+// Runs the same program on a member, whose engine is the Rust library, and on a client of a real server. All
+// results, errors, local reads and events must be equal.
+
+import assert from 'node:assert/strict';
+import { Hamok } from 'hamok';
+import { type HamokClient, type HamokError, cbor } from 'hamok/client';
+import { scenario, until } from '../servers/support.js';
+import { startServers } from './support.js';
+
+type Node = HamokClient;
+/** Records a value, or the code of an error, and the events before it. */
+type Note = (...values: unknown[]) => Promise<void>;
+type Listen = (collection: unknown, ...events: string[]) => void;
+type Program = (node: Node, note: Note, listen: Listen) => Promise<void>;
+
+const PROGRAMS: Record<string, Program> = {
+  async maps(node, note, listen) {
+    const baseMap = new Map([['base', 0]]);
+    const map = await node.follow(node.createMap<string, unknown>({ mapId: 'mäp', baseMap }));
+    await map.ready;
+    listen(map, 'insert', 'update', 'remove', 'expire', 'clear', 'change');
+    await note(map.set('a', 1), map.set('a', JSON.parse('{"__proto__":{"x":1}}')));
+    await note(map.insert('a', 3), map.insert('__proto__', 4), map.setAll([]), map.readAll([]));
+    await note(
+      map.setAll(
+        new Map([
+          ['b', 5],
+          ['c', 6],
+        ]),
+      ),
+      map.insertAll([
+        ['c', 7],
+        ['d', 8],
+      ]),
+    );
+    await note(map.updateIf('b', 9, 5), map.updateIf('b', 10, 5), map.removeIf('c', 6));
+    await note([...map], [...map.keys()], map.size, map.get('a'), map.has('c'), map.getAll(['b']));
+    await note(map.read('b'), map.read('z'), map.readAll(['b', 'z']), map.readSize());
+    await note(map.delete('d'), map.delete('d'), map.deleteAll(['a', 'z']), map.removeAll(['b']));
+    await note(map.set('o', 1, { owned: true }), map.set('o', 2, { keepExpiry: true }));
+    await note(map.renew('o', { expiresInMs: 0 }), map.renew('z', { expiresInMs: 1e30 }));
+    await until('it has expired', () => !map.has('o'));
+    await note(
+      map.set('big', new Uint8Array(2 << 20)),
+      node.createQueue({ queueId: 'e' }).popMany(0),
+    );
+    await note(map.clear(), map.set('a', 1), map.drop(), map.drop());
+    await note(map.size);
+  },
+
+  async counters(node, note) {
+    const map = node.createMap<string, number>({ mapId: 'counters' });
+    const big = node.createMap({ mapId: 'big', keyCodec: cbor.u8, valueCodec: cbor.bigI64 });
+    await note(map.add('a', -3), map.addWithin('a', 9, { max: 5 }), big.add(1, 2n ** 62n));
+    await note(map.addInWindow('w', 2, 60_000), map.addInWindow('w', 2, 60_000));
+  },
+
+  async ranges(node, note) {
+    const keyCodec = cbor.tuple(cbor.string, cbor.descending(cbor.u32), cbor.string);
+    const map = node.createMap({ mapId: 'ranking', keyCodec, valueCodec: cbor.u8 });
+    const key = (score: number, season = 'b'): [string, number, string] => [season, score, 'ada'];
+    await map.buildIndex();
+    await map.setAll(
+      [5, 300, 1, 255, 7, 256].flatMap((n) => [...'abc'].map((it) => [key(n, it), 1] as const)),
+    );
+    const prefix = await node.follow(map.prefix('b'));
+    const bounds = [{}, { min: 5, below: 300 }, { above: 5, max: 256 }, { min: 9, max: 8 }];
+    for (const range of [prefix, ...bounds.map((it) => prefix.range(it))].flatMap((it) => [
+      it,
+      it.reverse(),
+    ])) {
+      await note([...range], range.size, range.from(1, 2), range.from(9), range.readFrom(1, 2));
+      await note(range.read(), range.readSize());
+      for (const it of [key(7), key(8), key(300), key(1), key(7, 'a'), key(7, 'c')]) {
+        await note(range.rank(it), range.after(it, 2), range.after(it), range.around(it, 1));
+        await note(range.readRank(it), range.readAfter(it, 2), range.readAround(it, 1));
+      }
+    }
+    await note(prefix.deleteUpTo(4), map.set(key(6), 2));
+    await note([...prefix], map.get(key(6)));
+  },
+
+  async queues(node, note, listen) {
+    const queue = await node.follow(node.createQueue({ queueId: 'queue' }));
+    listen(queue, 'add', 'remove', 'empty', 'not-empty', 'clear');
+    await note(queue.push(), queue.pop(), queue.push(1, 2, 3, 4), queue.pop(), queue.popMany(2));
+    await note([...queue], queue.size, queue.peek(), queue.readFront(), queue.readSize());
+    await note(queue.pop(), queue.push(5), queue.clear(), queue.push(6));
+    await note(queue.peek(), queue.drop());
+  },
+
+  async records(node, note, listen) {
+    const config = { recordId: 'record', initialObject: { größe: 1 } };
+    const record = await node.follow(node.createRecord<Record<string, number>>(config));
+    await record.ready;
+    listen(record, 'insert', 'update', 'remove', 'clear');
+    await note(record.set('größe', 2), record.insert('größe', 3), record.insert('__proto__', 4));
+    await note(record.updateIf('größe', 5, 2), record.insertInstance({ größe: 6, b: 7 }));
+    await note(record.updateInstanceIf({ b: 8 }, { größe: 5 }), record.read('b'));
+    await note(record.instance, record.get('größe'), record.delete('b'), record.clear());
+  },
+
+  async transactions(node, note) {
+    const map = node.createMap<string, number>({ mapId: 'seats' });
+    const queue = node.createQueue({ queueId: 'mails' });
+    const record = node.createRecord<{ a: number }>({ recordId: 'totals' });
+    const calls = [
+      map.calls.set('a', 1),
+      map.calls.add('n', 2),
+      queue.calls.push(1),
+      queue.calls.pop(),
+      record.calls.set('a', 1),
+      map.calls.insert('o', 1, { owned: true }),
+      map.calls.delete('z'),
+    ];
+    await note(
+      node.transaction({
+        conditions: [map.conditions.lacks('a'), record.conditions.lacks('a')],
+        calls,
+      }),
+    );
+    const conditions = [
+      map.conditions.equals('a', 1),
+      map.conditions.has('n'),
+      record.conditions.equals('a', 1),
+      record.conditions.has('a'),
+      map.conditions.equals('a', 2),
+    ];
+    await note(node.transaction({ conditions, calls }), node.waitUntilCommitHead());
+    queue.close();
+    await note(node.createMap({ mapId: 'mails' }).set(1, 1));
+  },
+
+  async leasesAndSchedules(node, note, listen) {
+    const leases = await node.follow(node.createLeases<string>({ leasesId: 'leases' }));
+    const map = await node.follow(node.createMap({ mapId: 'leased' }));
+    const schedule = await node.follow(node.createSchedule({ scheduleId: 'schedule' }));
+    const seen: unknown[] = [];
+    leases.on('opened', (...args) => seen.push(args)).on('ended', (...args) => seen.push(args));
+    listen(schedule, 'executed', 'failed');
+    const lease = await leases.open('ada', 60_000);
+    assert.deepEqual([...leases], [[lease, 'ada']]);
+    const set = (key: string) => ({ calls: [map.calls.set(key, 1)] });
+    await note(
+      leases.get(lease),
+      leases.renew(lease),
+      map.set('a', 1, { lease }),
+      leases.renew('1'),
+    );
+    await note(
+      schedule.whenLeaseEnds('end', lease, set('ended')),
+      schedule.every('often', 1e6, set('x')),
+    );
+    await note(
+      schedule.whenProcessEnds('last', set('x')),
+      schedule.cancel('last'),
+      schedule.cancel('often'),
+    );
+    await note(schedule.after('no', 0, { calls: [map.calls.set('x', 1, { owned: true })] }));
+    const ended = await Promise.all([leases.end(lease), leases.end(lease)]);
+    await until('the lease has ended', () => map.has('ended') && !map.has('a'));
+    await schedule.after('fails', 0, { conditions: [map.conditions.has('x')], calls: [] });
+    await schedule.after('runs', 200, set('ran'));
+    await until('it has run', () => map.has('ran'));
+    await note([...map], ended);
+    assert.deepEqual(seen, [
+      [lease, 'ada'],
+      [lease, 'ada'],
+    ]);
+  },
+
+  async locks(node, note) {
+    const lock = await node.follow(node.createLock<string>({ lockId: 'lock' }));
+    const seen: string[] = [];
+    lock
+      .on('acquired', (_, value) => seen.push(value))
+      .on('released', (_, value) => seen.push(`/${value}`));
+    const first = await lock.acquire('first');
+    const [fence, second] = [first.fence!, lock.acquire('second')];
+    const guarded = () => node.transaction({ conditions: [first.condition], calls: [] });
+    await note(
+      first.held,
+      lock.holders.map((it) => it.value),
+      lock.tryAcquire('no'),
+      guarded(),
+    );
+    await note(lock.acquire('aborted', { signal: AbortSignal.timeout(50) }));
+    await first.release();
+    await note(
+      first.held,
+      first.signal.reason.code,
+      (await second).fence!.index > fence.index,
+      guarded(),
+    );
+    await (await second).release();
+    await note(lock.withLock((guard) => guard.held, { value: 'third' }));
+    await note(seen);
+  },
+
+  async jobs(node, note, listen) {
+    const jobs = await node.follow(node.createJobs<string>({ jobsId: 'jobs' }));
+    listen(jobs, 'pushed', 'completed', 'returned', 'failed');
+    const late = await jobs.push('late', { delayInMs: 1e6, orderingKey: 'k' });
+    const bad = await jobs.push('bad', { maxAttempts: 1, priority: 9 });
+    await note(jobs.remove(late), jobs.push('twice'), jobs.push('together'));
+    const [stop, seen] = [new AbortController(), [] as unknown[]];
+    await jobs.work(
+      async ({ id, value, attempt, held, condition, completion }) => {
+        seen.push([id, value, attempt, held]);
+        if (value === 'together')
+          seen.push(await node.transaction({ conditions: [condition], calls: [completion] }));
+        else if (attempt === 1) throw new Error(`${value} fails`);
+        else stop.abort();
+      },
+      { signal: stop.signal },
+    );
+    await note(seen, jobs.retryFailed(bad));
+  },
+
+  async emitters(node, note) {
+    const emitter = node.createEmitter<{ said: [string] }>({ emitterId: 'emitter' });
+    emitter.notify('said', 'lost');
+    await note(emitter.hasSubscribers('said'), emitter.publish('said', 'hello'), emitter.clear());
+  },
+};
+
+async function run(node: Node, program: Program): Promise<unknown[]> {
+  const [notes, events] = [[] as unknown[], [] as unknown[]];
+  const failure = ({ code, outcome }: HamokError) => ({ code, outcome });
+  const note: Note = async (...values) => {
+    const all = await Promise.all(values.map((it) => Promise.resolve(it).catch(failure)));
+    notes.push([all, events.splice(0)]);
+  };
+  await program(node, note, (collection, ...names) => {
+    const emitter = collection as {
+      on(name: string, listener: (...args: unknown[]) => void): void;
+    };
+    for (const name of names) emitter.on(name, (...args) => events.push([name, ...args]));
+  });
+  return notes;
+}
+
+scenario('a client has the results, reads and events of a member', ['clients'], async (world) => {
+  const client = await (await startServers(world, 1)).client();
+  const member = Object.assign(new Hamok({ found: true }), { follow: <T>(target: T) => target });
+  world.defer(() => member.close());
+  member.start();
+  await member.waitUntilReady();
+  for (const [name, program] of Object.entries(PROGRAMS)) {
+    const [actual, expected] = await Promise.all([
+      run(client, program),
+      run(member as never, program),
+    ]);
+    assert.deepEqual({ [name]: actual }, { [name]: expected });
+  }
+});

@@ -1,0 +1,44 @@
+// Real servers with a port for clients.
+
+import { type HamokClient, type HamokClientConfig, connect } from 'hamok/client';
+import WebSocket from 'ws';
+import { PATIENCE, Program, type World } from '../servers/support.js';
+import { program } from '../support/needs.js';
+
+/** That of `tokio/examples/clients.rs`. */
+export const TOKEN = 'example';
+
+export interface Servers {
+  urls: string[];
+  programs: Program[];
+  client(config?: Partial<HamokClientConfig>): Promise<HamokClient>;
+}
+
+export async function startServers(world: World, count: number): Promise<Servers> {
+  const addresses = await world.addresses();
+  const [ports, seeds] = [addresses.slice(0, count), addresses.slice(count, 2 * count)];
+  const start = (port: string, i: number) =>
+    new Program(world, program('clients'), ['serve', port, seeds[i]!, ...seeds], {});
+  const [urls, programs] = [ports.map((port) => `ws://${port}`), ports.map(start)];
+  const client = async (config = {}) => {
+    const options = { urls, token: TOKEN, WebSocket, requestTimeoutInMs: PATIENCE, ...config };
+    const connected = await connect(options);
+    world.defer(() => connected.close());
+    return connected;
+  };
+  // A new group refuses the commands of clients until all of its founders have responded.
+  const probe = await client();
+  for (
+    const map = probe.createMap({ mapId: 'probe' });
+    !(await map.drop().then(() => true, retry));
+  ) {
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+  await probe.close();
+  return { urls, programs, client };
+}
+
+function retry(error: { code: string }): boolean {
+  if (error.code !== 'GroupTooOld') throw error;
+  return false;
+}
