@@ -6,7 +6,7 @@ spec:
   securityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
   containers:
     - name: hamok
-      image: players:1
+      image: hamok:1
       command: [sleep, infinity]
       volumeMounts: [{name: data, mountPath: /data}]
   volumes:

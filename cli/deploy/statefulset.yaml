@@ -1,13 +1,13 @@
-# Three servers. The image contains your program and `hamok`.
+# Three servers. The image contains `hamok`. To run your own server, change `command` and `args`.
 apiVersion: v1
 kind: Service
 metadata: {name: players}
 spec:
   clusterIP: None
-  # The servers must find each other to become ready. Give clients another service.
+  # The servers must find each other to become ready. Clients use players-0.players:7501 and so on.
   publishNotReadyAddresses: true
   selector: {app: players}
-  ports: [{name: hamok, port: 7401}]
+  ports: [{name: hamok, port: 7401}, {name: clients, port: 7501}]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -37,25 +37,36 @@ spec:
             - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: players}}}
       containers:
         - name: players
-          image: players:1
+          image: hamok:1
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+          command: [hamok, serve]
           args:
             - --address=$(POD).players:7401
             - --listen=0.0.0.0:7401
             - --seeds=players-0.players:7401,players-1.players:7401,players-2.players:7401
             - --data=/data
             - --http=0.0.0.0:8401
-            - --tls=/tls
-          ports: [{name: hamok, containerPort: 7401}, {name: http, containerPort: 8401}]
+            - --clients=0.0.0.0:7501
+            - --token-file=/secret/tokens
+            - --ca=/tls/servers.crt
+            - --operators=/tls/operators.crt
+            - --cert=/tls/server.crt
+            - --key=/tls/server.key
+          ports:
+            - {name: hamok, containerPort: 7401}
+            - {name: clients, containerPort: 7501}
+            - {name: http, containerPort: 8401}
           startupProbe: {httpGet: {path: /live, port: http}, periodSeconds: 2, failureThreshold: 150}
           livenessProbe: {httpGet: {path: /live, port: http}, timeoutSeconds: 5}
           readinessProbe: {httpGet: {path: /ready, port: http}, periodSeconds: 3, timeoutSeconds: 3}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: tokens, mountPath: /secret, readOnly: true}
       volumes:
         - {name: tls, secret: {secretName: players-tls}}
+        - {name: tokens, secret: {secretName: players-tokens}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

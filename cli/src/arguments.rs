@@ -4,11 +4,11 @@ use std::env;
 use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Parser, Subcommand, value_parser};
 
 use crate::exit::{CODES, Code, Result};
 
-/// Backs up, restores, recovers and administers groups of hamok servers
+/// Runs, uses, backs up, recovers and administers groups of hamok servers
 #[derive(Parser)]
 #[command(name = "hamok", version, after_help = CODES)]
 pub(crate) struct Arguments {
@@ -24,6 +24,36 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
+    /// Run a server with a port for trusted clients. SIGTERM stops it; SIGHUP reads its tokens and certificates again
+    Serve(Serve),
+    /// Print the value of a key as JSON, or all entries of a map as JSON Lines
+    Get {
+        #[command(flatten)]
+        target: Target,
+        /// JSON, or else a string
+        #[arg(allow_negative_numbers = true, conflicts_with = "elements")]
+        key: Option<String>,
+        #[command(flatten)]
+        prefix: Prefix,
+    },
+    /// Set the value of a key in a map
+    Set {
+        #[command(flatten)]
+        target: Target,
+        /// JSON, or else a string
+        #[arg(allow_negative_numbers = true)]
+        key: String,
+        /// JSON, or else a string; - reads JSON from standard input
+        #[arg(allow_negative_numbers = true)]
+        value: String,
+    },
+    /// Print the entries of a map, and then its changes, as JSON Lines
+    Watch {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        prefix: Prefix,
+    },
     /// Check a data folder or a backup, and show its group, members and collections
     Inspect {
         /// A data folder, a backup, or - for a backup on standard input
@@ -124,6 +154,82 @@ pub(crate) enum Command {
     },
 }
 
+#[derive(Args)]
+pub(crate) struct Serve {
+    /// The data folder, which is created if it does not exist
+    #[arg(long, value_name = "FOLDER", default_value = "hamok-data")]
+    pub(crate) data: PathBuf,
+    /// Where other servers and operators reach this one
+    #[arg(long, default_value = "127.0.0.1:7401")]
+    pub(crate) address: String,
+    /// The local address for them, if it differs, such as 0.0.0.0:7401
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) listen: Option<String>,
+    /// The --address of each server of the group, separated by commas [default: only this server]
+    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
+    pub(crate) seeds: Vec<String>,
+    /// The local address for clients
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:7501")]
+    pub(crate) clients: String,
+    #[command(flatten)]
+    pub(crate) token_file: TokenFile,
+    /// The local address for /live, /ready and /metrics, without TLS [default: none]
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) http: Option<String>,
+    /// The name of the cluster. Servers with other names are refused
+    #[arg(long, env = "HAMOK_CLUSTER", value_name = "NAME", default_value = "hamok")]
+    pub(crate) cluster: String,
+    // These have no variables, since HAMOK_CERT and HAMOK_KEY name the files of an operator.
+    /// For TLS: the certificate of the servers' authority
+    #[arg(long, value_name = "FILE", requires_all = ["cert", "key"])]
+    pub(crate) ca: Option<PathBuf>,
+    /// For TLS: the certificate of this server
+    #[arg(long, value_name = "FILE", requires = "ca")]
+    pub(crate) cert: Option<PathBuf>,
+    /// For TLS: the private key of this server
+    #[arg(long, value_name = "FILE", requires = "ca")]
+    pub(crate) key: Option<PathBuf>,
+    /// For TLS: the certificate of the operators' authority
+    #[arg(long, value_name = "FILE", requires = "ca")]
+    pub(crate) operators: Option<PathBuf>,
+}
+
+/// A map, and how a client reaches it.
+#[derive(Args)]
+pub(crate) struct Target {
+    /// The servers' ports for clients, separated by commas, such as 127.0.0.1:7501
+    pub(crate) addresses: String,
+    /// The name of the map
+    pub(crate) map: String,
+    #[command(flatten)]
+    pub(crate) token_file: TokenFile,
+    /// For TLS: the certificate of the servers' authority
+    #[arg(long, env = "HAMOK_CA", hide_env_values = true, value_name = "FILE")]
+    pub(crate) ca: Option<PathBuf>,
+    /// Wait up to this time for the connection, and again for each result
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
+    pub(crate) timeout: u32,
+}
+
+#[derive(Args)]
+pub(crate) struct TokenFile {
+    /// A file with one token per line. A client uses the first [default: hamok.tokens, which `serve` creates]
+    #[arg(
+        long = "token-file",
+        env = "HAMOK_TOKEN_FILE",
+        hide_env_values = true,
+        value_name = "FILE"
+    )]
+    pub(crate) path: Option<PathBuf>,
+}
+
+#[derive(Args)]
+pub(crate) struct Prefix {
+    /// Only keys that are arrays of two to four elements, and begin with this one. Repeat it for the next element
+    #[arg(long = "prefix", value_name = "ELEMENT", allow_negative_numbers = true)]
+    pub(crate) elements: Vec<String>,
+}
+
 #[derive(Subcommand)]
 pub(crate) enum Removal {
     /// Remove all contents of a collection
@@ -189,6 +295,19 @@ pub(crate) struct Access {
 }
 
 impl Command {
+    /// Returns the arguments that are data of the user, and so may be any text.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other commands have no data")]
+    pub(crate) fn data(&self) -> Vec<&String> {
+        match self {
+            Self::Get { target, key, prefix } => {
+                prefix.elements.iter().chain(key).chain([&target.map]).collect()
+            }
+            Self::Set { target, key, value } => vec![&target.map, key, value],
+            Self::Watch { target, prefix } => prefix.elements.iter().chain([&target.map]).collect(),
+            _ => Vec::new(),
+        }
+    }
+
     /// Refuses a host without a port, before it is taken for a file or an unknown member.
     pub(crate) fn check_addresses(&self) -> Result<()> {
         match self {
@@ -210,7 +329,11 @@ impl Command {
                 folders.iter().try_for_each(|it| refuse_address(it))
             }
             // They check their address when they connect.
-            Self::Status { .. }
+            Self::Serve(_)
+            | Self::Get { .. }
+            | Self::Set { .. }
+            | Self::Watch { .. }
+            | Self::Status { .. }
             | Self::Members { .. }
             | Self::Transfer { .. }
             | Self::Collections { .. }
@@ -278,7 +401,7 @@ fn limit(text: &str) -> std::result::Result<Limit, &'static str> {
 }
 
 /// Refuses an argument that contains a key or a password, before an error can quote it.
-pub(crate) fn refuse_secrets() -> Result<()> {
+pub(crate) fn refuse_secrets(data: &[&String]) -> Result<()> {
     let is_secret = |text: &str| {
         // The second form is the first one in Base64, as in a secret of Kubernetes.
         ["-----BEGIN", "LS0tLS1CRUdJT"].iter().any(|start| text.contains(start))
@@ -290,6 +413,7 @@ pub(crate) fn refuse_secrets() -> Result<()> {
         let follows = |option: &&str| all[at - 1] == *option || all[at].starts_with(option);
         ["--collection", "--cluster"].iter().any(follows)
             || ["clear", "drop"].contains(&&*all[at - 1])
+            || data.iter().any(|it| **it == all[at].trim_start_matches("--prefix="))
     };
     let Some(at) = (1..all.len()).find(|&at| is_secret(&all[at]) && !is_name(at)) else {
         return Ok(());

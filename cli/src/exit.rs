@@ -13,16 +13,18 @@ pub(crate) enum Code {
     Unavailable = 4,
     Refused = 5,
     BadFile = 6,
+    NotFound = 7,
 }
 
 pub(crate) const CODES: &str = "Exit codes:
   0  done; the group is healthy
-  1  a file cannot be read or written
+  1  a file cannot be read or written, or a port cannot be opened
   2  wrong arguments
   3  the group works, but is degraded
   4  the server cannot be reached, or its group does not work
   5  refused or not confirmed; nothing has changed
-  6  a file is truncated, damaged, foreign, empty or too new";
+  6  a file is truncated, damaged, foreign, empty or too new
+  7  get: the map does not have the key";
 
 pub(crate) struct Failure {
     pub(crate) code: Code,

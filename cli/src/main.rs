@@ -1,36 +1,49 @@
-//! The command `hamok`. It parses arguments, asks and prints; `hamok_tokio::admin` does the work.
+//! The command `hamok`. It parses arguments, asks and prints; `hamok_tokio` does the work.
 
 mod arguments;
 mod connect;
 mod console;
 mod contents;
 mod copies;
+mod encoded;
+mod entries;
 mod exit;
 mod group;
+mod probes;
 mod readable;
+mod serve;
 mod state;
 mod status;
 mod tls;
+mod tokens;
 
-use std::env;
 use std::process::ExitCode;
+use std::{env, io};
 
 use clap::Parser;
 
 use crate::arguments::{Arguments, Command, is_stream, refuse_secrets};
 use crate::console::Console;
+use crate::exit::Result;
 
 fn main() -> ExitCode {
-    if let Err(failure) = refuse_secrets() {
+    let parsed = Arguments::try_parse();
+    let data = parsed.as_ref().map(|it| it.command.data()).unwrap_or_default();
+    if let Err(failure) = refuse_secrets(&data) {
         let has = |word| env::args_os().any(|argument| argument == word);
         let console =
             Console { json: has("--json"), yes: false, pipes_backup: has("backup") && has("-") };
         return ExitCode::from(console.fail(&failure) as u8);
     }
-    let Arguments { command, json, yes } = Arguments::parse();
+    let Arguments { command, json, yes } = parsed.unwrap_or_else(|error| error.exit());
     let pipes_backup = matches!(&command, Command::Backup { file, .. } if is_stream(file));
     let console = Console { json, yes, pipes_backup };
     let result = command.check_addresses().and_then(|()| match command {
+        Command::Serve(options) => run_logged(serve::serve(&options)),
+        Command::Get { target, key: Some(key), .. } => run(entries::get(console, &target, &key)),
+        Command::Get { target, key: None, prefix } => run(entries::list(&target, &prefix)),
+        Command::Set { target, key, value } => run(entries::set(console, &target, &key, &value)),
+        Command::Watch { target, prefix } => run_logged(entries::watch(&target, &prefix)),
         Command::Inspect { path } => contents::inspect(console, &path),
         Command::Dump { path, collection } => contents::dump(&path, collection.as_deref()),
         Command::Backup { source, file, local, access } => {
@@ -54,4 +67,14 @@ fn main() -> ExitCode {
         Command::Snapshot { server } => state::snapshot(console, &server),
     });
     ExitCode::from(result.unwrap_or_else(|failure| console.fail(&failure)) as u8)
+}
+
+/// A node and a client have their own threads, so one more is enough.
+fn run(command: impl Future<Output = Result>) -> Result {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(command)
+}
+
+fn run_logged(command: impl Future<Output = Result>) -> Result {
+    tracing_subscriber::fmt().with_ansi(false).with_writer(io::stderr).init();
+    run(command)
 }

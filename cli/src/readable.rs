@@ -165,6 +165,11 @@ fn match_cbor(value: &Cbor, bytes: &mut &[u8]) -> Option<Value> {
         });
         return entries.collect();
     }
+    if let Cbor::Tag(tag, content) = value {
+        let (_, head) = TAGS.iter().find(|(known, _)| known == tag)?;
+        *bytes = bytes.strip_prefix(*head)?;
+        return match_cbor(content, bytes);
+    }
     let number = if let Cbor::Float(number) = value { Some(*number) } else { None };
     match number.filter(|_| bytes.first() == Some(&CBOR_F32)) {
         Some(number) => (number as f32).encode(&mut start).ok()?,
@@ -180,3 +185,6 @@ fn float(number: f64) -> Value {
 }
 
 const CBOR_F32: u8 = 0xfa;
+
+/// The tags of a `Date`, a `Set` and a `Map` of TypeScript, with their encodings.
+const TAGS: [(u64, &[u8]); 3] = [(0, &[0xc0]), (258, &[0xd9, 1, 2]), (259, &[0xd9, 1, 3])];

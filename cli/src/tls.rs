@@ -1,4 +1,4 @@
-//! The files of `--ca`, `--cert` and `--key`.
+//! The files of `--ca`, `--cert`, `--key` and `--operators`.
 
 use std::fs;
 use std::path::Path;
@@ -22,13 +22,19 @@ pub(crate) fn load(ca: &Path, cert: &Path, key: &Path) -> Result<Tls> {
     })
 }
 
+pub(crate) fn with_operators(tls: Tls, authority: &Path) -> Result<Tls> {
+    tls.with_operators(read("operators", authority)?).map_err(|error| {
+        Code::BadFile.with(format!("--operators {}: {error}", authority.display()))
+    })
+}
+
 /// A path is only shown once it names a file, since a key may have been pasted in its place.
-fn read(option: &str, path: &Path) -> Result<Vec<u8>> {
+pub(crate) fn read(option: &str, path: &Path) -> Result<Vec<u8>> {
     let text = fs::read(path).map_err(|error| {
+        let variable = format!(" or HAMOK_{}", option.to_uppercase());
         Code::Failed.with(format!(
-            "cannot read the file of --{option} or HAMOK_{}: {error}; pass the path of a PEM file, \
-             not its contents",
-            option.to_uppercase()
+            "cannot read the file of --{option}{}: {error}; pass the path of a PEM file, not its contents",
+            if option == "operators" { "" } else { &variable }
         ))
     })?;
     if text.is_empty() {

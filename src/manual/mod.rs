@@ -75,6 +75,10 @@ pub mod upgrades {}
 pub mod protocol {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/client_protocol.md")]
+pub mod client_protocol {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/embedding.md")]
 pub mod embedding {}
 

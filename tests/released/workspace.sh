@@ -83,6 +83,7 @@ use_todays_crates() {
     " {.,app,benches,cli,examples,js/engine,sim,tokio}/Cargo.toml
     sed -i "/^\[dependencies\]/a hamok.path = \"$root\"" Cargo.toml
     sed -i "/^\[dependencies\]/a hamok-sim.path = \"$root/sim\"" sim/Cargo.toml
+    sed -i -E 's/^serde_json = (".*")/serde_json = { version = \1, features = ["float_roundtrip"] }/' cli/Cargo.toml
     sed -i '/^\[features\]/a default = ["postgres", "redis-tls"]' tokio/Cargo.toml
 }
 

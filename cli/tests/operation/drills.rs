@@ -2,7 +2,7 @@
 
 use crate::support::*;
 
-const ADA: &str = r#"{"ada":{"level":7}}"#;
+const ADA: &str = r#"{"key":"ada","value":{"level":7}}"#;
 
 #[track_caller]
 fn drill(section: &str, last_line: &str) {
@@ -52,7 +52,7 @@ fn a_flood_ends_no_server_and_needs_no_restart() {
     let more = "for n in 1 2 3; do curl -fsS 127.0.0.1:840$n/live; done";
     let commands = [commands_of("A collection has grown without limit"), more].concat();
     if let Some(ran) = script("bash", &commands) {
-        ran.ends(0, "exceeds its limit of").ends(0, "state_full").ends(0, r#""bob":{"level":1}"#);
+        ran.ends(0, "exceeds its limit of").ends(0, "state_full").ends(0, r#""bob","value":1"#);
     }
 }
 
@@ -64,8 +64,13 @@ fn kubernetes_does_not_replace_pods_by_itself() {
 }
 
 #[test]
-fn an_upgrade_adds_a_field() {
-    drill("Upgrade", r#"{"ada":{"level":7},"bob":{"level":1,"gold":100}}"#);
+fn all_servers_restart_in_turn() {
+    drill("Upgrade", ADA);
+}
+
+#[test]
+fn a_prefix_is_watched_while_a_server_stops() {
+    drill("Get, set and watch", r#""key":["kitchen",1],"value":"tea is ready"}"#);
 }
 
 #[test]
@@ -76,11 +81,13 @@ fn operators_and_members_cannot_use_each_others_certificates() {
         new stranger; sign bob stranger
         exits 5 hamok status 127.0.0.1:7401 --cert bob.crt --key bob.key
         env -u HAMOK_CA -u HAMOK_CERT -u HAMOK_KEY hamok status 127.0.0.1:7401 2>&1 | grep TLS
+        exits 4 env -u HAMOK_CA hamok get 127.0.0.1:7501 players --timeout 1
+        exits 4 hamok get 127.0.0.1:7501 players --timeout 1 --ca stranger.crt
 
         cp -r tls mixed; cp tls/alice.crt mixed/server.crt; cp tls/alice.key mixed/server.key
-        start 4 --tls mixed; logged 1 'that of an operator'
+        start 4 $(tls mixed); logged 1 'that of an operator'
         cp tls/servers.crt mixed/operators.crt
-        start 5 --tls mixed; logged 5 'operators need another authority'
+        start 5 $(tls mixed); logged 5 'operators need another authority'
 
         cp stranger.crt tls/operators.crt; kill -HUP ${PIDS[1]}
         until hamok members 127.0.0.1:7401 --cert bob.crt --key bob.key; do sleep 0.2; done

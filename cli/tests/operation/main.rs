@@ -1,12 +1,13 @@
-//! The command `hamok`, the functions behind it, and the chapter "Operation".
+//! The command `hamok`, the functions behind it, and the chapters "Operation" and "The client protocol".
 //!
-//! Some tests run the example `players`, which `cargo test -p hamok-cli` builds. Those that need another program
-//! are skipped without it, or fail if `HAMOK_REQUIRE_ALL` is set.
+//! Tests that need another program are skipped without it, or fail if `HAMOK_REQUIRE_ALL` is set.
 
 #![cfg(target_os = "linux")]
 
 mod certificates;
+mod client_protocol;
 mod drills;
+mod entries;
 mod files;
 #[path = "../../../tokio/tests/support/log.rs"]
 mod log;
@@ -21,5 +22,6 @@ mod released;
 mod restored;
 mod secrets;
 mod seeded;
+mod serve;
 mod state;
 mod support;

@@ -100,7 +100,7 @@ fn alerts_the_dashboard_and_the_chapter_use_the_metrics_of_a_server() -> Result 
         .collect();
     let file = tempfile::NamedTempFile::new()?;
     fs::write(&file, json!({ "groups": [{ "name": "dashboard", "rules": rules }] }).to_string())?;
-    run(Command::new("promtool").args(["check", "rules"]).arg(file.path())).ends(0, "18 rules");
+    run(Command::new("promtool").args(["check", "rules"]).arg(file.path())).ends(0, "20 rules");
 
     let commands = r#"
         shows() { until curl -fsS 127.0.0.1:8401/metrics >metrics && grep -x "$1" metrics; do sleep 0.2; done; }
@@ -119,9 +119,10 @@ fn alerts_the_dashboard_and_the_chapter_use_the_metrics_of_a_server() -> Result 
         let is_metric = is_metric && !name.starts_with("hamok_certificate");
         assert!(!is_metric || exported.split(['\n', ' ', '{']).any(|it| it == name), "{name}");
     }
+    let clients = include_str!("../../../docs/clients.md");
     for name in exported.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next())
     {
-        assert!(CHAPTER.contains(name), "{name}");
+        assert!(CHAPTER.contains(name) || clients.contains(name), "{name}");
     }
     Ok(())
 }

@@ -177,7 +177,7 @@ fn certificates_are_reported_before_and_after_they_expire() {
                 -out own/server.crt
             kill -HUP ${PIDS[2]}
         }
-        cp -r tls own; stop 2; start 2 --tls own; healthy 1 3; exits 1 shown certificate_expiring 0
+        cp -r tls own; stop 2; start 2 $(tls own); healthy 1 3; exits 1 shown certificate_expiring 0
         issue '+20 days'; reported 2 certificate_expiring 0; grep '127.0.0.1:7402 .* expires in 19 days' status
         curl -fsS 127.0.0.1:8402/ready
         curl -fsS 127.0.0.1:8402/metrics | grep '^hamok_certificate_expiry_timestamp_seconds{certificate="server"}'
@@ -259,8 +259,9 @@ fn a_flood_is_reported_before_and_at_the_limit() {
         "SEEDS=127.0.0.1:7401; start 1; healthy 1 1
         for name in {}; do until exported 1 $name 0; do sleep 0.2; done; done
         hamok limit 127.0.0.1:7401 100kB
-        curl -fsS -X PUT 127.0.0.1:8401/history/80; reported 1 state_near_limit 0
-        exits 22 curl -fsS -X PUT 127.0.0.1:8401/history/200; reported 1 state_full 3
+        add() {{ hamok set 127.0.0.1:7501 history $1 $(printf x%0$1d); }}
+        add 80000; reported 1 state_near_limit 0
+        add 30000; exits 5 add 1; reported 1 state_full 3
         hamok status 127.0.0.1:7401 --only-members; exits 3 hamok status 127.0.0.1:7401 --only-members --voters 2
         curl -fsS 127.0.0.1:8401/ready",
         names.join(" ")

@@ -135,24 +135,21 @@ pub(crate) fn commands_of(section: &str) -> &'static str {
     text.and_then(|it| it.split("```").find_map(|block| block.strip_prefix("sh\n"))).expect(section)
 }
 
-/// Runs a script after the setup of the drills, with its own loopback address. `shell` ends with `bash`.
+/// Runs a script after the setup of the drills, with its own loopback address or network. `shell` ends with `bash`.
 pub(crate) fn script(shell: &str, commands: &str) -> Option<Ran> {
     let programs = Path::new(HAMOK).parent().expect("it is in a folder");
-    assert!(
-        programs.join("examples/players").exists(),
-        "run `cargo build --example players` first"
-    );
     let root = TempDir::new().expect("a folder can be created");
     let text = format!(
-        r#"set -e; PATH="$0:$0/examples:$PATH"
-        trap 'code=$?; kill -9 $(jobs -p) || true; tail -n 30 *.log >&2; exit $code' EXIT
+        r#"set -e; PATH="$0:$PATH"
+        trap 'code=$?; kill -9 $(jobs -p) || true; tail -n 30 *.log >&2 || true; exit $code' EXIT
         exits() {{ code=0; "${{@:2}}" || code=$?; [ $code = $1 ]; }}
         logged() {{ until grep "$2" $1.log; do sleep 0.2; done; }}
         {}{commands}"#,
         commands_of("Set up the drills"),
     );
     let mut command = Command::new("timeout");
-    command.arg("240").args(shell.split(' ')).args(["-c", &text.replace("127.0.0.1", &host())]);
+    let text = if shell.contains("--net") { text } else { text.replace("127.0.0.1", &host()) };
+    command.arg("240").args(shell.split(' ')).args(["-c", &text]);
     command.arg(programs).current_dir(&root).env("TMPDIR", root.path()).env("no_proxy", "*");
     can(&format!("{shell} -c 'curl --version && openssl version'")).then(|| run(&mut command))
 }

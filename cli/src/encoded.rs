@@ -1,0 +1,113 @@
+//! Keys and values of `get`, `set` and `watch`: JSON on the command line, and CBOR in the group.
+
+use cbor4ii::core::Value as Item;
+use cbor4ii::core::enc::Encode;
+use cbor4ii::core::utils::BufWriter;
+use hamok::{Cbor, Codec, EncodeError, Shape, TupleCodec, ValueError};
+use serde_json::Value;
+
+use crate::exit::{Code, Result};
+use crate::readable::Type;
+
+/// A key or a value in CBOR.
+#[derive(Clone)]
+pub(crate) struct Data(pub(crate) Vec<u8>);
+
+/// Only maps with tuples as keys have prefixes. The first element is the whole encoded key.
+pub(crate) type Key = (Data, ());
+
+/// The codec that changes nothing, and shares maps with [`Cbor`].
+pub(crate) enum Encoded {}
+
+/// The greatest whole number that JavaScript writes as an integer.
+const MAX_SAFE_INTEGER: f64 = ((1_u64 << 53) - 1) as f64;
+
+impl Data {
+    /// Encodes an argument. It is a string unless it is JSON, or begins like JSON.
+    pub(crate) fn of_argument(what: &str, text: &str) -> Result<Self> {
+        match Self::of_json(what, text) {
+            Err(_) if !text.trim_start().starts_with(['[', '{', '"']) => Ok(Self::of(text.into())),
+            parsed => parsed,
+        }
+    }
+
+    pub(crate) fn of_json(what: &str, text: &str) -> Result<Self> {
+        serde_json::from_str(text)
+            .map(Self::of)
+            .map_err(|error| Code::Usage.with(format!("the {what} is not valid JSON: {error}")))
+    }
+
+    fn of(value: Value) -> Self {
+        let mut bytes = BufWriter::new(Vec::new());
+        item(value).encode(&mut bytes).expect("it is written to memory");
+        Self(bytes.into_inner())
+    }
+
+    pub(crate) fn to_json(&self) -> Option<Value> {
+        Type::Simple("CBOR").decode(&self.0)
+    }
+
+    /// Sets the field `name` of an object, or `name_hex` if JSON cannot express the data.
+    pub(crate) fn add_to(&self, object: &mut Value, name: &str) {
+        match self.to_json() {
+            Some(value) => object[name] = value,
+            None => object[format!("{name}_hex")] = hex::encode(&self.0).into(),
+        }
+    }
+}
+
+/// Converts a value as the default codec of TypeScript does, since the group compares bytes.
+fn item(value: Value) -> Item {
+    match value {
+        Value::Null => Item::Null,
+        Value::Bool(flag) => Item::Bool(flag),
+        Value::String(text) => Item::Text(text),
+        Value::Number(number) => match (number.as_i128(), number.as_f64().unwrap_or(f64::NAN)) {
+            (Some(whole), _) => Item::Integer(whole),
+            (None, it) if it.fract() == 0.0 && it.abs() <= MAX_SAFE_INTEGER => {
+                Item::Integer(it as i128)
+            }
+            (None, float) => Item::Float(float),
+        },
+        Value::Array(values) => Item::Array(values.into_iter().map(item).collect()),
+        Value::Object(fields) => {
+            let mut fields: Vec<_> = fields.into_iter().collect();
+            fields.sort_by(|one, other| one.0.encode_utf16().cmp(other.0.encode_utf16()));
+            Item::Map(fields.into_iter().map(|(name, it)| (Item::Text(name), item(it))).collect())
+        }
+    }
+}
+
+impl Codec<Data> for Encoded {
+    fn encode(data: &Data) -> std::result::Result<Vec<u8>, EncodeError> {
+        Ok(data.0.clone())
+    }
+
+    fn decode(bytes: &[u8]) -> std::result::Result<Data, ValueError> {
+        Ok(Data(bytes.into()))
+    }
+
+    fn shape() -> Option<Shape> {
+        <Cbor as Codec<()>>::shape()
+    }
+}
+
+impl Codec<Key> for Encoded {
+    fn encode(key: &Key) -> std::result::Result<Vec<u8>, EncodeError> {
+        Self::encode(&key.0)
+    }
+
+    fn decode(bytes: &[u8]) -> std::result::Result<Key, ValueError> {
+        Ok((Data(bytes.into()), ()))
+    }
+
+    fn shape() -> Option<Shape> {
+        <Self as Codec<Data>>::shape()
+    }
+}
+
+impl TupleCodec for Encoded {
+    fn tuple_header(_: u8) -> Vec<u8> {
+        Vec::new()
+    }
+}

@@ -1,0 +1,148 @@
+//! The chapter "The client protocol" agrees with the code, and suffices to write a client.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Duration;
+
+use cbor4ii::core::Value as Item;
+use cbor4ii::core::dec::Decode;
+use cbor4ii::core::utils::SliceReader;
+use hamok::clients::{Client, ClientInput, ClientOutput};
+use hamok::{Cbor, Collection, Map, RequestId};
+
+use crate::support::*;
+
+const PAGE: &str = include_str!("../../../docs/client_protocol.md");
+
+/// The number of fields of each struct, and of each variant as `Type::Variant`.
+type Types = BTreeMap<String, usize>;
+
+/// Splits at the commas outside of brackets.
+fn parts(text: &str) -> Vec<&str> {
+    let mut depth = 0;
+    let parts = text.split(|it| {
+        depth += i32::from("({[".contains(it)) - i32::from(")}]".contains(it));
+        it == ',' && depth == 0
+    });
+    parts.map(str::trim).filter(|it| !it.is_empty()).collect()
+}
+
+/// Splits `Name(fields)` or `Name { fields }`. The fields after a semicolon are not sent.
+fn variant(text: &str) -> (&str, usize) {
+    let (name, rest) = text.split_once(['(', '{']).unwrap_or((text, " "));
+    let fields = rest[..rest.len() - 1].split(';').next().unwrap_or_default();
+    (name.trim(), parts(fields).len())
+}
+
+fn types_of_the_code() -> Result<Types> {
+    let mut types = Types::new();
+    for file in ["frames", "data"] {
+        let code = fs::read_to_string(format!("../src/protocol/{file}.rs"))?;
+        for (start, is_enum) in [("\nstructs! {\n", false), ("\nenums! {\n", true)] {
+            for block in code.split(start).skip(1).filter_map(|it| it.split("\n}").next()) {
+                // Each type ends a line.
+                let block = format!("{block}\n").replace("}\n", "},\n");
+                for text in parts(&block) {
+                    let (name, body) = text.split_once(" {").ok_or(text)?;
+                    if !is_enum {
+                        types.insert(name.into(), variant(text).1);
+                        continue;
+                    }
+                    let body = body[..body.len() - 1].split(" except ").next().unwrap_or_default();
+                    for (it, fields) in
+                        parts(body.trim_end().trim_end_matches(';')).into_iter().map(variant)
+                    {
+                        types.insert(format!("{}::{it}", name.trim_end_matches("Data")), fields);
+                    }
+                }
+            }
+        }
+    }
+    Ok(types)
+}
+
+fn types_of_the_page() -> Types {
+    let mut types = Types::new();
+    for table in PAGE.split("\n\n").filter(|it| it.starts_with('|')) {
+        let mut rows = table
+            .lines()
+            .map(|row| row.split('|').map(|it| it.trim().trim_matches('`')).collect::<Vec<_>>());
+        let header = rows.next().unwrap_or_default();
+        let rows = rows.skip(1);
+        if let Some(name) = header[1].strip_prefix("field of `") {
+            types.insert(name.into(), rows.count());
+        } else if header[1] == "type" {
+            types.extend(rows.map(|row| (row[1].into(), variant(row[2]).1)));
+        } else {
+            let variants = rows.map(|row| variant(row[1]));
+            types.extend(variants.map(|(it, fields)| (format!("{}::{it}", header[1]), fields)));
+        }
+    }
+    types
+}
+
+#[test]
+fn each_struct_and_variant_has_its_row_with_all_fields() -> Result {
+    let (code, page) = (types_of_the_code()?, types_of_the_page());
+    assert!(code.len() > 200, "{code:?}");
+    let lacking: Vec<_> =
+        code.iter().filter(|(name, fields)| page.get(*name) < Some(fields)).collect();
+    assert!(lacking.is_empty(), "docs/client_protocol.md lacks {lacking:?}");
+    Ok(())
+}
+
+fn notation(item: &Item) -> String {
+    if let Item::Array(items) = item {
+        format!("[{}]", items.iter().map(notation).collect::<Vec<_>>().join(", "))
+    } else if let Item::Bytes(bytes) = item {
+        format!("h'{}'", hex::encode(bytes))
+    } else {
+        json!(item).to_string()
+    }
+}
+
+/// Returns the frames of the example, each with whether the client sends it.
+fn frames() -> Result<Vec<(bool, Vec<u8>)>> {
+    let example = PAGE.split("```text\n").nth(1).and_then(|it| it.split("```").next());
+    let mut frames: Vec<(bool, Vec<u8>)> = Vec::new();
+    for message in example.ok_or("no example")?.replace("\n      ", "\t").lines() {
+        let (text, bytes) = message.split_once('\t').ok_or(message)?;
+        let bytes = hex::decode(bytes.replace([' ', '\t'], ""))?;
+        assert_eq!(notation(&Item::decode(&mut SliceReader::new(&bytes))?), text[2..]);
+        match frames.last_mut().filter(|_| text.starts_with(' ')) {
+            Some((_, frame)) => frame.extend(bytes),
+            None => frames.push((text.starts_with('>'), bytes)),
+        }
+    }
+    Ok(frames)
+}
+
+#[test]
+fn the_client_of_rust_exchanges_the_bytes_of_the_example() -> Result {
+    const SCORES: Map<String, u64, Cbor> = Map::new("scores");
+    let (mut client, mut outputs, frames) = (Client::new(1, 0), Vec::new(), frames()?);
+    let ((follow, _), (set, ticket)) =
+        (SCORES.follow().into_parts()?, SCORES.set("ada", 7).into_parts()?);
+    let mut step = |input| client.step(Duration::ZERO, [input], &mut outputs);
+    step(ClientInput::Request(RequestId::new(1), follow));
+    step(ClientInput::Opened(1, "secret".into()));
+    let mut set = Some(ClientInput::Request(RequestId::new(2), set));
+    for (number, (_, frame)) in frames.iter().filter(|it| !it.0).enumerate() {
+        step(ClientInput::Received(1, frame.clone().into()));
+        set.take_if(|_| number == 2).map(&mut step);
+    }
+    let (mut sent, mut last_reply, mut changes) = (Vec::new(), None, Vec::new());
+    for output in outputs {
+        if let ClientOutput::Send(frame) = output {
+            sent.push((true, frame.to_vec()));
+        } else if let ClientOutput::Reply(reply) = output {
+            last_reply = Some(reply);
+        } else if let ClientOutput::Event(hamok::Event::Changed(change)) = output {
+            changes.extend(SCORES.event(&change).transpose()?);
+        }
+    }
+    assert_eq!(sent, frames.into_iter().filter(|it| it.0).collect::<Vec<_>>());
+    assert_eq!(ticket.redeem(last_reply.ok_or("no reply")?)?, None);
+    assert_eq!(changes, [hamok::MapEvent::Insert { key: "ada".into(), value: 7 }]);
+    Ok(())
+}

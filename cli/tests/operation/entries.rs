@@ -1,0 +1,131 @@
+//! `get`, `set` and `watch`, beside a program in Rust.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::process::Command;
+
+use hamok::{Bytes, Cbor, Codec, EncodeError, Map, Queue, Ticks, ValueError};
+use hamok_tokio::{ClientPort, Collection, Node};
+
+use crate::support::*;
+
+/// Keeps the bytes as they are.
+enum Raw {}
+
+impl Codec<Bytes> for Raw {
+    fn encode(bytes: &Bytes) -> std::result::Result<Vec<u8>, EncodeError> {
+        Ok(bytes.to_vec())
+    }
+
+    fn decode(bytes: &[u8]) -> std::result::Result<Bytes, ValueError> {
+        Ok(bytes.into())
+    }
+}
+
+fn start() -> Result<(TempDir, Node, String)> {
+    const TOKEN: &str = "0123456789abcdef";
+    let (root, [address, clients]) = (TempDir::new()?, addresses());
+    fs::write(root.path().join("hamok.tokens"), TOKEN)?;
+    let node = server(&address, &[]).clients(ClientPort::new(&clients, TOKEN)).blocking_start()?;
+    block_on(node.ready())?;
+    Ok((root, node, clients))
+}
+
+#[test]
+fn json_has_the_bytes_of_typescript() -> Result {
+    const RAW: Map<Bytes, Bytes, Raw> = Map::new("m");
+    let (root, node, at) = start()?;
+    let key = Bytes::from(&b"\x61k"[..]);
+    for (argument, bytes, shown) in [
+        ("ada", "63616461", r#""ada""#),
+        ("7", "07", "7"),
+        (r#""7""#, "6137", r#""7""#),
+        ("-2.0", "21", "-2"),
+        ("1.5", "fb3ff8000000000000", "1.5"),
+        ("1e16", "fb4341c37937e08000", "1e+16"),
+        ("0.9856906946328695", "fb3fef8ac7362d6e29", "0.9856906946328695"),
+        ("18446744073709551615", "1bffffffffffffffff", "18446744073709551615"),
+        ("x://y?", "66783a2f2f793f", r#""x://y?""#),
+        (r#"{"b":null,"aa":[true]}"#, "a262616181f56162f6", r#"{"aa":[true],"b":null}"#),
+        (r#"{"Ａ":1,"😀":2}"#, "a264f09f98800263efbca101", r#"{"Ａ":1,"😀":2}"#),
+    ] {
+        hamok(&root, &format!("set {at} m k {argument}")).ends(0, "Stored");
+        assert_eq!(
+            node.blocking_retry(RAW.read(&key))?.map(|it| hex::encode(&*it)),
+            Some(bytes.into())
+        );
+        assert_eq!(hamok(&root, &format!("get {at} m k")).ends(0, "").output.trim(), shown);
+    }
+    // A `Set` of TypeScript, and no CBOR at all.
+    node.blocking_retry(RAW.set(&key, Bytes::from(hex::decode("d901028101")?)))?;
+    hamok(&root, &format!("get {at} m k")).ends(0, "[1]");
+    node.blocking_retry(RAW.set(&key, Bytes::from(vec![0xff])))?;
+    hamok(&root, &format!("get {at} m k")).ends(6, "--json shows its bytes");
+    let replaced = hamok(&root, &format!("set {at} m k 1 --json")).json();
+    assert_eq!(replaced, json!({ "key": "k", "value": 1, "old_hex": "ff" }));
+    Ok(())
+}
+
+#[test]
+fn each_failure_has_its_exit_code() -> Result {
+    let (root, node, at) = start()?;
+    node.blocking_retry(SCORES.set("ada", 7))?;
+    node.blocking_retry(Queue::<u8>::new("queue").push(1))?;
+    for (line, code, text) in [
+        ("get @ none ada", 7, r#"has no key "ada""#),
+        ("set @ m k {1", 2, "the value is not valid JSON"),
+        ("set @ m k -", 2, "the standard input is not valid JSON"),
+        ("get @,server2 m", 2, "not an address"),
+        ("get ws://me:hunter2@@ m", 2, "is not shown"),
+        ("get @ m --token-file none", 1, "not a token"),
+        ("get @ scores ada", 5, "the codec `Cbor`"),
+        ("get @ scores", 5, "the codec `Cbor`"),
+        ("set @ scores ada 1", 5, "the codec `Cbor`"),
+        ("watch @ queue", 5, "queue"),
+    ] {
+        hamok(&root, &line.replace(" @", &format!(" {at}"))).ends(code, text);
+    }
+    stop(&node);
+    hamok(&root, &format!("get {at} m --timeout 1")).ends(4, "no server has accepted");
+    Ok(())
+}
+
+#[test]
+fn watch_prints_the_entries_and_changes_of_its_prefix() -> Result {
+    const SEATS: Map<(String, u8), u8, Cbor> = Map::new("seats");
+    let (root, node, at) = start()?;
+    let seat = |room: &str, number| (room.to_owned(), number);
+    node.blocking_retry(SEATS.set_all([(seat("a", 1), 1), (seat("ab", 1), 2)]))?;
+    let export = node.read(|view| view.map(&SEATS).export())?;
+    let mut command = Command::new("timeout");
+    command.args(["60", HAMOK, "watch", &at, "seats", "--prefix", "a"]).current_dir(&root);
+    let mut watch = spawn(command.env_remove("HAMOK_CA").env_remove("HAMOK_TOKEN_FILE"))?;
+    let mut lines = BufReader::new(watch.stdout.take().ok_or("no output")?).lines();
+    let mut expect = |event: &str, mut expected: Value| -> Result {
+        let line: Value = serde_json::from_str(&lines.next().ok_or("it has ended")??)?;
+        (expected["event"], expected["index"]) = (event.into(), line["index"].as_u64().into());
+        assert_eq!(line, expected);
+        Ok(())
+    };
+    let entry = |number: u8, value: u8| json!({ "key": ["a", number], "value": value });
+    expect("contents", json!({ "entries": 1 }))?;
+    expect("entry", entry(1, 1))?;
+    node.blocking_retry(SEATS.set_all([(seat("b", 1), 3), (seat("a", 1), 4)]))?;
+    expect("update", entry(1, 4))?;
+    node.blocking_retry(SEATS.remove(seat("a", 1)))?;
+    expect("remove", entry(1, 4))?;
+    node.blocking_retry(SEATS.expires_after(Ticks::new(1)).set(seat("a", 2), 5))?;
+    expect("insert", entry(2, 5))?;
+    expect("expired", entry(2, 5))?;
+    node.blocking_retry(SEATS.drop_collection())?;
+    expect("clear", json!({}))?;
+    node.blocking_retry(SEATS.import(&export, false)?)?;
+    expect("contents", json!({ "entries": 1 }))?;
+    expect("entry", entry(1, 1))?;
+
+    // Like `head`, the reader leaves.
+    after_release(|| drop(lines));
+    node.blocking_retry(SEATS.clear())?;
+    assert!(watch.wait()?.success());
+    Ok(())
+}

@@ -1,0 +1,98 @@
+//! `hamok serve`: its defaults, tokens, signals and errors.
+
+use std::fs;
+use std::net::TcpListener;
+
+use crate::support::*;
+
+#[test]
+fn the_first_command_needs_no_flag_and_opens_only_loopback() {
+    let more = "
+        hamok serve & hamok get 127.0.0.1:7501 scores ada | grep -x 7
+        [ $(stat -c %a hamok.tokens) = 600 ]; grep -qE '^[0-9a-f]{64}$' hamok.tokens
+        ss -Htln | awk '{ print $4 }' | sort | xargs";
+    let commands = ["ip link set lo up\n", commands_of("Run a server"), more].concat();
+    if can("ss --version")
+        && let Some(ran) = script("unshare --net bash", &commands)
+    {
+        ran.ends(0, "\n7\n7\n127.0.0.1:7401 127.0.0.1:7501\n");
+    }
+}
+
+#[test]
+fn tokens_are_checked_and_read_again() {
+    let commands = "
+        with() { echo $1 >own; hamok set 127.0.0.1:7501 scores ada 7 --token-file own; }
+        printf '# two tokens\\r\\n\\r\\nfirst-token-0123456\\r\\nsecond-token-012345\\r\\n' >tokens
+        SEEDS=127.0.0.1:7401; start 1 --token-file tokens
+        with first-token-0123456; with second-token-012345; exits 5 with first-token-012345
+        [ ! -e hamok.tokens ]
+
+        echo third-token-0123456 >tokens; kill -HUP ${PIDS[1]}; logged 1 'read the tokens again'
+        with third-token-0123456; exits 5 with first-token-0123456
+        : >tokens; kill -HUP ${PIDS[1]}; logged 1 'keeping the former tokens'
+        with third-token-0123456
+        exits 1 grep token-0 1.log
+        kill -INT ${PIDS[1]}; wait ${PIDS[1]}";
+    if let Some(ran) = script("bash", commands) {
+        ran.ends(0, "does not accept the token");
+    }
+}
+
+#[test]
+fn a_server_that_cannot_start_names_the_flag_and_no_secret() -> Result {
+    let (root, [address, clients, taken]) = (TempDir::new()?, addresses());
+    let _listener = TcpListener::bind(&taken)?;
+    let serve = |flags: &str, code, text| {
+        let mut line = format!("serve --json {flags}");
+        for (flag, default) in [("--address", &address), ("--clients", &clients)] {
+            line +=
+                &if flags.contains(flag) { String::new() } else { format!(" {flag} {default}") };
+        }
+        let output = hamok(&root, &line).ends(code, text).output;
+        assert!(!output.contains("hunter2"), "{output}");
+    };
+    fs::write(root.path().join("short"), "# a comment\nhunter2\n")?;
+    serve("--token-file short", 6, "line 2 is not a token");
+    serve("--token-file hunter2", 1, "not a token");
+    serve("--seeds server1", 2, "such as server1:7401");
+    serve("--ca file", 2, "--cert");
+    assert_eq!(files_in(root.path())?.len(), 1);
+    serve("--clients 0.0.0.0:0", 2, "pass --ca, --cert and --key");
+    serve("--listen 0.0.0.0:0", 2, "pass --ca, --cert and --key");
+    serve(&format!("--clients {taken}"), 1, "change --clients");
+    serve(&format!("--address {taken}"), 1, "change --address");
+    serve(&format!("--http {taken}"), 1, "change --http");
+    let _running = alone(&root.path().join("used"))?;
+    serve("--data used", 5, "another process uses");
+    Ok(())
+}
+
+#[test]
+fn idle_connections_do_not_fail_a_probe() {
+    let commands = "
+        SEEDS=127.0.0.1:7401; start 1; healthy 1 1
+        exec 3<>/dev/tcp/127.0.0.1/8401
+        for n in $(seq 100); do exec {idle}<>/dev/tcp/127.0.0.1/8401; done
+        curl -fsS 127.0.0.1:8401/ready; exits 22 curl -fsS 127.0.0.1:8401/other
+        timeout 5 cat <&3";
+    if let Some(ran) = script("bash", commands) {
+        ran.ends(0, "ready");
+    }
+}
+
+#[test]
+fn the_deployment_files_start_a_server_with_valid_flags() -> Result {
+    let (root, unit) = (TempDir::new()?, include_str!("../../deploy/players.service"));
+    let unit = unit.split_once("hamok serve").and_then(|it| it.1.split_once("ExecReload"));
+    let set = include_str!("../../deploy/statefulset.yaml").lines();
+    let set: Vec<_> = set.filter_map(|line| line.trim().strip_prefix("- --")).collect();
+    for flags in [unit.ok_or("no command")?.0.replace('\\', ""), format!("--{}", set.join(" --"))] {
+        let flags = flags.split_whitespace().collect::<Vec<_>>().join(" ");
+        let flags = flags.replace("${ADDRESS}", "a:1").replace("${SEEDS}", "a:1");
+        // The files do not exist in this folder, so it fails before it opens a port.
+        let flags = flags.replace(" /", " ").replace("=/", "=");
+        hamok(&root, &format!("serve {flags}")).ends(1, "cannot read the file of --ca");
+    }
+    Ok(())
+}
