@@ -2,7 +2,8 @@
 
 import fs from 'node:fs';
 import path from 'node:path';
-import { build } from 'esbuild';
+import { build, transform } from 'esbuild';
+import { minify } from 'terser';
 
 /**
  * Needs the declarations in `dist/types`. A property that no declaration has, neither of this package nor of its
@@ -18,23 +19,22 @@ export async function writeClient() {
     ...wordsIn('src', /^(client|collections).\w+\.ts$/, /(?<=')\w+(?=')/g),
   ]);
   const internal = new Set(wordsIn('src', /\.ts$/).filter((word) => !declared.has(word)));
-  for (const [format, outfile] of [
-    ['esm', 'dist/client.mjs'],
-    ['cjs', 'dist/client.cjs'],
-  ]) {
-    await build({
-      entryPoints: ['src/client/index.ts'],
-      outfile,
-      format,
-      bundle: true,
-      target: 'es2022',
-      inject: ['src/engine/text.ts'],
-      minify: true,
-      mangleProps: new RegExp(`^(${[...internal].join('|')})$`),
-      // Node.js prints the line of an uncaught error.
-      lineLimit: 2000,
-    });
-  }
+  const { outputFiles } = await build({
+    entryPoints: ['src/client/index.ts'],
+    format: 'esm',
+    bundle: true,
+    write: false,
+    target: 'es2022',
+    inject: ['src/engine/text.ts'],
+    minify: true,
+    mangleProps: new RegExp(`^(${[...internal].join('|')})$`),
+  });
+  // Its output compresses 3 % better. Lines are short, since Node.js prints that of an uncaught error.
+  const options = { module: true, ecma: 2020, format: { max_line_len: 1000 } };
+  const { code } = await minify(outputFiles[0].text, options);
+  const asCommonJs = await transform(code, { format: 'cjs', minify: true, lineLimit: 1000 });
+  fs.writeFileSync('dist/client.mjs', code);
+  fs.writeFileSync('dist/client.cjs', asCommonJs.code);
 }
 
 /** @type {(folder: string, names: RegExp, word?: RegExp) => string[]} */

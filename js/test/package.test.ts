@@ -29,6 +29,7 @@ const QUICK_START = [
 /** Each marked line must be an error for the compiler. */
 const TYPES = `
   import { Hamok, type SomeCodec, cbor } from 'hamok';
+  import { connect } from 'hamok/client';
   import { startServer } from 'hamok/node';
   export async function check(hamok: Hamok) {
     const Player = cbor.struct({ name: cbor.string, team: cbor.option(cbor.u8) });
@@ -52,6 +53,11 @@ const TYPES = `
     // @ts-expect-error
     const wrong: string = result.committed ? result.results[0] : '';
     const server: Hamok = await startServer({ address: '', inMemory: true });
+    const client = await connect({ urls: [], token: async () => '', WebSocket });
+    const store = client.store(client.createMap({ mapId: 'p', keyCodec: cbor.string, valueCodec: Player }));
+    const name: string | undefined = store.getSnapshot()?.[0]?.[1].name;
+    // @ts-expect-error
+    const level: number = client.store(client.createRecord<{ level: string }>({ recordId: 'r' })).getSnapshot()!.level;
   }`;
 
 let packed: { filename: string; size: number };
@@ -89,6 +95,25 @@ test('the package is small, and has no dependencies', (t) => {
     installed.filter((name) => !name.startsWith('.')),
     ['hamok'],
   );
+});
+
+test('the client is one small file, which works in both formats', async (t) => {
+  const code = fs.readFileSync(join(project, 'node_modules/hamok/dist/client.mjs'), 'utf8');
+  const size = gzipSync(code).length;
+  t.diagnostic(`${size} bytes`);
+  assert(size <= 30_000, `${size} bytes`);
+  assert.doesNotMatch(code, /WebAssembly/);
+  const program = `
+    const WebSocket = class extends EventTarget { close() {} };
+    const client = new HamokClient({ urls: ['ws://127.0.0.1:1'], token: '', WebSocket });
+    // The codecs of \`hamok\` serve a client, too.
+    const keyCodec = require('hamok').cbor.tuple(cbor.u8, cbor.ascending(cbor.u8));
+    const map = client.createMap({ mapId: 'map', keyCodec, requestTimeoutInMs: 1 });
+    map.prefix(1).range({ min: 1 }).read().catch((it) => (console.log(it.code), client.close()));`;
+  for (const load of ['require', 'import']) {
+    const entry = `Promise.resolve(${load}('hamok/client')).then(({ HamokClient, cbor }) => {${program}})`;
+    assert.equal(await run(process.execPath, '-e', entry), 'TimedOut');
+  }
 });
 
 test('the package has the licences of the crates in its engines', () => {

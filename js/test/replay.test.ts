@@ -2,14 +2,13 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import type { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { brotliDecompressSync } from 'node:zlib';
 import { Instance } from '../src/engine/instance.js';
 import { joinLocals } from '../src/engine/locals.js';
 import { Lzma } from '../src/engine/lzma.js';
-import { type Value, readValues } from '../src/engine/values.js';
-import { nativeProgram } from './support/native.js';
+import type { Value } from '../src/engine/values.js';
+import { nativeProgram, runs } from './support/native.js';
 
 const RUNS = Number(process.env['HAMOK_REPLAYS'] ?? 100);
 
@@ -24,23 +23,6 @@ function shippedModules(): WebAssembly.Module[] {
   const server = joinLocals(brotliDecompressSync(packedIn('dist/server-engine.js')));
   assert(read('build/engine.wasm').equals(small) && read('build/server.wasm').equals(server));
   return [new WebAssembly.Module(small), new WebAssembly.Module(server)];
-}
-
-/** `engine/examples/native/record.rs` has the format. */
-async function* runs(stream: Readable): AsyncGenerator<Value[]> {
-  let [chunks, length, needed] = [[] as Buffer[], 0, 4];
-  for await (const chunk of stream as AsyncIterable<Buffer>) {
-    chunks.push(chunk);
-    length += chunk.length;
-    while (length >= needed) {
-      const bytes = new Uint8Array(Buffer.concat(chunks));
-      const view = new DataView(bytes.buffer);
-      needed = 4 + view.getUint32(0, true);
-      if (length < needed) break;
-      yield readValues(bytes, view, 4, needed);
-      [chunks, length, needed] = [[Buffer.from(bytes.subarray(needed))], length - needed, 4];
-    }
-  }
 }
 
 /** Much faster than the comparison of `assert`. */

@@ -100,6 +100,10 @@ pub mod coming_from_other_systems {}
 pub mod typescript {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/typescript_clients.md")]
+pub mod typescript_clients {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/typescript_servers.md")]
 pub mod typescript_servers {}
 

@@ -16,7 +16,7 @@ import { MapRange } from '../collections/range.js';
 import { asyncDispose } from '../disposal.js';
 import { HamokError, invalid } from '../error.js';
 import { EventEmitter, type EventMap } from '../events.js';
-import { type HamokCollection, Registry } from '../registry.js';
+import type { HamokCollection } from '../registry.js';
 import { run } from '../run.js';
 import { traceMethods } from '../traces.js';
 import { Call, type Transaction, type TransactionResult, callOf } from '../transaction.js';
@@ -86,7 +86,6 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   }
 
   readonly #driver: ClientDriver;
-  readonly #registry: Registry;
   readonly #stores = new WeakMap<object, Store<unknown>>();
   #closing: Promise<void> | undefined;
 
@@ -103,7 +102,6 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     this.#driver = new ClientDriver(endpoints, requestTimeoutInMs, (error) =>
       error ? this.emit('disconnected', error) : this.emit('connected'),
     );
-    this.#registry = new Registry(this.#driver);
   }
 
   /** Whether the client has a connection, and has caught up. Otherwise local reads may be outdated. */
@@ -115,11 +113,6 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /** Whether {@link close} was called. */
   get closed(): boolean {
     return this.#closing !== undefined;
-  }
-
-  /** The open collections of this client, by their ids. */
-  get storages(): ReadonlyMap<string, HamokCollection> {
-    return this.#registry.all();
   }
 
   /**
@@ -169,10 +162,11 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     return run(this.#driver, this.#driver.timeout(), () => new Call(['', '', 'sync'], nothing));
   }
 
-  /** Replaces the connection, for example to present a token with other rights. Calls and follows continue. */
+  /** Opens a new connection at once, for example to present a token with other rights. Calls and follows continue. */
   reconnect(): void {
     const { connection } = this.#driver;
     connection.machine.disconnect(connection.now(), ['Transport', 'reconnect() was called']);
+    connection.machine.link.deadline = 0;
     connection.soon();
   }
 
@@ -196,44 +190,49 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
 
   /** Returns the map with this id. A client has one object for an id at a time. */
   createMap<K, V>(config: HamokMapConfig<K, V>): HamokMap<K, V> {
-    return this.#registry.create(HamokMap<K, V>, config);
+    return this.#create(HamokMap<K, V>, config);
   }
 
   /** Returns the queue with this id. */
   createQueue<T>(config: HamokQueueConfig<T>): HamokQueue<T> {
-    return this.#registry.create(HamokQueue<T>, config);
+    return this.#create(HamokQueue<T>, config);
   }
 
   /** Returns the record with this id. */
   createRecord<T extends HamokRecordObject>(config: HamokRecordConfig<T>): HamokRecord<T> {
-    return this.#registry.create(HamokRecord<T>, config);
+    return this.#create(HamokRecord<T>, config);
   }
 
   /** Returns the emitter with this id. */
   createEmitter<T extends EventMap<T>, M = unknown>(
     config: HamokEmitterConfig<T, M>,
   ): HamokEmitter<T, M> {
-    return this.#registry.create(HamokEmitter<T, M>, config);
+    return this.#create(HamokEmitter<T, M>, config);
   }
 
   /** Returns the lock with this id. */
   createLock<T = void>(config: HamokLockConfig<T>): HamokLock<T> {
-    return this.#registry.create(HamokLock<T>, config);
+    return this.#create(HamokLock<T>, config);
   }
 
   /** Returns the job queue with this id. */
   createJobs<T>(config: HamokJobsConfig<T>): HamokJobs<T> {
-    return this.#registry.create(HamokJobs<T>, config);
+    return this.#create(HamokJobs<T>, config);
   }
 
   /** Returns the leases with this id. */
   createLeases<T>(config: HamokLeasesConfig<T>): HamokLeases<T> {
-    return this.#registry.create(HamokLeases<T>, config);
+    return this.#create(HamokLeases<T>, config);
   }
 
   /** Returns the schedule with this id. */
   createSchedule<K = string>(config: HamokScheduleConfig<K>): HamokSchedule<K> {
-    return this.#registry.create(HamokSchedule<K>, config);
+    return this.#create(HamokSchedule<K>, config);
+  }
+
+  #create<T>(kind: new (driver: ClientDriver, config: never) => T, config: object): T {
+    this.#driver.requireOpen();
+    return new kind(this.#driver, config as never);
   }
 }
 

@@ -19,7 +19,6 @@ const PATIENCE = 5000;
 const RELEASE_TIME = 2000;
 
 export class ClientDriver implements Host {
-  readonly isClient = true;
   readonly tickInMs = 1;
   /** The server checks the size of a call. */
   readonly maxEntryBytes = Infinity;
@@ -75,8 +74,8 @@ export class ClientDriver implements Host {
   ask(question: Value, ...args: Value[]): Value {
     if (question === 'read') return read(this.connection.machine.mirror, args);
     if (question === 'fence') return this.#holdings.all.get(args[0] as number)?.fence?.();
-    // An emitter compares the ids of subscribers with that of its node. A client has none.
-    return [['members', []]];
+    // A client has no field of the status of a node.
+    return [];
   }
 
   command(command: Value): void {

@@ -65,7 +65,7 @@ export function requestOf([kind, name, method, ...rest]: Value[], time: Time): C
       ? [['Drop', kindOf(kind as string)], flag]
       : /^(map|counters)$/.test(kind as string)
         ? onMap(name as string, method, args, time)
-        : onOther(`${kind}.${method}`, args, time);
+        : (onOther(`${kind}.${method}`, args) ?? onTimed(`${kind}.${method}`, args, time));
   if (!made) throw notForClients();
   const [[first, ...fields], decode, isQuery] = made;
   const [inner, items] = fields.at(-1) as Wire[];
@@ -143,7 +143,7 @@ function onMap(name: string, method: Value, args: Arguments, time: Time): Made {
   }
 }
 
-function onOther(method: string, args: Arguments, time: Time): Made {
+function onOther(method: string, args: Arguments): Made {
   const [a, b, c, d, e] = args as [Wire, Wire, Wire, Wire, Wire];
   const field = () => utf8(a as string);
   switch (method) {
@@ -184,6 +184,12 @@ function onOther(method: string, args: Arguments, time: Time): Made {
       return [['Record', ['Get', [field()]]], firstValue, true];
     case 'emitter.hasSubscribers':
       return [['Emitter', ['HasSubscribers', field()]], flag, true];
+  }
+}
+
+function onTimed(method: string, args: Arguments, time: Time): Made {
+  const [a, b, c, d, e] = args as [Wire, Wire, Wire, Wire, Wire];
+  switch (method) {
     case 'jobs.push':
       return [['Jobs', ['Push', a, [b ? time(b as number) : 0, c ?? 0, d ?? 5, e ?? null]]], id];
     case 'jobs.complete':

@@ -4,7 +4,6 @@ import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError, invalid, requireText } from '../error.js';
 import { type EventEmitter, type EventMap, callListener } from '../events.js';
-import { statusOf } from '../status.js';
 import { traceMethods, traced } from '../traces.js';
 import type { Call } from '../transaction.js';
 import { codecsOf, itemsOf, optionalFlag, requireFunction, requireObject } from './arguments.js';
@@ -347,8 +346,11 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
     return all.filter((it) => it[1] === peerId).map(([event]) => event);
   }
 
-  #peerId(): string {
-    return (this.#localPeerId ??= statusOf(this.driver.ask('status')).peerId);
+  /** A client has none. */
+  #peerId(): string | undefined {
+    return (this.#localPeerId ??= new Map(this.driver.ask('status') as [string, string][]).get(
+      'peerId',
+    ));
   }
 
   #coder(event: string): Coder<unknown> {

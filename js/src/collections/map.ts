@@ -8,7 +8,6 @@ import { optionsOf, requireFunction, requireObject, requireToken } from './argum
 import { nothing, same } from './collection.js';
 import { type Amount, type Limits, additionOf, sumOf } from './counters.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
-import { OwnedKeys } from './owned.js';
 import { type Bounds, MapPrefix, type MapRange, type RangeSource, rangeOf } from './range.js';
 
 /** The options of {@link Hamok.createMap}. */
@@ -121,7 +120,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   readonly #keyCodec: unknown;
   readonly #valueCodec: unknown;
-  readonly #owned = new OwnedKeys({
+  readonly #owned = this.driver.ownedKeys?.({
     driver: this.driver,
     key: this.key,
     loss: `removed its entries from ${this.description}`,
@@ -244,7 +243,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   renew(key: K, options: WriteOptions): Promise<boolean> {
     const args = () => [...this.modifiers(requireObject('options', options)), this.key.encode(key)];
     // The entry may no longer be owned, and a renewal causes no event.
-    const decode = (exists: boolean) => (this.#owned.check(this.key.encode(key), false), exists);
+    const decode = (exists: boolean) => (this.#owned?.check(this.key.encode(key), false), exists);
     return this.run(() => this.call('renew', args(), decode));
   }
 
@@ -297,12 +296,12 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
     this.needChanges();
     const given = args[1] as Uint8Array | Uint8Array[];
     const keys = Array.isArray(given) ? given.filter((_, i) => i % 2 === 0) : [given];
-    return super.call(method, args, (result) => (this.#owned.add(keys), decode(result)), kind);
+    return super.call(method, args, (result) => (this.#owned?.add(keys), decode(result)), kind);
   }
 
   /** @internal */
   protected override onChanged(type: string, [key]: Value[]): void {
-    this.#owned.check(key as Uint8Array | undefined, type === 'expire' || type === 'restored');
+    this.#owned?.check(key as Uint8Array | undefined, type === 'expire' || type === 'restored');
   }
 
   /** @internal */

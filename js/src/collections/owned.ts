@@ -3,12 +3,11 @@
 // The package must not write it again: another node may have claimed the key meanwhile.
 
 import type { Coder } from '../codec.js';
-import type { Host } from '../engine/driver.js';
 import { HamokError, show } from '../error.js';
 
 /** The collection that has the keys. */
-interface Source {
-  readonly driver: Host;
+export interface Source {
+  readonly driver: { readonly isWindingDown: boolean };
   readonly key: Pick<Coder<unknown>, 'decode'>;
   /** What happened to them, for the message. */
   readonly loss: string;
@@ -28,8 +27,6 @@ export class OwnedKeys {
 
   /** Adds those of these keys that this node owns. */
   add(keys: Uint8Array[]): void {
-    // A client has no owners in its data. Its driver reports the end of its lease instead.
-    if (this.#source.driver.isClient) return;
     const owns = this.#source.owns(keys);
     for (const key of keys.filter((_, i) => owns[i])) this.#keys.set(key.join(), key);
   }

@@ -5,7 +5,7 @@ import { traceMethods } from '../traces.js';
 import { Call, type Transaction, partsOf, prepareOf } from '../transaction.js';
 import { requireToken } from './arguments.js';
 import { Collection, type CollectionConfig } from './collection.js';
-import { OwnedKeys } from './owned.js';
+import type { OwnedKeys } from './owned.js';
 
 /** The options of {@link Hamok.createSchedule}. */
 export interface HamokScheduleConfig<K> extends CollectionConfig {
@@ -41,13 +41,13 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
   }
 
   readonly #key: Coder<K>;
-  readonly #owned: OwnedKeys;
+  readonly #owned: OwnedKeys | undefined;
 
   /** @internal */
   constructor(driver: Host, config: HamokScheduleConfig<K>) {
     super(driver, 'schedule', config);
     this.#key = new Coder(config.keyCodec, `a key of "${this.id}"`);
-    this.#owned = new OwnedKeys({
+    this.#owned = driver.ownedKeys?.({
       driver,
       key: this.#key,
       loss: `executed what it had set with whenProcessEnds in ${this.description}`,
@@ -102,7 +102,7 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
 
   /** @internal */
   protected override onChanged(_: string, [key]: Value[]): void {
-    this.#owned.check(key as Uint8Array | undefined, true);
+    this.#owned?.check(key as Uint8Array | undefined, true);
   }
 
   #set(method: string, key: K, when: Value[], transaction: Transaction): Promise<boolean> {
@@ -117,8 +117,8 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
     const isOwned = method === 'whenProcessEnds';
     if (isOwned) this.needChanges();
     return this.call(method, [key, ...args], (existed: boolean) => {
-      if (isOwned) this.#owned.add([key]);
-      else this.#owned.delete(key);
+      if (isOwned) this.#owned?.add([key]);
+      else this.#owned?.delete(key);
       return existed;
     });
   }

@@ -3,6 +3,7 @@
 // Code of the application only runs after the engine has returned, so it may make any call.
 
 import { ByteWriter } from '../bytes.js';
+import { OwnedKeys, type Source } from '../collections/owned.js';
 import { type DriverSettings, explained } from '../config.js';
 import { failureOf, HamokError, requireTime } from '../error.js';
 import { Backlog } from './backlog.js';
@@ -39,7 +40,8 @@ export interface Adapter {
 
 /** What collections need. A member has a {@link Driver}, and a client has `client/driver.ts`. */
 export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
-  readonly isClient?: boolean;
+  /** The data of a client has no owners. Its driver reports the end of its lease instead. */
+  ownedKeys?(source: Source): OwnedKeys;
 }
 type HostFields =
   'tickInMs' | 'maxEntryBytes' | 'receivers' | 'nextTask' | 'isRunning' | 'isWindingDown';
@@ -218,6 +220,10 @@ export class Driver {
     return new Promise(
       (done, failed) => void this.begin(kind, args, { done, failed, outlastsStop }),
     );
+  }
+
+  ownedKeys(source: Source): OwnedKeys {
+    return new OwnedKeys(source);
   }
 
   /** Converts a duration of the application. It is rounded up. */

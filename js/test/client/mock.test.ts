@@ -1,0 +1,309 @@
+// A client with a socket, a clock and timers that the test controls.
+
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
+import { HamokClient, type HamokClientConfig, type Job, cbor } from 'hamok/client';
+import { Reader } from '../../src/cbor/format.js';
+import { any } from '../../src/cbor/any.js';
+
+type Message = [string, ...unknown[]];
+
+const LEASE = 9;
+const bytes = cbor.any.encode;
+const welcome = (group = 1): Message => ['Welcome', [1, group, 50e6, 50, 300, 16, 1000, 1000]];
+const done = (id: unknown, ...answer: unknown[]): Message => ['Reply', id, ['Done', 1, answer]];
+const insert = (key: unknown, value: unknown) => ['Map', ['Insert', [bytes(key), bytes(value)]]];
+
+/** Plays the gateway. No timer of the client runs until {@link runTimer}, as in a hidden tab. */
+class Gateway {
+  readonly client: HamokClient;
+  readonly reasons: string[] = [];
+  /** What the client has sent, and the test has not taken. */
+  received: Message[] = [];
+  now = 0;
+  slept = 0;
+  lease: number | null = null;
+  #socket = new EventTarget();
+  #timer = () => {};
+
+  constructor(t: TestContext, config: Partial<HamokClientConfig> = {}) {
+    t.mock.method(performance, 'now', () => this.now);
+    t.mock.method(Date, 'now', () => this.now + this.slept);
+    t.mock.method(
+      globalThis,
+      'setTimeout',
+      (callback: () => void) => void (this.#timer = callback),
+    );
+    const send = (frame: Uint8Array) => {
+      for (const from = new Reader(frame); from.at < frame.length;)
+        this.received.push(any.read(from) as Message);
+    };
+    const open = () => (this.#socket = Object.assign(new EventTarget(), { send, close() {} }));
+    const WebSocket = function () {
+      return open();
+    } as never;
+    this.client = new HamokClient({ urls: ['ws://127.0.0.1:1'], token: '', WebSocket, ...config });
+    this.client.on('disconnected', (reason) => this.reasons.push(reason.code));
+  }
+
+  async runTimer(milliseconds: number): Promise<void> {
+    await turn();
+    this.now += milliseconds;
+    this.#timer();
+    await turn();
+  }
+
+  async open(): Promise<void> {
+    this.#socket.dispatchEvent(new Event('open'));
+    await turn();
+  }
+
+  async connect(group = 1): Promise<void> {
+    await this.runTimer(this.reasons.length > 0 ? 30_000 : 0);
+    await this.open();
+    await this.frame(new Uint8Array(bytes(welcome(group))).buffer);
+  }
+
+  async frame(data: ArrayBuffer | string): Promise<void> {
+    this.#socket.dispatchEvent(Object.assign(new Event('message'), { data }));
+    await turn();
+  }
+
+  /** Sends an update, which also answers the pings. */
+  async update(...messages: Message[]): Promise<void> {
+    await turn();
+    const pongs = this.take('Ping').map(([, number]) => [
+      'Pong',
+      number,
+      this.lease && [this.lease, 300],
+    ]);
+    const all = [...messages, ...pongs, ['End', [10, Math.floor(this.now / 50), this.lease]]];
+    await this.frame(Uint8Array.from(all.flatMap((it) => [...bytes(it)])).buffer);
+  }
+
+  take(name: string): Message[] {
+    const found = this.received.filter(([it]) => it === name);
+    this.received = this.received.filter(([it]) => it !== name);
+    return found;
+  }
+
+  /** Answers the next call, and returns its method. */
+  async answer(answer: unknown[], ...messages: Message[]): Promise<unknown[]> {
+    await turn();
+    const calls = this.take('Call') as [string, unknown[]][];
+    assert.equal(calls.length, 1);
+    await this.update(...messages, done(calls[0]![1][0], ...answer));
+    return calls[0]![1][4] as unknown[];
+  }
+
+  /** Answers the calls that precede the first request that needs an owner. */
+  async openLease(): Promise<void> {
+    await this.connect();
+    await this.update();
+    await this.answer(['Session', 5]);
+    this.lease = LEASE;
+    await this.answer(['Nothing']);
+  }
+}
+
+const change = (kind: unknown): Message => ['Change', [1, 'map', kind, null]];
+const frameOf = (...messages: unknown[]) =>
+  Uint8Array.from(messages.flatMap((it) => [...bytes(it)]));
+const MALFORMED: (Uint8Array | string)[] = [
+  'a text',
+  Uint8Array.of(0x82),
+  Uint8Array.of(0xff),
+  new Uint8Array(100_000).fill(0x81),
+  new Uint8Array(100_000).fill(0x9f),
+  Uint8Array.of(0x9b, ...new Uint8Array(8).fill(0xff)),
+  Uint8Array.of(0x5b, ...new Uint8Array(8).fill(0x7f)),
+  ...[
+    7,
+    [],
+    ['__proto__'],
+    JSON.parse('{"__proto__":["End"]}'),
+    welcome(),
+    ['End', [9, 0, null]],
+    ['End', ['11', 0, null]],
+    ['Pong', 1, []],
+    ['Bye', 1],
+    ['Holdings', 'lock', ['Requests', [[-1]]]],
+    change(['constructor', ['Insert']]),
+    change(['Map', ['Shuffle']]),
+    change(['Map', ['Insert', ['key', 'value']]]),
+  ].map((message) => frameOf(change(insert('half', 1)), message, ['End', [10, 0, null]])),
+];
+
+test('a malformed frame changes nothing, and the client connects again', async (t) => {
+  const gateway = new Gateway(t, { requestTimeoutInMs: Infinity });
+  const map = gateway.client.createMap({ mapId: 'map' });
+  const followed = gateway.client.follow(map);
+  await gateway.connect();
+  await gateway.update();
+  await gateway.answer(
+    ['Flag', true],
+    ['Contents', ['map', new Uint8Array()], null],
+    ['Item', 1, insert('__proto__', 1)],
+  );
+  const size = (await followed).readSize();
+  for (const [i, frame] of MALFORMED.entries()) {
+    await gateway.frame(typeof frame === 'string' ? frame : (frame.buffer as ArrayBuffer));
+    assert.deepEqual(
+      [gateway.reasons.slice(i), gateway.client.connected],
+      [['Malformed'], false],
+      `${i}`,
+    );
+    gateway.received = [];
+    await gateway.connect();
+    await gateway.update();
+    assert.deepEqual([[...map], gateway.client.connected], [[['__proto__', 1]], true]);
+  }
+  await gateway.answer(['Count', 1]);
+  assert.equal(await size, 1);
+
+  // These fail only their call.
+  const wrong = assert.rejects(map.readSize(), { code: 'ResultUnavailable', outcome: 'unknown' });
+  await Promise.all([wrong, gateway.answer(['Flag', true])]);
+  const message = 'readSize() on the map "map": not executed: denied (Full, 8)';
+  const denied = assert.rejects(map.readSize(), {
+    code: 'Denied',
+    outcome: 'not-executed',
+    message,
+  });
+  await turn();
+  const id = (gateway.take('Call')[0]![1] as number[])[0];
+  await Promise.all([
+    denied,
+    gateway.update(['Reply', id, ['NotExecuted', ['Denied', ['Full', 8]]]]),
+  ]);
+
+  map.on('error', () => {});
+  await gateway.update(['Change', [1, 'map', insert('a', 1), 'u8 => u8']]);
+  assert.throws(() => map.get('a'), { code: 'OtherShape' });
+  await gateway.update(['Bye', ['Expired']]);
+  await gateway.connect(2);
+  assert.deepEqual(gateway.reasons.slice(-2), ['Expired', 'WrongGroup']);
+});
+
+test('updates keep a lock without any timer, and a guard ends at once after silence or sleep', async (t) => {
+  for (const end of ['silence', 'sleep']) {
+    const gateway = new Gateway(t);
+    const acquired = gateway.client.createLock({ lockId: 'lock' }).acquire();
+    await gateway.openLease();
+    await gateway.answer(['Index', 7], ['Holdings', 'lock', ['Requests', [[7, bytes(null), 8]]]]);
+    const guard = await acquired;
+    for (let i = 0; i < 20; i++) {
+      gateway.now += 3750;
+      await gateway.update();
+      await gateway.update();
+    }
+    assert.deepEqual([guard.fence, gateway.reasons], [{ groupId: '1', index: 8, position: 0 }, []]);
+    // 7/13 of 15 seconds, in whole ticks.
+    gateway.now += end === 'silence' ? 8049 : 0;
+    assert(guard.held);
+    if (end === 'silence') gateway.now++;
+    else gateway.slept = 60_000;
+    assert.deepEqual([guard.held, guard.signal.reason.code], [false, 'LockLost']);
+    t.mock.restoreAll();
+  }
+});
+
+test('a worker extends its attempt, and stops once the group refuses that', async (t) => {
+  const gateway = new Gateway(t);
+  const started: Job<unknown>[] = [];
+  void gateway.client
+    .createJobs({ jobsId: 'jobs' })
+    .work((job) => new Promise(() => started.push(job)));
+  await gateway.openLease();
+  await gateway.answer(
+    ['Index', 7],
+    ['Holdings', 'jobs', ['Claims', 'CBOR', [[7, [[1, bytes('x'), 1, 600]]]]]],
+  );
+  assert.equal(started.length, 0, 'it waits for the next pong');
+  await gateway.update();
+  for (const isExtended of [true, true, true, false]) {
+    for (const time of [3750, 3750]) {
+      gateway.now += time;
+      await gateway.update();
+      await gateway.update();
+    }
+    assert(started[0]!.held);
+    assert.deepEqual(await gateway.answer(['Flag', isExtended]), [
+      'Command',
+      'jobs',
+      ['Jobs', ['Extend', [7, 1], 600]],
+    ]);
+  }
+  assert.equal(started[0]!.signal.reason.code, 'JobLost');
+  assert.deepEqual((await gateway.answer(['Flag', true]))[2], ['Jobs', ['Release', 7]]);
+});
+
+test('a request whose reply was lost is released, and the end of a lease is reported', async (t) => {
+  const gateway = new Gateway(t);
+  const errors: string[] = [];
+  gateway.client.createMap({ mapId: 'map' }).on('error', (error) => errors.push(error.code));
+  void gateway.client.createLock({ lockId: 'lock' }).acquire();
+  await gateway.openLease();
+  const id = (gateway.take('Call')[0]![1] as number[])[0];
+  await gateway.update(
+    ['Holdings', 'lock', ['Requests', [[7, bytes(null), 7]]]],
+    ['Holdings', 'map', ['Entries', ['Map']]],
+    ['Reply', id, ['Unknown', ['ResultUnavailable']]],
+  );
+  await gateway.runTimer(100);
+  assert.deepEqual(await gateway.answer(['Nothing']), ['Read', ['Nothing']]);
+  assert.deepEqual((await gateway.answer(['Flag', true], ['Holdings', 'lock', null]))[2], [
+    'Lock',
+    ['Release', 7],
+  ]);
+  assert.match(JSON.stringify(gateway.take('Call')), /Acquire/);
+  gateway.lease = null;
+  await gateway.update();
+  assert.deepEqual(errors, ['OwnershipLost']);
+});
+
+test('an emitter follows its events, and a follow that the server ends is reported', async (t) => {
+  const gateway = new Gateway(t);
+  const [emitter, seen] = [
+    gateway.client.createEmitter<{ said: [string] }>({ emitterId: 'chat' }),
+    [] as string[],
+  ];
+  emitter.on('error', (error) => seen.push(error.code));
+  const subscribed = emitter.subscribe('said', (text) => seen.push(text));
+  await gateway.connect();
+  await gateway.update();
+  const follow = ['chat', new TextEncoder().encode('said')];
+  assert.deepEqual(await gateway.answer(['Flag', true], ['Contents', follow, null]), [
+    'Follow',
+    follow,
+    ['Emitter'],
+    true,
+  ]);
+  await subscribed;
+  await gateway.update(['Emitted', [...follow, bytes(['hello']), null]]);
+  await gateway.update(['Unfollowed', follow]);
+  assert.deepEqual(seen, ['hello', 'NotFollowed']);
+});
+
+test('a slow token is used by the next attempt, and a token needs TLS or loopback', async (t) => {
+  let provide: (token: string) => void;
+  const gateway = new Gateway(t, { token: () => new Promise((resolve) => (provide = resolve)) });
+  await gateway.runTimer(0);
+  await gateway.open();
+  await gateway.runTimer(2000);
+  provide!('slow');
+  await gateway.connect();
+  assert.deepEqual(
+    [gateway.reasons, gateway.take('Hello')],
+    [['TimedOut'], [['Hello', [1], 'slow']]],
+  );
+  for (const url of [
+    'ws://example.invalid',
+    'ws://127.0.0.1.example.invalid',
+    'ws://localhost:1@example.invalid',
+    '127.0.0.1:1',
+  ]) {
+    assert.throws(() => new Gateway(t, { urls: [url] }), { code: 'InvalidArgument' });
+  }
+});
