@@ -47,9 +47,9 @@ pub use crate::config::{
     Admission, Bootstrap, Config, ConfigError, Priority, RemoteQueueLimits, SessionLimits,
 };
 pub use crate::interface::{
-    CollectionStatus, Counters, Demand, DropCounts, Emission, Event, Input, Load, Membership,
-    NotExecuted, Outcome, Output, Problem, ProblemKind, Reply, Request, Role, Severity, Status,
-    Unknown, WaitsFor,
+    CollectionStatus, Counters, Demand, Denial, DropCounts, Emission, Event, Input, Load,
+    Membership, NotExecuted, Outcome, Output, Problem, ProblemKind, Reply, Request, Role, Severity,
+    Status, Unknown, WaitsFor,
 };
 pub use crate::log::{RestoreError, Stored, Write};
 pub use crate::node::{Node, NodeView};

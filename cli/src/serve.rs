@@ -10,6 +10,7 @@ use crate::arguments::{Serve, require_address};
 use crate::exit::{Code, Failure, Result};
 use crate::probes::Probes;
 use crate::tokens::Tokens;
+use hamok_tokio::Rights;
 
 const NEEDS_TLS: &str =
     "without TLS, a server only listens on loopback; pass --ca, --cert and --key";
@@ -27,8 +28,9 @@ pub(crate) async fn serve(options: &Serve) -> Result {
         Some(http) => Some(Probes::listen(http).await?),
         None => None,
     };
-    let mut port =
-        ClientPort::with_check(clients, move |token| ready(current.borrow().contains(&token)));
+    let mut port = ClientPort::with_check(clients, move |token| {
+        ready(current.borrow().contains(&token).then(|| Rights::trusted("")))
+    });
     let mut builder = Node::builder(address).seeds(seeds).data_dir(data).cluster(cluster);
     if let Some(listen) = listen {
         builder = builder.listen(listen);

@@ -221,7 +221,10 @@ impl Pair {
                 if let GatewayOutput::Send(_, frame) = output {
                     self.frames[Side::Client as usize].push_back(frame.to_vec());
                 } else if let GatewayOutput::Authenticate(id, _) = output {
-                    self.gateway.accept(self.now, GatewayInput::Authenticated(id, true));
+                    self.gateway.accept(
+                        self.now,
+                        GatewayInput::Authenticated(id, Some(hamok::clients::Rights::trusted(""))),
+                    );
                 }
             }
         }

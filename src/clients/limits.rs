@@ -13,9 +13,13 @@ pub const MAX_HELLO_BYTES: usize = 4 << 10;
 /// A frame gets no further message once it has this size.
 pub(super) const FRAME_BYTES: usize = 64 << 10;
 
+/// The longest prefix that a limited client can follow.
+pub(super) const MAX_PREFIX_BYTES: usize = 512;
 /// The most commands that a client may have pending, and also the most other calls.
 pub(super) const MAX_PENDING_CALLS: u64 = 1024;
 
+/// The same for the commands of a limited client.
+pub(super) const USER_WINDOW: u64 = 16;
 /// A client pings this many times in the time of a lease.
 pub(super) const PINGS: u32 = 5;
 

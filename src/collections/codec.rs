@@ -16,6 +16,7 @@ pub(super) use super::codec_errors::{EncodeError, ValueError};
 use super::default_codec;
 use super::trace::trace;
 use crate::types::{HandleTypes, Shape};
+use cbor4ii::core::dec::{Decode, IgnoredAny};
 
 /// Encodes and decodes values of type `T`.
 ///
@@ -80,6 +81,12 @@ pub trait Codec<T> {
     /// values, or `true` if that is not known.
     #[doc(hidden)]
     fn has_kinds(_bytes: &[u8], _: sealed::Kinds) -> bool {
+        true
+    }
+
+    /// Returns false if these bytes of an untrusted client are nested too deeply, or take too long to decode.
+    /// Implement it if [`decode`](Codec::decode) has no such limits.
+    fn is_safe_to_decode(_bytes: &[u8]) -> bool {
         true
     }
 }
@@ -179,6 +186,10 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Postcard {
         read.is_ok_and(|(_, outline)| outline.kinds == kinds.0)
     }
 
+    fn is_safe_to_decode(bytes: &[u8]) -> bool {
+        default_codec::is_within_limits::<T>(bytes, MAX_DEPTH)
+    }
+
     fn decode(bytes: &[u8]) -> Result<T, ValueError> {
         match postcard::take_from_bytes(bytes) {
             Ok((value, [])) => Ok(value),
@@ -241,6 +252,14 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
         }
     }
 
+    fn is_safe_to_decode(bytes: &[u8]) -> bool {
+        // The reader has a fixed limit, of which this leaves a part.
+        let mut reader = SliceReader::new(bytes);
+        while reader.step_in() {}
+        (0..MAX_DEPTH).for_each(|_| reader.step_out());
+        <IgnoredAny as Decode>::decode(&mut reader).is_ok()
+    }
+
     // Values contain the names, so each of them shows whether it fits.
     fn shape() -> Option<Shape> {
         Some(Shape::new("CBOR"))
@@ -248,7 +267,7 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
 }
 
 /// Returns the types of a map.
-pub(super) fn types_of_map<K, V, C: Codec<K> + Codec<V>>() -> HandleTypes {
+pub(crate) fn types_of_map<K, V, C: Codec<K> + Codec<V>>() -> HandleTypes {
     #[inline(never)]
     fn shape<K, V, C: Codec<K> + Codec<V>>() -> Option<Shape> {
         let (key, value) = (<C as Codec<K>>::shape()?, <C as Codec<V>>::shape()?);
@@ -292,6 +311,9 @@ fn needs_check<T>(purpose: Purpose) -> bool {
     );
     purpose == Purpose::Store && !is_plain
 }
+
+/// The most levels in a key or a value of an untrusted client.
+const MAX_DEPTH: usize = 64;
 
 #[cfg(test)]
 mod tests {

@@ -40,6 +40,8 @@ use crate::commands::{
 use crate::tables::{CollectionMut, CollectionRef, Slot};
 use crate::types::Configuration;
 
+pub(crate) use self::codec::sealed::Purpose;
+pub(crate) use self::codec::types_of_map;
 pub(crate) use self::emitter::state::Subscription;
 pub(crate) use self::local_process::LocalProcess;
 pub(crate) use self::queue::state::MAX_POPPED;

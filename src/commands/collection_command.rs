@@ -67,7 +67,7 @@ pub(crate) enum Contents {
 }
 
 impl CollectionCommand {
-    pub(super) fn size(&self) -> u64 {
+    pub(crate) fn size(&self) -> u64 {
         match self {
             Self::Map(command) | Self::ExpiringMap { command, .. } => command.size(),
             Self::Queue(QueueCommand::Push(values)) => size_of_values(values),

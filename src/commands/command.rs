@@ -78,9 +78,11 @@ pub(crate) enum Operation {
     /// Sets or removes the limit of the state.
     SetLimit(Option<u64>),
     /// Opens an ordered session in the table of the clients.
-    OpenClientSession,
+    ///
+    /// This command and the next one name the user of a limited client.
+    OpenClientSession(Option<Bytes>),
     /// Opens the lease of a client, with this time in ticks.
-    OpenClientLease(u64),
+    OpenClientLease(u64, Option<Bytes>),
 }
 
 /// An operation on what a process run owns.
@@ -280,8 +282,8 @@ impl Operation {
             Self::OpenSession
             | Self::Submit(_)
             | Self::SetLimit(_)
-            | Self::OpenClientSession
-            | Self::OpenClientLease(_) => false,
+            | Self::OpenClientSession(_)
+            | Self::OpenClientLease(..) => false,
         }
     }
 
@@ -298,8 +300,8 @@ impl Operation {
             Self::OpenSession
             | Self::Submit(_)
             | Self::SetLimit(_)
-            | Self::OpenClientSession
-            | Self::OpenClientLease(_) => {}
+            | Self::OpenClientSession(_)
+            | Self::OpenClientLease(..) => {}
         }
     }
 
@@ -312,8 +314,8 @@ impl Operation {
             | Self::Submit(_)
             | Self::Process { .. }
             | Self::SetLimit(_)
-            | Self::OpenClientSession
-            | Self::OpenClientLease(_) => false,
+            | Self::OpenClientSession(_)
+            | Self::OpenClientLease(..) => false,
         }
     }
 
@@ -330,8 +332,8 @@ impl Operation {
             Self::OpenSession
             | Self::Process { .. }
             | Self::SetLimit(_)
-            | Self::OpenClientSession
-            | Self::OpenClientLease(_) => 0,
+            | Self::OpenClientSession(_)
+            | Self::OpenClientLease(..) => 0,
             Self::Submit(payload) => payload.len_u64(),
             Self::Collection { name, command } => name.len_u64() + command.size(),
             Self::Transaction(transaction) => transaction.size(),
@@ -345,8 +347,8 @@ impl Operation {
             | Self::Submit(_)
             | Self::Process { .. }
             | Self::SetLimit(_)
-            | Self::OpenClientSession
-            | Self::OpenClientLease(_) => false,
+            | Self::OpenClientSession(_)
+            | Self::OpenClientLease(..) => false,
             Self::Collection { name: used, .. } => used == name,
             Self::Transaction(transaction) => {
                 transaction.collections().any(|(used, _)| used == name)

@@ -62,7 +62,7 @@ pub(crate) enum ConditionKind {
 
 impl TransactionCommand {
     /// Returns the size of its names, keys and values in bytes.
-    pub(super) fn size(&self) -> u64 {
+    pub(crate) fn size(&self) -> u64 {
         let conditions =
             self.conditions.iter().map(|it| it.name.len_u64() + it.condition.size()).sum::<u64>();
         let commands = self.commands.iter().map(|(name, command)| name.len_u64() + command.size());
@@ -116,7 +116,7 @@ impl ScheduledTransaction {
 
 impl CollectionCommand {
     /// Returns the number of keys and values that the command can change, or 1.
-    fn steps(&self) -> u64 {
+    pub(crate) fn steps(&self) -> u64 {
         let items = match self {
             Self::Map(command) | Self::ExpiringMap { command, .. } => match command {
                 MapCommand::Set(entries) | MapCommand::Insert(entries) => entries.len() as u64,

@@ -22,7 +22,7 @@ impl Operation {
             Self::Transaction(transaction) => transaction.first_version(),
             Self::Process { .. } => 3,
             Self::SetLimit(_) => LIMIT_FROM_VERSION,
-            Self::OpenClientSession | Self::OpenClientLease(_) => CLIENTS_FROM_VERSION,
+            Self::OpenClientSession(_) | Self::OpenClientLease(..) => CLIENTS_FROM_VERSION,
         }
     }
 }

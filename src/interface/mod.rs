@@ -22,7 +22,7 @@ pub use self::demand::{Demand, WaitsFor};
 pub use self::entry_content::EntryContent;
 pub use self::event::{Emission, Event, Role};
 pub use self::io::{Input, Output};
-pub use self::outcome::{NotExecuted, Outcome, Reply, Unknown};
+pub use self::outcome::{Denial, NotExecuted, Outcome, Reply, Unknown};
 pub use self::problem::{Problem, ProblemKind, Severity};
 pub use self::reasons::{DropReason, ProtocolViolation, VoteRefusal};
 pub use self::request::{AdminRequest, Request};

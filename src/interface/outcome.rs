@@ -127,6 +127,29 @@ pub enum NotExecuted {
     Cancelled,
     /// A [client](crate::manual::clients#what-differs-from-a-member) has made a call that needs a member.
     NotForClients,
+    /// The [rights or the limits](crate::manual::rights) of a client do not permit the call.
+    Denied(Denial),
+}
+
+/// Why a member has denied a call or a connection of a [limited client](crate::manual::rights).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Denial {
+    /// The user has no right to this call, on this collection and these keys.
+    NoRight,
+    /// A key or a value does not have the type that the right names, or is nested too deeply.
+    WrongType,
+    /// The call would exceed the [`AtMost`](crate::clients::AtMost) of the right.
+    Full {
+        /// The number of entries, values, jobs, claims or lock requests that the right permits.
+        limit: u64,
+    },
+    /// The call uses a prefix of a map that has no [index](crate::Map::build_index).
+    NoIndex,
+    /// The user has exceeded a rate. The same call may succeed later.
+    TooFast,
+    /// The user has too many connections or follows, or the group has too many limited clients.
+    TooMany,
 }
 
 /// Why the result of a command is unknown.
@@ -207,6 +230,7 @@ impl fmt::Display for NotExecuted {
             Self::Stopped => f.write_str("this node was stopped"),
             Self::Cancelled => f.write_str("cancelled"),
             Self::NotForClients => f.write_str("the group does not offer this call to clients"),
+            Self::Denied(reason) => write!(f, "denied: {reason}"),
             Self::TooManyItems { count, limit } => {
                 write!(f, "{count} items exceed the limit of {limit} per command")
             }
@@ -215,6 +239,19 @@ impl fmt::Display for NotExecuted {
                 write!(f, "{bytes} bytes exceed the limit of {limit} per entry")
             }
         }
+    }
+}
+
+impl fmt::Display for Denial {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoRight => "the user has no right to this call",
+            Self::WrongType => "a key or a value does not have the type of the server",
+            Self::Full { limit } => return write!(f, "the right permits at most {limit} items"),
+            Self::NoIndex => "the map has no index; the server must call `build_index`",
+            Self::TooFast => "the user has exceeded a rate",
+            Self::TooMany => "too many connections, follows or leases",
+        })
     }
 }
 

@@ -300,11 +300,11 @@ impl fmt::Display for Request {
         match &*self.kind {
             RequestKind::Command { operation: Operation::Collection { name, .. }, .. }
             | RequestKind::Subscription { emitter: name, .. } => write!(f, "change of {name:?}"),
-            RequestKind::Command { operation: Operation::OpenClientLease(_), .. } => {
+            RequestKind::Command { operation: Operation::OpenClientLease(..), .. } => {
                 f.write_str("new lease")
             }
             RequestKind::Command {
-                operation: Operation::OpenSession | Operation::OpenClientSession,
+                operation: Operation::OpenSession | Operation::OpenClientSession(_),
                 ..
             } => f.write_str("new session"),
             RequestKind::Command { operation: Operation::Submit(_), .. } => {

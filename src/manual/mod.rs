@@ -43,6 +43,14 @@ pub mod leases {}
 pub mod clients {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/rights.md")]
+pub mod rights {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/security.md")]
+pub mod security {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/transactions.md")]
 pub mod transactions {}
 

@@ -102,7 +102,7 @@ impl Engine {
 
         let cost = size + CHANGE_COST * (applied.changes.len() as u64 + applied.indexed);
         if let Some(history) = history {
-            history.record(index, &applied.changes, machine.state().marks.at(index));
+            (history.record)(history, index, &applied.changes, machine.state().marks.at(index));
         }
         let mut emit = |event| raft.output(Output::Event(event));
         if applied.unreadable {

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::history::{History, Recorded};
+use super::history::History;
 use super::serving::Serving;
 use super::source::{Captured, Followed, Source};
 use super::{Node, NodeView};
@@ -35,11 +35,9 @@ impl Node {
         if index >= engine.machine.applied() {
             return Some(Vec::new());
         }
-        let changes = engine.history.as_ref()?.after(index)?.filter_map(|item| match item {
-            Recorded::Change(change) if change.collection() == collection => Some(change.clone()),
-            Recorded::Change(_) | Recorded::Mark(..) => None,
-        });
-        Some(changes.collect())
+        let history = engine.history.as_ref()?;
+        let items = history.after(index)?.filter(|item| item.name.as_str() == collection);
+        Some(items.filter_map(|item| history.change(item)).collect())
     }
 
     pub(crate) fn history_mut(&mut self) -> &mut History {
@@ -66,6 +64,7 @@ impl Node {
             group: raft.group(),
             me: raft.identity().peer,
             leader: raft.leader(),
+            requests: &engine.requests,
         }
     }
 

@@ -1,17 +1,26 @@
 //! The latest changes of a node, so that a client or a stream can continue where it was.
+//!
+//! It stores them as messages for clients, in a few large buffers. If it kept the values themselves, each write
+//! would allocate and free memory that is in no cache.
 
 use alloc::collections::VecDeque;
-use core::hash::{Hash, Hasher};
+use alloc::vec::Vec;
 
-use crate::commands::{Change, ChangeKind, EntryChange, QueueChange};
+use crate::commands::{Change, ChangeKind, CollectionKind, JobsChange, LockChange};
+use crate::protocol::{Items, ToClient, Wire};
 use crate::replica::Mark;
 use crate::types::{Index, Name};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct History {
-    /// With their sizes.
-    items: VecDeque<(Recorded, u64)>,
-    pub(crate) bytes: u64,
+    /// Calls [`add`](Self::add). Through this pointer, a program without a history contains no encoder.
+    pub(super) record: fn(&mut Self, Index, &[Change], &[Mark]),
+    items: VecDeque<Recorded>,
+    /// The keys and the messages of the items.
+    buffers: VecDeque<Vec<u8>>,
+    /// How many buffers were removed.
+    first_buffer: usize,
+    bytes: u64,
     pub(super) limit: u64,
     /// It has everything after this index.
     complete_after: Index,
@@ -21,95 +30,143 @@ pub(crate) struct History {
     has_gap: bool,
 }
 
-#[derive(Clone, Debug, Hash)]
-pub(crate) enum Recorded {
-    Change(Change),
-    Mark(Index, Mark),
+/// A change or a mark.
+#[derive(Debug)]
+pub(crate) struct Recorded {
+    index: Index,
+    pub(crate) name: Name,
+    pub(crate) kind: CollectionKind,
+    /// Where the lease was opened whose client gets a lock or jobs.
+    pub(crate) granted_to: Option<Index>,
+    has_key: bool,
+    buffer: usize,
+    /// Where its key begins, where its message begins, and where that ends.
+    places: [usize; 3],
 }
 
 impl History {
     pub(super) fn new(complete_after: Index) -> Self {
-        Self { complete_after, ..Self::default() }
+        let (items, buffers, first_buffer, bytes, limit, unread, has_gap) = Default::default();
+        Self {
+            record: Self::add,
+            items,
+            buffers,
+            first_buffer,
+            bytes,
+            limit,
+            complete_after,
+            unread,
+            has_gap,
+        }
     }
 
-    #[inline(never)]
-    pub(super) fn record(&mut self, index: Index, changes: &[Change], marks: &[Mark]) {
-        let marks = marks.iter().map(|mark| Recorded::Mark(index, mark.clone()));
-        for item in changes.iter().map(|it| Recorded::Change(detached(it))).chain(marks) {
-            let mut size = Size(size_of::<(Recorded, u64)>() as u64);
-            item.hash(&mut size);
-            self.bytes += size.0;
-            self.items.push_back((item, size.0));
-            self.unread.iter_mut().for_each(|unread| *unread += 1);
+    fn add(&mut self, index: Index, changes: &[Change], marks: &[Mark]) {
+        for change in changes {
+            let subject = (&change.name, change.kind(), change.map_key());
+            self.push(index, subject, &|out| change.put_message(out)).granted_to =
+                granted_to(change);
+        }
+        for mark in marks {
+            match mark {
+                Mark::Renewed(name, key) => {
+                    let message = ToClient::Renewed(index, name.clone(), key.clone());
+                    self.push(index, (name, CollectionKind::Map, Some(key)), &|out| {
+                        message.put(out)
+                    })
+                }
+                Mark::Replaced(name) => {
+                    self.push(index, (name, CollectionKind::Map, None), &|_| {})
+                }
+            };
         }
         while self.bytes > self.limit
             && self.items.len() > self.unread.unwrap_or(0)
-            && let Some((oldest, size)) = self.items.pop_front()
+            && let Some(oldest) = self.items.pop_front()
         {
-            (self.complete_after, self.bytes) = (oldest.index(), self.bytes - size);
+            (self.complete_after, self.bytes) = (oldest.index, self.bytes - oldest.size());
+            if oldest.buffer > self.first_buffer {
+                self.buffers.pop_front();
+                self.first_buffer += 1;
+            }
         }
+    }
+
+    fn push(
+        &mut self,
+        index: Index,
+        (name, kind, key): (&Name, CollectionKind, Option<&[u8]>),
+        write: &dyn Fn(&mut Vec<u8>),
+    ) -> &mut Recorded {
+        if self.buffers.back().is_none_or(|last| last.len() + SPARE_BYTES > BUFFER_BYTES) {
+            // A large message may have doubled its size.
+            self.buffers.back_mut().into_iter().for_each(|last| last.shrink_to(BUFFER_BYTES));
+            self.buffers.push_back(Vec::with_capacity(BUFFER_BYTES));
+        }
+        let buffer = self.first_buffer + self.buffers.len() - 1;
+        let out = self.buffers.back_mut().expect("one was added");
+        let start = out.len();
+        out.extend_from_slice(key.unwrap_or_default());
+        let middle = out.len();
+        write(out);
+        let (name, has_key, places) = (name.clone(), key.is_some(), [start, middle, out.len()]);
+        let item = Recorded { index, name, kind, granted_to: None, has_key, buffer, places };
+        self.bytes += item.size();
+        self.unread.iter_mut().for_each(|unread| *unread += 1);
+        self.items.push_back(item);
+        self.items.back_mut().expect("it was just added")
     }
 
     /// Continues after a snapshot that covers this index.
     pub(super) fn restart(&mut self, index: Index) {
-        let (limit, unread) = (self.limit, self.unread.map(|_| 0));
-        *self = Self { limit, unread, complete_after: index, has_gap: true, ..Self::default() };
+        (self.items, self.buffers, self.bytes) = Default::default();
+        (self.complete_after, self.unread, self.has_gap) = (index, self.unread.map(|_| 0), true);
     }
 
     pub(crate) fn after(&self, index: Index) -> Option<impl ExactSizeIterator<Item = &Recorded>> {
-        let first = self.items.partition_point(|(item, _)| item.index() <= index);
-        (index >= self.complete_after).then(|| self.items.range(first..).map(|(item, _)| item))
+        let first = self.items.partition_point(|item| item.index <= index);
+        (index >= self.complete_after).then(|| self.items.range(first..))
     }
 
-    /// Returns whether something is missing before the new items, and those items.
-    pub(crate) fn take_unread(&mut self) -> (bool, impl Iterator<Item = &Recorded>) {
-        let first = self.items.len() - self.unread.replace(0).unwrap_or(0);
-        (core::mem::take(&mut self.has_gap), self.items.range(first..).map(|(item, _)| item))
+    /// Returns whether something is missing before the new items, and their number.
+    pub(crate) fn take_unread(&mut self) -> (bool, usize) {
+        (core::mem::take(&mut self.has_gap), self.unread.replace(0).unwrap_or(0))
+    }
+
+    pub(crate) fn last(&self, count: usize) -> impl Iterator<Item = &Recorded> {
+        self.items.range(self.items.len() - count..)
+    }
+
+    /// Returns the key if only one entry of a map is concerned, and the message for clients. That is empty if an
+    /// import has replaced the contents.
+    pub(crate) fn read(&self, item: &Recorded) -> (Option<&[u8]>, &[u8]) {
+        let (buffer, [start, middle, end]) =
+            (&self.buffers[item.buffer - self.first_buffer], item.places);
+        (item.has_key.then(|| &buffer[start..middle]), &buffer[middle..end])
+    }
+
+    pub(super) fn change(&self, item: &Recorded) -> Option<Change> {
+        let message = Items::new(self.read(item).1).message().expect("this node has encoded it");
+        if let Some(ToClient::Change(change)) = message { Some(change) } else { None }
     }
 }
 
 impl Recorded {
-    fn index(&self) -> Index {
-        match self {
-            Self::Change(Change { index, .. }) | Self::Mark(index, _) => *index,
-        }
-    }
-
-    /// Returns the collection, and the key if only one entry of a map is concerned.
-    pub(crate) fn subject(&self) -> (&Name, Option<&[u8]>) {
-        match self {
-            Self::Change(change) => (&change.name, change.map_key()),
-            Self::Mark(_, Mark::Renewed(name, key)) => (name, Some(key)),
-            Self::Mark(_, Mark::Replaced(name)) => (name, None),
-        }
+    /// Does not depend on the platform.
+    fn size(&self) -> u64 {
+        ITEM_BYTES + (self.places[2] - self.places[0]) as u64
     }
 }
 
-/// Returns a copy that does not keep the message with its command in memory.
-fn detached(change: &Change) -> Change {
-    use EntryChange::{Insert, Update};
-    let mut change = change.clone();
-    if let ChangeKind::Map(Insert(new) | Update { new, .. })
-    | ChangeKind::Record(Insert(new) | Update { new, .. }) = &mut change.kind
-    {
-        new.detach(MOST_WASTE);
-    } else if let ChangeKind::Queue(QueueChange::Add { value }) = &mut change.kind {
-        value.detach(MOST_WASTE);
-    }
-    change
+fn granted_to(change: &Change) -> Option<Index> {
+    let (ChangeKind::Lock(LockChange::Acquired { owner, .. })
+    | ChangeKind::Jobs(JobsChange::Claimed { owner, .. })) = change.kind
+    else {
+        return None;
+    };
+    Some(owner.lease()?.opened_at)
 }
 
-/// Counts the bytes of what is hashed.
-struct Size(u64);
-
-impl Hasher for Size {
-    fn write(&mut self, bytes: &[u8]) {
-        self.0 += bytes.len() as u64;
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
-    }
-}
-
-const MOST_WASTE: usize = 64;
+const BUFFER_BYTES: usize = 64 << 10;
+/// A buffer with less room gets no further item, which might have to move it.
+const SPARE_BYTES: usize = 2 << 10;
+const ITEM_BYTES: u64 = 96;

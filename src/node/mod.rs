@@ -18,7 +18,6 @@ use alloc::vec::Vec;
 use core::ops::Deref;
 
 use self::engine::Engine;
-pub(crate) use self::history::Recorded;
 pub(crate) use self::serving::Serving;
 pub(crate) use self::source::Followed;
 use self::source::{Captured, Source};

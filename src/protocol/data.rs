@@ -18,6 +18,7 @@ use crate::commands::{
     RecordQuery, Refusal, RemoteAnswer, RemoteCommand, RemoteOperation, RemoteOutcome, RemoteQuery,
     ScheduleChange, ScheduleCommand, ScheduleFailure, StoreError, TransactionCommand, Window,
 };
+use crate::interface::Denial;
 use crate::interface::{
     CommandId, Emission, Follow, NotExecuted, Outcome, Publish, RemoteRead, Unknown,
 };
@@ -147,9 +148,10 @@ enums! {
     NotExecuted {
         NoGroup, NoLeader, TimedOut, Busy, Halted, Closed, Stopped, TooManyItems { count, limit },
         StoreUnavailable, TooLarge { bytes, limit }, DiskStalled, Removed, GroupTooOld { version, needed },
-        CodecPanicked, Cancelled, NotForClients;
+        CodecPanicked, Cancelled, NotForClients, Denied(reason);
         except Self::Declined(_)
     }
+    Denial { NoRight, WrongType, Full { limit }, NoIndex, TooFast, TooMany }
     Unknown { TimedOut, SessionExpired, ResultUnavailable, Closed, Stopped, Cancelled }
 }
 

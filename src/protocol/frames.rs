@@ -11,6 +11,7 @@ use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, ProcessCommand, Query,
     TransactionCommand,
 };
+use crate::interface::Denial;
 use crate::interface::{CommandId, Emission, Follow, Outcome, Publish, RemoteRead};
 use crate::types::{Bytes, GroupId, Index, List, Malformed, Name, NodeId, Shape, Ticks};
 
@@ -18,15 +19,8 @@ pub(crate) const VERSION: u64 = 1;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ToGateway {
-    Hello {
-        versions: Vec<u64>,
-        token: String,
-    },
-    Resume {
-        index: Index,
-        follows: Vec<Follow>,
-        lease: Option<Index>,
-    },
+    Hello { versions: Vec<u64>, token: String },
+    Resume { index: Index, follows: Vec<Follow>, lease: Option<Index> },
     Call(Call),
     Ping(u64),
 }
@@ -50,11 +44,7 @@ pub(crate) enum Method {
     Read(Query),
     RemoteRead(RemoteRead),
     Publish(Publish),
-    Follow {
-        follow: Follow,
-        kind: CollectionKind,
-        is_wanted: bool,
-    },
+    Follow { follow: Follow, kind: CollectionKind, is_wanted: bool },
     OpenOwnSession,
     OpenOwnLease,
 }
@@ -84,6 +74,7 @@ pub(crate) struct Terms {
     pub(crate) lease_time: Ticks,
     pub(crate) window: u64,
     pub(crate) max_entry_bytes: u64,
+    pub(crate) max_read_bytes: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -125,11 +116,15 @@ pub enum Goodbye {
     TimedOut,
     /// The connection has failed or was closed, for this reason.
     Transport(String),
+    /// The rights of the client have expired, or the server has revoked them. The client needs a new token.
+    Expired,
+    /// The user of a limited client has exceeded a limit.
+    Denied(Denial),
 }
 
 structs! {
     Call { id, session, timeout, shapes, method }
-    Terms { version, group, tick_nanos, request_timeout, lease_time, window, max_entry_bytes }
+    Terms { version, group, tick_nanos, request_timeout, lease_time, window, max_entry_bytes, max_read_bytes }
     Moment { index, time, lease, leader, version, schema_version }
 }
 
@@ -147,7 +142,8 @@ enums! {
     }
     Held { Entries(kind), Requests(requests), Claims(shape, claims) }
     Goodbye {
-        Unauthorized, Incompatible, Malformed, WrongGroup, Unavailable, Overloaded, TooSlow, TimedOut, Transport(text)
+        Unauthorized, Incompatible, Malformed, WrongGroup, Unavailable, Overloaded, TooSlow, TimedOut, Transport(text),
+        Expired, Denied(reason)
     }
 }
 
@@ -155,6 +151,14 @@ impl Call {
     /// Writes the message `Call`, without a copy of the call.
     pub(crate) fn put_message(&self, out: &mut Vec<u8>) {
         begin_variant("Call", 1, out);
+        self.put(out);
+    }
+}
+
+impl Change {
+    /// Writes the message `Change`, without a copy of the change.
+    pub(crate) fn put_message(&self, out: &mut Vec<u8>) {
+        begin_variant("Change", 1, out);
         self.put(out);
     }
 }
@@ -171,6 +175,8 @@ impl fmt::Display for Goodbye {
             Self::TooSlow => "the client reads its updates too slowly",
             Self::TimedOut => "no response in time",
             Self::Transport(text) => text,
+            Self::Expired => "the rights of the client have expired",
+            Self::Denied(reason) => return reason.fmt(f),
         })
     }
 }

@@ -203,10 +203,11 @@ impl Executor<'_> {
             Operation::Process { process, command } => process
                 .map(|process| self.edit_process(process, *command))
                 .ok_or(Refusal::NotAMember),
-            Operation::OpenClientSession => {
-                Ok(Answer(AnswerData::Session(self.state.sessions.open_for_client(self.index))))
+            Operation::OpenClientSession(user) => {
+                let session = self.state.sessions.open_for_client(self.index, user.as_deref());
+                Ok(Answer(AnswerData::Session(session)))
             }
-            Operation::OpenClientLease(time) => self.open_client_lease(*time),
+            Operation::OpenClientLease(time, user) => self.open_client_lease(*time, user),
             Operation::SetLimit(bytes) => {
                 self.state.set_limit(*bytes);
                 Ok(Answer(AnswerData::Nothing))

@@ -1,20 +1,20 @@
-//! The sessions of clients. They have a separate table, so that they never evict the session of a member.
+//! The sessions of clients. They have separate tables, so that they never evict the session of a member, and
+//! limited clients never evict that of a trusted one.
 //!
 //! A session is only dropped when another one opens: if it is older than the lifetime of sessions, or the
 //! oldest in a full table. So the table costs the commands of members nothing.
 
-use alloc::boxed::Box;
-
 use super::session::Session;
 use super::sessions::{ClientSessions, Sessions};
 use crate::config::SessionLimits;
+use crate::types::Bytes;
 use crate::types::{Index, Sequence, SessionId, SetDigest};
 
 impl Sessions {
     #[cold]
-    pub(super) fn open_for_client(&mut self, index: Index) -> SessionId {
+    pub(super) fn open_for_client(&mut self, index: Index, user: Option<&[u8]>) -> SessionId {
         let (used, lifetime) = (self.without_time_entries(index), self.limits.lifetime_entries);
-        let clients = self.clients_mut();
+        let clients = self.clients_mut(user.is_some());
         for _ in 0..MAX_DROPPED {
             let Some((last_used, oldest)) = clients.table.unused_for_longest() else { break };
             if used.since(last_used) > lifetime || clients.table.len() >= MAX_CLIENT_SESSIONS {
@@ -24,7 +24,7 @@ impl Sessions {
         }
         let id = SessionId::new(index);
         clients.settle(None);
-        clients.table.add(id, Session::of_client(used, Sequence::new(0)));
+        clients.table.add(id, Session::of_client(user, used, Sequence::new(0)));
         clients.changed = Some(id);
         id
     }
@@ -32,20 +32,22 @@ impl Sessions {
     /// Adds a session from a snapshot. Returns whether it is valid.
     pub(super) fn load_for_client(&mut self, id: SessionId, session: Session) -> bool {
         let (is_unique, time_entries) = (self.get(id).is_none(), self.time_entries());
-        let clients = self.clients_mut();
+        let is_in_order = session.user.is_some() || self.clients.len() < 2;
+        let clients = self.clients_mut(session.user.is_some());
         clients.settle(None);
         clients.table.set_time_entries(time_entries);
-        let is_valid = is_unique && clients.table.load(id, session);
+        let is_valid = is_unique && is_in_order && clients.table.load(id, session);
         clients.changed = is_valid.then_some(id);
         is_valid
     }
 
-    fn clients_mut(&mut self) -> &mut ClientSessions {
+    fn clients_mut(&mut self, are_limited: bool) -> &mut ClientSessions {
         let limits = SessionLimits { max_sessions: MAX_CLIENT_SESSIONS, ..self.limits };
-        self.clients.get_or_insert_with(|| {
+        while self.clients.len() <= usize::from(are_limited) {
             let (table, settled) = (Self::new(limits), SetDigest::default());
-            Box::new(ClientSessions { table, settled, changed: None })
-        })
+            self.clients.push(ClientSessions { table, settled, changed: None });
+        }
+        &mut self.clients[usize::from(are_limited)]
     }
 }
 
@@ -61,9 +63,11 @@ impl ClientSessions {
     }
 
     #[inline(never)]
-    pub(super) fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
-        self.settle(Some(id));
-        self.table.get_mut(id)
+    pub(super) fn get_mut(all: &mut [Self], id: SessionId) -> Option<&mut Session> {
+        let clients =
+            all.iter_mut().find(|it| it.changed == Some(id) || it.table.get(id).is_some())?;
+        clients.settle(Some(id));
+        clients.table.get_mut(id)
     }
 
     /// Returns the session that was loaded last.
@@ -85,9 +89,13 @@ impl ClientSessions {
 }
 
 impl Session {
-    pub(super) fn of_client(last_used: Index, answered_below: Sequence) -> Self {
+    pub(super) fn of_client(
+        user: Option<&[u8]>,
+        last_used: Index,
+        answered_below: Sequence,
+    ) -> Self {
         let mut session = Self::new(None, last_used, answered_below);
-        session.is_of_client = true;
+        (session.is_of_client, session.user) = (true, user.map(Bytes::copy_from));
         session
     }
 }

@@ -70,8 +70,8 @@ impl ReplicatedState {
             | Operation::Submit(_)
             | Operation::Process { .. }
             | Operation::SetLimit(_)
-            | Operation::OpenClientSession
-            | Operation::OpenClientLease(_) => Allowance::Any,
+            | Operation::OpenClientSession(_)
+            | Operation::OpenClientLease(..) => Allowance::Any,
         };
         let Some(limit) = self.limit().filter(|_| self.exceeds(allowance)) else { return Ok(()) };
         self.limit = Some(StateLimit { bytes: Some(limit), last_refusal: index });
@@ -87,8 +87,8 @@ impl ReplicatedState {
             | Operation::Submit(_)
             | Operation::Process { .. }
             | Operation::SetLimit(_)
-            | Operation::OpenClientSession
-            | Operation::OpenClientLease(_) => Vec::new(),
+            | Operation::OpenClientSession(_)
+            | Operation::OpenClientLease(..) => Vec::new(),
         };
         names.into_iter().filter(|it| self.collection(it.as_str()).is_none()).cloned().collect()
     }

@@ -59,8 +59,8 @@ impl ReplicatedState {
             | Operation::Submit(_)
             | Operation::Process { .. }
             | Operation::SetLimit(_)
-            | Operation::OpenClientSession
-            | Operation::OpenClientLease(_) => {}
+            | Operation::OpenClientSession(_)
+            | Operation::OpenClientLease(..) => {}
         }
     }
 

@@ -1,11 +1,14 @@
 //! Checks the owner that a command names, and opens the leases of clients.
 
 use super::apply::Executor;
+use super::state::ReplicatedState;
+use crate::collections::lease::state::value_of;
 use crate::commands::{
     Answer, AnswerData, CLIENT_LEASES, CLIENTS_FROM_VERSION, CollectionCommand, LeaseCommand,
     LockCommand, Refusal,
 };
 use crate::types::{Bytes, Lease, Name, Owner};
+use crate::types::{Index, SessionId};
 
 impl Executor<'_> {
     /// Refuses entries whose owner does not exist. The group would not detect its end.
@@ -46,12 +49,31 @@ impl Executor<'_> {
     }
 
     #[cold]
-    pub(super) fn open_client_lease(&mut self, time: u64) -> Result<Answer, Refusal> {
-        let mark = Lease::of_client(self.index).mark;
-        self.edit_leases(
-            &CLIENT_LEASES,
-            &LeaseCommand::Open { value: Bytes::default(), time, mark },
-        )?;
+    pub(super) fn open_client_lease(
+        &mut self,
+        time: u64,
+        user: &Option<Bytes>,
+    ) -> Result<Answer, Refusal> {
+        let (mark, value) = (Lease::of_client(self.index).mark, encode_user(user.as_deref()));
+        self.edit_leases(&CLIENT_LEASES, &LeaseCommand::Open { value, time, mark })?;
         Ok(Answer(AnswerData::Index(self.index)))
     }
+}
+
+impl ReplicatedState {
+    /// Returns whether the lease that was opened at this index is open, and belongs to a limited client of this user.
+    pub(crate) fn is_lease_of(&self, lease: Index, user: &[u8]) -> bool {
+        let leases = self.collection(CLIENT_LEASES.as_str());
+        leases.and_then(|it| value_of(it, Lease::of_client(lease))) == Some(encode_user(Some(user)))
+    }
+
+    /// Returns whether this session is open, and belongs to a limited client of this user.
+    pub(crate) fn is_session_of(&self, session: SessionId, user: &[u8]) -> bool {
+        self.sessions.get(session).is_some_and(|it| it.user.as_deref() == Some(user))
+    }
+}
+
+/// Returns the value of a client's lease. That of a trusted client is empty.
+fn encode_user(user: Option<&[u8]>) -> Bytes {
+    user.map_or_else(Bytes::default, |user| [b"u", user].concat().into())
 }

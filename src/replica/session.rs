@@ -6,6 +6,7 @@ use alloc::collections::VecDeque;
 
 use crate::commands::{Answer, Refusal, answer};
 
+use crate::types::Bytes;
 use crate::types::{Digest, Element, Identity, Index, Sequence, SessionId};
 
 /// One client session.
@@ -14,6 +15,8 @@ pub(super) struct Session {
     pub(super) owner: Option<Identity>,
     /// Whether it is in the [table of the clients](super::client_sessions).
     pub(super) is_of_client: bool,
+    /// The user, if it is the session of a limited client.
+    pub(super) user: Option<Bytes>,
     /// The last entry that used it. Entries with time are not counted.
     pub(super) last_used: Index,
     /// The key of the session in [`Sessions::by_last_use`](super::sessions::Sessions).
@@ -62,6 +65,7 @@ impl Session {
         Self {
             owner,
             is_of_client: false,
+            user: None,
             last_used,
             listed_at: last_used,
             answered_below,
@@ -103,6 +107,7 @@ impl Session {
             .number(self.reply_bytes)
             .number(self.commands);
         let digest = if self.is_of_client { digest.number(0) } else { digest };
+        let digest = self.user.as_ref().map_or(digest, |user| digest.bytes(user));
         self.owner.map_or(digest, |owner| digest.identity(owner))
     }
 

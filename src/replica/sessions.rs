@@ -4,7 +4,6 @@
 //! command is sent again. Three limits bound the memory: the window of sequence numbers, the bytes
 //! of stored replies, and the number of log entries after which an unused session expires.
 
-use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
@@ -30,8 +29,8 @@ pub(super) struct Sessions {
     by_last_use: SortedSet<(Index, SessionId)>,
     /// The session that each node has opened for itself, with the life of the node that opened it.
     by_node: SortedMap<NodeId, (Identity, SessionId)>,
-    /// `None` until a client has opened a session.
-    pub(super) clients: Option<Box<ClientSessions>>,
+    /// The sessions of trusted clients, and then those of limited ones. Empty until a client opens one.
+    pub(super) clients: Vec<ClientSessions>,
 }
 
 /// The frozen sessions that were not returned yet.
@@ -72,7 +71,7 @@ impl Sessions {
             closed: Vec::new(),
             by_last_use: SortedSet::new(),
             by_node: SortedMap::new(),
-            clients: None,
+            clients: Vec::new(),
         }
     }
 
@@ -108,13 +107,14 @@ impl Sessions {
 
     /// Returns the size of all stored replies. O(n) for *n* sessions.
     pub(super) fn reply_bytes(&self) -> u64 {
-        let of_clients = self.clients.as_ref().map_or(0, |it| it.table.reply_bytes());
+        let of_clients: u64 = self.clients.iter().map(|it| it.table.reply_bytes()).sum();
         self.open.values().map(|session| session.reply_bytes).sum::<u64>() + of_clients
     }
 
     /// Returns a digest of all sessions. O(n) for *n* sessions.
     pub(super) fn digest(&self) -> u64 {
-        let mut digest = self.clients.as_ref().map_or_else(SetDigest::default, |it| it.digest());
+        let mut digest = SetDigest::default();
+        self.clients.iter().for_each(|it| digest.merge(it.digest()));
         self.open.iter().for_each(|(id, session)| digest.add(session.digest(*id)));
         digest.get()
     }
@@ -205,14 +205,15 @@ impl Sessions {
     }
 
     pub(super) fn get(&self, session: SessionId) -> Option<&Session> {
-        self.open.get(&session).or_else(|| self.clients.as_ref()?.table.get(session))
+        let of_client = || self.clients.iter().find_map(|it| it.table.open.get(&session));
+        self.open.get(&session).or_else(of_client)
     }
 
     /// Returns an open session, to change it.
     #[inline(always)]
     pub(super) fn get_mut(&mut self, id: SessionId) -> Option<&mut Session> {
         let Some(session) = self.open.get_mut(&id) else {
-            return self.clients.as_mut()?.get_mut(id);
+            return ClientSessions::get_mut(&mut self.clients, id);
         };
         if let Some(frozen) = &mut self.frozen {
             frozen.preserve(id, session);
@@ -232,6 +233,8 @@ impl Sessions {
     pub(super) fn store_reply(&mut self, command: CommandId, index: Index, result: StoredResult) {
         let max_bytes = self.limits.max_reply_bytes;
         if let Some(session) = self.get_mut(command.session) {
+            let max_bytes =
+                if session.user.is_some() { max_bytes.min(USER_REPLY_BYTES) } else { max_bytes };
             session.store(command.sequence, StoredReply::new(index, result), max_bytes);
         }
     }
@@ -255,13 +258,12 @@ impl Sessions {
                 None => drop(self.closed.pop()),
             }
         }
-        !self.closed.is_empty()
-            || self.clients.as_mut().is_some_and(|it| it.table.free_closed(budget))
+        !self.closed.is_empty() || self.clients.iter_mut().any(|it| it.table.free_closed(budget))
     }
 
     pub(super) fn discard(mut self, discarded: &mut Discarded) {
         self.unfreeze();
-        if let Some(clients) = self.clients {
+        for clients in self.clients {
             clients.table.discard(discarded);
         }
         let sessions = self.open.into_values().chain(self.closed);
@@ -291,7 +293,8 @@ impl Sessions {
 
     /// Returns the next frozen session, ordered by id.
     pub(super) fn next_frozen(&mut self) -> Option<(SessionId, Session)> {
-        self.next_own_frozen().or_else(|| self.clients.as_mut()?.table.next_own_frozen())
+        let own = self.next_own_frozen();
+        own.or_else(|| self.clients.iter_mut().find_map(|it| it.table.next_own_frozen()))
     }
 
     fn next_own_frozen(&mut self) -> Option<(SessionId, Session)> {
@@ -320,7 +323,8 @@ impl Sessions {
     #[must_use]
     pub(super) fn load(&mut self, id: SessionId, session: Session) -> bool {
         let has_room = self.len() < self.limits.max_sessions.max(1);
-        let is_next = self.clients.is_none() && self.open.last().is_none_or(|(last, _)| *last < id);
+        let is_next =
+            self.clients.is_empty() && self.open.last().is_none_or(|(last, _)| *last < id);
         let is_only_of_node =
             session.owner.is_none_or(|owner| !self.by_node.contains_key(&owner.peer.id));
         let is_used = session.last_used >= self.without_time_entries(id.opened_at());
@@ -336,7 +340,7 @@ impl Sessions {
     #[must_use]
     pub(super) fn load_executed(&mut self, sequence: Sequence, reply: Option<StoredReply>) -> bool {
         let SessionLimits { window, max_reply_bytes, .. } = self.limits;
-        let last = match &mut self.clients {
+        let last = match self.clients.last_mut() {
             Some(clients) => clients.last_mut(),
             None => self.open.last_mut().map(|(_, session)| session),
         };
@@ -388,6 +392,8 @@ impl Frozen {
 
 /// The largest window. A session takes memory for each number up to the highest one it has executed.
 const MAX_WINDOW: u64 = 1 << 16;
+/// The most bytes of results in the session of a limited client.
+const USER_REPLY_BYTES: u64 = 4 << 10;
 
 #[cfg(test)]
 impl Sessions {

@@ -83,9 +83,10 @@ impl SnapshotWriter {
                 Stage::Sessions => match sessions.next_frozen() {
                     Some((id, session)) => {
                         let (owner, last_used) = (session.owner, session.last_used);
-                        let answered_below = session.answered_below();
+                        let (answered_below, user) =
+                            (session.answered_below(), session.user.clone());
                         let item = match session.is_of_client {
-                            true => Item::ClientSession { id, last_used, answered_below },
+                            true => Item::ClientSession { id, user, last_used, answered_below },
                             false => Item::Session { id, owner, last_used, answered_below },
                         };
                         (Some(item), Stage::Executed(Box::new(session), answered_below))

@@ -11,6 +11,7 @@ use crate::commands::{Answer, AnswerData, Refusal};
 use crate::config::{RemoteQueueLimits, SessionLimits};
 
 use crate::tables::{Metadata, SnapshotSlot};
+use crate::types::Bytes;
 use crate::types::{Identity, Index, Malformed, Name, Reader, Sequence, SessionId, Shape, Writer};
 
 /// An item of a snapshot.
@@ -60,6 +61,7 @@ pub(super) enum Item {
     /// Like `Session`. The sessions of clients follow all others.
     ClientSession {
         id: SessionId,
+        user: Option<Bytes>,
         last_used: Index,
         answered_below: Sequence,
     },

@@ -88,8 +88,8 @@ impl Loader {
                 let session = Session::new(owner, last_used, answered_below);
                 (in_sessions && sessions.load(id, session), Section::Sessions)
             }
-            Item::ClientSession { id, last_used, answered_below } => {
-                let session = Session::of_client(last_used, answered_below);
+            Item::ClientSession { id, user, last_used, answered_below } => {
+                let session = Session::of_client(user.as_deref(), last_used, answered_below);
                 (in_sessions && sessions.load_for_client(id, session), Section::Sessions)
             }
             Item::Reply { sequence, index, result } => {

@@ -229,7 +229,7 @@ impl Requests {
 
     /// Runs a function that calls a codec and changes no state. Returns `None` if it has panicked.
     #[inline]
-    pub(super) fn guarded<R>(&self, run: impl FnOnce() -> R) -> Option<R> {
+    pub(crate) fn guarded<R>(&self, run: impl FnOnce() -> R) -> Option<R> {
         let Some(guard) = self.codec_guard else { return Some(run()) };
         let (mut run, mut result) = (Some(run), None);
         guard(&mut || result = run.take().map(|run| run()));

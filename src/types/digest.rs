@@ -68,6 +68,10 @@ impl SetDigest {
         self.0 = self.0.wrapping_add(element.0);
     }
 
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.0 = self.0.wrapping_add(other.0);
+    }
+
     pub(crate) fn remove(&mut self, element: Digest) {
         self.0 = self.0.wrapping_sub(element.0);
     }

@@ -161,3 +161,5 @@ pub use crate::stores::PostgresStore;
 pub use crate::stores::RedisStore;
 pub use crate::stores::RemoteStore;
 pub use crate::tls::{Tls, TlsError};
+#[cfg(feature = "clients")]
+pub use hamok::clients::{AtMost, Rights};

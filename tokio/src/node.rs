@@ -199,6 +199,14 @@ impl Node {
         &self.admin
     }
 
+    /// Closes the connections that the [clients](hamok::manual::rights#expiry-and-revocation) of a user have to
+    /// this member. They then present their tokens again, so let the check refuse those first.
+    #[cfg(feature = "clients")]
+    pub fn disconnect_user(&self, user: &str) {
+        let input = hamok::clients::GatewayInput::Disconnect(user.into());
+        self.admin.driver.push(hamok_server::Input::Client(input));
+    }
+
     /// Returns an invitation with the addresses of this node and the current members. Returns `None` if the
     /// node is not in a [lobby](hamok::manual::embedding#lobbies).
     #[must_use]

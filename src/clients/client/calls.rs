@@ -19,9 +19,7 @@ use crate::commands::{Answer, AnswerData};
 use crate::interface::{CommandId, NotExecuted, Outcome, Request, Unknown};
 use crate::protocol::{Call, Lenient, Method, Terms};
 use crate::requests::answer_if_empty;
-use crate::types::{
-    Index, List, MAX_ENTRY_BYTES, RecentMap, RequestId, Sequence, SessionId, SortedSet,
-};
+use crate::types::{Index, List, RecentMap, RequestId, Sequence, SessionId, SortedSet};
 
 /// The *key* of a call is its position among all calls, and its id in frames.
 #[derive(Debug)]
@@ -236,7 +234,7 @@ impl Calls {
     }
 
     fn send_other(&mut self, key: u64, now: Duration, terms: &Terms, outbox: &mut Outbox) {
-        if !self.refuse_if_larger(key, MAX_ENTRY_BYTES, outbox)
+        if !self.refuse_if_larger(key, terms.max_read_bytes, outbox)
             && let Some(pending) = self.pending.get_mut(&key)
         {
             let left =

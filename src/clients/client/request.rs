@@ -98,7 +98,9 @@ fn command(operation: Operation) -> Option<Method> {
         Operation::Submit(payload) => Method::Submit(payload),
         Operation::Process { command, .. } => Method::Process(command),
         Operation::OpenSession => Method::OpenSession,
-        Operation::SetLimit(_) | Operation::OpenClientSession | Operation::OpenClientLease(_) => {
+        Operation::SetLimit(_)
+        | Operation::OpenClientSession(_)
+        | Operation::OpenClientLease(..) => {
             return None;
         }
     })

@@ -4,24 +4,32 @@ use core::mem::take;
 
 use super::Gateway;
 use super::connection::{Stage, Turn};
-use super::requests::{Purpose, has_room};
+use super::limited::keeps_lease;
+use super::requests::Purpose;
 use crate::clients::limits::MAX_FRAME_BYTES;
+use crate::commands::CollectionKind;
 use crate::commands::{Answer, AnswerData, CLIENT_LEASES, Operation, Query};
 use crate::interface::{
     Demand, Event, Input, NodeRequest, NotExecuted, Outcome, Output, Request, RequestKind, Unknown,
     WaitsFor,
 };
-use crate::protocol::{Goodbye, Lenient, ToClient};
+use crate::node::Serving;
+use crate::protocol::{Goodbye, Lenient, ToClient, Wire};
 use crate::types::{Index, Lease};
 
 impl Gateway {
-    pub(super) fn make_requests(&mut self, add: &mut dyn FnMut(Input)) {
+    pub(super) fn make_requests(&mut self, node: &Serving<'_>, add: &mut dyn FnMut(Input)) {
         let requests = &mut self.requests;
         while requests.may_renew()
             && let Some(id) = requests.renewers.pop_front()
         {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
-            let (Some(lease), Some(ping)) = (connection.lease, connection.ping) else {
+            // Until its first update, a limited client may have named any lease.
+            let unchecked = connection.rights.as_ref().filter(|_| connection.stage < Stage::Open);
+            let lease = connection
+                .lease
+                .filter(|it| unchecked.is_none_or(|rights| keeps_lease(rights, *it, node)));
+            let (Some(lease), Some(ping)) = (lease, connection.ping) else {
                 requests.synchronize(id, connection.ping.take());
                 continue;
             };
@@ -39,20 +47,28 @@ impl Gateway {
             let request = Request::new(RequestKind::NodeRequest(NodeRequest::Cancel(id)));
             add(requests.make(request, Purpose::Cancellation));
         }
-        while self.requests.may_call()
-            && let Some(connection) = self.requests.callers.pop_front()
+        self.make_calls(false, add);
+        self.make_calls(true, add);
+    }
+
+    fn make_calls(&mut self, is_limited: bool, add: &mut dyn FnMut(Input)) {
+        while self.requests.may_call(is_limited)
+            && let Some(connection) =
+                self.requests.turns[usize::from(is_limited)].callers.pop_front()
         {
-            for _ in (0..CALLS_PER_TURN).take_while(|_| self.make_call(connection, add)) {}
+            for _ in (0..CALLS_PER_TURN).take_while(|_| self.make_call(connection, is_limited, add))
+            {
+            }
             match self.connections.get_mut(&connection).map(|it| &mut it.inbox.0) {
                 Some(inbox) if inbox.is_empty() => inbox.shrink_to(CALLS_PER_TURN),
-                Some(_) => self.requests.callers.push_back(connection),
+                Some(_) => self.requests.take_turn(connection, is_limited),
                 None => {}
             }
         }
     }
 
     /// Makes the next call of a connection. Returns whether to continue.
-    fn make_call(&mut self, connection: u64, add: &mut dyn FnMut(Input)) -> bool {
+    fn make_call(&mut self, connection: u64, is_limited: bool, add: &mut dyn FnMut(Input)) -> bool {
         let Some((inbox, waiting)) = self.connections.get_mut(&connection).map(|it| &mut it.inbox)
         else {
             return false;
@@ -60,19 +76,21 @@ impl Gateway {
         let Some((id, request)) = inbox.pop_front() else { return false };
         let demand = request.demand();
         *waiting -= demand.bytes;
-        let calls = self.requests.calls_like(&demand);
         // If it waited for a store or a subscriber that does not respond, so would all other calls.
-        if !has_room(*calls) {
+        if !self.requests.has_room(demand.waits_for, is_limited) {
             self.reply(connection, id, Outcome::NotExecuted(NotExecuted::Busy));
             return true;
         }
+        let calls = self.requests.calls_like(&demand, is_limited);
         *calls = (calls.0 + 1, calls.1 + demand.bytes);
         let opens_lease = matches!(
             *request.kind,
-            RequestKind::Command { operation: Operation::OpenClientLease(_), .. }
+            RequestKind::Command { operation: Operation::OpenClientLease(..), .. }
         );
-        add(self.requests.make(request, Purpose::Call { connection, id, demand, opens_lease }));
-        has_room(self.requests.calls[WaitsFor::Group as usize])
+        add(self
+            .requests
+            .make(request, Purpose::Call { connection, id, demand, opens_lease, is_limited }));
+        self.requests.has_room(None, is_limited)
     }
 
     pub(super) fn find_abandoned_calls(&mut self) {
@@ -89,8 +107,12 @@ impl Gateway {
     /// Takes an output of the node. Returns it unless it is a reply to one of the gateway's requests.
     pub fn observe(&mut self, output: Output) -> Option<Output> {
         if let Output::Event(Event::Emitted(emission)) = &output {
-            let message = || ToClient::Emitted(emission.clone());
-            self.route(&emission.emitter, Some(&emission.event), &message);
+            let message = |out: &mut _| ToClient::Emitted(emission.clone()).put(out);
+            self.route(
+                (&emission.emitter, CollectionKind::Emitter),
+                Some(&emission.event),
+                &message,
+            );
         }
         let Output::Reply(reply) = output else { return Some(output) };
         let Some(purpose) = self.requests.pending.remove(&reply.id) else {
@@ -98,13 +120,14 @@ impl Gateway {
         };
         match purpose {
             Purpose::Cancellation => {}
-            Purpose::Call { connection, id, demand, opens_lease } => {
-                let calls = self.requests.calls_like(&demand);
+            Purpose::Call { connection, id, demand, opens_lease, is_limited } => {
+                let calls = self.requests.calls_like(&demand, is_limited);
                 *calls = (calls.0 - 1, calls.1 - demand.bytes);
                 if let (true, Outcome::Done { index, .. }) = (opens_lease, &reply.outcome) {
                     self.set_lease(connection, Some(*index));
                 }
-                self.reply(connection, id, self.limit(connection, &demand, reply.outcome));
+                let outcome = self.limit(connection, &demand, reply.outcome);
+                self.reply(connection, id, outcome);
             }
             Purpose::Renewal { connection, ping, lease } => {
                 self.requests.renewals -= 1;
@@ -126,13 +149,15 @@ impl Gateway {
     }
 
     /// Replaces a result that would end its connection. The client would only repeat the call.
-    fn limit(&self, id: u64, demand: &Demand, outcome: Outcome) -> Outcome {
+    fn limit(&mut self, id: u64, demand: &Demand, outcome: Outcome) -> Outcome {
         let (Outcome::Done { answer, .. } | Outcome::Partial { answer, .. }) = &outcome else {
             return outcome;
         };
-        let (bytes, limit) =
-            (answer.size(), self.settings.max_waiting_bytes.min(MAX_FRAME_BYTES as u64) / 2);
-        let waiting = self.connections.get(&id).map_or(0, |it| it.queue.bytes());
+        let Some(connection) = self.connections.get(&id) else { return outcome };
+        let most = connection.max_waiting_bytes(self.settings.max_waiting_bytes);
+        let (bytes, limit, waiting) =
+            (answer.size(), most.min(MAX_FRAME_BYTES as u64) / 2, connection.queue.bytes());
+        connection.rights.iter().for_each(|it| self.users.get(&it.user).count(self.now, 0, bytes));
         let is_read = !demand.is_command && demand.waits_for != Some(WaitsFor::Subscribers);
         match (is_read, bytes > limit) {
             (false, true) => Outcome::Unknown(Unknown::ResultUnavailable),

@@ -6,11 +6,14 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::contents::Contents;
-use crate::clients::limits::FRAME_BYTES;
+use crate::clients::limits::{FRAME_BYTES, MAX_PREFIX_BYTES};
+use crate::clients::rights::{Rights, UserLimits};
 use crate::commands::CollectionKind;
 use crate::interface::{Follow, Request};
 use crate::protocol::{Held, ToClient, Wire};
 use crate::types::{Bytes, Index, Name, SortedMap};
+use crate::types::{Sequence, SessionId};
+use alloc::sync::Arc;
 
 #[derive(Debug, Default)]
 pub(super) struct Connection {
@@ -20,6 +23,13 @@ pub(super) struct Connection {
     /// When the frame that is being written was sent.
     pub(super) writing_since: Option<Duration>,
     pub(super) turn: Turn,
+    /// When the update that is being sent was sealed.
+    pub(super) sealed_at: Duration,
+    /// Its user, and when its rights expire. `None` until it is admitted.
+    pub(super) user: Option<(Bytes, Duration)>,
+    /// `None` unless it is limited.
+    pub(super) rights: Option<Arc<Rights>>,
+    pub(super) gap: Gap,
     /// The index up to which the client had everything when it connected.
     pub(super) resumes_at: Index,
     pub(super) follows: Vec<Follow>,
@@ -67,6 +77,10 @@ pub(super) enum Turn {
     AtOnce,
 }
 
+/// The first command that the gateway has not passed on, and that later ones still wait for.
+#[derive(Debug, Default)]
+pub(super) struct Gap(pub(super) Option<(SessionId, Sequence)>);
+
 #[derive(Debug)]
 pub(super) struct FollowCall {
     pub(super) id: u64,
@@ -95,6 +109,27 @@ enum Piece {
     /// With its share.
     Encoded(Bytes, u64),
     Contents(Box<Contents>),
+}
+
+impl Connection {
+    pub(super) fn limits(&self) -> Option<UserLimits> {
+        self.rights.as_ref()?.limits
+    }
+
+    /// Returns how many bytes may wait for it, if that is `most` for a trusted client.
+    pub(super) fn max_waiting_bytes(&self, most: u64) -> u64 {
+        self.limits().map_or(most, |it| most.min(it.waiting_bytes.into()))
+    }
+
+    pub(super) fn may_follow(&self, follow: &Follow) -> bool {
+        let has_room = |it: UserLimits| (self.follows.len() as u64) < it.follows.into();
+        self.limits().is_none_or(|it| has_room(it) && follow.prefix.len() <= MAX_PREFIX_BYTES)
+    }
+
+    /// Returns whether it gets the changes that are routed to it. The name in a right may belong to another kind.
+    pub(super) fn sees(&self, name: &Name, kind: CollectionKind) -> bool {
+        self.rights.as_ref().is_none_or(|it| it.reads_some(name, kind))
+    }
 }
 
 impl Queue {

@@ -1,15 +1,18 @@
 //! The state machine that serves clients beside the node of a member.
 //!
 //! `receive.rs` handles the frames of clients, `calls.rs` makes their requests, `routes.rs` finds the
-//! followers of a change, and `updates.rs` decides what a connection gets, and when.
+//! followers of a change, and `updates.rs` decides what a connection gets, and when. `limited.rs` and `users.rs`
+//! restrict limited clients.
 
 mod calls;
 mod connection;
 mod contents;
+mod limited;
 mod receive;
 mod requests;
 mod routes;
 mod updates;
+mod users;
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -17,10 +20,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use self::connection::{Connection, Stage};
+use self::connection::{Connection, Stage, Turn};
 use self::requests::Requests;
 use self::routes::Routes;
+use self::users::Users;
 use super::limits::ticks;
+use super::rights::Rights;
 use crate::config::Config;
 use crate::interface::{Input, Membership};
 use crate::node::Node;
@@ -49,6 +54,13 @@ pub struct Gateway {
     tokens: (VecDeque<(u64, String)>, usize),
     /// The connections by their leases.
     owners: SortedMap<Index, u64>,
+    users: Users,
+    /// The frames of limited clients, whose checks need the node.
+    unchecked: Vec<(u64, Bytes)>,
+    /// The users that were disconnected while a check of a token may have been in progress, and when.
+    revoked: VecDeque<(String, Duration)>,
+    /// The time of the last input or flush.
+    now: Duration,
     routes: Routes,
     requests: Requests,
     /// The connections that get a frame at once.
@@ -92,8 +104,10 @@ pub enum GatewayInput {
     Sent(u64),
     /// The connection has ended.
     Closed(u64),
-    /// The result of [`Authenticate`](GatewayOutput::Authenticate): whether the token admits the client.
-    Authenticated(u64, bool),
+    /// The result of [`Authenticate`](GatewayOutput::Authenticate): the rights, or `None` to refuse the token.
+    Authenticated(u64, Option<Rights>),
+    /// Close the connections of this user. Its clients then present their tokens again.
+    Disconnect(String),
 }
 
 /// An output of a [`Gateway`].
@@ -128,6 +142,8 @@ pub struct GatewayStatus {
     pub too_slow: u64,
     /// How often a token was refused.
     pub unauthorized: u64,
+    /// How often a call or a connection of a limited client was denied.
+    pub denied: u64,
 }
 
 impl Default for GatewaySettings {
@@ -160,6 +176,10 @@ impl Gateway {
             anonymous: SortedSet::new(),
             tokens: Default::default(),
             owners: SortedMap::new(),
+            users: Users::default(),
+            unchecked: Vec::new(),
+            revoked: VecDeque::new(),
+            now: Duration::ZERO,
             routes: Routes::default(),
             requests: Requests::new(),
             due: VecDeque::new(),
@@ -175,22 +195,33 @@ impl Gateway {
 
     /// Processes an input at the time `now`, which must never decrease. Accepts any input.
     pub fn accept(&mut self, now: Duration, input: GatewayInput) {
+        self.now = now;
         match input {
             GatewayInput::Opened(id) => self.on_opened(now, id),
-            GatewayInput::Received(id, frame) => {
-                if let Err(reason) = self.receive(now, id, &frame) {
-                    self.close(id, reason);
-                }
-            }
+            GatewayInput::Received(id, frame) => match self.connections.get(&id) {
+                Some(it) if it.rights.is_some() => self.unchecked.push((id, frame)),
+                _ => self.receive(id, &frame, None),
+            },
             GatewayInput::Sent(id) => self.on_sent(id),
             GatewayInput::Closed(id) => drop(self.remove(id)),
-            GatewayInput::Authenticated(id, is_admitted) => self.on_authenticated(id, is_admitted),
+            GatewayInput::Authenticated(id, rights) => self.on_authenticated(id, rights),
+            GatewayInput::Disconnect(user) => {
+                self.close_where(Goodbye::Expired, &|it| {
+                    it.user.as_ref().is_some_and(|it| *it.0 == *user.as_bytes())
+                });
+                self.revoked.retain(|(_, at)| now < *at + 2 * GREETING_TIME);
+                self.revoked.push_back((user, now));
+            }
         }
     }
 
     /// Adds the requests of clients to the inputs of the next step of the node.
     pub fn requests(&mut self, node: &mut Node, add: &mut dyn FnMut(Input)) {
-        self.make_requests(add);
+        let serving = node.serving();
+        for (id, frame) in core::mem::take(&mut self.unchecked) {
+            self.receive(id, &frame, Some(&serving));
+        }
+        self.make_requests(&serving, add);
         let (requests, bytes) = self.requests.usage();
         node.reserve_for_clients(requests, bytes);
     }
@@ -202,6 +233,7 @@ impl Gateway {
         node: &mut Node,
         outputs: &mut Vec<GatewayOutput>,
     ) -> Duration {
+        self.now = now;
         self.route_changes(node);
         if self.next_sweep <= now {
             self.sweep(now, node);
@@ -209,14 +241,16 @@ impl Gateway {
         self.check_tokens();
         self.send_updates(now, &node.serving());
         outputs.append(&mut self.outputs);
-        if !self.due.is_empty() || self.requests.has_work() {
+        if !self.due.is_empty() || self.requests.has_work() || !self.unchecked.is_empty() {
             return now;
         }
-        let sweep = if self.connections.is_empty() && self.requests.usage().0 == 0 {
-            Duration::MAX
-        } else {
-            self.next_sweep
-        };
+        let sweep =
+            if self.connections.is_empty() && self.users.is_empty() && self.requests.usage().0 == 0
+            {
+                Duration::MAX
+            } else {
+                self.next_sweep
+            };
         if self.batch.0.is_empty() { sweep } else { sweep.min(self.batch.1) }
     }
 
@@ -251,9 +285,25 @@ impl Gateway {
             self.close_where(Goodbye::Unavailable, &|_| true);
         }
         self.find_abandoned_calls();
+        self.close_where(Goodbye::Expired, &|it| {
+            it.user.as_ref().is_some_and(|(_, end)| *end <= now)
+        });
+        self.users.sweep(now);
         let limit = self.settings.lease_time;
+        // A browser delays the timers of a hidden page, but not its frames. An update makes it ping.
+        let silent = self
+            .connections
+            .iter()
+            .filter(|(_, it)| it.stage == Stage::Open && it.sealed_at + limit / 4 < now);
+        for id in silent.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.wake(id, Turn::WithBatch);
+        }
         self.close_where(Goodbye::TooSlow, &|it| {
-            it.writing_since.is_some_and(|since| since + limit < now)
+            // Contents keep an old version of their collection in memory.
+            let since = it
+                .writing_since
+                .map(|since| if it.rights.is_some() { it.sealed_at } else { since });
+            since.is_some_and(|since| since + limit < now)
         });
         self.close_where(Goodbye::TimedOut, &|it| {
             it.heard_at + if it.stage < Stage::Welcomed { GREETING_TIME } else { limit } < now
@@ -270,6 +320,7 @@ impl Gateway {
     fn close(&mut self, id: u64, reason: Goodbye) {
         let Some(connection) = self.remove(id) else { return };
         self.status.too_slow += u64::from(reason == Goodbye::TooSlow);
+        self.status.denied += u64::from(matches!(reason, Goodbye::Denied(_)));
         if connection.writing_since.is_none() {
             let frame = self.encode(&ToClient::Bye(reason.clone()));
             self.outputs.push(GatewayOutput::Send(id, frame));
@@ -283,6 +334,7 @@ impl Gateway {
         self.anonymous.remove(&(connection.heard_at, id));
         connection.follows.iter().for_each(|follow| self.routes.remove(follow, id));
         self.replace_lease(id, connection.lease, None);
+        connection.rights.iter().for_each(|it| self.users.leave(&it.user));
         self.status.waiting_bytes -= connection.queue.share();
         Some(connection)
     }

@@ -15,13 +15,11 @@ use crate::types::{Index, RecentMap, RequestId};
 pub(super) struct Requests {
     pub(super) pending: RecentMap<RequestId, Purpose>,
     next_id: u64,
-    /// The number and the size of the pending calls, by what they wait for.
-    pub(super) calls: [(u64, u64); 3],
+    /// Those of trusted clients, and those of limited ones.
+    pub(super) turns: [Turns; 2],
     /// The calls of closed connections that may wait for a long time.
     pub(super) abandoned: Vec<RequestId>,
     pub(super) renewals: u64,
-    /// The connections with calls that wait.
-    pub(super) callers: VecDeque<u64>,
     /// The connections with a lease and a ping that waits.
     pub(super) renewers: VecDeque<u64>,
     /// The connections that wait for the next shared read, with their pings. Without one, they are resuming.
@@ -31,9 +29,17 @@ pub(super) struct Requests {
     pub(super) renewed: Vec<(u64, u64, Index)>,
 }
 
+#[derive(Debug, Default)]
+pub(super) struct Turns {
+    /// The number and the size of the pending calls, by what they wait for.
+    calls: [(u64, u64); 3],
+    /// The connections with calls that wait.
+    pub(super) callers: VecDeque<u64>,
+}
+
 #[derive(Debug)]
 pub(super) enum Purpose {
-    Call { connection: u64, id: u64, demand: Demand, opens_lease: bool },
+    Call { connection: u64, id: u64, demand: Demand, opens_lease: bool, is_limited: bool },
     Cancellation,
     Renewal { connection: u64, ping: u64, lease: Index },
     SharedRead(Vec<(u64, Option<u64>)>),
@@ -41,15 +47,14 @@ pub(super) enum Purpose {
 
 impl Requests {
     pub(super) fn new() -> Self {
-        let (calls, renewals, callers, renewers, readers, is_reading, renewed) = Default::default();
+        let (turns, renewals, renewers, readers, is_reading, renewed) = Default::default();
         let (pending, next_id, abandoned) = (RecentMap::new(), FIRST_CLIENT_REQUEST, Vec::new());
         Self {
             pending,
             next_id,
-            calls,
+            turns,
             abandoned,
             renewals,
-            callers,
             renewers,
             readers,
             is_reading,
@@ -59,16 +64,20 @@ impl Requests {
 
     /// Returns the number and the size of the pending requests.
     pub(super) fn usage(&self) -> (u64, u64) {
-        let bytes: u64 = self.calls.iter().map(|(_, bytes)| bytes).sum();
+        let bytes: u64 = self.turns.iter().flat_map(|it| it.calls).map(|(_, bytes)| bytes).sum();
         (self.pending.len() as u64, bytes + RENEWAL_BYTES * self.renewals)
     }
 
     pub(super) fn has_work(&self) -> bool {
-        self.may_call() || self.may_renew() || self.may_read() || !self.abandoned.is_empty()
+        self.may_call(false)
+            || self.may_call(true)
+            || self.may_renew()
+            || self.may_read()
+            || !self.abandoned.is_empty()
     }
 
-    pub(super) fn take_turn(&mut self, id: u64) {
-        self.callers.push_back(id);
+    pub(super) fn take_turn(&mut self, id: u64, is_limited: bool) {
+        self.turns[usize::from(is_limited)].callers.push_back(id);
     }
 
     pub(super) fn synchronize(&mut self, id: u64, ping: Option<u64>) {
@@ -87,12 +96,20 @@ impl Requests {
         }
     }
 
-    pub(super) fn may_call(&self) -> bool {
-        !self.callers.is_empty() && has_room(self.calls[WaitsFor::Group as usize])
+    pub(super) fn may_call(&self, is_limited: bool) -> bool {
+        !self.turns[usize::from(is_limited)].callers.is_empty() && self.has_room(None, is_limited)
     }
 
-    pub(super) fn calls_like(&mut self, demand: &Demand) -> &mut (u64, u64) {
-        &mut self.calls[demand.waits_for.unwrap_or(WaitsFor::Group) as usize]
+    /// Limited clients have their own room, which is half as large.
+    pub(super) fn has_room(&self, waits_for: Option<WaitsFor>, is_limited: bool) -> bool {
+        let party = waits_for.unwrap_or(WaitsFor::Group) as usize;
+        let (calls, bytes) = self.turns[usize::from(is_limited)].calls[party];
+        calls < MAX_CALLS >> u8::from(is_limited) && bytes < MAX_CALL_BYTES >> u8::from(is_limited)
+    }
+
+    pub(super) fn calls_like(&mut self, demand: &Demand, is_limited: bool) -> &mut (u64, u64) {
+        &mut self.turns[usize::from(is_limited)].calls
+            [demand.waits_for.unwrap_or(WaitsFor::Group) as usize]
     }
 
     pub(super) fn may_renew(&self) -> bool {
@@ -109,10 +126,6 @@ impl Requests {
         self.pending.insert(id, purpose);
         Input::Request(id, request)
     }
-}
-
-pub(super) fn has_room((calls, bytes): (u64, u64)) -> bool {
-    calls < MAX_CALLS && bytes < MAX_CALL_BYTES
 }
 
 /// The most pending calls that wait for the same party, and their size.

@@ -12,37 +12,42 @@ use core::time::Duration;
 
 use super::connection::{Connection, FollowCall, Stage, Turn};
 use super::contents::Contents;
+use super::limited::keeps_lease;
 use super::routes::Routes;
 use super::{Gateway, GatewayOutput};
+use crate::clients::limits::USER_WINDOW;
 use crate::collections::jobs::held as jobs;
 use crate::collections::lock::state as lock;
-use crate::commands::{
-    Answer, AnswerData, ChangeKind, CollectionKind, JobsChange, LockChange, Refusal,
-};
+use crate::commands::{Answer, AnswerData, CollectionKind, Refusal};
+use crate::interface::{Denial, Follow};
 use crate::interface::{NotExecuted, Outcome};
-use crate::node::{Node, Recorded, Serving};
+use crate::node::{Node, Serving};
 use crate::protocol::{Goodbye, Held, Lenient, Moment, Terms, ToClient, VERSION};
-use crate::replica::Mark;
 use crate::tables::CollectionRef;
+use crate::types::Bytes;
+use crate::types::MAX_ENTRY_BYTES;
 use crate::types::{Identity, Lease, Name, Ticks};
 
 impl Gateway {
     pub(super) fn route_changes(&mut self, node: &mut Node) {
-        let (has_gap, items) = node.history_mut().take_unread();
+        let (has_gap, unread) = node.history_mut().take_unread();
         if has_gap {
             // The snapshot may also cover commands, whose replies would then claim that they have not run.
             self.close_where(Goodbye::Unavailable, &|it| it.stage == Stage::Open);
         }
-        for item in items {
-            let (name, key) = item.subject();
-            if let Recorded::Mark(_, Mark::Replaced(_)) = item {
-                self.routes.find(name, None).into_iter().for_each(|id| self.reload(id, name));
-            } else {
-                self.route(name, key, &|| message_of(item));
+        let history = &*node.history_mut();
+        for item in history.last(unread) {
+            match history.read(item) {
+                (_, []) => self
+                    .routes
+                    .find(&item.name, None)
+                    .into_iter()
+                    .for_each(|id| self.reload(id, &item.name)),
+                (key, message) => {
+                    self.route((&item.name, item.kind), key, &|out| out.extend_from_slice(message))
+                }
             }
-            if let Some(&id) =
-                granted_to(item).and_then(|it| self.owners.get(&it.lease()?.opened_at))
-            {
+            if let Some(&id) = item.granted_to.and_then(|lease| self.owners.get(&lease)) {
                 self.wake(id, Turn::AtOnce);
             }
         }
@@ -50,19 +55,23 @@ impl Gateway {
 
     pub(super) fn route(
         &mut self,
-        name: &Name,
+        (name, kind): (&Name, CollectionKind),
         key: Option<&[u8]>,
-        message: &dyn Fn() -> ToClient,
+        write: &dyn Fn(&mut Vec<u8>),
     ) {
         let followers = self.routes.find(name, key);
         if followers.is_empty() {
             return;
         }
         self.routes.routed += 1;
-        let (encoded, number) = (self.encode(&message()), self.routes.routed);
+        self.buffer.clear();
+        write(&mut self.buffer);
+        let (encoded, number) = (Bytes::copy_from(&self.buffer), self.routes.routed);
         for &id in &followers {
             self.add(id, Turn::WithBatch, |connection| {
-                if core::mem::replace(&mut connection.last_routed, number) != number {
+                if core::mem::replace(&mut connection.last_routed, number) != number
+                    && connection.sees(name, kind)
+                {
                     connection.queue.push(encoded.clone(), followers.len());
                 }
             });
@@ -90,7 +99,8 @@ impl Gateway {
         self.status.waiting_bytes -= connection.queue.share();
         add(connection);
         self.status.waiting_bytes += connection.queue.share();
-        if connection.queue.bytes() > self.settings.max_waiting_bytes {
+        if connection.queue.bytes() > connection.max_waiting_bytes(self.settings.max_waiting_bytes)
+        {
             return self.close(id, Goodbye::TooSlow);
         }
         // Otherwise `on_sent` lists it.
@@ -128,7 +138,9 @@ impl Gateway {
             work += CONNECTION_WORK + self.send_frame(now, id, node);
         }
         while self.status.waiting_bytes > self.settings.max_total_waiting_bytes
-            && let Some((&id, _)) = self.connections.iter().max_by_key(|(_, it)| it.queue.share())
+            && let Some((&id, _)) = self.connections.iter().max_by_key(|(_, it)| {
+                it.queue.share() * if it.rights.is_some() { LIMITED_WEIGHT } else { 1 }
+            })
         {
             self.close(id, Goodbye::TooSlow);
         }
@@ -169,17 +181,21 @@ impl Gateway {
         let Some(group) = node.group.filter(|_| is_ready) else {
             return self.close(id, Goodbye::Unavailable);
         };
+        let limits = self.connections.get(&id).and_then(|it| it.limits());
+        let call_bytes = limits.map_or(MAX_ENTRY_BYTES, |it| it.call_bytes.into());
         let terms = Terms {
             version: VERSION,
             group,
             tick_nanos: u64::try_from(self.tick.as_nanos()).unwrap_or(u64::MAX),
             request_timeout: self.request_timeout,
             lease_time: self.lease_ticks(),
-            window: node.state.session_window(),
-            max_entry_bytes: self.max_entry_bytes,
+            window: node.state.session_window().min(limits.map_or(u64::MAX, |_| USER_WINDOW)),
+            max_entry_bytes: self.max_entry_bytes.min(call_bytes),
+            max_read_bytes: call_bytes,
         };
         self.add(id, Turn::Never, |connection| {
-            (connection.stage, connection.heard_at) = (Stage::Welcomed, now);
+            (connection.stage, connection.heard_at, connection.sealed_at) =
+                (Stage::Welcomed, now, now);
             connection.queue.seal(&ToClient::Welcome(terms));
         });
     }
@@ -198,7 +214,9 @@ impl Gateway {
             0
         };
         for follow in take(&mut connection.reloads) {
-            connection.queue.push_contents(Contents::new(follow, node.state.directory()));
+            if self.add_contents(&mut connection, &follow, node).is_err() {
+                self.end_follow(id, &mut connection, follow, true);
+            }
         }
         for call in take(&mut connection.follow_calls) {
             let (number, outcome) = (call.id, self.follow(id, &mut connection, call, node));
@@ -214,18 +232,42 @@ impl Gateway {
             version: versions.format,
             schema_version: versions.schema,
         }));
-        (connection.stage, connection.turn) = (Stage::Open, Turn::Never);
+        (connection.stage, connection.turn, connection.sealed_at) =
+            (Stage::Open, Turn::Never, self.now);
         self.status.waiting_bytes += connection.queue.share();
         self.connections.insert(id, connection);
         work
     }
 
+    /// Continues the lease and the follows that a client has named. Returns the work in bytes.
+    fn resume(&mut self, id: u64, connection: &mut Connection, node: &Serving<'_>) -> usize {
+        let rights = connection.rights.clone();
+        if let Some(rights) = &rights {
+            connection.lease = connection.lease.filter(|lease| keeps_lease(rights, *lease, node));
+            self.replace_lease(id, None, connection.lease);
+        }
+        for follow in take(&mut connection.reloads) {
+            let may_read = rights
+                .as_ref()
+                .is_none_or(|it| it.readable(&follow.name, &follow.prefix).next().is_some());
+            if may_read && connection.may_follow(&follow) {
+                self.routes.add(&follow, id);
+                connection.follows.push(follow);
+            } else {
+                self.end_follow(id, connection, follow, true);
+            }
+        }
+        let work = self.add_missed(id, connection, node);
+        rights.iter().for_each(|it| self.users.get(&it.user).count(self.now, 0, work as u64));
+        work
+    }
+
     /// Adds the changes that a client has missed. If the history lacks some, or they are too many, it gets the
     /// contents instead. Returns the work in bytes.
-    fn resume(&mut self, id: u64, connection: &mut Connection, node: &Serving<'_>) -> usize {
-        connection.follows = take(&mut connection.reloads);
-        connection.follows.iter().for_each(|follow| self.routes.add(follow, id));
-        let Connection { follows, reloads, queue, resumes_at, .. } = connection;
+    fn add_missed(&mut self, id: u64, connection: &mut Connection, node: &Serving<'_>) -> usize {
+        let most =
+            connection.max_waiting_bytes(self.settings.max_waiting_bytes).min(MAX_MISSED_BYTES) / 2;
+        let Connection { follows, reloads, queue, resumes_at, rights, .. } = connection;
         if follows.is_empty() {
             return 0;
         }
@@ -234,26 +276,25 @@ impl Gateway {
         let (mut missed, mut bytes, mut work) =
             (node.history.after(*resumes_at).map(|_| Vec::new()), 0, 0);
         for item in node.history.after(*resumes_at).into_iter().flatten() {
-            let (name, key) = item.subject();
+            let (name, (key, message)) = (&item.name, node.history.read(item));
             work += ITEM_WORK;
             if own.find(name, key).is_empty() {
                 continue;
             }
-            if let Recorded::Mark(_, Mark::Replaced(_)) = item {
+            if message.is_empty() {
                 reloads.retain(|it| it.name != *name);
                 reloads.extend(follows.iter().filter(|it| it.name == *name).cloned());
-            } else {
-                let encoded = self.encode(&message_of(item));
-                bytes += encoded.len();
-                missed.iter_mut().for_each(|missed| missed.push(encoded.clone()));
+            } else if rights.as_ref().is_none_or(|it| it.reads_some(name, item.kind)) {
+                bytes += message.len();
+                missed.iter_mut().for_each(|missed| missed.push(message));
             }
-            if bytes as u64 > self.settings.max_waiting_bytes.min(MAX_MISSED_BYTES) / 2 {
+            if bytes as u64 > most {
                 missed = None;
                 break;
             }
         }
         match missed {
-            Some(missed) => missed.into_iter().for_each(|encoded| queue.push(encoded, 1)),
+            Some(missed) => missed.into_iter().for_each(|it| queue.push(Bytes::copy_from(it), 1)),
             None => (*reloads, self.status.reloads) = (follows.clone(), self.status.reloads + 1),
         }
         work + bytes
@@ -282,15 +323,49 @@ impl Gateway {
             return Outcome::NotExecuted(NotExecuted::NotForClients);
         }
         if is_changed && is_wanted {
+            let has_room =
+                connection.may_follow(&follow).then_some(()).ok_or(Denial::TooMany.into());
+            if let Err(reason) =
+                has_room.and_then(|()| self.add_contents(connection, &follow, node))
+            {
+                self.status.denied += 1;
+                return Outcome::NotExecuted(reason);
+            }
             self.routes.add(&follow, id);
-            connection.follows.push(follow.clone());
-            connection.queue.push_contents(Contents::new(follow, node.state.directory()));
+            connection.follows.push(follow);
         } else if is_changed {
-            self.routes.remove(&follow, id);
-            connection.follows.retain(|it| *it != follow);
-            connection.queue.push(self.encode(&ToClient::Unfollowed(follow)), 1);
+            self.end_follow(id, connection, follow, false);
         }
         Outcome::Done { index, answer: Answer(AnswerData::Flag(is_changed)) }
+    }
+
+    fn add_contents(
+        &mut self,
+        connection: &mut Connection,
+        follow: &Follow,
+        node: &Serving<'_>,
+    ) -> Result<(), NotExecuted> {
+        if let Some(rights) = &connection.rights {
+            self.check_contents(self.now, rights, follow, node)?;
+        }
+        connection.queue.push_contents(Contents::new(follow.clone(), node.state.directory()));
+        Ok(())
+    }
+
+    /// If the follow `is_denied`, empty contents come first. So the streams of the client report a gap.
+    fn end_follow(
+        &mut self,
+        id: u64,
+        connection: &mut Connection,
+        follow: Follow,
+        is_denied: bool,
+    ) {
+        self.routes.remove(&follow, id);
+        connection.follows.retain(|it| *it != follow);
+        if is_denied {
+            connection.queue.push(self.encode(&ToClient::Contents(follow.clone(), None)), 1);
+        }
+        connection.queue.push(self.encode(&ToClient::Unfollowed(follow)), 1);
     }
 }
 
@@ -321,24 +396,6 @@ fn add_holdings(connection: &mut Connection, node: &Serving<'_>) {
         .for_each(|(name, _)| connection.queue.reply(&ToClient::Holdings(name, None)));
 }
 
-fn message_of(item: &Recorded) -> ToClient {
-    match item.clone() {
-        Recorded::Change(change) => ToClient::Change(change),
-        Recorded::Mark(index, Mark::Renewed(name, key)) => ToClient::Renewed(index, name, key),
-        Recorded::Mark(_, Mark::Replaced(_)) => unreachable!("followers get the contents"),
-    }
-}
-
-fn granted_to(item: &Recorded) -> Option<Identity> {
-    let Recorded::Change(change) = item else { return None };
-    let (ChangeKind::Lock(LockChange::Acquired { owner, .. })
-    | ChangeKind::Jobs(JobsChange::Claimed { owner, .. })) = change.kind
-    else {
-        return None;
-    };
-    Some(owner)
-}
-
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The work after which a step sends no further frame, and the least work for one.
@@ -349,3 +406,5 @@ const ITEM_WORK: usize = 16;
 
 /// Limits the work for one client that resumes.
 const MAX_MISSED_BYTES: u64 = 16 << 20;
+/// When too many bytes wait for all clients, those for a limited one count this many times.
+const LIMITED_WEIGHT: u64 = 16;

@@ -19,7 +19,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub(super) use self::outline::Outline;
-pub(super) use self::reader::read;
+pub(super) use self::reader::{is_within_limits, read};
 use self::writer::contents_of;
 pub(super) use self::writer::{Written, write};
 use super::codec_errors::{EncodeError, Unreadable};

@@ -11,6 +11,7 @@ use serde::de::{
 
 use super::outline::{Kind, Outline};
 use crate::collections::codec_errors::Unreadable;
+use serde::de::DeserializeOwned;
 
 struct Reader<'de> {
     rest: &'de [u8],
@@ -18,6 +19,8 @@ struct Reader<'de> {
     outline: Outline,
     /// The names of the remaining variants that were written, as far as they are known.
     variants: &'de [&'static str],
+    /// How many further levels, and how many further parts, the value may have.
+    room: (usize, usize),
 }
 
 /// Reads the parts of a value.
@@ -35,8 +38,7 @@ pub(crate) fn read<'de, S: DeserializeSeed<'de>>(
     bytes: &'de [u8],
     variants: &'de [&'static str],
 ) -> core::result::Result<(S::Value, Outline), Unreadable> {
-    let mut reader =
-        Reader { rest: bytes, len: bytes.len(), outline: Outline::default(), variants };
+    let mut reader = Reader::new(bytes, variants, (usize::MAX, usize::MAX));
     match seed.deserialize(&mut reader) {
         Ok(value) if reader.rest.is_empty() => Ok((value, reader.outline)),
         Err(Error::WontImplement) => Err(Unreadable::NeedsNames),
@@ -45,7 +47,26 @@ pub(crate) fn read<'de, S: DeserializeSeed<'de>>(
     }
 }
 
+/// Returns whether `T` reads the bytes with at most `depth` levels, and with a limited number of empty parts.
+pub(crate) fn is_within_limits<T: DeserializeOwned>(bytes: &[u8], depth: usize) -> bool {
+    let parts = bytes.len().saturating_add(1).saturating_mul(depth);
+    T::deserialize(&mut Reader::new(bytes, &[], (depth, parts))).is_ok()
+}
+
 impl<'de> Reader<'de> {
+    fn new(bytes: &'de [u8], variants: &'de [&'static str], room: (usize, usize)) -> Self {
+        Self { rest: bytes, len: bytes.len(), outline: Outline::default(), variants, room }
+    }
+
+    /// Reads a part of a value.
+    fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let room = self.room.0.checked_sub(1).zip(self.room.1.checked_sub(1));
+        self.room = room.ok_or(Error::DeserializeBadEncoding)?;
+        let part = read(self);
+        self.room.0 += 1;
+        part
+    }
+
     fn position(&self) -> usize {
         self.len - self.rest.len()
     }
@@ -82,7 +103,7 @@ impl<'de> SeqAccess<'de> for Parts<'_, 'de> {
         let Some(left) = self.left.checked_sub(1) else { return Ok(None) };
         self.left = left;
         let start = self.reader.position();
-        let element = seed.deserialize(&mut *self.reader)?;
+        let element = self.reader.nested(|it| seed.deserialize(it))?;
         if let Some(names) = &mut self.names {
             let (name, rest) = names.split_first().unwrap_or((&"", &[]));
             *names = rest;
@@ -105,7 +126,7 @@ impl<'de> MapAccess<'de> for Parts<'_, 'de> {
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
-        seed.deserialize(&mut *self.reader)
+        self.reader.nested(|it| seed.deserialize(it))
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -139,7 +160,7 @@ impl<'de> VariantAccess<'de> for Parts<'_, 'de> {
     }
 
     fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value> {
-        seed.deserialize(self.reader)
+        self.reader.nested(|it| seed.deserialize(it))
     }
 
     fn tuple_variant<V: Visitor<'de>>(self, len: usize, visitor: V) -> Result<V::Value> {
@@ -202,7 +223,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.read(Kind::Option, |input| <Option<()>>::deserialize(input))? {
             None => visitor.visit_none(),
-            Some(()) => visitor.visit_some(self),
+            Some(()) => self.nested(|it| visitor.visit_some(it)),
         }
     }
 
@@ -219,7 +240,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         _: &'static str,
         visitor: V,
     ) -> Result<V::Value> {
-        visitor.visit_newtype_struct(self)
+        self.nested(|it| visitor.visit_newtype_struct(it))
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {

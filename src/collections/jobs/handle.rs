@@ -59,7 +59,7 @@ use crate::types::{Identity, Name, NameTooLong, Ticks};
 /// ```
 pub struct Jobs<T, C = Postcard> {
     handle: Handle,
-    options: JobOptions,
+    pub(crate) options: JobOptions,
     types: Types<T, T, C>,
 }
 

@@ -58,3 +58,9 @@ pub(crate) fn store(
         write(queue, &Key::Job(id), &job, Expiry::After(deadline));
     }
 }
+
+/// Returns the owner of a claim, unless it has ended.
+pub(crate) fn owner_of(jobs: CollectionRef<'_>, claim: JobClaim) -> Option<Identity> {
+    let keys = [Key::Waiting(claim), Key::Claim(claim)];
+    keys.iter().find_map(|key| jobs.lifetime(&key.encode())?.process())
+}

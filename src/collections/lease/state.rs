@@ -27,7 +27,7 @@ pub(crate) fn time_of(leases: CollectionRef<'_>, lease: Lease) -> Option<Ticks> 
 }
 
 /// Returns the value of a lease, if it is open.
-pub(super) fn value_of(leases: CollectionRef<'_>, lease: Lease) -> Option<Bytes> {
+pub(crate) fn value_of(leases: CollectionRef<'_>, lease: Lease) -> Option<Bytes> {
     leases.lifetime(&key(lease))?.owner()?;
     terms(leases.entry(&key(lease))?.value()).map(|terms| terms.value)
 }

@@ -60,7 +60,7 @@ use crate::types::{Identity, Index};
 /// ```
 pub struct Lock<T, C = Postcard> {
     handle: Handle,
-    permits: u32,
+    pub(crate) permits: u32,
     types: Types<T, T, C>,
 }
 

@@ -59,7 +59,7 @@ use crate::interface::RequestKind;
 pub struct Map<K, V, C = Postcard> {
     handle: Handle,
     /// When written entries expire. `None`: depends on the operation.
-    pub(super) expiry: Option<Expiry>,
+    pub(crate) expiry: Option<Expiry>,
     types: Types<K, V, C>,
 }
 

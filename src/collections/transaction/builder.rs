@@ -130,8 +130,8 @@ impl Transaction {
             | Operation::OpenSession
             | Operation::Process { .. }
             | Operation::SetLimit(_)
-            | Operation::OpenClientSession
-            | Operation::OpenClientLease(_)
+            | Operation::OpenClientSession(_)
+            | Operation::OpenClientLease(..)
             | Operation::Submit(_) => {
                 return Err(EncodeError::NotTransactional);
             }

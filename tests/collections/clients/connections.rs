@@ -13,11 +13,11 @@ const BLOBS: Map<u8, String> = Map::new("blobs");
 /// `["Hello", [1], "token"]`
 const HELLO: &[u8] = b"\x83\x65Hello\x81\x01\x65token";
 /// `["Resume", 0, [], null]`
-const RESUME: &[u8] = b"\x84\x66Resume\x00\x80\xf6";
+pub(super) const RESUME: &[u8] = b"\x84\x66Resume\x00\x80\xf6";
 
 impl World {
     /// Opens a connection without a client to the second member. Returns what the gateway sends for the last frame.
-    fn send_raw(&mut self, frames: &[&[u8]]) -> Vec<u8> {
+    pub(super) fn send_raw(&mut self, frames: &[&[u8]]) -> Vec<u8> {
         let (id, client) = (self.links.len() as u64, self.start_client(0, "token"));
         self.clients[client].is_paused = true;
         let id = id + 1;
@@ -165,7 +165,7 @@ fn at_most_64_tokens_are_checked_at_a_time() {
     };
     let greet = |id| [GatewayInput::Opened(id), GatewayInput::Received(id, HELLO.into())];
     assert_eq!((0..70).flat_map(greet).map(&mut checked).sum::<usize>(), 64);
-    assert_eq!(checked(GatewayInput::Authenticated(3, false)), 1);
+    assert_eq!(checked(GatewayInput::Authenticated(3, None)), 1);
 }
 
 proptest! {
@@ -192,4 +192,20 @@ proptest! {
             world.advance(8);
         }
     }
+}
+
+#[test]
+fn a_client_that_does_not_ping_gets_updates() {
+    let mut world = World::new();
+    let client = world.client(1);
+    world.clients[client].is_paused = true;
+    world.advance(LEASE * 2 / 3);
+    assert_eq!(world.clients[client].inputs.len(), 2);
+}
+
+#[test]
+fn a_transaction_that_no_handle_would_create_is_refused() {
+    let pop = b"\x82\x64Call\x85\x01\xf6\xf6\x80\x82\x6bTransaction\x82\x80\x81\x82\x61q\x82\x65Queue\x82\x63Pop\x19\x04\x01";
+    let reply = World::new().send_raw(&[HELLO, RESUME, pop]).escape_ascii().to_string();
+    assert!(reply.contains("TooManyItems"), "{reply}");
 }

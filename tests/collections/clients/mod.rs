@@ -3,14 +3,17 @@
 mod calls;
 mod connections;
 mod following;
+mod limits;
 mod owners;
+mod rights;
+mod table_of_rights;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use hamok::clients::{
     Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
-    Goodbye,
+    Goodbye, Rights,
 };
 use hamok::{
     Bootstrap, Call, Config, Event, Failure, Incarnation, Input, Node, NodeId, NodeView, Output,
@@ -38,6 +41,8 @@ struct World {
     requests: u64,
     /// Why the gateways have closed connections.
     goodbyes: Vec<Goodbye>,
+    /// The tokens of limited clients.
+    rights: BTreeMap<&'static str, Rights>,
 }
 
 struct Member {
@@ -109,7 +114,17 @@ impl World {
     }
 
     fn client(&mut self, member: usize) -> usize {
-        let client = self.start_client(member, "token");
+        self.connect(member, "token")
+    }
+
+    /// Connects a limited client to the second member.
+    fn guest(&mut self, token: &'static str, rights: Rights) -> usize {
+        self.rights.insert(token, rights);
+        self.connect(1, token)
+    }
+
+    fn connect(&mut self, member: usize, token: &'static str) -> usize {
+        let client = self.start_client(member, token);
         self.until(|it| it.view(client).status().ready);
         client
     }
@@ -291,7 +306,9 @@ impl World {
             self.to_clients.push_back((id, ClientInput::Closed(number(id), "closed".into())));
             self.goodbyes.push(reason);
         } else if let GatewayOutput::Authenticate(id, token) = output {
-            self.to_gateways.push_back((id, GatewayInput::Authenticated(id, token == "token")));
+            let trusted = (token == "token").then(|| Rights::trusted("program"));
+            let rights = self.rights.get(&*token).cloned().or(trusted);
+            self.to_gateways.push_back((id, GatewayInput::Authenticated(id, rights)));
         }
     }
 }
@@ -299,4 +316,8 @@ impl World {
 /// Lets a call wait for as long as a test needs.
 fn patient<R>(call: Call<R>) -> Call<R> {
     call.with_timeout(Ticks::new(1_500))
+}
+
+fn denied<R>(reason: hamok::Denial) -> Result<R, Failure> {
+    Err(Failure::NotExecuted(hamok::NotExecuted::Denied(reason)))
 }

@@ -56,7 +56,7 @@ struct Driver {
     runner: ClientRunner,
     arrivals: UnboundedSender<ClientInput>,
     /// The position of the current address, the frames for it, and its task.
-    connection: Option<(usize, UnboundedSender<Bytes>, AbortOnDropHandle<()>)>,
+    connection: Option<(usize, UnboundedSender<socket::Outgoing>, AbortOnDropHandle<()>)>,
     /// Until the first connection: who waits for it, and the last failure of each address.
     start: Option<(Started, BTreeMap<String, Goodbye>)>,
     /// Whether a lost connection was logged.
@@ -173,7 +173,9 @@ impl Driver {
     fn carry_out(&mut self, output: ClientOutput) {
         if let ClientOutput::Send(frame) = output {
             // The connection may have ended, which the client is about to learn.
-            self.connection.as_ref().map(|(_, frames, _)| frames.send(frame));
+            self.connection
+                .as_ref()
+                .map(|(_, frames, _)| frames.send((frame, clients::MAX_FRAME_BYTES)));
         } else if let ClientOutput::Connect { connection, address } = output {
             self.connect(connection, address);
         } else if let ClientOutput::Close(reason) = output {
@@ -187,12 +189,19 @@ impl Driver {
         let (settings, arrivals, (sender, frames)) =
             (Arc::clone(&self.settings), self.arrivals.clone(), unbounded_channel());
         self.turn = self.turn.wrapping_add(1);
-        let turn = self.turn;
+        let (turn, caller) = (self.turn, self.caller.clone());
         let task = tokio::spawn(async move {
             let pass = |input| drop(arrivals.send(input));
-            let reason = match Box::pin(settings.open(&settings.addresses[position], turn)).await {
-                Ok(socket) => {
-                    pass(ClientInput::Opened(number, settings.token.clone()));
+            let opened = async {
+                let token = settings.next_token(caller).await?;
+                Ok::<_, std::io::Error>((
+                    settings.open(&settings.addresses[position], turn).await?,
+                    token,
+                ))
+            };
+            let reason = match Box::pin(opened).await {
+                Ok((socket, token)) => {
+                    pass(ClientInput::Opened(number, token));
                     let report = |frame: Option<Bytes>| {
                         frame.into_iter().for_each(|it| pass(ClientInput::Received(number, it)))
                     };

@@ -12,12 +12,15 @@ use tokio_websockets::ClientBuilder;
 
 use super::socket::{Socket, Transport};
 use crate::tls::{self, TlsError};
+use futures_util::future::BoxFuture;
+use tokio::runtime::Handle;
 
 /// The settings of a client. Returned by [`Client::connect`](crate::Client::connect). Await it to connect.
 #[must_use = "the client connects when this is awaited"]
 pub struct Connect {
     pub(super) addresses: Vec<String>,
-    pub(super) token: String,
+    token: String,
+    get_token: Option<Box<dyn Fn() -> BoxFuture<'static, io::Result<String>> + Send + Sync>>,
     pub(super) timeout: Duration,
     pub(super) stuck_after: Option<Duration>,
     tls: Option<TlsConnector>,
@@ -55,6 +58,7 @@ impl Connect {
         Self {
             addresses,
             token: String::new(),
+            get_token: None,
             timeout: Duration::from_secs(30),
             stuck_after: None,
             tls: None,
@@ -64,6 +68,19 @@ impl Connect {
     /// Sets the token that the [`ClientPort`](crate::ClientPort) of each server checks.
     pub fn token(mut self, token: impl Into<String>) -> Self {
         self.token = token.into();
+        self
+    }
+
+    /// Calls `get` for the token of each connection, so that the client continues when its
+    /// [rights expire](hamok::clients::Rights::valid_for).
+    ///
+    /// Its future runs in the tokio runtime that connects the client. If it fails, or takes more than two seconds,
+    /// the client tries again. So cache a token until shortly before it expires.
+    pub fn token_from<F>(mut self, get: impl Fn() -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = io::Result<String>> + Send + 'static,
+    {
+        self.get_token = Some(Box::new(move || Box::pin(get())));
         self
     }
 
@@ -98,6 +115,14 @@ impl Connect {
             return Err(ConnectError::TokenTooLong);
         }
         if self.addresses.is_empty() { Err(ConnectError::NoAddresses) } else { Ok(()) }
+    }
+
+    pub(super) async fn next_token(&self, caller: Option<Handle>) -> io::Result<String> {
+        let Some(get) = &self.get_token else { return Ok(self.token.clone()) };
+        // It continues if the attempt is given up, so that a slow source can still fill its cache.
+        let token = caller.unwrap_or_else(Handle::current).spawn(get()).await??;
+        let fits = token.len() <= MAX_TOKEN_BYTES;
+        fits.then_some(token).ok_or_else(|| io::Error::other(ConnectError::TokenTooLong))
     }
 
     /// Opens a connection. `turn` selects the first of the targets of a name, so that clients spread over them.

@@ -12,7 +12,7 @@ use std::{fmt, io};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use hamok::Bytes;
-use hamok::clients::{GatewayInput, GatewayOutput, GatewaySettings, MAX_HELLO_BYTES};
+use hamok::clients::{GatewayInput, GatewayOutput, GatewaySettings, MAX_HELLO_BYTES, Rights};
 use hamok_server::Input;
 use subtle::ConstantTimeEq;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
@@ -21,7 +21,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::timeout;
 use tokio_websockets::{Limits, ServerBuilder};
 
-use super::socket::{self, Socket, Transport};
+use super::socket::{self, Outgoing, Socket, Transport};
 use crate::error::StartError;
 use crate::inbox::Inbox;
 use crate::sockets::accept;
@@ -31,7 +31,7 @@ use crate::tls::{self, Tls};
 /// Where and how a server serves [clients](hamok::manual::clients). Pass it to
 /// [`Builder::clients`](crate::Builder::clients).
 ///
-/// An admitted client can read and change all data. It cannot change the members or the limit of the state.
+/// The token of a client determines its [`Rights`]. No client can change the members or the limit of the state.
 #[must_use = "pass it to `Builder::clients`"]
 pub struct ClientPort {
     pub(crate) settings: GatewaySettings,
@@ -40,7 +40,10 @@ pub struct ClientPort {
     tls: Option<Tls>,
 }
 
-type Check = Arc<dyn Fn(String) -> BoxFuture<'static, bool> + Send + Sync>;
+type Check = Arc<dyn Fn(String) -> BoxFuture<'static, Option<Rights>> + Send + Sync>;
+
+/// The frames for each connection, and the size of the largest frame that its client may send.
+type Connections = BTreeMap<u64, (UnboundedSender<Outgoing>, usize)>;
 
 /// The open port. It closes when it is dropped.
 pub(crate) struct Port {
@@ -53,7 +56,7 @@ pub(crate) struct Port {
 
 struct Shared {
     inbox: Arc<Inbox>,
-    connections: Mutex<BTreeMap<u64, UnboundedSender<Bytes>>>,
+    connections: Mutex<Connections>,
     tls: Option<Tls>,
 }
 
@@ -63,15 +66,17 @@ const CHECK_TIME: Duration = Duration::from_secs(5);
 const ANONYMOUS_BYTES: u64 = 16 << 10;
 
 impl ClientPort {
-    /// Listens at `address`, and admits the clients that present this token.
+    /// Listens at `address`, and trusts the clients that present this token.
     pub fn new(address: impl Into<String>, token: impl Into<String>) -> Self {
         let expected = token.into();
         Self::with_check(address, move |token| {
-            std::future::ready(token.as_bytes().ct_eq(expected.as_bytes()).into())
+            let is_expected = bool::from(token.as_bytes().ct_eq(expected.as_bytes()));
+            std::future::ready(is_expected.then(|| Rights::trusted("")))
         })
     }
 
-    /// Listens at `address`, and admits the clients for whose token `check` returns true.
+    /// Listens at `address`, and gives each client the [rights](hamok::manual::rights) that `check` returns for
+    /// its token. `None` refuses the token.
     ///
     /// It runs for each connection, in the tokio runtime that starts the node. Up to 64 checks run at a time, for
     /// up to five seconds each.
@@ -80,7 +85,7 @@ impl ClientPort {
         check: impl Fn(String) -> F + Send + Sync + 'static,
     ) -> Self
     where
-        F: Future<Output = bool> + Send + 'static,
+        F: Future<Output = Option<Rights>> + Send + 'static,
     {
         let check = Arc::new(move |token| check(token).boxed());
         Self { settings: GatewaySettings::default(), address: address.into(), check, tls: None }
@@ -132,7 +137,10 @@ impl Port {
         match output {
             GatewayOutput::Send(id, frame) => {
                 // The connection may have ended, which the gateway is about to learn.
-                self.shared.connections().get(&id).map(|frames| frames.send(frame));
+                self.shared
+                    .connections()
+                    .get(&id)
+                    .map(|(frames, limit)| frames.send((frame, *limit)));
             }
             GatewayOutput::Close(id, reason) => {
                 tracing::debug!(%reason, "closing the connection of a client");
@@ -142,8 +150,14 @@ impl Port {
                 let (check, shared) = (Arc::clone(&self.check), Arc::clone(&self.shared));
                 self.runtime.spawn(async move {
                     let checked = AssertUnwindSafe(async { check(token).await }).catch_unwind();
-                    let is_admitted = matches!(timeout(CHECK_TIME, checked).await, Ok(Ok(true)));
-                    shared.pass(GatewayInput::Authenticated(id, is_admitted));
+                    let rights =
+                        timeout(CHECK_TIME, checked).await.ok().and_then(Result::ok).flatten();
+                    if let Some((rights, (_, limit))) =
+                        rights.as_ref().zip(shared.connections().get_mut(&id))
+                    {
+                        *limit = rights.max_frame_bytes();
+                    }
+                    shared.pass(GatewayInput::Authenticated(id, rights));
                 });
             }
             _ => {}
@@ -157,7 +171,7 @@ impl Shared {
             let stream;
             (listener, stream, _) = accept(listener).await;
             let (sender, frames) = unbounded_channel();
-            self.connections().insert(id, sender);
+            self.connections().insert(id, (sender, MAX_HELLO_BYTES));
             // So the limits of the gateway include the handshakes.
             self.pass(GatewayInput::Opened(id));
             tokio::spawn(Arc::clone(&self).serve(id, stream, frames));
@@ -168,7 +182,7 @@ impl Shared {
         self: Arc<Self>,
         id: u64,
         stream: TcpStream,
-        mut frames: UnboundedReceiver<Bytes>,
+        mut frames: UnboundedReceiver<Outgoing>,
     ) {
         // In a box, since the task would otherwise keep the memory of the handshake.
         let opened = tokio::select! {
@@ -205,7 +219,7 @@ impl Shared {
         self.inbox.push(Input::Client(input));
     }
 
-    fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, UnboundedSender<Bytes>>> {
+    fn connections(&self) -> MutexGuard<'_, Connections> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -25,6 +25,12 @@ pub(super) fn limit(stream: Box<dyn Transport>, bytes: u64) -> Limited {
     tokio::io::join(reader.take(bytes), writer)
 }
 
+/// A frame, and the size of the largest one that may arrive after it.
+pub(super) type Outgoing = (Bytes, usize);
+
+/// A limited client can send this many of its largest frames until it gets the next one. That bounds the memory of
+/// what the gateway has not read yet.
+const UNANSWERED_FRAMES: u64 = 16;
 /// The time for the last frame after the state machine has closed the connection.
 const CLOSE_TIME: Duration = Duration::from_secs(1);
 
@@ -32,16 +38,17 @@ const CLOSE_TIME: Duration = Duration::from_secs(1);
 /// are written. Returns why the connection has ended.
 pub(super) async fn run(
     mut socket: Socket,
-    mut frames: UnboundedReceiver<Bytes>,
+    mut frames: UnboundedReceiver<Outgoing>,
     report: impl Fn(Option<Bytes>),
 ) -> String {
     let mut is_writing = false;
     let ended = poll_fn(|context| {
         while let Poll::Ready(frame) = frames.poll_recv(context) {
-            let Some(frame) = frame else { return Poll::Ready(Ok(())) };
-            // A gateway only sends to a client that it has admitted, or that it closes.
-            socket.get_mut().reader_mut().set_limit(u64::MAX);
-            socket.limits_mut().set_max_payload_len(Some(MAX_FRAME_BYTES));
+            let Some((frame, limit)) = frame else { return Poll::Ready(Ok(())) };
+            let bytes =
+                if limit < MAX_FRAME_BYTES { UNANSWERED_FRAMES * limit as u64 } else { u64::MAX };
+            socket.get_mut().reader_mut().set_limit(bytes);
+            socket.limits_mut().set_max_payload_len(Some(limit));
             socket.start_send_unpin(Message::binary(bytes::Bytes::from_owner(frame)))?;
             is_writing = true;
         }
@@ -51,11 +58,13 @@ pub(super) async fn run(
         }
         read(&mut socket, context, &report)
     });
-    if let Err(error) = ended.await {
-        return error.to_string();
-    }
+    let ended = ended.await;
+    // After a frame that is too large, this sends the reason.
     let _ = timeout(CLOSE_TIME, socket.flush()).await;
-    "the other side has closed the connection".into()
+    ended.map_or_else(
+        |error| error.to_string(),
+        |()| "the other side has closed the connection".into(),
+    )
 }
 
 fn read(

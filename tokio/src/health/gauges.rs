@@ -141,6 +141,11 @@ pub(super) fn of_clients(status: GatewayStatus) {
         ),
         ("hamok_client_too_slow_total", "Clients that read too slowly.", status.too_slow),
         ("hamok_client_unauthorized_total", "Refused tokens.", status.unauthorized),
+        (
+            "hamok_client_denied_total",
+            "Denied calls and connections of limited clients.",
+            status.denied,
+        ),
     ] {
         describe_counter!(name, help);
         counter!(name).absolute(value);

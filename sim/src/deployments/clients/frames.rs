@@ -41,7 +41,13 @@ impl Fleet {
             let checked = now + Duration::from_micros(self.rng.magnitude(10, 30_000));
             self.links.post(
                 checked,
-                Delivery::Gateway(pid, GatewayInput::Authenticated(id, token == TOKEN)),
+                Delivery::Gateway(
+                    pid,
+                    GatewayInput::Authenticated(
+                        id,
+                        (token == TOKEN).then(|| hamok::clients::Rights::trusted("")),
+                    ),
+                ),
             );
         }
     }

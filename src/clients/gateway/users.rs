@@ -1,0 +1,124 @@
+//! The limits of each user, which outlast its connections.
+
+use core::time::Duration;
+
+use crate::clients::rights::UserLimits;
+use crate::interface::Denial;
+use crate::types::{Bytes, SortedMap};
+
+#[derive(Debug, Default)]
+pub(super) struct Users {
+    by_name: SortedMap<Bytes, User>,
+    /// The number of their connections.
+    pub(super) connections: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct User {
+    limits: UserLimits,
+    connections: u32,
+    /// Keys, values, results and contents. Beyond this rate, calls are denied.
+    items: Rate,
+    /// All that arrives, also if it is denied. Beyond this rate, the connection ends.
+    messages: Rate,
+    /// Connections, sessions and leases.
+    openings: Rate,
+}
+
+/// A token bucket, stored as the time at which it is full again.
+#[derive(Debug, Default)]
+struct Rate(Duration);
+
+impl Users {
+    pub(super) fn admit(
+        &mut self,
+        now: Duration,
+        name: &Bytes,
+        limits: UserLimits,
+    ) -> Result<(), Denial> {
+        let user = self.by_name.get_or_insert_with(name.clone(), User::default);
+        user.limits = limits;
+        if user.connections >= limits.connections {
+            return Err(Denial::TooMany);
+        }
+        // A connection gets the contents of its follows, whatever the rate.
+        if user.items.0 > now + LONGEST_DEBT {
+            return Err(Denial::TooFast);
+        }
+        user.open(now)?;
+        (user.connections, self.connections) = (user.connections + 1, self.connections + 1);
+        Ok(())
+    }
+
+    pub(super) fn leave(&mut self, name: &Bytes) {
+        self.get(name).connections -= 1;
+        self.connections -= 1;
+    }
+
+    pub(super) fn get(&mut self, name: &Bytes) -> &mut User {
+        self.by_name.get_mut(name).expect("a user with a connection is stored")
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_name.is_empty()
+    }
+
+    /// Forgets the users that have their whole allowance again, and no connection.
+    pub(super) fn sweep(&mut self, now: Duration) {
+        self.by_name.retain(|_, it| {
+            it.connections > 0 || it.items.0.max(it.messages.0).max(it.openings.0) > now
+        });
+    }
+}
+
+impl User {
+    pub(super) fn open(&mut self, now: Duration) -> Result<(), Denial> {
+        let burst = SECOND * self.limits.connections * 3;
+        self.openings.take(now, SECOND, burst)
+    }
+
+    /// Returns the most items of one call.
+    pub(super) fn burst(&self) -> u64 {
+        BURST.as_secs() * u64::from(self.limits.rate)
+    }
+
+    pub(super) fn has_items(&self, now: Duration, items: u64) -> Result<(), Denial> {
+        Rate(self.items.0).take(now, self.cost(items), BURST)
+    }
+
+    /// Counts work, even beyond the allowance. Later calls are denied until it is paid for.
+    pub(super) fn count(&mut self, now: Duration, items: u64, bytes: u64) {
+        let cost = self.cost(items) + self.cost(bytes) / ITEM_BYTES;
+        self.items.0 = self.items.0.max(now).saturating_add(cost);
+    }
+
+    pub(super) fn receive(&mut self, now: Duration, messages: u64) -> Result<(), Denial> {
+        self.messages.take(now, self.cost(messages) / MESSAGES_PER_ITEM, BURST)
+    }
+
+    fn cost(&self, items: u64) -> Duration {
+        Duration::from_nanos(
+            items.saturating_mul(1_000_000_000) / u64::from(self.limits.rate.max(1)),
+        )
+    }
+}
+
+impl Rate {
+    fn take(&mut self, now: Duration, cost: Duration, burst: Duration) -> Result<(), Denial> {
+        let full_at = self.0.max(now) + cost;
+        // A full bucket lets one frame pass, however low the rate.
+        if full_at > now + burst && self.0 > now {
+            return Err(Denial::TooFast);
+        }
+        self.0 = full_at;
+        Ok(())
+    }
+}
+
+const SECOND: Duration = Duration::from_secs(1);
+const BURST: Duration = Duration::from_secs(2);
+const LONGEST_DEBT: Duration = Duration::from_secs(10);
+/// The size of results and contents that counts as one item.
+const ITEM_BYTES: u32 = 64 << 10;
+/// So a user at ten times its rate gets denials, and stays connected.
+const MESSAGES_PER_ITEM: u32 = 40;

@@ -1,0 +1,127 @@
+//! One right, and what its handle determines.
+
+use crate::collections::{Codec, Collection, Jobs, Map, MapPrefix, Purpose, Queue};
+use crate::commands::{CollectionKind, Expiry, JobOptions};
+use crate::types::{Bytes, HandleTypes, Name, Shape};
+
+/// The most entries, values, jobs, claims or lock requests that a right lets a client create.
+///
+/// A member compares it with the state that it has applied. So calls that are pending together can exceed it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AtMost(pub u64);
+
+/// A [`Map`] or a [`MapPrefix`].
+pub trait Keys<K, V, C>: Collection {
+    /// Returns the handle of the whole map.
+    fn map(&self) -> &Map<K, V, C>;
+}
+
+/// A [`Queue`] or [`Jobs`].
+pub trait Pushable<T, C>: Collection {
+    /// Returns the handle if it is that of a job queue.
+    fn jobs(&self) -> Option<&Jobs<T, C>>;
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Grant {
+    pub(super) name: Name,
+    pub(super) kind: CollectionKind,
+    /// Empty for the whole collection.
+    pub(super) prefix: Bytes,
+    pub(super) right: Right,
+    pub(super) types: Types,
+    pub(super) at_most: u64,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Right {
+    Read,
+    Write(Option<Expiry>),
+    Add {
+        expiry: Option<Expiry>,
+        is_cbor: bool,
+    },
+    Push(Option<JobOptions>),
+    Pop,
+    Publish,
+    /// With the number of permits.
+    Lock(u32),
+    Work,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Types {
+    pub(super) shape: fn() -> Option<Shape>,
+    pub(super) is_key: fn(&[u8]) -> bool,
+    pub(super) is_value: fn(&[u8]) -> bool,
+}
+
+impl Grant {
+    pub(super) fn new(of: &impl Collection, right: Right, types: Types, at_most: AtMost) -> Self {
+        let name = Name::new(of.name()).expect("the handle has checked it");
+        Self { name, kind: of.kind(), prefix: of.followed_keys(), right, types, at_most: at_most.0 }
+    }
+
+    /// Returns whether it permits to read all keys with this prefix.
+    pub(super) fn reads(&self, name: &Name, prefix: &[u8]) -> bool {
+        matches!(self.right, Right::Read | Right::Write(_) | Right::Add { .. })
+            && self.name == *name
+            && prefix.starts_with(&self.prefix)
+    }
+}
+
+impl Right {
+    /// Returns whether a client can own something with it.
+    pub(super) fn owns(&self) -> bool {
+        matches!(self, Self::Write(_) | Self::Add { .. } | Self::Lock(_) | Self::Work)
+    }
+}
+
+impl Types {
+    pub(super) const NONE: Self = Self { shape: || None, is_key: |_| false, is_value: |_| false };
+
+    pub(super) fn of_value<T, C: Codec<T>>() -> Self {
+        let is_value = |bytes: &[u8]| C::is_safe_to_decode(bytes) && C::decode(bytes).is_ok();
+        Self { is_value, ..Self::NONE }
+    }
+
+    pub(super) fn of_queue<T, C: Codec<T>>() -> Self {
+        Self { shape: C::shape, ..Self::of_value::<T, C>() }
+    }
+
+    pub(super) fn of_map<K, V, C: Codec<K> + Codec<V>>(types: HandleTypes) -> Self {
+        Self { shape: types.shape, is_key: is_key::<K, C>, ..Self::of_value::<V, C>() }
+    }
+}
+
+/// Another encoding of a key would be a second entry, which no program can remove by its key.
+fn is_key<K, C: Codec<K>>(bytes: &[u8]) -> bool {
+    let mut again = alloc::vec::Vec::new();
+    C::is_safe_to_decode(bytes)
+        && C::decode(bytes).is_ok_and(|key| C::encode_for(Purpose::Find, &key, &mut again).is_ok())
+        && again == bytes
+}
+
+impl<K, V, C> Keys<K, V, C> for Map<K, V, C> {
+    fn map(&self) -> &Self {
+        self
+    }
+}
+
+impl<K, V, C> Keys<K, V, C> for MapPrefix<K, V, C> {
+    fn map(&self) -> &Map<K, V, C> {
+        self.map()
+    }
+}
+
+impl<T, C> Pushable<T, C> for Queue<T, C> {
+    fn jobs(&self) -> Option<&Jobs<T, C>> {
+        None
+    }
+}
+
+impl<T, C> Pushable<T, C> for Jobs<T, C> {
+    fn jobs(&self) -> Option<&Self> {
+        Some(self)
+    }
+}

@@ -1,0 +1,220 @@
+//! What the user of a client may do. `check.rs` compares a call with that.
+
+mod check;
+mod grant;
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+pub(super) use self::check::{Check, with_prefix};
+pub use self::grant::{AtMost, Keys, Pushable};
+use self::grant::{Grant, Right, Types};
+use super::limits::{FRAME_BYTES, MAX_FRAME_BYTES, MAX_PREFIX_BYTES};
+use crate::collections::{
+    Codec, Collection, CounterCodec, Emitter, EncodeAs, EncodeError, Jobs, Lock, Map, Purpose,
+    Queue, TupleCodec, types_of_map,
+};
+use crate::commands::CollectionKind;
+use crate::node::Serving;
+use crate::types::{Bytes, Identity, Index, Name};
+
+/// What a client may do. The program of a member returns it for a token.
+///
+/// The client of a [`user`](Rights::user) is *limited*: it may do only what the other methods permit, within the
+/// [`UserLimits`]. The [manual](crate::manual::rights) has the table of all calls.
+///
+/// ```
+/// use std::time::Duration;
+///
+/// use hamok::clients::{AtMost, Rights};
+/// use hamok::{Cbor, Jobs, Map};
+///
+/// const CURSORS: Map<(String, String), (u16, u16), Cbor> = Map::new("cursors");
+/// const MESSAGES: Jobs<String, Cbor> = Jobs::new("messages");
+///
+/// let rights = Rights::user("ada")
+///     .read(&CURSORS.prefix("kitchen")?)
+///     .write_key(&CURSORS.owned(), ("kitchen".to_owned(), "ada".to_owned()))?
+///     .push(&MESSAGES, AtMost(10_000))
+///     .valid_for(Duration::from_secs(900));
+/// # Ok::<(), hamok::EncodeError>(())
+/// ```
+#[derive(Clone, Debug)]
+#[must_use = "return it from the check of a token"]
+pub struct Rights {
+    pub(super) user: Bytes,
+    pub(super) validity: Duration,
+    /// `None` if the client is trusted.
+    pub(super) limits: Option<UserLimits>,
+    grants: Vec<Grant>,
+}
+
+/// The limits of a user on one member. They count all connections of the user, and outlast them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UserLimits {
+    /// The most connections. The user can open one connection, session or lease per second, after three times
+    /// this number. Default: 16.
+    pub connections: u32,
+    /// The most follows of each connection. Default: 64.
+    pub follows: u32,
+    /// The calls per second, where each key or value of a call counts, and each 64 KiB of results and contents.
+    /// Twice as many can come at once. Default: 100.
+    pub rate: u32,
+    /// The size of the names, keys and values in one call. Default: 16 KiB.
+    pub call_bytes: u32,
+    /// The size of the contents of a follow. A connection also ends when more bytes wait for it. Default: 4 MiB.
+    pub waiting_bytes: u32,
+}
+
+impl Default for UserLimits {
+    fn default() -> Self {
+        Self {
+            connections: 16,
+            follows: 64,
+            rate: 100,
+            call_bytes: 16 << 10,
+            waiting_bytes: 4 << 20,
+        }
+    }
+}
+
+impl Rights {
+    /// Returns the rights of a client that can read and change all data. It cannot change the group.
+    pub fn trusted(user: &str) -> Self {
+        Self { limits: None, ..Self::user(user) }
+    }
+
+    /// Returns the rights of a limited client, which permit nothing yet.
+    ///
+    /// The name is the unit of trust: its clients share their limits, and can use each other's sessions and locks.
+    /// So limit the number of names that somebody can get.
+    pub fn user(user: &str) -> Self {
+        let (user, limits) = (user.as_bytes().into(), Some(UserLimits::default()));
+        Self { user, validity: Duration::MAX, limits, grants: Vec::new() }
+    }
+
+    /// Permits follows, reads and conditions on a collection, or on a prefix of a map.
+    pub fn read(self, collection: &impl Collection) -> Self {
+        self.with(Grant::new(collection, Right::Read, Types::NONE, AtMost(0)))
+    }
+
+    /// Permits to read, write and remove the entries of a map or of a prefix, while there are `at_most` of them.
+    ///
+    /// If the handle writes [owned](Map::owned) or [expiring](Map::expires_after) entries, the client must do so, too.
+    pub fn write<K, V, C: Codec<K> + Codec<V>>(
+        self,
+        keys: &impl Keys<K, V, C>,
+        at_most: AtMost,
+    ) -> Self {
+        let right = Right::Write(keys.map().expiry);
+        self.with(Grant::new(
+            keys,
+            right,
+            Types::of_map::<K, V, C>(types_of_map::<K, V, C>()),
+            at_most,
+        ))
+    }
+
+    /// Like [`write`](Rights::write), for one key.
+    ///
+    /// # Errors
+    /// If the key cannot be encoded.
+    pub fn write_key<K, V, C: Codec<K> + Codec<V> + TupleCodec>(
+        self,
+        map: &Map<K, V, C>,
+        key: impl EncodeAs<K, C>,
+    ) -> Result<Self, EncodeError> {
+        // With this codec, no other key begins with these bytes.
+        let (mut rights, mut prefix) = (self.write(map, AtMost(u64::MAX)), Vec::new());
+        key.encode_as(&mut prefix, Purpose::Find)?;
+        rights.grants.last_mut().expect("it was just added").prefix = prefix.into();
+        Ok(rights)
+    }
+
+    /// Permits to read the counters in a map or a prefix, and to [add](Map::add) to `at_most` of them.
+    pub fn add<K, C: Codec<K> + CounterCodec>(
+        self,
+        keys: &impl Keys<K, i64, C>,
+        at_most: AtMost,
+    ) -> Self {
+        let right = Right::Add { expiry: keys.map().expiry, is_cbor: C::IS_CBOR };
+        self.with(Grant::new(
+            keys,
+            right,
+            Types::of_map::<K, i64, C>(types_of_map::<K, i64, C>()),
+            at_most,
+        ))
+    }
+
+    /// Permits to push to a queue or a job queue, while it has `at_most` values or jobs.
+    ///
+    /// Jobs get the delay, the priority and the other options of this handle.
+    pub fn push<T, C: Codec<T>>(self, queue: &impl Pushable<T, C>, at_most: AtMost) -> Self {
+        let right = Right::Push(queue.jobs().map(|jobs| jobs.options.clone()));
+        self.with(Grant::new(queue, right, Types::of_queue::<T, C>(), at_most))
+    }
+
+    /// Permits to pop values from a queue.
+    pub fn pop<T, C: Codec<T>>(self, queue: &Queue<T, C>) -> Self {
+        self.with(Grant::new(queue, Right::Pop, Types::of_queue::<T, C>(), AtMost(0)))
+    }
+
+    /// Permits to publish all events of an emitter.
+    pub fn publish<E, M, C: Codec<E>>(self, emitter: &Emitter<E, M, C>) -> Self {
+        self.with(Grant::new(emitter, Right::Publish, Types::of_value::<E, C>(), AtMost(0)))
+    }
+
+    /// Permits each connection to have `at_most` requests for a lock, with the permits of this handle.
+    pub fn lock<T, C: Codec<T>>(self, lock: &Lock<T, C>, at_most: AtMost) -> Self {
+        self.with(Grant::new(lock, Right::Lock(lock.permits), Types::of_value::<T, C>(), at_most))
+    }
+
+    /// Permits each connection to have `at_most` claims, each for that many jobs, and to end their attempts.
+    pub fn work<T, C: Codec<T>>(self, jobs: &Jobs<T, C>, at_most: AtMost) -> Self {
+        self.with(Grant::new(jobs, Right::Work, Types::of_queue::<T, C>(), at_most))
+    }
+
+    /// Lets the member close the connection after this time. The client then presents a new token, and continues.
+    pub fn valid_for(self, validity: Duration) -> Self {
+        Self { validity, ..self }
+    }
+
+    /// Changes the limits of a limited client. The latest connection of a user determines them.
+    pub fn configure(mut self, configure: impl FnOnce(&mut UserLimits)) -> Self {
+        self.limits.as_mut().map(configure);
+        self
+    }
+
+    /// Returns the size of the largest frame that the client may send. An adapter should not buffer a larger one.
+    #[must_use]
+    pub fn max_frame_bytes(&self) -> usize {
+        self.limits.map_or(MAX_FRAME_BYTES, |UserLimits { call_bytes, follows, .. }| {
+            let calls = FRAME_BYTES as u64 + 4 * u64::from(call_bytes);
+            let bytes = calls.max(2 * MAX_PREFIX_BYTES as u64 * u64::from(follows));
+            usize::try_from(bytes).map_or(MAX_FRAME_BYTES, |it| it.min(MAX_FRAME_BYTES))
+        })
+    }
+
+    /// Returns the kinds of collections with this name whose keys with this prefix the user can read.
+    pub(super) fn readable(
+        &self,
+        name: &Name,
+        prefix: &[u8],
+    ) -> impl Iterator<Item = CollectionKind> {
+        self.grants.iter().filter(move |it| it.reads(name, prefix)).map(|it| it.kind)
+    }
+
+    pub(super) fn reads_some(&self, name: &Name, kind: CollectionKind) -> bool {
+        self.grants.iter().any(|it| it.kind == kind && it.reads(name, &it.prefix))
+    }
+
+    pub(super) fn check<'a>(&'a self, node: &'a Serving<'a>, lease: Option<Index>) -> Check<'a> {
+        Check::new(&self.grants, node, lease.map(Identity::of_client))
+    }
+
+    fn with(mut self, grant: Grant) -> Self {
+        self.grants.push(grant);
+        self
+    }
+}
