@@ -146,3 +146,35 @@ fn the_client_of_rust_exchanges_the_bytes_of_the_example() -> Result {
     assert_eq!(changes, [hamok::MapEvent::Insert { key: "ada".into(), value: 7 }]);
     Ok(())
 }
+
+#[test]
+fn the_client_in_python_continues_while_each_server_is_killed() {
+    let commands = r#"
+        export PYTHONPATH=CLI/examples PYTHONDONTWRITEBYTECODE=1
+        fresh; ALL=127.0.0.1:7501,127.0.0.1:7502,127.0.0.1:7503
+        client="python3 -m hamok_client"
+        $client get $ALL players ada | grep -x '{"level": 7}'
+        $client set $ALL players '["b", 1]' '{"b": 0.1, "aa": 2.0}'
+        hamok get $ALL players '["b", 1]' | grep -x '{"aa":2,"b":0.1}'
+
+        $client watch $ALL counts >python.lines &
+        hamok watch $ALL counts >rust.lines &
+        until grep contents python.lines && grep contents rust.lines; do sleep 0.1; done
+        python3 CLI/tests/operation/count.py $ALL >count & counter=$!
+        counts() { n=$(wc -l <rust.lines); until [ $(wc -l <rust.lines) -gt $((n + 3)) ]; do kill -0 $counter; sleep 0.1; done; }
+        for s in 1 2 3; do
+            counts; kill -9 ${PIDS[$s]}; exits 137 wait ${PIDS[$s]}
+            counts; start $s; healthy $s 3
+        done
+        touch done; wait $counter
+        for file in python.lines rust.lines; do
+            until grep "\"value\":$(<count)}" $file; do sleep 0.1; done
+            grep -oP '"value":\K\d+' $file | diff - <(seq $(<count))
+        done"#;
+    if can("python3 -c 'import cbor2, websockets.asyncio.client; from typing import Self'")
+        && let Some(ran) =
+            script("bash", &commands.replace("CLI", concat!("'", env!("CARGO_MANIFEST_DIR"), "'")))
+    {
+        ran.ends(0, "");
+    }
+}
