@@ -12,7 +12,6 @@ import { program } from '../support/needs.js';
 
 type Ask = <T>(method: string, params?: object) => Promise<T>;
 
-/** A member of `joinTabs`. Its scripts have the variables `hamok`, `map`, `lock` and `problems`. */
 export interface RealTab {
   /** Sends a command of the DevTools protocol. */
   ask: Ask;
@@ -30,16 +29,29 @@ const PAGE = `
   const [map, lock] = [hamok.createMap({ mapId: 'map' }), hamok.createLock({ lockId: 'lock' })];
   Object.assign(globalThis, { hamok, map, lock, problems });`;
 
-/** Returns a function that opens a tab, which hides the former one. */
+/**
+ * Returns a function that opens a tab with a member of `joinTabs`, which hides the former one. Its scripts have
+ * the variables `hamok`, `map`, `lock` and `problems`.
+ */
 export async function startTabs(world: World, ...versions: ('current' | 'released')[]) {
   const site = world.folder();
   mkdirSync(site);
   await Promise.all(versions.map((version) => buildPage(site, version)));
   const { url, close } = await serve(site);
   world.defer(close);
-  const send = startChromium(world);
+  const open = startBrowser(world);
   return async (version = 'current'): Promise<RealTab> => {
-    const target = await send<object>('Target.createTarget', { url: `${url}${version}.html` });
+    const tab = await open(`${url}${version}.html`);
+    await until('the tab has loaded', () => tab.run('!!globalThis.hamok'));
+    return tab;
+  };
+}
+
+/** Returns a function that opens a tab, which hides the former one. It does not wait for the page. */
+export function startBrowser(world: World, ...options: string[]) {
+  const send = startChromium(world, options);
+  return async (url: string): Promise<RealTab> => {
+    const target = await send<object>('Target.createTarget', { url });
     const attach = { ...target, flatten: true };
     const { sessionId } = await send<{ sessionId: string }>('Target.attachToTarget', attach);
     const ask: Ask = (method, params) => send(method, params, sessionId);
@@ -50,7 +62,6 @@ export async function startTabs(world: World, ...versions: ('current' | 'release
       if (exceptionDetails) throw new Error(`${expression}: ${result.description}`);
       return result.value;
     };
-    await until('the tab has loaded', () => run('!!globalThis.hamok'));
     return { ask, run };
   };
 }
@@ -73,11 +84,11 @@ async function buildPage(site: string, version: string): Promise<void> {
   writeFileSync(join(site, `${version}.html`), html);
 }
 
-function startChromium(world: World) {
+function startChromium(world: World, options: string[]) {
   const flags = ['--headless=new', '--no-sandbox', '--disable-gpu', '--remote-debugging-pipe'];
   const child = spawn(
     program('chromium'),
-    [...FLAGS, ...flags, `--user-data-dir=${world.folder()}`, 'about:blank'],
+    [...FLAGS, ...flags, ...options, `--user-data-dir=${world.folder()}`, 'about:blank'],
     { stdio: ['ignore', 'ignore', 'ignore', 'pipe', 'pipe'], detached: true },
   );
   const ended = once(child, 'close');

@@ -203,8 +203,8 @@ export class Program implements Party {
     return this.ended;
   }
 
-  async kill(): Promise<void> {
-    this.#child.kill('SIGKILL');
+  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    this.#child.kill(signal);
     await this.ended;
   }
 }

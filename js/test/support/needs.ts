@@ -1,5 +1,6 @@
 // The programs that some tests need.
 
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,9 +10,12 @@ const target =
 const ELSEWHERE: Record<string, string> = {
   with_typescript: process.env.HAMOK_RUST_SERVER ?? join(target, 'debug/examples/with_typescript'),
   clients: process.env.HAMOK_CLIENTS_SERVER ?? join(target, 'debug/examples/clients'),
+  rooms: join(target, 'debug/examples/rooms'),
   HAMOK_RELEASED_SERVER: process.env.HAMOK_RELEASED_SERVER ?? '',
   HAMOK_RELEASED_NODEJS: process.env.HAMOK_RELEASED_NODEJS ?? '',
 };
+/** What `cli/examples/hamok_client.py` needs. */
+const PYTHON_IMPORTS = 'import cbor2, websockets.asyncio.client; from typing import Self';
 
 /** Returns the path of a program, or throws. */
 export function program(name: string): string {
@@ -30,6 +34,7 @@ export function needs(...names: string[]): { skip: string | false } {
 }
 
 function find(name: string): string | undefined {
+  if (name === 'python3' && spawnSync(name, ['-c', PYTHON_IMPORTS]).status !== 0) return undefined;
   const onPath = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, name));
   return (name in ELSEWHERE ? [ELSEWHERE[name]!] : onPath).find(existsSync);
 }

@@ -1,0 +1,216 @@
+// The example `examples/rooms`, with its three servers, pages in Chromium, and the client in Python.
+
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { connect } from 'hamok/client';
+import WebSocket from 'ws';
+import { collectionsOf } from '../../examples/rooms/collections.js';
+import { SECRET, login } from '../../examples/rooms/login.js';
+import { type RealTab, startBrowser } from '../browser/devtools.js';
+import { PACKAGE, Program, type World, portOf, scenario, until } from '../servers/support.js';
+import { program } from '../support/needs.js';
+
+const [LEASE_SECONDS, TOKEN_SECONDS, HOUR] = [6, 4, 3600];
+/** A hidden page then runs repeated timers once per minute. By default, that begins minutes later. */
+const THROTTLING = '--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/1';
+const MARKUP = '<img src=x onerror="document.title=1"><b>&amp;</b>';
+
+/** Sends each line that is not empty to the lobby. It replies to each line with what it sees there. */
+const PYTHON = `
+import asyncio, json, sys
+from hamok_client import Client, cbor2, tuple_prefix
+
+async def main(token, proof, *ports):
+    async with Client(list(ports), token, timeout=120) as client:
+        copies = [await client.follow(name, tuple_prefix(["lobby"], 2)) for name in ("chat", "cursors")]
+        while line := await asyncio.to_thread(sys.stdin.readline):
+            if line.strip():
+                await client.push_job("inbox", dict(room="lobby", text=line, author="Python", proof=proof))
+            values = [[cbor2.loads(it.entries[key]) for key in sorted(it.entries)] for it in copies]
+            print(json.dumps(values), flush=True)
+
+asyncio.run(main(*sys.argv[1:]))`;
+
+async function startExample(world: World) {
+  const [[web, ...others], temporary] = [await world.addresses(), world.folder()];
+  mkdirSync(temporary);
+  const times = { lease: LEASE_SECONDS, token: TOKEN_SECONDS, restart: 1 };
+  const flags = Object.entries(times).map(([name, time]) => `--${name}-seconds=${time}`);
+  const env = { ROOMS_SECRET: SECRET, TMPDIR: temporary };
+  const example = world.node('examples/rooms/start.ts', [`--port=${portOf(web)}`, ...flags], env);
+  const pids: number[] = [];
+  const readUntil = async (start: string) => {
+    for (let line = ''; !line.startsWith(start);) {
+      line = await example.line();
+      const [, server, pid] = /^Server (\d) is ready.* (\d+)$/.exec(line) ?? [];
+      if (server) pids[Number(server)] = Number(pid);
+    }
+  };
+  await readUntil(`Open http://${web}/`);
+  const ports = others.slice(0, 3);
+  const client = async (token: string) => {
+    const urls = ports.map((port) => `ws://${port}`);
+    const connected = await connect({ urls, token, WebSocket, requestTimeoutInMs: Infinity });
+    world.defer(() => connected.close());
+    return connected;
+  };
+  return { url: `http://${web}/`, ports, pids, temporary, example, readUntil, client };
+}
+
+type Example = Awaited<ReturnType<typeof startExample>>;
+
+const texts = (tab: RealTab, selector: string) =>
+  tab.run<string[]>(`[...document.querySelectorAll('${selector}')]
+    .map((it) => [...it.childNodes].map((part) => part.textContent).join(': '))`);
+
+/** Waits until a function returns this value. If it never does, the error shows the difference. */
+const becomes = <T>(read: () => T | Promise<T>, expected: T) =>
+  until('the values are equal', async () => (assert.deepEqual(await read(), expected), true));
+
+const say = (tab: RealTab, text: string) =>
+  tab.run(`text.value = ${JSON.stringify(text)}; form.requestSubmit()`);
+
+/** Moves the pointer to this many thousandths of the board's width and height. */
+const point = (tab: RealTab, at: number) =>
+  tab.run(`{
+    const { x, y, width, height } = board.getBoundingClientRect();
+    const [clientX, clientY] = [x + width * ${at / 1000}, y + height * ${at / 1000}];
+    board.dispatchEvent(new PointerEvent('pointermove', { clientX, clientY }));
+  }`);
+
+const cursorsOn = (tab: RealTab) =>
+  tab.run<Record<string, number>>(`Object.fromEntries([...cursors.children]
+    .map((it) => [it.textContent, +it.style.getPropertyValue('--x')]))`);
+
+scenario(
+  'guests share rooms while servers die',
+  ['rooms', 'chromium', 'python3'],
+  async (world) => {
+    const open = startBrowser(world, THROTTLING);
+    const rooms = await startExample(world);
+    const enter = async (name: string) => {
+      const tab = await open(rooms.url);
+      await until(`${name} sees its cursor`, async () => name in (await cursorsOn(tab)));
+      return tab;
+    };
+    const { token, proof } = login('Python', HOUR);
+    const env = { PYTHONPATH: join(PACKAGE, '../cli/examples'), PYTHONDONTWRITEBYTECODE: '1' };
+    const args = ['-c', PYTHON, token, proof, ...rooms.ports];
+    const python = new Program(world, program('python3'), args, env);
+    const [otter, heron] = [await enter('Otter'), await enter('Heron')];
+
+    const chat: string[] = [];
+    const seenByPython = async () => {
+      type Seen = [{ author: string; text: string }[], { x: number }[]];
+      const [messages, cursors] = JSON.parse(await python.ask('')) as Seen;
+      return [messages.map((it) => `${it.author}: ${it.text}`), cursors.map((it) => it.x)] as const;
+    };
+    /** Waits until all show these further messages once, and all messages in the same order. */
+    const allShow = async (...added: string[]) => {
+      await becomes(
+        async () => (await texts(otter, '#chat li')).sort(),
+        [...chat, ...added].sort(),
+      );
+      chat.push(...(await texts(otter, '#chat li')).slice(chat.length));
+      await becomes(() => texts(heron, '#chat li'), chat);
+      await becomes(async () => (await seenByPython())[0], chat);
+    };
+
+    for (const server of [1, 2, 3]) {
+      const [text, at] = [`without server ${server}`, 100 * server];
+      await Promise.all([say(otter, `before ${server}`), point(otter, at)]);
+      process.kill(rooms.pids[server]!, 'SIGKILL');
+      await Promise.all([say(heron, text), point(heron, at + 500), python.ask(text)]);
+      await allShow(`Otter: before ${server}`, `Heron: ${text}`, `Python: ${text}`);
+      for (const tab of [otter, heron]) {
+        await becomes(() => cursorsOn(tab), { Otter: at, Heron: at + 500 });
+      }
+      await becomes(async () => (await seenByPython())[1], [at + 500, at]);
+      await rooms.readUntil(`Server ${server} is ready`);
+    }
+
+    // The token expires, and the next one is late. Both pages write meanwhile.
+    await otter.run(`void (fetch = () => (globalThis.late ??= Promise.withResolvers()).promise
+    .then((login) => Response.json(login)))`);
+    await until('the token has expired', () => otter.run('!!globalThis.late'));
+    await becomes(() => texts(otter, '#status'), ['Reconnecting…']);
+    await Promise.all([say(otter, 'late'), say(otter, 'later'), say(heron, MARKUP)]);
+    await becomes(
+      async () => (await texts(heron, '#chat li')).slice(chat.length),
+      [`Heron: ${MARKUP}`],
+    );
+    // From now on its token lasts, so that no new connection renews its lease.
+    await otter.run(`late.resolve(${JSON.stringify(login('Otter', HOUR))})`);
+    await allShow(`Heron: ${MARKUP}`, 'Otter: late', 'Otter: later');
+    assert.deepEqual(chat.slice(-2), ['Otter: late', 'Otter: later']);
+    assert.equal(await heron.run(`document.querySelectorAll('#chat span *').length`), 0);
+    await becomes(() => texts(heron, '#ranking li'), ['Otter: 5', 'Heron: 4', 'Python: 3']);
+
+    await checkRights(rooms);
+    await checkLeases(rooms, otter, heron, await enter('Lynx'));
+    await becomes(async () => Object.keys(await cursorsOn(otter)).sort(), ['Lynx', 'Otter']);
+
+    await otter.run(`location.hash = 'attic'`);
+    await becomes(async () => (await seenByPython())[1].length, 1);
+    await becomes(() => texts(otter, '#ranking li'), ['Eve: 52']);
+    const kept = Array.from({ length: 50 }, (_, i) => `Eve: ${i + 2}`);
+    assert.deepEqual(await texts(otter, '#chat li, #error'), [...kept, '']);
+    assert.deepEqual((await seenByPython())[0], chat, 'the lobby has no forged message');
+
+    await rooms.example.kill('SIGINT');
+    assert.equal(await rooms.example.ended, 0);
+    const folders = readdirSync(rooms.temporary).filter((it) => it.startsWith('hamok'));
+    assert.deepEqual(folders, []);
+  },
+);
+
+/** Eve tries what guests must not do, and fills the attic with messages. */
+async function checkRights({ client }: Example): Promise<void> {
+  const { token, proof } = login('Eve', HOUR);
+  for (const refused of [token.replace('Eve', 'Otter'), login('Eve', -1).token, proof]) {
+    await assert.rejects(client(refused), { code: 'Unauthorized' });
+  }
+  const { cursors, chat, ranking, inbox } = collectionsOf(await client(token));
+  for (const write of [
+    () => cursors.set(['lobby', 'Otter'], { x: 1, y: 1 }, { owned: true }),
+    () => cursors.delete(['lobby', 'Otter']),
+    () => cursors.set(['lobby', 'Eve'], { x: 1, y: 1 }), // It would outlast her.
+    () => chat.set(['lobby', 99], { author: 'Otter', text: 'forged' }),
+    () => ranking.set(['lobby', 99, 'Eve'], null),
+  ]) {
+    await assert.rejects(write, { code: 'Denied' });
+  }
+  // Her jobs run in order, so the later ones show that a worker has dropped this one.
+  await inbox.push({ room: 'lobby', text: 'forged', author: 'Otter', proof });
+  const push = (i: number) => inbox.push({ room: 'attic', text: `${i}`, author: 'Eve', proof });
+  await Promise.all(Array.from({ length: 52 }, (_, i) => push(i)));
+}
+
+/** One page is hidden, one is closed, and one is frozen until it has lost its lease. */
+async function checkLeases({ client }: Example, hidden: RealTab, closed: RealTab, frozen: RealTab) {
+  const watcher = await client(login('Watcher', HOUR).token);
+  const { cursors } = collectionsOf(watcher);
+  const lobby = await watcher.follow(cursors.prefix('lobby'));
+  await becomes(() => lobby.size, 3);
+  const lost: string[] = [];
+  cursors.on('change', (it) => it.type === 'expire' && lost.push(it.key[1]));
+
+  await hidden.run(`ticks = 0; void setInterval(() => ticks++, 10)`);
+  await frozen.ask('Page.setWebLifecycleState', { state: 'frozen' });
+  await closed.ask('Page.close');
+  const begun = performance.now();
+  const leases = () => (performance.now() - begun) / (LEASE_SECONDS * 1000);
+  await until('the closed page has lost its cursor', () => lost.includes('Heron'));
+  assert.ok(leases() < 2, `after ${leases()} leases`); // The second one is for a busy machine.
+
+  await until('the frozen page has lost its cursor', () => lost.includes('Lynx'));
+  await frozen.ask('Page.setWebLifecycleState', { state: 'active' });
+  await until('it has set its cursor again', () => cursors.has(['lobby', 'Lynx']));
+
+  await until('the hidden page has outlasted two leases', () => leases() > 2);
+  assert.deepEqual(lost.sort(), ['Heron', 'Lynx']);
+  assert.equal(await hidden.run('document.visibilityState'), 'hidden');
+  const ticks = await hidden.run<number>('ticks');
+  assert.ok(ticks < 100, `its timer of 10 ms has run ${ticks} times`);
+}

@@ -1,0 +1,149 @@
+//! A server for pages whose users are not trusted: rooms with live cursors, a chat and a leaderboard.
+//!
+//! `npm run rooms` in the folder `js` starts three of them, and a web server for the page. That web server signs the
+//! tokens; see `js/examples/rooms/start.ts`. The environment variable `ROOMS_SECRET` contains the key.
+
+use std::error::Error;
+use std::time::{Duration, UNIX_EPOCH};
+
+use hamok_tokio::hamok::Config;
+use hamok_tokio::{
+    Ascending, AtMost, Cbor, ClientPort, Descending, Job, Jobs, Map, Node, Rights, Transaction,
+};
+use ring::hmac;
+use serde::{Deserialize, Serialize};
+
+const ROOMS: [&str; 3] = ["lobby", "garden", "attic"];
+const MESSAGES_PER_ROOM: u64 = 50;
+const MESSAGE_CHARS: usize = 200;
+
+/// By room and guest. An entry ends with the lease of its page.
+const CURSORS: Map<(String, String), Point, Cbor> = Map::new("cursors").owned();
+/// By room and number.
+const CHAT: Map<(String, Ascending<u64>), Message, Cbor> = Map::new("chat");
+/// By room, score and guest, so that the keys of a room are its leaderboard.
+const RANKING: Map<(String, Descending<u64>, String), (), Cbor> = Map::new("ranking");
+/// Guests can push to it, but cannot read it.
+const INBOX: Jobs<Draft, Cbor> = Jobs::new("inbox");
+/// By room and guest. Only the workers use it.
+const SCORES: Map<(String, String), u64> = Map::new("scores");
+/// The number of the next message of each room. Only the workers use it.
+const NUMBERS: Map<String, u64> = Map::new("numbers");
+
+/// In thousandths of the board's width and height.
+#[derive(Serialize, Deserialize)]
+struct Point {
+    x: u16,
+    y: u16,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Message {
+    author: String,
+    text: String,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Draft {
+    room: String,
+    text: String,
+    author: String,
+    /// The web server's signature of `author`. It is needed, since a job does not record who has pushed it.
+    proof: String,
+}
+
+type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let [folder, lease_seconds, port, address, seeds @ ..] = &arguments[..] else {
+        return Err("expected FOLDER LEASE_SECONDS CLIENT_ADDRESS ADDRESS SEED…".into());
+    };
+    std::thread::spawn(exit_with_parent);
+    let secret = std::env::var("ROOMS_SECRET").map_err(|_| "expected ROOMS_SECRET")?;
+    let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
+    let (port_key, lease_time) = (key.clone(), Duration::from_secs(lease_seconds.parse()?));
+    let port = ClientPort::with_check(port, move |it| std::future::ready(rights(&port_key, &it)))
+        .configure(|settings| settings.lease_time = lease_time);
+    let node = Node::builder(address).seeds(seeds).data_dir(folder).clients(port).start().await?;
+    node.ready().await?;
+
+    // A new group accepts the commands of clients once all of its servers have responded.
+    while node.status().version < Config::LATEST_VERSION {
+        node.sleep(Duration::from_millis(50)).await;
+    }
+    // Guests follow prefixes of these maps, which needs an index.
+    while node.retry(CURSORS.build_index()).await? {}
+    while node.retry(CHAT.build_index()).await? {}
+    while node.retry(RANKING.build_index()).await? {}
+    println!("ready");
+    Ok(node.work(&INBOX, |job| publish(&node, &key, job)).await?)
+}
+
+/// Ends this process when its input ends, so that it does not outlast the one that has started it.
+fn exit_with_parent() {
+    let _ = std::io::stdin().read_line(&mut String::new());
+    std::process::exit(0);
+}
+
+/// Returns the rights for a token of the form `name:expiry:signature`. The expiry is in milliseconds since 1970.
+fn rights(key: &hmac::Key, token: &str) -> Option<Rights> {
+    let [name, expiry, signature] = token.split(':').collect::<Vec<_>>()[..] else { return None };
+    verify(key, &format!("token:{name}:{expiry}"), signature)?;
+    let expiry = Duration::from_millis(expiry.parse().ok()?);
+    let mut rights = Rights::user(name)
+        .valid_for(expiry.checked_sub(UNIX_EPOCH.elapsed().ok()?)?)
+        .configure(|limits| limits.call_bytes = 2 << 10)
+        .read(&CURSORS)
+        .read(&CHAT)
+        .read(&RANKING)
+        // With this key, the messages of a guest keep their order, although each server has a worker.
+        .push(&INBOX.with_ordering_key(name).ok()?, AtMost(10_000));
+    for room in ROOMS {
+        rights = rights.write_key(&CURSORS, (room.to_owned(), name.to_owned())).ok()?;
+    }
+    Some(rights)
+}
+
+/// Checks a hexadecimal signature.
+fn verify(key: &hmac::Key, text: &str, signature: &str) -> Option<()> {
+    hmac::verify(key, text.as_bytes(), &hex::decode(signature).ok()?).ok()
+}
+
+/// Adds a message to the chat, and gives its author a point. That happens once, even if the job runs twice.
+async fn publish(node: &Node, key: &hmac::Key, job: Job<Draft>) -> Result<()> {
+    let Draft { room, text, author, proof } = job.value;
+    let text: String = text.trim().chars().take(MESSAGE_CHARS).collect();
+    let is_genuine = verify(key, &format!("author:{author}"), &proof).is_some();
+    if !is_genuine || !ROOMS.contains(&room.as_str()) || text.is_empty() {
+        // An error would keep the job in the queue.
+        return Ok(());
+    }
+    let guest = (room.clone(), author.clone());
+    let place = |number| (room.clone(), Ascending(number));
+    let rank = |score| (room.clone(), Descending(score), author.clone());
+    loop {
+        let (stored, score) =
+            node.read(|view| (view.map(&NUMBERS).get(&room), view.map(&SCORES).get(&guest)));
+        let (stored, score) = (stored?, score?.unwrap_or(0));
+        let number = stored.unwrap_or(0);
+
+        let mut change = Transaction::new();
+        change.require(INBOX.is_valid(job.receipt));
+        change.require(stored.map_or(NUMBERS.lacks(&room), |it| NUMBERS.has(&room, it)));
+        change.add(INBOX.complete(job.receipt));
+        change.add(NUMBERS.set(&room, number + 1));
+        change.add(CHAT.set(place(number), Message { author: author.clone(), text: text.clone() }));
+        change.add(CHAT.delete_all(number.checked_sub(MESSAGES_PER_ROOM).map(place)));
+        change.add(SCORES.set(&guest, score + 1));
+        change.add(RANKING.delete(rank(score)));
+        change.add(RANKING.set(rank(score + 1), ()));
+        match node.retry(change.commit()).await? {
+            // Another worker has changed this room since the read.
+            Err(failed) if failed.position == 1 => {}
+            // The job is done, or another worker has it by now.
+            Ok(_) | Err(_) => return Ok(()),
+        }
+    }
+}
