@@ -3,14 +3,16 @@
 use std::future::ready;
 use std::io::{self, ErrorKind};
 
-use hamok_tokio::{ClientPort, Node, StartError, StopError, Tls};
+use hamok_tokio::{ClientPort, Node, Rights, StartError, StopError, Tls};
 use tokio::sync::watch;
 
 use crate::arguments::{Serve, require_address};
 use crate::exit::{Code, Failure, Result};
 use crate::probes::Probes;
 use crate::tokens::Tokens;
-use hamok_tokio::Rights;
+
+/// All tokens have the same user, so a client keeps its session and its lease when its token is replaced.
+const USER: &str = "";
 
 const NEEDS_TLS: &str =
     "without TLS, a server only listens on loopback; pass --ca, --cert and --key";
@@ -29,7 +31,7 @@ pub(crate) async fn serve(options: &Serve) -> Result {
         None => None,
     };
     let mut port = ClientPort::with_check(clients, move |token| {
-        ready(current.borrow().contains(&token).then(|| Rights::trusted("")))
+        ready(current.borrow().contains(&token).then(|| Rights::trusted(USER)))
     });
     let mut builder = Node::builder(address).seeds(seeds).data_dir(data).cluster(cluster);
     if let Some(listen) = listen {
@@ -47,7 +49,7 @@ pub(crate) async fn serve(options: &Serve) -> Result {
         tokio::select! {
             signal = signals.next() => match signal {
                 Signal::Stop => break node.shutdown().await,
-                Signal::Reload => reload(options, tls.as_ref(), &tokens),
+                Signal::Reload => reload(&node, options, tls.as_ref(), &tokens),
             },
             stopped = node.stopped() => break stopped,
         }
@@ -77,14 +79,17 @@ fn certificates(options: &Serve) -> Result<Option<Tls>> {
     options.operators.iter().try_fold(tls, |tls, it| crate::tls::with_operators(tls, it)).map(Some)
 }
 
-fn reload(options: &Serve, tls: Option<&Tls>, tokens: &watch::Sender<Tokens>) {
+fn reload(node: &Node, options: &Serve, tls: Option<&Tls>, tokens: &watch::Sender<Tokens>) {
     match certificates(options) {
         Ok(new) => tls.iter().zip(new).for_each(|(tls, new)| tls.replace(&new)),
         Err(failure) => tracing::error!("keeping the former certificates: {}", failure.text),
     }
     match Tokens::read(options.token_file.path.as_deref()) {
         Ok(new) => {
-            tokens.send_replace(new);
+            let former = tokens.send_replace(new);
+            if !tokens.borrow().includes(&former) {
+                node.disconnect_user(USER);
+            }
             tracing::info!("read the tokens again");
         }
         Err(failure) => tracing::error!("keeping the former tokens: {}", failure.text),

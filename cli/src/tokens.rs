@@ -82,6 +82,10 @@ impl Tokens {
         &self.0[0]
     }
 
+    pub(crate) fn includes(&self, other: &Self) -> bool {
+        other.0.iter().all(|token| self.contains(token))
+    }
+
     pub(crate) fn contains(&self, token: &str) -> bool {
         self.0.iter().any(|known| known.as_bytes().ct_eq(token.as_bytes()).into())
     }

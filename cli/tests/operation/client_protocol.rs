@@ -86,8 +86,15 @@ fn each_struct_and_variant_has_its_row_with_all_fields() -> Result {
     let (code, page) = (types_of_the_code()?, types_of_the_page());
     assert!(code.len() > 200, "{code:?}");
     let lacking: Vec<_> =
-        code.iter().filter(|(name, fields)| page.get(*name) < Some(fields)).collect();
+        code.iter().filter(|(name, fields)| page.get(*name) != Some(fields)).collect();
     assert!(lacking.is_empty(), "docs/client_protocol.md lacks {lacking:?}");
+    // Other tables, such as those of rules, are not about a type.
+    let is_of_enum = |name: &str| {
+        name.rsplit_once(':').is_some_and(|it| code.keys().any(|known| known.starts_with(it.0)))
+    };
+    let stale: Vec<_> =
+        page.keys().filter(|name| is_of_enum(name) && !code.contains_key(*name)).collect();
+    assert!(stale.is_empty(), "src/protocol lacks {stale:?}");
     Ok(())
 }
 

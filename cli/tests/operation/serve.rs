@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::TcpListener;
+use std::process::Command;
 
 use crate::support::*;
 
@@ -28,8 +29,11 @@ fn tokens_are_checked_and_read_again() {
         with first-token-0123456; with second-token-012345; exits 5 with first-token-012345
         [ ! -e hamok.tokens ]
 
+        cp tokens former; hamok watch 127.0.0.1:7501 scores --token-file former &>watch.log &
+        logged watch ada
         echo third-token-0123456 >tokens; kill -HUP ${PIDS[1]}; logged 1 'read the tokens again'
         with third-token-0123456; exits 5 with first-token-0123456
+        logged watch 'does not accept the token'
         : >tokens; kill -HUP ${PIDS[1]}; logged 1 'keeping the former tokens'
         with third-token-0123456
         exits 1 grep token-0 1.log
@@ -49,7 +53,9 @@ fn a_server_that_cannot_start_names_the_flag_and_no_secret() -> Result {
             line +=
                 &if flags.contains(flag) { String::new() } else { format!(" {flag} {default}") };
         }
-        let output = hamok(&root, &line).ends(code, text).output;
+        let mut command = Command::new("timeout");
+        command.args(["20", HAMOK]).args(line.split(' ')).current_dir(&root);
+        let output = run(command.env_remove("HAMOK_TOKEN_FILE")).ends(code, text).output;
         assert!(!output.contains("hunter2"), "{output}");
     };
     fs::write(root.path().join("short"), "# a comment\nhunter2\n")?;
