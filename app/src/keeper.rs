@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::{
-    Call, Failure, Index, JobClaim, JobReceipt, Jobs, NotExecuted, Refusal, Unknown, sync,
+    Call, Denial, Failure, Index, JobClaim, JobReceipt, Jobs, NotExecuted, Refusal, Unknown, sync,
 };
 
 use crate::holding::{End, Holding, Subject};
@@ -269,8 +269,19 @@ impl Keeper {
         }
     }
 
-    /// Repeats a call until its outcome is known. The application does not wait for a removed node.
     async fn call<R>(&self, call: Call<R>) -> Result<R, Failure> {
+        loop {
+            match self.complete(call.clone()).await {
+                // A worker must not lose its job because another client of its user is too fast.
+                Err(Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast))) => {}
+                result => return result,
+            }
+            self.shared.sleep(RATE_PAUSE).await;
+        }
+    }
+
+    /// Repeats a call until its outcome is known. The application does not wait for a removed node.
+    async fn complete<R>(&self, call: Call<R>) -> Result<R, Failure> {
         let shared = &self.shared;
         let mut call = pin!(shared.call(call, Always));
         let timeout = shared.settings.duration(shared.settings.config.request_timeout);
@@ -289,3 +300,5 @@ impl Keeper {
         self.holding.withdraw();
     }
 }
+
+const RATE_PAUSE: Duration = Duration::from_millis(100);

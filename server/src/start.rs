@@ -243,6 +243,10 @@ impl Folder<'_> {
         // With a known seed, a client could choose keys whose hashes collide.
         config.seed = io.random();
         settings.lobby.inspect(|_| Lobby::set_timeouts(&mut config));
+        if settings.clients.is_some() {
+            // Snapshots are then rarer, and after a restart the history for clients reaches further back.
+            (config.max_log_bytes, config.max_log_entries) = (32 << 20, 1 << 18);
+        }
         if let Some(configure) = settings.configure.take() {
             configure(&mut config);
         }

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::any::type_name;
 use core::marker::PhantomData;
 
-use cbor4ii::core::dec::Read;
+use cbor4ii::core::dec::{Decode, IgnoredAny, Read};
 use cbor4ii::core::utils::SliceReader;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -16,7 +16,6 @@ pub(super) use super::codec_errors::{EncodeError, ValueError};
 use super::default_codec;
 use super::trace::trace;
 use crate::types::{HandleTypes, Shape};
-use cbor4ii::core::dec::{Decode, IgnoredAny};
 
 /// Encodes and decodes values of type `T`.
 ///

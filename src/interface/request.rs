@@ -4,11 +4,10 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::commands::CollectionKind;
-use crate::commands::{Operation, Query, RemoteQuery, SubscriptionChange};
-use crate::types::Shape;
+use crate::commands::{CollectionKind, Operation, Query, RemoteQuery, SubscriptionChange};
 use crate::types::{
-    Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, RequestId, Sequence, SessionId, Ticks,
+    Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, RequestId, Sequence, SessionId,
+    Shape, Ticks,
 };
 
 /// A request to a node. Created from a [`Call`](crate::Call).

@@ -18,9 +18,8 @@ use crate::commands::{
     RecordQuery, Refusal, RemoteAnswer, RemoteCommand, RemoteOperation, RemoteOutcome, RemoteQuery,
     ScheduleChange, ScheduleCommand, ScheduleFailure, StoreError, TransactionCommand, Window,
 };
-use crate::interface::Denial;
 use crate::interface::{
-    CommandId, Emission, Follow, NotExecuted, Outcome, Publish, RemoteRead, Unknown,
+    CommandId, Denial, Emission, Follow, NotExecuted, Outcome, Publish, RemoteRead, Unknown,
 };
 use crate::types::{
     Bytes, GroupId, Identity, Incarnation, Index, Lease, Life, List, Malformed, NodeId, Owner,

@@ -11,8 +11,7 @@ use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, ProcessCommand, Query,
     TransactionCommand,
 };
-use crate::interface::Denial;
-use crate::interface::{CommandId, Emission, Follow, Outcome, Publish, RemoteRead};
+use crate::interface::{CommandId, Denial, Emission, Follow, Outcome, Publish, RemoteRead};
 use crate::types::{Bytes, GroupId, Index, List, Malformed, Name, NodeId, Shape, Ticks};
 
 pub(crate) const VERSION: u64 = 1;

@@ -7,8 +7,7 @@
 use super::session::Session;
 use super::sessions::{ClientSessions, Sessions};
 use crate::config::SessionLimits;
-use crate::types::Bytes;
-use crate::types::{Index, Sequence, SessionId, SetDigest};
+use crate::types::{Bytes, Index, Sequence, SessionId, SetDigest};
 
 impl Sessions {
     #[cold]

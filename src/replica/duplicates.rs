@@ -7,8 +7,7 @@
 //! run or is below `answered_below`. Those below never run. So the commands that run do so in the order of
 //! their numbers, whatever the network and the leaders do.
 
-use super::session::Session;
-use super::session::{Executed, StoredReply, StoredResult};
+use super::session::{Executed, Session, StoredReply, StoredResult};
 use super::sessions::Sessions;
 use crate::commands::Refusal;
 use crate::interface::{CommandId, Outcome, Unknown};
@@ -44,7 +43,10 @@ impl Sessions {
     ) -> CommandCheck {
         let CommandId { session, sequence, answered_below } = command;
         let window = self.limits.window;
-        if sequence < answered_below || sequence.get() - answered_below.get() >= window {
+        // A session stores the number after its last one.
+        if !(answered_below..Sequence::MAX).contains(&sequence)
+            || sequence.get() - answered_below.get() >= window
+        {
             let reason = Refusal::OutsideWindow { window };
             let outcome = Outcome::Refused { index, reason };
             return CommandCheck::Reply { outcome, duplicate: false };

@@ -7,8 +7,7 @@ use crate::commands::{
     Answer, AnswerData, CLIENT_LEASES, CLIENTS_FROM_VERSION, CollectionCommand, LeaseCommand,
     LockCommand, Refusal,
 };
-use crate::types::{Bytes, Lease, Name, Owner};
-use crate::types::{Index, SessionId};
+use crate::types::{Bytes, Index, Lease, Name, Owner, SessionId};
 
 impl Executor<'_> {
     /// Refuses entries whose owner does not exist. The group would not detect its end.

@@ -5,9 +5,7 @@
 use alloc::collections::VecDeque;
 
 use crate::commands::{Answer, Refusal, answer};
-
-use crate::types::Bytes;
-use crate::types::{Digest, Element, Identity, Index, Sequence, SessionId};
+use crate::types::{Bytes, Digest, Element, Identity, Index, Sequence, SessionId};
 
 /// One client session.
 #[derive(Clone, Debug)]

@@ -346,7 +346,7 @@ impl Sessions {
         };
         let Some(session) = last else { return false };
         let bytes = reply.as_ref().map_or(0, StoredReply::size);
-        let is_valid = sequence >= session.end()
+        let is_valid = (session.end()..Sequence::MAX).contains(&sequence)
             && sequence.get() - session.answered_below().get() < window
             && session.reply_bytes().saturating_add(bytes) <= max_reply_bytes;
         if is_valid {

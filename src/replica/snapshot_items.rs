@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use super::session::{Executed, StoredReply, StoredResult};
 use crate::commands::{Answer, AnswerData, Refusal};
 use crate::config::{RemoteQueueLimits, SessionLimits};
-
 use crate::tables::{Metadata, SnapshotSlot};
-use crate::types::Bytes;
-use crate::types::{Identity, Index, Malformed, Name, Reader, Sequence, SessionId, Shape, Writer};
+use crate::types::{
+    Bytes, Identity, Index, Malformed, Name, Reader, Sequence, SessionId, Shape, Writer,
+};
 
 /// An item of a snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -7,8 +7,7 @@ use super::connection::{Stage, Turn};
 use super::limited::keeps_lease;
 use super::requests::Purpose;
 use crate::clients::limits::MAX_FRAME_BYTES;
-use crate::commands::CollectionKind;
-use crate::commands::{Answer, AnswerData, CLIENT_LEASES, Operation, Query};
+use crate::commands::{Answer, AnswerData, CLIENT_LEASES, CollectionKind, Operation, Query};
 use crate::interface::{
     Demand, Event, Input, NodeRequest, NotExecuted, Outcome, Output, Request, RequestKind, Unknown,
     WaitsFor,
@@ -123,8 +122,11 @@ impl Gateway {
             Purpose::Call { connection, id, demand, opens_lease, is_limited } => {
                 let calls = self.requests.calls_like(&demand, is_limited);
                 *calls = (calls.0 - 1, calls.1 - demand.bytes);
-                if let (true, Outcome::Done { index, .. }) = (opens_lease, &reply.outcome) {
-                    self.set_lease(connection, Some(*index));
+                if opens_lease && let Some(opener) = self.connections.get_mut(&connection) {
+                    opener.opens_lease = false;
+                    if let Outcome::Done { index, .. } = reply.outcome {
+                        self.set_lease(connection, Some(index));
+                    }
                 }
                 let outcome = self.limit(connection, &demand, reply.outcome);
                 self.reply(connection, id, outcome);

@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -11,9 +12,7 @@ use crate::clients::rights::{Rights, UserLimits};
 use crate::commands::CollectionKind;
 use crate::interface::{Follow, Request};
 use crate::protocol::{Held, ToClient, Wire};
-use crate::types::{Bytes, Index, Name, SortedMap};
-use crate::types::{Sequence, SessionId};
-use alloc::sync::Arc;
+use crate::types::{Bytes, Index, Name, Sequence, SessionId, SortedMap};
 
 #[derive(Debug, Default)]
 pub(super) struct Connection {
@@ -29,7 +28,7 @@ pub(super) struct Connection {
     pub(super) user: Option<(Bytes, Duration)>,
     /// `None` unless it is limited.
     pub(super) rights: Option<Arc<Rights>>,
-    pub(super) gap: Gap,
+    pub(super) gaps: Gaps,
     /// The index up to which the client had everything when it connected.
     pub(super) resumes_at: Index,
     pub(super) follows: Vec<Follow>,
@@ -40,6 +39,8 @@ pub(super) struct Connection {
     /// The number of the last change that was routed to it.
     pub(super) last_routed: u64,
     pub(super) lease: Option<Index>,
+    /// Whether it is limited, and a call opens its lease.
+    pub(super) opens_lease: bool,
     /// As the client has them.
     pub(super) holdings: SortedMap<Name, Held>,
     /// The newest ping whose renewal has not begun.
@@ -77,9 +78,9 @@ pub(super) enum Turn {
     AtOnce,
 }
 
-/// The first command that the gateway has not passed on, and that later ones still wait for.
+/// The commands that the gateway has not passed on, and that later ones still wait for.
 #[derive(Debug, Default)]
-pub(super) struct Gap(pub(super) Option<(SessionId, Sequence)>);
+pub(super) struct Gaps(pub(super) Vec<(SessionId, Sequence)>);
 
 #[derive(Debug)]
 pub(super) struct FollowCall {

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Gateway;
-use super::connection::{Connection, Gap};
-use super::users::User;
+use super::connection::{Connection, Gaps};
+use super::users::{DEBT_TO_RESUME, User};
 use crate::clients::limits::USER_WINDOW;
 use crate::clients::rights::{Rights, with_prefix};
 use crate::commands::{
@@ -40,20 +40,28 @@ impl Gateway {
             }
             // A command that has filled its own quota would otherwise be denied when it is repeated.
             if let Some(stored) = node.state.outcome_of(command) {
+                let user = self.users.get(&rights.user);
+                if user.check_debt(now, DEBT_TO_RESUME).is_err() {
+                    return Some(Outcome::NotExecuted(NotExecuted::Busy));
+                }
+                if let Outcome::Done { answer, .. } = &stored {
+                    user.count(now, 0, answer.size());
+                }
                 return Some(stored);
             }
         }
         let user = self.users.get(&rights.user);
         let checked = check(now, call, (connection, rights, user), node);
         let is_blocked =
-            connection.gap.blocks(command) || connection.inbox.0.len() >= MAX_WAITING_CALLS;
+            connection.gaps.blocks(command) || connection.inbox.0.len() >= MAX_WAITING_CALLS;
         match checked {
             Ok(items) if !is_blocked => {
                 user.count(now, items, 0);
+                connection.opens_lease |= call.method.0 == Some(Method::OpenOwnLease);
                 None
             }
             result => {
-                connection.gap.add(command);
+                connection.gaps.add(command);
                 self.status.denied += u64::from(result.is_err());
                 Some(Outcome::NotExecuted(result.err().unwrap_or(NotExecuted::Busy)))
             }
@@ -63,7 +71,7 @@ impl Gateway {
     /// Checks the follow of a limited client before it gets the contents, and counts their size.
     pub(super) fn check_contents(
         &mut self,
-        now: Duration,
+        (now, debt): (Duration, Duration),
         rights: &Rights,
         Follow { name, prefix }: &Follow,
         node: &Serving<'_>,
@@ -73,16 +81,18 @@ impl Gateway {
         let mut kinds = rights.readable(name, prefix);
         let kind =
             kinds.find(|kind| found.is_none_or(|it| it.kind() == *kind)).ok_or(Denial::NoRight)?;
-        let mut bytes = 0;
+        let user = self.users.get(&rights.user);
+        user.check_debt(now, debt)?;
+        let (mut bytes, mut len) = (0, 0);
         if kind == CollectionKind::Map && !prefix.is_empty() {
             let mut entries = with_prefix(found, prefix)?;
             while let Some(entry) = entries.next().filter(|_| bytes <= limit) {
-                bytes += entry.len_u64() + ITEM_BYTES;
+                (bytes, len) = (bytes + entry.len_u64() + ITEM_BYTES, len + 1);
             }
-        } else if kind != CollectionKind::Jobs {
-            bytes = found.map_or(0, |it| it.bytes() + it.len() * ITEM_BYTES);
+        } else if let Some(found) = found.filter(|_| kind != CollectionKind::Jobs) {
+            (bytes, len) = (found.bytes() + found.len() * ITEM_BYTES, found.len());
         }
-        self.users.get(&rights.user).count(now, 0, bytes.min(limit));
+        user.count(now, 0, bytes.min(limit) + len.min(limit / ITEM_BYTES) * ITEM_WORK);
         if bytes > limit { Err(NotExecuted::TooLarge { bytes, limit }) } else { Ok(()) }
     }
 }
@@ -142,7 +152,9 @@ fn check(
         call.shapes = List::from_iter(shapes);
     }
     let leases = node.state.collection(CLIENT_LEASES.as_str()).map_or(0, CollectionRef::len);
-    if *method == Method::OpenOwnLease && leases >= MAX_LIMITED_LEASES {
+    // With a further lease, a connection would have its `AtMost` again.
+    let has_lease = connection.lease.is_some() || connection.opens_lease;
+    if *method == Method::OpenOwnLease && (has_lease || leases >= MAX_LIMITED_LEASES) {
         return Err(Denial::TooMany.into());
     }
     if matches!(method, Method::OpenOwnSession | Method::OpenOwnLease) {
@@ -188,17 +200,18 @@ fn size(method: &Method) -> u64 {
     }
 }
 
-impl Gap {
+impl Gaps {
     /// Returns whether the group would skip this command, since an earlier one was not passed on. Its client could
     /// then not know that it has not run.
     fn blocks(&mut self, command: Option<CommandId>) -> bool {
         let Some(CommandId { session, sequence, answered_below }) = command else { return false };
-        self.0.take_if(|gap| gap.0 != session || !(answered_below..sequence).contains(&gap.1));
-        self.0.is_some()
+        let window = answered_below.get()..answered_below.get() + USER_WINDOW;
+        self.0.retain(|it| it.0 == session && it.1 != sequence && window.contains(&it.1.get()));
+        self.0.iter().any(|it| it.1 < sequence)
     }
 
     fn add(&mut self, command: Option<CommandId>) {
-        self.0 = self.0.or(command.map(|it| (it.session, it.sequence)));
+        self.0.extend(command.map(|it| (it.session, it.sequence)));
     }
 }
 
@@ -214,3 +227,5 @@ const MAX_WAITING_CALLS: usize = 256;
 const MAX_LIMITED_LEASES: u64 = 49_152;
 /// What an entry adds to contents, apart from its key and its value.
 const ITEM_BYTES: u64 = 32;
+/// The work to find an entry, in bytes.
+const ITEM_WORK: u64 = 256;

@@ -48,7 +48,7 @@ pub struct Gateway {
     request_timeout: Ticks,
     max_entry_bytes: u64,
     connections: SortedMap<u64, Box<Connection>>,
-    /// The connections that have presented no token, by their age.
+    /// The connections that are not admitted, by their age.
     anonymous: SortedSet<(Duration, u64)>,
     /// The tokens that wait for their check, and the number of checks in progress.
     tokens: (VecDeque<(u64, String)>, usize),
@@ -289,6 +289,7 @@ impl Gateway {
             it.user.as_ref().is_some_and(|(_, end)| *end <= now)
         });
         self.users.sweep(now);
+        self.tokens.0.retain(|(id, _)| self.connections.contains_key(id));
         let limit = self.settings.lease_time;
         // A browser delays the timers of a hidden page, but not its frames. An update makes it ping.
         let silent = self

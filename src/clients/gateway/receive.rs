@@ -9,12 +9,10 @@ use super::{Gateway, GatewayOutput};
 use crate::clients::limits::{MAX_HELLO_BYTES, MAX_PENDING_CALLS};
 use crate::clients::rights::Rights;
 use crate::commands::{CLIENTS_FROM_VERSION, MAX_STEPS, Operation};
-use crate::interface::Denial;
-use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Request, RequestKind};
+use crate::interface::{Denial, ExpectedTypes, NotExecuted, Outcome, Request, RequestKind};
 use crate::node::Serving;
 use crate::protocol::{Call, Goodbye, Items, Method, ToGateway, VERSION};
-use crate::types::Bytes;
-use crate::types::{Identity, Index};
+use crate::types::{Bytes, Identity, Index};
 
 impl Gateway {
     pub(super) fn on_opened(&mut self, now: Duration, id: u64) {
@@ -89,7 +87,6 @@ impl Gateway {
                     return Err(Goodbye::Incompatible);
                 }
                 connection.stage = Stage::Authenticating;
-                self.anonymous.remove(&(connection.heard_at, id));
                 self.tokens.0.push_back((id, token));
             }
             (Stage::Welcomed, ToGateway::Resume { index, follows, lease }) => {
@@ -153,6 +150,7 @@ impl Gateway {
             connection.rights = Some(rights.into());
         }
         (connection.stage, connection.user) = (Stage::Admitted, Some(user));
+        self.anonymous.remove(&(connection.heard_at, id));
         Ok(())
     }
 

@@ -14,19 +14,17 @@ use super::connection::{Connection, FollowCall, Stage, Turn};
 use super::contents::Contents;
 use super::limited::keeps_lease;
 use super::routes::Routes;
+use super::users::{BURST, DEBT_TO_RESUME};
 use super::{Gateway, GatewayOutput};
 use crate::clients::limits::USER_WINDOW;
 use crate::collections::jobs::held as jobs;
 use crate::collections::lock::state as lock;
 use crate::commands::{Answer, AnswerData, CollectionKind, Refusal};
-use crate::interface::{Denial, Follow};
-use crate::interface::{NotExecuted, Outcome};
+use crate::interface::{Denial, Follow, NotExecuted, Outcome};
 use crate::node::{Node, Serving};
 use crate::protocol::{Goodbye, Held, Lenient, Moment, Terms, ToClient, VERSION};
 use crate::tables::CollectionRef;
-use crate::types::Bytes;
-use crate::types::MAX_ENTRY_BYTES;
-use crate::types::{Identity, Lease, Name, Ticks};
+use crate::types::{Bytes, Identity, Lease, MAX_ENTRY_BYTES, Name, Ticks};
 
 impl Gateway {
     pub(super) fn route_changes(&mut self, node: &mut Node) {
@@ -156,6 +154,13 @@ impl Gateway {
         if !connection.queue.is_sending() && connection.turn != Turn::Never {
             match connection.stage {
                 Stage::Admitted => self.welcome(now, id, node),
+                Stage::Resuming
+                    if connection.rights.as_ref().is_some_and(|it| {
+                        self.users.get(&it.user).check_debt(now, DEBT_TO_RESUME).is_err()
+                    }) =>
+                {
+                    self.close(id, Goodbye::Denied(Denial::TooFast));
+                }
                 Stage::Resuming | Stage::Open => work = self.seal(id, node),
                 Stage::Anonymous | Stage::Authenticating | Stage::Welcomed | Stage::Confirming => {}
             }
@@ -214,7 +219,7 @@ impl Gateway {
             0
         };
         for follow in take(&mut connection.reloads) {
-            if self.add_contents(&mut connection, &follow, node).is_err() {
+            if self.add_contents(&mut connection, &follow, 2 * DEBT_TO_RESUME, node).is_err() {
                 self.end_follow(id, &mut connection, follow, true);
             }
         }
@@ -247,6 +252,9 @@ impl Gateway {
             self.replace_lease(id, None, connection.lease);
         }
         for follow in take(&mut connection.reloads) {
+            if rights.is_some() && connection.follows.contains(&follow) {
+                continue;
+            }
             let may_read = rights
                 .as_ref()
                 .is_none_or(|it| it.readable(&follow.name, &follow.prefix).next().is_some());
@@ -326,7 +334,7 @@ impl Gateway {
             let has_room =
                 connection.may_follow(&follow).then_some(()).ok_or(Denial::TooMany.into());
             if let Err(reason) =
-                has_room.and_then(|()| self.add_contents(connection, &follow, node))
+                has_room.and_then(|()| self.add_contents(connection, &follow, BURST, node))
             {
                 self.status.denied += 1;
                 return Outcome::NotExecuted(reason);
@@ -343,10 +351,11 @@ impl Gateway {
         &mut self,
         connection: &mut Connection,
         follow: &Follow,
+        debt: Duration,
         node: &Serving<'_>,
     ) -> Result<(), NotExecuted> {
         if let Some(rights) = &connection.rights {
-            self.check_contents(self.now, rights, follow, node)?;
+            self.check_contents((self.now, debt), rights, follow, node)?;
         }
         connection.queue.push_contents(Contents::new(follow.clone(), node.state.directory()));
         Ok(())

@@ -41,10 +41,7 @@ impl Users {
         if user.connections >= limits.connections {
             return Err(Denial::TooMany);
         }
-        // A connection gets the contents of its follows, whatever the rate.
-        if user.items.0 > now + LONGEST_DEBT {
-            return Err(Denial::TooFast);
-        }
+        user.check_debt(now, DEBT_TO_RESUME)?;
         user.open(now)?;
         (user.connections, self.connections) = (user.connections + 1, self.connections + 1);
         Ok(())
@@ -86,6 +83,11 @@ impl User {
         Rate(self.items.0).take(now, self.cost(items), BURST)
     }
 
+    /// Fails if it takes more than this time until the user has its whole allowance again.
+    pub(super) fn check_debt(&self, now: Duration, most: Duration) -> Result<(), Denial> {
+        if self.items.0 > now + most { Err(Denial::TooFast) } else { Ok(()) }
+    }
+
     /// Counts work, even beyond the allowance. Later calls are denied until it is paid for.
     pub(super) fn count(&mut self, now: Duration, items: u64, bytes: u64) {
         let cost = self.cost(items) + self.cost(bytes) / ITEM_BYTES;
@@ -116,8 +118,10 @@ impl Rate {
 }
 
 const SECOND: Duration = Duration::from_secs(1);
-const BURST: Duration = Duration::from_secs(2);
-const LONGEST_DEBT: Duration = Duration::from_secs(10);
+pub(super) const BURST: Duration = Duration::from_secs(2);
+/// A client that resumes needs the contents of all its follows at once. It begins within this debt, and loses the
+/// follows beyond twice of it.
+pub(super) const DEBT_TO_RESUME: Duration = Duration::from_secs(10);
 /// The size of results and contents that counts as one item.
 const ITEM_BYTES: u32 = 64 << 10;
 /// So a user at ten times its rate gets denials, and stays connected.

@@ -5,13 +5,12 @@ use postcard::{Error, Result};
 use serde::Deserialize;
 use serde::de::value::U32Deserializer;
 use serde::de::{
-    DeserializeSeed, Deserializer, EnumAccess, IntoDeserializer, MapAccess, SeqAccess,
-    VariantAccess, Visitor,
+    DeserializeOwned, DeserializeSeed, Deserializer, EnumAccess, IntoDeserializer, MapAccess,
+    SeqAccess, VariantAccess, Visitor,
 };
 
 use super::outline::{Kind, Outline};
 use crate::collections::codec_errors::Unreadable;
-use serde::de::DeserializeOwned;
 
 struct Reader<'de> {
     rest: &'de [u8],

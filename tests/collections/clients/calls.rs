@@ -262,3 +262,15 @@ fn the_first_command_waits_for_a_version_that_follows_soon() {
     world.members[2].is_isolated = false;
     assert_eq!(world.result(pending), Ok(None));
 }
+
+#[test]
+fn the_greatest_sequence_number_is_refused() {
+    let mut world = World::new();
+    let (client, last) = (world.client(1), hamok::Sequence::MAX);
+    let session = world.call(client, hamok::open_session()).unwrap();
+    let result = world.call(client, hamok::remove_owned_entries().in_session(session, last, last));
+    assert!(
+        matches!(result, Err(Failure::Refused(hamok::Refusal::OutsideWindow { .. }))),
+        "{result:?}"
+    );
+}

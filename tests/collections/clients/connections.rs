@@ -209,3 +209,17 @@ fn a_transaction_that_no_handle_would_create_is_refused() {
     let reply = World::new().send_raw(&[HELLO, RESUME, pop]).escape_ascii().to_string();
     assert!(reply.contains("TooManyItems"), "{reply}");
 }
+
+#[test]
+fn tokens_that_wait_for_their_check_keep_nobody_out() {
+    let mut world = World::with(|_, settings| settings.max_clients = 8);
+    for id in 100..108 {
+        let gateway = &mut world.members[1].gateway;
+        gateway.accept(world.now, GatewayInput::Opened(id));
+        gateway.accept(world.now, GatewayInput::Received(id, HELLO.into()));
+    }
+    let (super::Member { gateway, node, .. }, mut outputs) = (&mut world.members[1], Vec::new());
+    gateway.accept(world.now + super::TICK, GatewayInput::Opened(108));
+    gateway.flush(world.now + super::TICK, node, &mut outputs);
+    assert!(outputs.contains(&GatewayOutput::Close(100, Goodbye::Overloaded)), "{outputs:?}");
+}

@@ -128,3 +128,50 @@ fn a_limited_session_stores_few_results() {
         assert_eq!(world.result(pending).err(), (!is_stored).then_some(lost));
     }
 }
+
+#[test]
+fn follows_that_arrive_together_are_not_read_beyond_the_rate() {
+    let (mut world, guest) = start();
+    (0..9).for_each(|number| drop(world.on_member(0, BLOBS.set((1, number), "x".repeat(500_000)))));
+    world.held_calls.insert(world.link(guest));
+    let pending =
+        Vec::from_iter((0..100).map(|_| world.request(guest, BLOBS.prefix(1).unwrap().follow())));
+    world.held_calls.clear();
+    let results = pending.into_iter().map(|it| world.result(it));
+    assert_eq!(results.filter(|it| *it != denied(Denial::TooFast)).count(), 2);
+}
+
+#[test]
+fn a_connection_opens_one_lease() {
+    let open =
+        |id: u8| [&b"\x82\x64Call\x85"[..], &[id], b"\xf6\xf6\x80\x81\x6cOpenOwnLease"].concat();
+    let (together, later) = ([open(1), open(2)].concat(), open(3));
+    for frames in [&[HELLO, RESUME, &together][..], &[HELLO, RESUME, &open(1), &later]] {
+        let mut world = start().0;
+        assert!(world.send_raw(frames).escape_ascii().to_string().contains("TooMany"));
+        assert_eq!(world.members[1].gateway.status().leases, 1);
+    }
+}
+
+#[test]
+fn a_command_waits_for_each_denied_one_before_it() {
+    let (mut world, guest) = start();
+    world.call(guest, BLOBS.set((0, 0), "")).unwrap();
+    let (link, other) = (world.link(guest), Queue::<u8>::new("other"));
+    // The client gets the first denial, but not the second one, before it makes a further call.
+    world.held_updates.insert(link);
+    let denials = [1, 2].map(|it| world.request(guest, other.push(it)));
+    let (_, first) = world.to_clients.pop_front().unwrap();
+    world.clients[guest].inputs.push(first);
+    world.settle();
+    let before = world.members[0].node.status().last;
+    let last = world.request(guest, BLOBS.set((0, 1), ""));
+    assert_eq!(world.members[0].node.status().last, before, "the group would skip it");
+    world.held_updates.clear();
+    world.members[1].gateway.accept(world.now, hamok::clients::GatewayInput::Sent(link));
+    assert_eq!(
+        denials.map(|it| world.result(it)),
+        [denied(Denial::NoRight), denied(Denial::NoRight)]
+    );
+    assert_eq!(world.result(last), Ok(None));
+}

@@ -298,7 +298,9 @@ fn a_follower_gets_nothing_of_another_kind_with_the_same_name() {
     // Now it needs the contents.
     world.clients[guest].is_paused = true;
     world.restart_from_snapshots();
+    world.clients[guest].inputs.clear();
     world.clients[guest].is_paused = false;
+    world.move_to(guest, 1);
     world.events(guest);
     assert!(!world.view(guest).follows(&map));
 }

@@ -2,11 +2,12 @@
 //!
 //! ```text
 //! ulimit -n 20000
-//! cargo bench -p hamok-tokio --features clients --bench fleet [-- followers | leases | stalled]
+//! cargo bench -p hamok-tokio --features clients --bench fleet [-- followers | leases | stalled | excess]
 //! ```
 //!
 //! All clients run in this process, and each server in another one. It needs Linux.
 
+mod excess;
 mod followers;
 mod leases;
 #[path = "../../tests/support/ports.rs"]
@@ -33,7 +34,7 @@ const MAX_OUTAGE: Duration = Duration::from_secs(5);
 async fn main() -> Result<()> {
     process::serve_if_asked().await?;
     let only = std::env::args().skip(1).find(|it| !it.starts_with('-'));
-    for name in ["followers", "leases", "stalled"] {
+    for name in ["followers", "leases", "stalled", "excess"] {
         if only.as_ref().is_none_or(|only| only == name) {
             let folder = tempfile::tempdir()?;
             let servers = &mut Servers::start(folder.path(), 5)?;
@@ -43,6 +44,7 @@ async fn main() -> Result<()> {
             match name {
                 "followers" => followers::run(servers).await?,
                 "leases" => leases::run(servers).await?,
+                "excess" => excess::run(servers).await?,
                 _ => stalled::run(servers).await?,
             }
         }

@@ -1,15 +1,18 @@
 //! Servers in further processes of the benchmark's own program.
 
+use std::future::ready;
 use std::path::Path;
 use std::process::{Child, Command};
 
-use hamok_tokio::{ClientPort, Node};
+use hamok_tokio::{AtMost, ClientPort, Map, Node, Rights};
 
 use crate::Result;
 use crate::ports::reserve_address;
 
 pub(crate) const TOKEN: &str = "benchmark";
 
+/// Each other token is the name of a user, who can read this map and write ten keys with that name.
+pub(crate) const NOTES: Map<(String, u32), String> = Map::new("notes");
 /// Contains the arguments of a server.
 const ARGUMENTS: &str = "HAMOK_BENCH_SERVER";
 
@@ -59,8 +62,17 @@ pub(crate) async fn serve_if_asked() -> Result<()> {
         return Err("expected FOLDER PORT ADDRESS SEED…".into());
     };
     let node = Node::builder(*address).seeds(seeds.iter().copied()).data_dir(folder);
-    node.clients(ClientPort::new(*port, TOKEN)).start().await?.stopped().await?;
+    node.clients(ClientPort::with_check(*port, |token| ready(rights(&token))))
+        .start()
+        .await?
+        .stopped()
+        .await?;
     Err("the server has stopped".into())
+}
+
+fn rights(token: &str) -> Option<Rights> {
+    let limited = Rights::user(token).read(&NOTES).write(&NOTES.prefix(token).ok()?, AtMost(10));
+    Some(if token == TOKEN { Rights::trusted(token) } else { limited })
 }
 
 impl Drop for Servers {

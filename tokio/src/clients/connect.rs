@@ -4,16 +4,16 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use std::{fmt, io};
 
+use futures_util::future::BoxFuture;
 use hamok::clients::{Goodbye, MAX_HELLO_BYTES};
 use hamok_server::address::{shown, split};
 use tokio::net::{TcpStream, lookup_host};
+use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
 use tokio_websockets::ClientBuilder;
 
 use super::socket::{Socket, Transport};
 use crate::tls::{self, TlsError};
-use futures_util::future::BoxFuture;
-use tokio::runtime::Handle;
 
 /// The settings of a client. Returned by [`Client::connect`](crate::Client::connect). Await it to connect.
 #[must_use = "the client connects when this is awaited"]

@@ -1,14 +1,15 @@
 //! Clients on real sockets. `tests/collections/clients/` and the simulator test their rules.
 
 use std::collections::BTreeSet;
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use hamok_tokio::hamok::clients::Goodbye;
-use hamok_tokio::hamok::sync;
+use hamok_tokio::hamok::{Denial, sync};
 use hamok_tokio::{
-    AppNode, Client, ClientPort, Collection, ConnectError, Failure, Jobs, Lock, Map, MapEvent,
-    Missed, Node, NotExecuted, StartError, Tls, ViewError,
+    AppNode, AtMost, Client, ClientPort, Collection, ConnectError, Failure, Jobs, Lock, Map,
+    MapEvent, Missed, Node, NotExecuted, Rights, StartError, Tls, ViewError,
 };
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -152,7 +153,9 @@ async fn a_failed_start_names_its_reason() {
 #[tokio::test]
 async fn a_check_that_panics_only_refuses_its_client() {
     let port = reserve_address();
-    let check = async |token: String| token.parse::<u8>().expect("this test provokes it") == 7;
+    let check = async |token: String| {
+        (token.parse::<u8>().expect("this test provokes it") == 7).then(|| Rights::trusted("seven"))
+    };
     let node =
         Node::builder(reserve_address()).in_memory().clients(ClientPort::with_check(&port, check));
     let _node = node.start().await.expect("it starts");
@@ -291,4 +294,49 @@ async fn the_chapter_lists_the_metrics_of_a_gateway() {
         reported.iter().map(String::as_str).filter(is_of_clients).eq(listed.iter().copied())
     };
     wait_until("the listed metrics are reported", is_equal).await;
+}
+
+#[tokio::test]
+async fn a_limited_client_continues_with_new_tokens_until_they_are_refused() {
+    let (port, issued) = (reserve_address(), Arc::new(AtomicU64::new(0)));
+    // The first token expires, and the third one and all later ones are refused.
+    let check = |token: String| async move {
+        let rights = Rights::user("ada").add(&SCORES, AtMost(1));
+        match &*token {
+            "0" => Some(rights.valid_for(Duration::from_millis(500))),
+            "1" => Some(rights),
+            _ => None,
+        }
+    };
+    let node =
+        Node::builder(reserve_address()).in_memory().clients(ClientPort::with_check(&port, check));
+    let node = node.start().await.expect("it starts");
+    within("it is ready", node.ready()).await.expect("it runs");
+    let count = Arc::clone(&issued);
+    let next_token =
+        move || std::future::ready(Ok(count.fetch_add(1, Ordering::Relaxed).to_string()));
+    let client = Client::connect([&port]).token_from(next_token).await.expect("it connects");
+    wait_until("the first token expires", || issued.load(Ordering::Relaxed) == 2).await;
+    assert_eq!(add(&client, "ada").await, Some(1));
+    let denied = Failure::NotExecuted(NotExecuted::Denied(Denial::NoRight));
+    assert_eq!(within("it ends", client.retry(SCORES.set("ada", 9))).await, Err(denied));
+
+    node.disconnect_user("ada");
+    wait_until("it is refused", || issued.load(Ordering::Relaxed) > 3).await;
+    assert!(!client.status().ready);
+}
+
+#[tokio::test]
+async fn a_lock_waits_while_its_user_exceeds_the_rate() {
+    let port = reserve_address();
+    let rights =
+        Rights::user("ada").read(&SCORES).lock(&TURN, AtMost(1)).configure(|it| it.rate = 4);
+    let check = move |_| std::future::ready(Some(rights.clone()));
+    let node =
+        Node::builder(reserve_address()).in_memory().clients(ClientPort::with_check(&port, check));
+    let node = node.start().await.expect("it starts");
+    within("it is ready", node.ready()).await.expect("it runs");
+    let client = connect(&[port]).await;
+    while client.call(SCORES.read("ada")).await.is_ok() {}
+    within("it locks", client.lock(&TURN, ())).await.expect("a denial for the rate is repeated");
 }

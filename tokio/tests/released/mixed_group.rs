@@ -32,6 +32,57 @@ async fn a_group_of_the_second_release_is_upgraded_one_server_at_a_time() -> Res
     upgrade_with_disks(SECOND).await
 }
 
+#[cfg(feature = "clients")]
+#[tokio::test]
+async fn a_client_follows_a_group_with_both_releases_and_writes_once_they_have_left() -> Result {
+    use hamok::{Collection, Failure, NotExecuted};
+    use hamok_tokio::{Client, ClientPort};
+
+    let Some(program) = released_server() else { return Ok(()) };
+    let (seeds, port) = ([(); 3].map(|()| reserve_address()), reserve_address());
+    let scores = Map::<u8, u8>::new("scores");
+    in_time(async {
+        let turn = STARTING.lock().await;
+        let builder = Node::builder(&seeds[0]).seeds(&seeds).in_memory();
+        let node = builder.clients(ClientPort::new(&port, "token")).start().await?;
+        let mut released = Vec::new();
+        for (number, address) in ["0.1.0", "0.1.1"].into_iter().zip(&seeds[1..]) {
+            let mut command = Command::new(program.with_file_name(format!("server-{number}")));
+            released.push(Server::spawn(command.args(["serve", address, "-"]).args(&seeds))?);
+        }
+        drop(turn);
+        let client = Client::connect([&port]).token("token").await?;
+        client.retry(scores.follow()).await?;
+        for server in &mut released {
+            server.execute("lead").await?;
+            node.retry(scores.set(1, 1)).await?;
+            assert_eq!(client.retry(scores.read(1)).await?, Some(1));
+            let too_old = NotExecuted::GroupTooOld { version: 1, needed: 4 };
+            assert_eq!(client.retry(scores.set(1, 2)).await, Err(Failure::NotExecuted(too_old)));
+        }
+        assert_eq!(client.read(|view| view.map(&scores).get(1))?, Some(1));
+
+        let mut upgraded = Vec::new();
+        for (server, address) in released.into_iter().zip(&seeds[1..]) {
+            drop(server);
+            let node = (STARTING.lock().await, start(address, "-", &seeds).await?).1;
+            node.ready().await?;
+            while !node.status().configuration.is_voter(node.status().identity.peer)
+                || node.status().configuration.is_joint()
+            {
+                pause().await;
+            }
+            upgraded.push(node);
+        }
+        while node.status().version < 4 {
+            pause().await;
+        }
+        assert_eq!(client.retry(scores.set(1, 2)).await?, Some(1));
+        Ok(())
+    })
+    .await
+}
+
 async fn upgrade_with_disks(release: Version) -> Result {
     let folder = TempDir::new()?;
     let folders = ["1", "2", "3"].map(|name| folder.path().join(name).display().to_string());
