@@ -3,6 +3,7 @@
 //! | arguments | output |
 //! |---|---|
 //! | `record RUNS` | the inputs and outputs of all nodes in simulated runs |
+//! | `clients RUNS` | the inputs and outputs of clients whose connections and members fail |
 //! | `cbor` | the encodings of some values; a test of release 0.1.1 expects exactly these |
 //! | `sorted` | the encodings of sorted numbers |
 //! | `wide` | the encodings of long texts, of numbers of 128 bits, and of the deepest list |
@@ -10,6 +11,8 @@
 //! | `writes COUNT WINDOW` | the writes per second of three nodes |
 
 mod cbor;
+mod client_calls;
+mod clients;
 mod record;
 mod workload;
 mod writes;
@@ -20,11 +23,12 @@ fn main() {
     let number = |at: usize| arguments[at].parse::<u64>().expect("the argument is a number");
     match arguments.first().map(String::as_str) {
         Some("record") => (0..number(1)).for_each(record::run),
+        Some("clients") => (0..number(1)).for_each(clients::run),
         Some("cbor") => cbor::print(),
         Some("sorted") => cbor::print_sorted(),
         Some("wide") => cbor::print_wide(),
         Some("reads") => println!("{}", cbor::reads(&arguments[1], &arguments[2])),
         Some("writes") => println!("{}", writes::per_second(number(1), number(2))),
-        _ => panic!("expected `record`, `cbor`, `sorted`, `wide`, `reads` or `writes`"),
+        _ => panic!("expected `record`, `clients`, `cbor`, `sorted`, `wide`, `reads` or `writes`"),
     }
 }

@@ -1,0 +1,331 @@
+//! Records the clients of a group with faults, for `js/test/client/replay.test.ts`.
+//!
+//! Each client is its length in 32 bits, followed by values: its seed, and then
+//! `[now, inputs, outputs, next step, end of its certainty, local reads]` for each step.
+
+use std::collections::VecDeque;
+use std::io::Write as _;
+use std::time::Duration;
+
+use hamok::clients::{
+    AtMost, Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
+    GatewaySettings, Rights,
+};
+use hamok::{
+    Bootstrap, Config, Event, Incarnation, Input, Node, NodeId, Outcome, Output, RequestId, Stored,
+    Ticks,
+};
+use hamok_js::{Value, list};
+
+use crate::client_calls::{self, EMITTER, MAP, QUEUE};
+
+const TICK: Duration = Duration::from_millis(50);
+const ROUNDS_PER_TICK: u32 = 5;
+const ROUNDS: u32 = 4000;
+const MEMBERS: usize = 3;
+
+#[derive(Default)]
+struct World {
+    now: Duration,
+    random: u64,
+    members: Vec<Member>,
+    processes: Vec<Process>,
+    links: Vec<Link>,
+    requests: u64,
+}
+
+struct Member {
+    config: Config,
+    node: Node,
+    gateway: Gateway,
+    inputs: Vec<Input>,
+    disk: Stored,
+    isolated_until: Duration,
+}
+
+struct Process {
+    client: Client,
+    link: Option<usize>,
+    /// Each with its description.
+    inputs: Vec<(Value, ClientInput)>,
+    next_step: Duration,
+    paused_until: Duration,
+    recording: Vec<u8>,
+}
+
+#[derive(Default)]
+struct Link {
+    /// The client's number for the connection.
+    number: u64,
+    member: usize,
+    to_gateway: VecDeque<GatewayInput>,
+    to_client: VecDeque<ClientInput>,
+    /// For each of the two directions.
+    held_until: [Duration; 2],
+}
+
+pub(crate) fn run(seed: u64) {
+    let mut world = World { random: seed, ..World::default() };
+    let peers: Vec<_> = (0..MEMBERS as u64).map(NodeId::new).collect();
+    for id in &peers {
+        let bootstrap = Bootstrap::Discover { peers: peers.clone() };
+        let mut config = Config::latest(*id, Incarnation::new(7), bootstrap);
+        config.max_entry_bytes = 60_000;
+        if seed % 2 == 1 {
+            (config.sessions.window, config.sessions.lifetime_entries) = (4, 6);
+            config.max_pending_requests = 4;
+        }
+        world.members.push(Member::start(config, None));
+    }
+    world.processes.extend([2 * seed, 2 * seed + 1].map(Process::start));
+    for round in 0..ROUNDS {
+        // The opening of a session ends those that have expired.
+        if seed % 2 == 1 && round % 50 == 0 {
+            world.processes.truncate(2);
+            world.processes.push(Process::start(round.into()));
+        }
+        world.now += TICK / ROUNDS_PER_TICK;
+        world.add_fault();
+        (0..world.processes.len()).for_each(|it| world.step_client(it));
+        for number in (0..3).flat_map(|_| 0..MEMBERS) {
+            world.step_member(number);
+        }
+        if round % ROUNDS_PER_TICK == 0 {
+            world.members.iter_mut().for_each(|it| it.inputs.push(Input::Tick(Ticks::new(1))));
+        }
+    }
+    for Process { recording, .. } in world.processes.drain(..2) {
+        let length = u32::try_from(recording.len()).expect("a run is short").to_le_bytes();
+        std::io::stdout().write_all(&[&length, &recording[..]].concat()).expect("the test reads");
+    }
+}
+
+impl Process {
+    fn start(seed: u64) -> Self {
+        let (link, inputs, next_step, paused_until, mut recording) = Default::default();
+        Value::from(seed).write(&mut recording);
+        let client = Client::new(MEMBERS, seed);
+        Self { client, link, inputs, next_step, paused_until, recording }
+    }
+}
+
+impl Member {
+    fn start(config: Config, disk: Option<Stored>) -> Self {
+        let mut node = match disk.clone() {
+            Some(disk) => Node::restore(config.clone(), disk).expect("the disk is intact"),
+            None => Node::new(config.clone()).expect("the settings are valid"),
+        };
+        node.keep_history(10_000);
+        let mut settings = GatewaySettings::default();
+        settings.lease_time = Duration::from_secs(3);
+        let gateway = Gateway::new(settings, &config, TICK);
+        let (inputs, isolated_until) = Default::default();
+        Self { config, node, gateway, inputs, disk: disk.unwrap_or_default(), isolated_until }
+    }
+}
+
+impl World {
+    fn draw(&mut self, bound: u64) -> u64 {
+        self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (self.random >> 33) % bound
+    }
+
+    fn add_fault(&mut self) {
+        let until = self.now + Duration::from_millis(10 << self.draw(10));
+        let (member, process) = (self.draw(MEMBERS as u64) as usize, self.draw(2) as usize);
+        let (fault, link) = (self.draw(700), self.processes[process].link);
+        match (fault, link.map(|it| &mut self.links[it])) {
+            (0 | 1, Some(link)) => {
+                link.to_client.push_front(ClientInput::Closed(link.number, "lost".into()));
+            }
+            (2..=5, Some(link)) => link.held_until[fault as usize % 2] = until,
+            (6, Some(link)) => {
+                link.to_client.push_back(ClientInput::Received(link.number, vec![0x82].into()))
+            }
+            (7, _) => self.processes[process].paused_until = until,
+            (8, _) => self.processes[process].inputs.push((list!["resumed"], ClientInput::Resumed)),
+            (9, _) => self.members[member].isolated_until = until,
+            (10, _) => {
+                let Member { config, disk, .. } = &self.members[member];
+                if disk.peer().is_some() {
+                    self.members[member] = Member::start(config.clone(), Some(disk.clone()));
+                }
+            }
+            (11..=14, _) => {
+                let metadata = "x".repeat(process);
+                let call = match fault {
+                    11 => EMITTER.unsubscribe("event"),
+                    12 => EMITTER.update_metadata("event", "y", metadata),
+                    _ => EMITTER.subscribe("event", metadata),
+                };
+                self.requests += 1;
+                let request = call.into_parts().expect("it is valid").0;
+                self.members[member]
+                    .inputs
+                    .push(Input::Request(RequestId::new(self.requests), request));
+            }
+            _ => {}
+        }
+    }
+
+    fn add_inputs(&mut self, number: usize) {
+        if let Some(id) = self.processes[number].link
+            && self.links[id].held_until[1] <= self.now
+        {
+            for input in std::mem::take(&mut self.links[id].to_client) {
+                let described = match &input {
+                    ClientInput::Opened(_, token) => list!["opened", token.as_str()],
+                    ClientInput::Received(_, frame) => list!["received", frame],
+                    _ => list!["closed"],
+                };
+                let gateway = &mut self.members[self.links[id].member].gateway;
+                gateway.accept(self.now, GatewayInput::Sent(id as u64));
+                self.processes[number].inputs.push((described, input));
+            }
+        }
+        for _ in 0..[8, 1, 1, 1, 1].get(self.draw(50) as usize).map_or(0, |it| *it) {
+            let view = self.processes[number].client.view(self.now);
+            let (call, request) = client_calls::choose(&view, &mut |bound| self.draw(bound));
+            let timeout = Ticks::new([2, 40, 400, 400][self.draw(4) as usize]);
+            self.requests += 1;
+            let input =
+                ClientInput::Request(RequestId::new(self.requests), request.with_timeout(timeout));
+            self.processes[number]
+                .inputs
+                .push((list!["request", self.requests, timeout, call], input));
+        }
+    }
+
+    fn step_client(&mut self, number: usize) {
+        if self.processes[number].paused_until > self.now {
+            return;
+        }
+        self.add_inputs(number);
+        let (process, mut outputs) = (&mut self.processes[number], Vec::new());
+        if process.inputs.is_empty() && process.next_step > self.now {
+            return;
+        }
+        let (described, inputs): (Vec<_>, Vec<_>) = process.inputs.drain(..).unzip();
+        process.next_step = process.client.step(self.now, inputs, &mut outputs);
+        let milliseconds = |time: Duration| Value::Number(time.as_nanos() as f64 / 1e6);
+        let step = list![
+            milliseconds(self.now),
+            described,
+            Value::list(outputs.iter().filter_map(describe)),
+            milliseconds(process.next_step),
+            milliseconds(process.client.locks_confirmed_until()),
+            client_calls::describe(&process.client.view(self.now)),
+        ];
+        step.write(&mut process.recording);
+        outputs.into_iter().for_each(|output| self.carry_out(number, output));
+    }
+
+    fn carry_out(&mut self, process: usize, output: ClientOutput) {
+        match (output, self.processes[process].link) {
+            (ClientOutput::Connect { connection: number, address: member }, _) => {
+                let id = *self.processes[process].link.insert(self.links.len());
+                // In every other run, one client is limited.
+                let user = if process == 1 && self.members[0].config.sessions.window > 4 {
+                    "guest"
+                } else {
+                    "trusted"
+                };
+                let token = if self.draw(20) == 0 { "wrong" } else { user };
+                let to_gateway = [GatewayInput::Opened(id as u64)].into();
+                let to_client = [ClientInput::Opened(number, token.into())].into();
+                self.links.push(Link { number, member, to_gateway, to_client, ..Link::default() });
+            }
+            (ClientOutput::Send(frame), Some(id)) => {
+                self.links[id].to_gateway.push_back(GatewayInput::Received(id as u64, frame));
+            }
+            (ClientOutput::Close(_), Some(id)) => {
+                self.links[id].to_gateway.push_back(GatewayInput::Closed(id as u64));
+                self.processes[process].link = None;
+            }
+            _ => {}
+        }
+    }
+
+    fn step_member(&mut self, number: usize) {
+        let Member { node, gateway, inputs, disk, isolated_until, .. } = &mut self.members[number];
+        for link in
+            self.links.iter_mut().filter(|it| it.member == number && it.held_until[0] <= self.now)
+        {
+            link.to_gateway.drain(..).for_each(|input| gateway.accept(self.now, input));
+        }
+        let (mut outputs, mut frames, mut envelopes) = (Vec::new(), Vec::new(), Vec::new());
+        gateway.requests(node, &mut |request| inputs.push(request));
+        inputs.extend((node.idle_ticks() == Ticks::ZERO).then_some(Input::Tick(Ticks::ZERO)));
+        node.step_all(inputs.drain(..), &mut outputs);
+        for output in outputs.into_iter().filter_map(|it| gateway.observe(it)) {
+            if let Output::Persist(write) = output {
+                disk.apply(&write).expect("the writes are in order");
+                inputs.push(Input::Persisted(write.id()));
+            } else if let Output::Send(envelope) = output {
+                envelopes.extend((*isolated_until <= self.now).then_some(envelope));
+            }
+        }
+        gateway.flush(self.now, node, &mut frames);
+        for envelope in envelopes {
+            let receiver = &mut self.members[envelope.to().get() as usize];
+            receiver
+                .inputs
+                .extend((receiver.isolated_until <= self.now).then_some(Input::Receive(envelope)));
+        }
+        frames.into_iter().for_each(|output| self.on_gateway(output));
+    }
+
+    fn on_gateway(&mut self, output: GatewayOutput) {
+        if let GatewayOutput::Send(id, frame) = output {
+            let link = &mut self.links[id as usize];
+            link.to_client.push_back(ClientInput::Received(link.number, frame));
+        } else if let GatewayOutput::Close(id, _) = output {
+            let link = &mut self.links[id as usize];
+            link.to_client.push_back(ClientInput::Closed(link.number, "closed".into()));
+        } else if let GatewayOutput::Authenticate(id, token) = output {
+            let rights = self.rights(&token);
+            self.links[id as usize].to_gateway.push_back(GatewayInput::Authenticated(id, rights));
+        }
+    }
+
+    /// The rights of a guest differ between connections, so that some of its follows end.
+    fn rights(&mut self, token: &str) -> Option<Rights> {
+        if token != "guest" {
+            return (token == "trusted").then(|| Rights::trusted(token));
+        }
+        let prefix = MAP.prefix(u8::from(self.draw(4) == 0)).expect("it is a number");
+        let rights = Rights::user(token).write(&prefix, AtMost(2)).read(&QUEUE);
+        Some(rights.valid_for(Duration::from_secs(5)))
+    }
+}
+
+fn describe(output: &ClientOutput) -> Option<Value> {
+    Some(match output {
+        ClientOutput::Connect { address, .. } => list!["connect", *address],
+        ClientOutput::Send(frame) => list!["send", frame],
+        ClientOutput::Close(reason) => list!["close", variant(&format!("{reason:?}"))],
+        ClientOutput::Ready => list!["ready"],
+        ClientOutput::Reply(reply) => {
+            let (kind, reason) = match reply.outcome() {
+                Outcome::Refused { reason, .. } => ("Refused", format!("{reason:?}")),
+                Outcome::NotExecuted(reason) => ("NotExecuted", format!("{reason:?}")),
+                Outcome::Unknown(reason) => ("Unknown", format!("{reason:?}")),
+                Outcome::Done { .. } | Outcome::Partial { .. } => ("Done", String::new()),
+            };
+            list!["reply", reply.id().get(), kind, variant(&reason)]
+        }
+        ClientOutput::Event(Event::Changed(change)) => {
+            let text = format!("{change:?}");
+            let (kind, rest) = text.split_once("kind: ")?.1.split_once('(')?;
+            list!["changed", change.collection(), kind, variant(rest)]
+        }
+        ClientOutput::Event(Event::Restored { .. }) => list!["restored"],
+        ClientOutput::Event(Event::Emitted(emission)) => list!["emitted", emission.emitter()],
+        _ => return None,
+    })
+}
+
+/// Returns the name with which the debug text of an enum begins.
+fn variant(text: &str) -> &str {
+    text.split(|letter: char| !letter.is_ascii_alphabetic()).next().unwrap_or_default()
+}

@@ -1,0 +1,271 @@
+// Replays transcripts of the Rust client, which `engine/examples/native/clients.rs` records. For the same times and
+// inputs, the state machine must send the same bytes, and have the same replies, events, timers and local reads.
+
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { any } from '../../src/cbor/any.js';
+import { Reader, TEXT } from '../../src/cbor/format.js';
+import { Machine } from '../../src/client/machine.js';
+import type { Output } from '../../src/client/outbox.js';
+import { read } from '../../src/client/reads.js';
+import { type Converted, requestOf } from '../../src/client/requests.js';
+import { type Outcome, wordsOf } from '../../src/client/wire.js';
+import type { Value } from '../../src/engine/values.js';
+import { nativeProgram, runs } from '../support/native.js';
+
+const RUNS = Number(process.env['HAMOK_CLIENT_REPLAYS'] ?? 16);
+const TICK = 50;
+
+type Item = [string, ...Value[]];
+type Step = [
+  now: number,
+  inputs: Item[],
+  outputs: Item[],
+  next: number,
+  until: number,
+  view: Value,
+];
+type Entry = [Uint8Array, Uint8Array];
+
+/** The random numbers of `Link` in Rust. */
+function drawOf(seed: number): (bound: number) => number {
+  const mix = (state: bigint, number: bigint) => {
+    let it = BigInt.asUintN(64, (state ^ number) + 0x9e3779b97f4a7c15n);
+    it = BigInt.asUintN(64, (it ^ (it >> 30n)) * 0xbf58476d1ce4e5b9n);
+    it = BigInt.asUintN(64, (it ^ (it >> 27n)) * 0x94d049bb133111ebn);
+    return it ^ (it >> 31n);
+  };
+  let state = mix(1n, BigInt(seed));
+  return (bound) => Number((state = mix(state, 1n)) % BigInt(Math.max(bound, 1)));
+}
+
+class Replay {
+  readonly machine: Machine;
+  /** The map and the queue, as a listener would copy them. */
+  map = new Map<string, number>();
+  queue: number[] = [];
+  /** The variants and the cases that have occurred. */
+  readonly seen = new Set<string>();
+  /** What the replies of this step have reported. */
+  readonly #replies: Item[] = [];
+
+  constructor(seed: number) {
+    this.machine = new Machine(3, drawOf(seed));
+  }
+
+  step([now, inputs, expected, next, until, view]: Step): void {
+    const { machine } = this;
+    for (const input of inputs) this.#accept(now, input);
+    const due = machine.step(now);
+    const outputs = machine.outbox.outputs.splice(0);
+    const actual = outputs.flatMap((it) => this.#describe(it));
+    const isReload = expected.some(([name]) => name === 'restored');
+    if (isReload && expected.some(([name]) => name === 'ready')) this.seen.add('a reload');
+    // After a reload, TypeScript emits the differences. The copies check those.
+    const isCompared = ([name]: Item) => name !== 'restored' && !(isReload && name === 'changed');
+    assert.deepEqual(actual.filter(isCompared), expected.flatMap(eventOf).filter(isCompared));
+    assert.deepEqual([due, machine.certainty.certainUntil, this.#view(now)], [next, until, view]);
+    this.#checkCopies(outputs);
+  }
+
+  #accept(now: number, [name, first, ticks, call]: Item): void {
+    const { machine } = this;
+    if (name === 'opened') machine.onOpened(now, first as string);
+    else if (name === 'received') machine.receive(now, this.#note(first as Uint8Array));
+    else if (name === 'closed') machine.disconnect(now, ['Transport']);
+    else if (name === 'resumed') machine.certainty.reset();
+    else {
+      const [kind, needsLease, method] = call as Item;
+      const request =
+        kind === 'method'
+          ? ({ method, needsLease, decode: () => {} } as unknown as Converted)
+          : requestOf(call as Item, (time) => time);
+      const reply = ([kind, reason, ...fields]: Outcome) => {
+        if (kind === 'Done') request.decode(...fields);
+        this.seen.add(`${kind} ${reason}`);
+        this.#replies.push(['reply', first, kind, kind === 'Done' ? '' : reason]);
+      };
+      if (request.isEmpty) machine.outbox.add('reply', reply, ['Done', '', []]);
+      else machine.calls.add(request, now + (ticks as number) * TICK, reply);
+    }
+  }
+
+  #describe(output: Output): Item[] {
+    if (output[0] === 'reply') return (output[1](output[2]), this.#replies.splice(0));
+    if (output[0] === 'close')
+      return (this.seen.add(`close ${output[1][0]}`), [['close', output[1][0]]]);
+    if (output[0] === 'send') return [['send', this.#note(output[1])]];
+    if (output[0] !== 'event') return output[0] === 'unfollowed' ? [] : [output];
+    const [, name, type, args] = output;
+    if (type === 'error') return (this.seen.add((args[0] as string[])[0]!), []);
+    return [type === 'emitted' ? [type, name] : [type, name, (args[1] as Item)[0]]];
+  }
+
+  #read<T>(...question: Value[]): T[] | undefined {
+    // Most of the time would go into the stacks of these errors.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    try {
+      return read(this.machine.mirror, question) as T[];
+    } catch (error) {
+      assert.equal((error as { code: string }).code, 'NotFollowed');
+    } finally {
+      Error.stackTraceLimit = stackTraceLimit;
+    }
+  }
+
+  #prefix(first: number): Entry[] | undefined {
+    const prefix = Uint8Array.of(0x82, first);
+    return this.#read<Entry[]>(
+      'range',
+      'm',
+      'from',
+      prefix,
+      undefined,
+      undefined,
+      false,
+      0,
+      Infinity,
+    )?.[0];
+  }
+
+  #view(now: number): Value {
+    const { mirror, certainty, moment, terms } = this.machine;
+    const entry = ([key, value]: Entry) => [key[1], key[2], lengthOf(value)];
+    const own = (name: string) => [...mirror.own.values()].filter((it) => it[0] === name);
+    // The view of Rust counts whole ticks.
+    const isCertain = certainty.certainUntil - now >= TICK;
+    const time = certainty.groupTime(now, moment, TICK);
+    return [
+      this.#read<Entry>('map', 'm', 'entries')?.map(entry),
+      this.#prefix(0)?.map(entry),
+      this.#prefix(1)?.map(entry),
+      this.#read<Value>('queue', 'q', 'values')?.map(lengthOf),
+      this.#read<Item>('lock', 'lock', 'holders')?.map(([id]) => id),
+      this.#read<Item>('leases', 'l', 'entries')?.map(([id]) => id),
+      own('lock').map(([, [index, at]]) => [
+        index,
+        at && isCertain ? [terms!.group, at, 0] : undefined,
+      ]),
+      own('j').map(([, [index, , job], ping]) => [
+        index,
+        job && ping! <= certainty.renewed
+          ? [job[0], job[2], Math.max(job[3] - time, 0)]
+          : undefined,
+      ]),
+    ];
+  }
+
+  #checkCopies(outputs: Output[]): void {
+    for (const output of outputs) {
+      if (output[0] !== 'event' || output[2] !== 'changed') continue;
+      const [type, first, ...values] = output[3][1] as Item;
+      if (output[1] === 'q') {
+        if (type === 'add') this.queue.push(lengthOf(first));
+        else this.queue.splice(0, { remove: 1, clear: Infinity }[type] ?? 0);
+      } else if (output[1] !== 'm') continue;
+      else if (type === 'clear') this.map.clear();
+      else if (type === 'insert' || type === 'update')
+        this.map.set(`${first}`, lengthOf(values.at(-1)));
+      else this.map.delete(`${first}`);
+    }
+    const entries = [0, 1].flatMap((first) => this.#prefix(first) ?? []);
+    const map = new Map(entries.map(([key, value]) => [`${key}`, lengthOf(value)]));
+    const queue = this.#read<Value>('queue', 'q', 'values')?.map(lengthOf) ?? [];
+    // The end of a follow has no events.
+    if (outputs.some(([name]) => name === 'unfollowed')) [this.map, this.queue] = [map, queue];
+    assert.deepEqual([this.map, this.queue], [map, queue]);
+  }
+
+  /** Collects the names of the variants in a frame. */
+  #note(frame: Uint8Array): Uint8Array {
+    const visit = (value: unknown): void => {
+      if (typeof value === 'string') this.seen.add(value);
+      else if (Array.isArray(value)) value.forEach(visit);
+    };
+    // The recorder damages a connection with a frame of one byte.
+    for (const from = new Reader(frame); from.at + 1 < frame.length;) visit(any.read(from));
+    return frame;
+  }
+}
+
+/** Returns the length of a string in CBOR. To decode the long ones in each step is slow. */
+const lengthOf = (value: Value): number => Number(new Reader(value as Uint8Array).head(TEXT));
+
+/** Names a change of Rust as the package does. */
+function eventOf(output: Item): Item[] {
+  const [name, collection, kind, type] = output as string[];
+  if (name !== 'changed') return [output];
+  if (kind === 'Jobs' && /Claimed|Released|Retried|Removed/.test(type!)) return [];
+  return [
+    [name, collection, { Dropped: 'clear', Expired: 'expire' }[kind!] ?? wordsOf(type!, '-')],
+  ];
+}
+
+/** Returns the variants of each enum of the protocol. */
+function enumsOfRust(): Map<string, string[]> {
+  const source = (name: string) =>
+    readFileSync(new URL(`../../../${name}`, import.meta.url), 'utf8');
+  const code = source('src/protocol/data.rs') + source('src/protocol/frames.rs');
+  const tables = Array.from(code.matchAll(/^enums! \{\n(.*?)^\}/gms), (it) => it[1]).join('');
+  const enums = tables.split(/^ {4}(?=\w)/m).filter(Boolean);
+  const namesIn = (text: string) => text.replace(/except .*| as \w+/g, '').match(/\b[A-Z]\w+/g)!;
+  return new Map(enums.map(namesIn).map(([name, ...variants]) => [name!, variants]));
+}
+
+const REASONS = ['Refusal', 'NotExecuted', 'Unknown', 'Goodbye'];
+/** The package has no call and no event for these. A message shows a `Denial` by its name. */
+const UNUSED =
+  `RemoteCommand RemoteOperation RemoteQuery RemoteOutcome RemoteAnswer RemoteMap RemoteRead Remote
+  RemoteFailed Submit OpenSession Import DropIfEmpty Never UpdateIfVersion ContainsEither Within Exists
+  HasContents Usable Denial Retried Removed`.split(/\s+/);
+/** These show the paths that no single variant shows. */
+const CASES =
+  `a reload, OwnershipLost, close Malformed, close TimedOut, close Unauthorized, close Expired,
+  NotExecuted TimedOut, NotExecuted TooLarge, NotExecuted Denied, Unknown TimedOut, Unknown SessionExpired,
+  Refused WrongKind`.split(/,\s+/);
+
+test(`the clients of ${RUNS} runs behave as those of Rust, and use the whole protocol`, async (t) => {
+  const recorder = spawn(nativeProgram(), ['clients', `${RUNS}`], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  const ended = once(recorder, 'close');
+  t.after(() => recorder.kill());
+  const [seen, count] = [new Map<string, number>(), { clients: 0, steps: 0 }];
+  for await (const [seed, ...steps] of runs(recorder.stdout)) {
+    const replay = new Replay(seed as number);
+    for (const step of steps as Step[]) {
+      try {
+        replay.step(step);
+      } catch (error) {
+        t.diagnostic(`client ${seed} at ${step[0]} ms`);
+        throw error;
+      }
+    }
+    for (const name of replay.seen) seen.set(name, (seen.get(name) ?? 0) + 1);
+    count.clients++;
+    count.steps += steps.length;
+  }
+  assert.deepEqual([await ended, count.clients], [[0, null], 2 * RUNS]);
+  const used = [...enumsOfRust()].filter(([name]) => ![...REASONS, ...UNUSED].includes(name));
+  const wanted = [...used.flatMap(([, variants]) => variants), ...CASES];
+  assert(wanted.length > 150);
+  const rare = [...seen].filter(([name, clients]) => clients < 6 && wanted.includes(name));
+  t.diagnostic(JSON.stringify({ ...count, rare: Object.fromEntries(rare) }));
+  assert.deepEqual(
+    wanted.filter((name) => !seen.has(name) && !UNUSED.includes(name)),
+    [],
+  );
+});
+
+test('each reason of the protocol is an `ErrorCode`', () => {
+  const codes = readFileSync(new URL('../../src/error.ts', import.meta.url), 'utf8');
+  const reasons = REASONS.flatMap((name) => enumsOfRust().get(name)!);
+  assert.deepEqual(
+    reasons.filter((name) => !codes.includes(`| '${name}'`)),
+    [],
+  );
+});
