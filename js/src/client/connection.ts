@@ -31,8 +31,9 @@ export interface Endpoints {
   Socket: new (url: string) => ClientSocket;
 }
 
-/** The pause before a call is repeated. */
+/** The pause before a call is repeated. It doubles up to the longest one. */
 const PAUSE = 100;
+const LONGEST_PAUSE = 800;
 const MAX_WAIT = 60_000;
 
 /** @internal */
@@ -78,13 +79,16 @@ export class Connection {
   async call(request: Converted, timeout = Infinity): Promise<Value> {
     this.requireOpen();
     let outcome: Outcome = ['Done', '', []];
-    while (!request.isEmpty) {
+    for (let pause = PAUSE; !request.isEmpty; pause = Math.min(2 * pause, LONGEST_PAUSE)) {
       outcome = await new Promise<Outcome>((reply) => {
         this.machine.calls.add(request, this.now() + timeout, reply);
         this.soon();
       });
-      if (timeout < Infinity || outcome[0] === 'Unknown' || !isTemporary(outcome)) break;
-      await this.until(() => false, PAUSE);
+      const isTooFast =
+        request.waitsForRate && outcome[1] === 'Denied' && `${outcome[2]}` === 'TooFast';
+      const mayRepeat = isTooFast || (outcome[0] !== 'Unknown' && isTemporary(outcome));
+      if (timeout < Infinity || !mayRepeat) break;
+      await this.until(() => false, pause);
     }
     if (outcome[0] !== 'Done') throw failureOf(outcome);
     try {

@@ -116,6 +116,7 @@ export class Follows {
     const follow = [name, bytesOf(prefix)];
     return this.#connection.call({
       method: ['Follow', follow, kindOf(kind), isWanted],
+      waitsForRate: true,
       decode: nothing,
     });
   }

@@ -179,7 +179,7 @@ export class Holdings {
   async #removeLost(like: Holding): Promise<void> {
     const connection = this.#connection;
     await connection.until(() => false, 100);
-    await connection.call({ method: ['Read', ['Nothing']], decode: nothing });
+    await connection.call({ method: ['Read', ['Nothing']], waitsForRate: true, decode: nothing });
     while (this.#requests > 0) await connection.until(() => this.#requests === 0, 100);
     const known = new Set(Array.from(this.all.values(), (it) => it.index));
     const lost = [...connection.machine.mirror.own].filter(
@@ -206,7 +206,12 @@ export class Holdings {
 
   #call({ name, isLock }: Holding, command: Wire[], needsLease = false): Promise<Value> {
     const method = ['Command', name, [isLock ? 'Lock' : 'Jobs', command]] as [string, ...Wire[]];
-    return this.#connection.call({ method, needsLease, decode: (it) => it as Value });
+    return this.#connection.call({
+      method,
+      needsLease,
+      waitsForRate: true,
+      decode: (it) => it as Value,
+    });
   }
 
   #own(holding: Holding) {

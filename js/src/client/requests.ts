@@ -16,6 +16,8 @@ export interface Converted extends Request {
   decode: Decode;
   /** Whether it has nothing to do, so that it is not sent. Its answer is an empty list. */
   isEmpty?: boolean;
+  /** Whether it is repeated while its user exceeds the rate. Only calls whose order does not matter may be. */
+  waitsForRate?: boolean;
 }
 
 /** Converts milliseconds to the ticks of the group. */

@@ -228,6 +228,10 @@ test('a worker extends its attempt, and stops once the group refuses that', asyn
       await gateway.update();
       await gateway.update();
     }
+    // A user who exceeds the rate only has to wait.
+    const id = (gateway.take('Call')[0]![1] as number[])[0];
+    await gateway.update(['Reply', id, ['NotExecuted', ['Denied', ['TooFast']]]]);
+    await gateway.runTimer(100);
     assert(started[0]!.held);
     assert.deepEqual(await gateway.answer(['Flag', isExtended]), [
       'Command',
