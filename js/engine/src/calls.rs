@@ -120,7 +120,7 @@ fn on_any(collection: &impl Collection, method: &str) -> Made {
 }
 
 /// Takes when the written entries end.
-fn with_expiry<V>(
+pub(crate) fn with_expiry<V>(
     map: hamok::Map<Data, V, Encoded>,
     from: &mut Arguments,
 ) -> Result<hamok::Map<Data, V, Encoded>, Error> {
@@ -232,23 +232,28 @@ fn on_remote_map(map: RemoteMap, method: &str, from: &mut Arguments) -> Made {
     }
 }
 
-fn on_jobs(mut jobs: Jobs, method: &str, from: &mut Arguments) -> Made {
+/// Takes the options of the pushed jobs.
+pub(crate) fn with_job_options(mut jobs: Jobs, from: &mut Arguments) -> Result<Jobs, Error> {
+    if let Some(delay) = from.optional(Arguments::ticks)? {
+        jobs = jobs.with_delay(delay);
+    }
+    if let Some(priority) = from.optional(Arguments::small)? {
+        jobs = jobs.with_priority(priority);
+    }
+    if let Some(attempts) = from.optional(Arguments::small)? {
+        jobs = jobs.with_max_attempts(attempts);
+    }
+    if let Some(key) = from.optional(Arguments::text)? {
+        jobs = jobs.with_ordering_key(&key)?;
+    }
+    Ok(jobs)
+}
+
+fn on_jobs(jobs: Jobs, method: &str, from: &mut Arguments) -> Made {
     match method {
         "push" => {
             let value = from.data()?;
-            if let Some(delay) = from.optional(Arguments::ticks)? {
-                jobs = jobs.with_delay(delay);
-            }
-            if let Some(priority) = from.optional(Arguments::small)? {
-                jobs = jobs.with_priority(priority);
-            }
-            if let Some(attempts) = from.optional(Arguments::small)? {
-                jobs = jobs.with_max_attempts(attempts);
-            }
-            if let Some(key) = from.optional(Arguments::text)? {
-                jobs = jobs.with_ordering_key(&key)?;
-            }
-            made(jobs.push(value))
+            made(with_job_options(jobs, from)?.push(value))
         }
         "complete" => made(jobs.complete(from.token()?)),
         "remove" => made(jobs.remove(from.token()?)),

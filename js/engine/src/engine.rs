@@ -24,7 +24,7 @@ use crate::value::{Arguments, Value};
 pub struct Engine {
     id: NodeId,
     pub(crate) clock: Arc<Clock>,
-    machine: Machine,
+    pub(crate) machine: Machine,
     /// The time from the last step until the next one.
     wait: Duration,
     tasks: Tasks,

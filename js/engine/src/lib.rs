@@ -1,7 +1,7 @@
 //! The engine of the npm package `hamok`: a node and the application layer of `hamok-app`.
 //!
-//! It has no clock and imports no function. `js/src/engine/instance.ts` passes it [values](Value) in a buffer,
-//! and gets one back.
+//! It has no clock. `js/src/engine/instance.ts` passes it [values](Value) in a buffer, and gets one back. Only the
+//! engine of servers imports a function, which checks the keys and values of clients.
 //!
 //! | file | content |
 //! |---|---|

@@ -23,6 +23,12 @@ impl Engine {
             "read" => return reads::read(&*self.node()?, &mut from),
             "status" => return Ok(reads::status(&self.application()?.node.status())),
             "fence" => return Ok(self.application()?.fence(from.number()?).into()),
+            #[cfg(feature = "server")]
+            "clients" => {
+                if let crate::machine::Machine::Server(server) = &self.machine {
+                    return Ok(server.client_status());
+                }
+            }
             "nextToken" => return self.remote_calls.next_token(&mut from),
             "step" => return self.step_node(&mut from),
             "slept" => {

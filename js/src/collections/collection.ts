@@ -35,6 +35,15 @@ export interface CollectionEvents {
   error: [error: HamokError];
 }
 
+/** @internal What the rights of clients need of a collection. */
+export interface Declared {
+  id: string;
+  kind: Kind;
+  keyCodec?: unknown;
+  valueCodec?: unknown;
+  permits?: number | undefined;
+}
+
 /** Passes on a result that needs no decoding. */
 export const same = <T>(result: T): T => result;
 export const nothing = (): void => {};
@@ -60,6 +69,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   readonly kind: Kind;
   /** @internal In ticks. */
   protected readonly timeout: number | undefined;
+  readonly #declared: Declared;
   #isClosed = false;
   #isWatched = false;
   #needsChanges = false;
@@ -81,6 +91,19 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     this.driver = driver;
     this.kind = kind;
     this.timeout = driver.timeout(config.requestTimeoutInMs);
+    const { keyCodec, codec, valueCodec, permits } = config as Partial<Declared> & { codec?: 0 };
+    this.#declared = {
+      id,
+      kind,
+      keyCodec,
+      valueCodec: kind === 'map' ? valueCodec : codec,
+      permits,
+    };
+  }
+
+  /** @internal */
+  get declared(): Declared {
+    return this.#declared;
   }
 
   /** Whether this object is closed. Its methods then fail. */

@@ -334,10 +334,11 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   }
 
   #rangeSource(): RangeSource<K, V> {
-    const { id, description, key, entry } = this;
+    const { id, description, declared, key, entry } = this;
     return {
       id,
       description,
+      declared,
       key,
       entry,
       local: (method, args) => {

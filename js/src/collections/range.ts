@@ -8,7 +8,7 @@ import { HamokError, invalid, requireInteger } from '../error.js';
 import { traceAll, traceMethods } from '../traces.js';
 import type { Call } from '../transaction.js';
 import { optionsOf, requireFunction } from './arguments.js';
-import { same } from './collection.js';
+import { type Declared, same } from './collection.js';
 import type { MapChange } from './keyed.js';
 
 /** The numbers of a range, also for `cbor.descending`. Without a bound, that side is open. */
@@ -38,6 +38,7 @@ export interface RangePage<K, V> {
 export interface RangeSource<K, V> {
   readonly id: string;
   readonly description: string;
+  readonly declared: Declared;
   readonly key: Coder<K>;
   entry(encoded: [Uint8Array, Uint8Array]): [K, V];
   local(method: string, args: Value[]): Value;
@@ -216,6 +217,11 @@ export class MapPrefix<K, V> extends MapRange<K, V> {
     ]);
     super(source, [prefix, undefined, undefined, false]);
     [this.#source, this.#prefix, this.#next] = [source, prefix, items[elements.length]!];
+  }
+
+  /** @internal */
+  get declared(): Declared {
+    return this.#source.declared;
   }
 
   /** Selects by the next element of the keys, which is a `cbor.ascending` or `cbor.descending`. */

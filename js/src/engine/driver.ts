@@ -7,7 +7,7 @@ import { OwnedKeys, type Source } from '../collections/owned.js';
 import { type DriverSettings, explained } from '../config.js';
 import { failureOf, HamokError, requireTime } from '../error.js';
 import { Backlog } from './backlog.js';
-import { Instance, errorOf } from './instance.js';
+import { type Accepts, Instance, errorOf } from './instance.js';
 import { engineModule } from './module.js';
 import type { Task } from './task.js';
 import { Clock, Scheduler } from './time.js';
@@ -32,6 +32,8 @@ export interface Owner {
 /** The sockets and files of a server. `hamok/node` provides them. */
 export interface Adapter {
   carryOut(output: Value[]): void;
+  /** Is called while the engine runs. */
+  accepts: Accepts;
   /** Stops the server, and frees everything. The engine runs meanwhile. */
   close(): Promise<void>;
   /** The engine has crashed, so it cannot stop the server. */
@@ -88,7 +90,7 @@ export class Driver {
     this.requestTimeoutInMs = settings.requestTimeoutInMs;
     this.maxEntryBytes = settings.maxEntryBytes;
     this.#settings = { ...settings, engine: undefined };
-    this.#instance = new Instance(module);
+    this.#instance = new Instance(module, (...args) => this.adapter?.accepts(...args) ?? false);
     this.#backlog = new Backlog(this.#commands, this.tickInMs, () => this.#scheduler.soon());
     try {
       this.#instance.create(settings.engine);

@@ -15,6 +15,9 @@ interface Exports {
   run(now: number): number;
 }
 
+/** Returns whether a key or a value has the type of a right of a client. */
+export type Accepts = (id: number, right: number, isKey: boolean, bytes: Uint8Array) => boolean;
+
 /** Each node has its own memory, so that a fault ends only one, and its memory can be released. */
 export class Instance {
   readonly #exports: Exports;
@@ -22,9 +25,21 @@ export class Instance {
   #bytes = new Uint8Array();
   #view = new DataView(this.#bytes.buffer);
   #crash: HamokError | undefined;
+  #isChecking = false;
 
-  constructor(module: WebAssembly.Module) {
-    this.#exports = new WebAssembly.Instance(module).exports as unknown as Exports;
+  constructor(module: WebAssembly.Module, check?: Accepts) {
+    // An exception would leave the engine in the middle of a step.
+    const accepts = (id: number, right: number, isKey: number, at: number, length: number) => {
+      try {
+        this.#isChecking = true;
+        return check?.(id, right, isKey > 0, this.#memory().slice(at >>> 0, (at >>> 0) + length));
+      } catch {
+        return false;
+      } finally {
+        this.#isChecking = false;
+      }
+    };
+    this.#exports = new WebAssembly.Instance(module, { hamok: { accepts } }).exports as never;
   }
 
   create(settings: Value): void {
@@ -56,15 +71,15 @@ export class Instance {
 
   #call(input: ByteWriter, action: (now: number) => number, now: number): number {
     if (this.#crash) throw this.#crash;
+    if (this.#isChecking) throw new HamokError('Busy', 'a codec cannot use its node');
     try {
       const at = this.#exports.input(input.length) >>> 0;
       this.#memory().set(input.content(), at);
+      input.clear();
       return action(now);
     } catch (cause) {
       const message = `the engine has crashed: ${this.#panic() ?? messageOf(cause)}`;
       throw (this.#crash = new HamokError('Crashed', message, 'unknown', { cause }));
-    } finally {
-      input.clear();
     }
   }
 

@@ -1,5 +1,6 @@
 import type { Value } from '../engine/values.js';
 import { type HamokConfig, HamokError } from '../index.js';
+import type { Rights } from './rights.js';
 
 /** The settings of a server. Set either `dataDir` or `inMemory`. */
 export interface ServerConfig extends Omit<
@@ -39,8 +40,31 @@ export interface ServerConfig extends Omit<
   tls?: TlsConfig | undefined;
   /** Listens on any address without TLS. Everyone who can connect can read and change all data. */
   allowUnencrypted?: boolean | undefined;
+  /** Opens a port for clients, such as those of `hamok/client`. */
+  clients?: ClientPortConfig | undefined;
   /** Receives what the server waits for, and what is wrong. By default, it goes to the console. */
   onProblem?: ((problem: HamokError) => void) | undefined;
+}
+
+/** Where and how a server serves clients. */
+export interface ClientPortConfig {
+  /** The local address for their WebSockets, such as `0.0.0.0:7501`. */
+  listen: string;
+  /**
+   * Returns the rights for a token, or `undefined` to refuse it. A call that throws, or takes over five
+   * seconds, refuses it, too. It runs for each connection, up to 64 times at once.
+   */
+  authorize(token: string): Rights | undefined | Promise<Rights | undefined>;
+  /** The certificate and key for `wss:`. Without them, the port only listens on loopback. */
+  tls?: Pick<TlsConfig, 'cert' | 'key'> | undefined;
+  /** How long a silent client keeps what it owns. Default 15,000. */
+  leaseTimeInMs?: number | undefined;
+  /** The most connections. Default 20,000. */
+  maxClients?: number | undefined;
+  /** A client is disconnected when more bytes wait for it. Default 64 MiB. */
+  maxWaitingBytes?: number | undefined;
+  /** The same for all clients together. Default 256 MiB. */
+  maxTotalWaitingBytes?: number | undefined;
 }
 
 /** Certificates in the PEM format. All servers need one that the same authority has signed. */
@@ -78,5 +102,19 @@ export function settingsOf(config: ServerConfig): Value[] {
     recover && `${BigInt(recover)}`,
     ...[!config.onlyFollower, listen !== address, process.pid],
     crypto.getRandomValues(new Uint8Array(32)),
+    config.clients && gatewayOf(config.clients, require),
   ];
+}
+
+const LIMITS = ['leaseTimeInMs', 'maxClients', 'maxWaitingBytes', 'maxTotalWaitingBytes'] as const;
+
+function gatewayOf(port: ClientPortConfig, require: (holds: boolean, text: string) => void): Value {
+  require(typeof port.listen === 'string', '`clients.listen` must be a host and a port');
+  require(typeof port.authorize === 'function', '`clients.authorize` must be a function');
+  require(!port.tls || Boolean(port.tls.cert && port.tls.key), '`clients.tls` needs cert and key');
+  return LIMITS.map((name) => {
+    const value = port[name] ?? 1;
+    require(Number.isInteger(value) && value > 0, `\`clients.${name}\` must be a positive integer`);
+    return port[name] ?? undefined;
+  });
 }

@@ -1,10 +1,12 @@
 /**
- * Servers in Node.js: connections over TCP and TLS, data folders, and the relay for pages.
+ * Servers in Node.js: connections over TCP and TLS, data folders, clients, and the relay for pages.
  *
  * @module
  */
 
 export type { WebSocketLike } from '../browser/protocol.js';
-export type { ServerConfig, TlsConfig } from './config.js';
+export type { ClientStatus } from './clients.js';
+export type { ClientPortConfig, ServerConfig, TlsConfig } from './config.js';
 export { createRelay, type Relay, type RelayConfig } from './relay.js';
-export { startServer } from './server.js';
+export { type Ending, type Quota, Rights, type UserLimits } from './rights.js';
+export { type HamokServer, startServer } from './server.js';

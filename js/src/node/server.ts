@@ -3,11 +3,24 @@ import { checkConfig, warn } from '../browser/protocol.js';
 import type { Adapter, Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { Hamok, HamokError, type HamokJoinOptions } from '../index.js';
+import { ClientPort, type ClientStatus } from './clients.js';
 import { type ServerConfig, settingsOf } from './config.js';
 import { Connections } from './connections.js';
 import { serverEngine } from './engine.js';
 import { Folder } from './folder.js';
+import { requireText } from './rights.js';
 import { Sockets, split } from './sockets.js';
+
+/** The node of a server. */
+export interface HamokServer extends Hamok {
+  /** The load of the port for clients. Without one, all numbers are 0. */
+  readonly clientStatus: ClientStatus;
+  /**
+   * Closes the connections of a user to this server. Its clients then present their tokens again. To
+   * revoke rights, let `authorize` refuse the token, and then call this on each server.
+   */
+  disconnectUser(user: string): void;
+}
 
 /**
  * Starts a server that forms one group with others in Node.js and in Rust (`hamok-tokio`).
@@ -26,18 +39,23 @@ import { Sockets, split } from './sockets.js';
  * @throws A `HamokError` with the code `InvalidConfig`, `Unencrypted`, `Listen`, `FolderInUse`,
  * `Unsupported`, `StorageFailed`, `Damaged`, `CopiedData`, `SameAddress` or `SecondGroup`.
  */
-export async function startServer(config: ServerConfig): Promise<Hamok> {
+export async function startServer(config: ServerConfig): Promise<HamokServer> {
   checkTypes(config);
   const { address, listen = address, seeds = [] } = config;
   [address, listen, ...seeds].forEach(split);
   const [settings, sockets] = [settingsOf(config), new Sockets(config)];
   const [module, { host, port }] = [await serverEngine(), split(listen)];
   const listener = await sockets.listen(host, [port, port]);
+  let clients;
   try {
     const own = { ...config, peerId: undefined, storage: undefined };
     const driver = Hamok.driverOf(own, settings, module);
-    return await new Server(config, driver, sockets, listener).start();
+    const server = new Server(config, driver, sockets, listener);
+    clients = server.clients;
+    await clients?.listen();
+    return await server.start();
   } catch (error) {
+    clients?.close();
     listener.close();
     throw error;
   }
@@ -75,10 +93,11 @@ export class Server implements Adapter {
   readonly endpoints = new Map<number, { carryOut(output: Value[]): void }>();
   /** Are called when the server stops or closes. */
   readonly onStop = new Set<() => void>();
+  readonly clients: ClientPort | undefined;
   readonly #surveys: ((replying: string[]) => void)[] = [];
   readonly #stopped: Promise<void>;
   #onStopped!: () => void;
-  #onStarted!: (hamok: Hamok) => void;
+  #onStarted!: (hamok: HamokServer) => void;
   #folder: Folder | undefined;
   #hamok: ServerNode | undefined;
   #operation: Promise<void> | undefined;
@@ -95,10 +114,11 @@ export class Server implements Adapter {
     this.#folder = dataDir ? new Folder(dataDir, this.report) : undefined;
     this.#stopped = new Promise((resolve) => (this.#onStopped = resolve));
     this.endpoints.set(0, new Connections(driver, sockets, 0, listener));
+    this.clients = config.clients && new ClientPort(config.clients, driver, this.report);
     driver.adapter = this;
   }
 
-  start(): Promise<Hamok> {
+  start(): Promise<HamokServer> {
     return new Promise((resolve, reject) => {
       const failed = (error: HamokError) => void this.driver.close().then(() => reject(error));
       this.#onStarted = resolve;
@@ -116,6 +136,8 @@ export class Server implements Adapter {
   carryOut([kind, ...args]: Value[]): void {
     if (typeof kind === 'number') return this.endpoints.get(kind)?.carryOut(args);
     switch (kind) {
+      case 'client':
+        return this.clients?.carryOut(args[0] as Value[]);
       case 'disk':
         if (this.#folder) this.#operation = this.#perform(this.#folder, args[0] as Value[]);
         return;
@@ -135,11 +157,16 @@ export class Server implements Adapter {
     }
   }
 
+  accepts(id: number, right: number, isKey: boolean, bytes: Uint8Array): boolean {
+    return this.clients?.accepts(id, right, isKey, bytes) ?? false;
+  }
+
   async close(): Promise<void> {
     this.listener.close();
     this.onStop.forEach((listener) => listener());
     this.driver.input(['stop', this.#hamok?.hasLeft]);
     await this.#stopped;
+    this.clients?.close();
     this.sockets.closeAll();
     // The folder is still open after a crash, or if the disk does not respond.
     const folder = this.#folder;
@@ -179,6 +206,7 @@ export class Server implements Adapter {
 
   /** Uses the network while the node runs. The address remains reserved. */
   #follow(): void {
+    this.clients?.follow();
     if (this.driver.isRunning) return void this.listener.ref();
     this.listener.unref();
     this.onStop.forEach((listener) => listener());
@@ -186,7 +214,7 @@ export class Server implements Adapter {
   }
 }
 
-class ServerNode extends Hamok {
+class ServerNode extends Hamok implements HamokServer {
   /** Whether `leave` has succeeded, and no `join` has followed. */
   hasLeft = false;
   readonly #driver: Driver;
@@ -195,6 +223,14 @@ class ServerNode extends Hamok {
   constructor(config: ServerConfig, driver: Driver, onRun: () => void) {
     super(config, driver);
     [this.#driver, this.#onRun] = [driver, onRun];
+  }
+
+  get clientStatus(): ClientStatus {
+    return Object.fromEntries(this.#driver.ask('clients') as []) as never;
+  }
+
+  disconnectUser(user: string): void {
+    this.#driver.input(['client', 'disconnect', requireText(user)]);
   }
 
   override start(): void {

@@ -22,26 +22,9 @@ export class Sockets {
   }
 
   /** Listens at the first free port of a range. */
-  async listen(host: string, [first, last]: [number, number]): Promise<net.Server> {
-    const server = this.#createServer();
-    try {
-      const { address } = await lookup(host);
-      if (!this.#mayBePublic && !/^(127\.|::1$)/.test(address)) {
-        const advice = 'set `tls`, or `allowUnencrypted` if only members can reach the address';
-        throw new HamokError('Unencrypted', `other machines could reach ${address}; ${advice}`);
-      }
-      for (let port = first; ; port++) {
-        try {
-          await once(server.listen({ host: address, port, exclusive: true }), 'listening');
-          return server;
-        } catch (error) {
-          if (port >= last) throw error;
-        }
-      }
-    } catch (error) {
-      if (error instanceof HamokError) throw error;
-      throw new HamokError('Listen', `cannot listen at ${host}: ${(error as Error).message}`);
-    }
+  listen(host: string, ports: [number, number]): Promise<net.Server> {
+    const advice = 'set `tls`, or `allowUnencrypted` if only members can reach the address';
+    return listen(this.#createServer(), host, ports, this.#mayBePublic ? undefined : advice);
   }
 
   /** Connects to one of the IP addresses of an address. */
@@ -83,6 +66,32 @@ export class Sockets {
   #track(socket: net.Socket): net.Socket {
     this.#open.add(socket);
     return socket.on('close', () => this.#open.delete(socket));
+  }
+}
+
+/** Listens at the first free port of a range. With `advice`, the host must be a loopback address. */
+export async function listen(
+  server: net.Server,
+  host: string,
+  [first, last]: [number, number],
+  advice: string | undefined,
+): Promise<net.Server> {
+  try {
+    const { address } = await lookup(host);
+    if (advice && !/^(127\.|::1$)/.test(address)) {
+      throw new HamokError('Unencrypted', `other machines could reach ${address}; ${advice}`);
+    }
+    for (let port = first; ; port++) {
+      try {
+        await once(server.listen({ host: address, port, exclusive: true }), 'listening');
+        return server;
+      } catch (error) {
+        if (port >= last) throw error;
+      }
+    }
+  } catch (error) {
+    if (error instanceof HamokError) throw error;
+    throw new HamokError('Listen', `cannot listen at ${host}: ${(error as Error).message}`);
   }
 }
 

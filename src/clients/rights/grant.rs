@@ -1,5 +1,8 @@
 //! One right, and what its handle determines.
 
+use alloc::sync::Arc;
+use core::fmt;
+
 use crate::collections::{Codec, Collection, Jobs, Map, MapPrefix, Purpose, Queue};
 use crate::commands::{CollectionKind, Expiry, JobOptions};
 use crate::types::{Bytes, HandleTypes, Name, Shape};
@@ -49,12 +52,15 @@ pub(super) enum Right {
     Work,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Types {
     pub(super) shape: fn() -> Option<Shape>,
-    pub(super) is_key: fn(&[u8]) -> bool,
-    pub(super) is_value: fn(&[u8]) -> bool,
+    pub(super) is_key: Accepts,
+    pub(super) is_value: Accepts,
 }
+
+/// Returns whether bytes are the encoding of a type.
+pub(super) type Accepts = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
 
 impl Grant {
     pub(super) fn new(of: &impl Collection, right: Right, types: Types, at_most: AtMost) -> Self {
@@ -78,11 +84,13 @@ impl Right {
 }
 
 impl Types {
-    pub(super) const NONE: Self = Self { shape: || None, is_key: |_| false, is_value: |_| false };
+    pub(super) fn none() -> Self {
+        Self { shape: || None, is_key: Arc::new(|_| false), is_value: Arc::new(|_| false) }
+    }
 
     pub(super) fn of_value<T, C: Codec<T>>() -> Self {
         let is_value = |bytes: &[u8]| C::is_safe_to_decode(bytes) && C::decode(bytes).is_ok();
-        Self { is_value, ..Self::NONE }
+        Self { is_value: Arc::new(is_value), ..Self::none() }
     }
 
     pub(super) fn of_queue<T, C: Codec<T>>() -> Self {
@@ -90,7 +98,17 @@ impl Types {
     }
 
     pub(super) fn of_map<K, V, C: Codec<K> + Codec<V>>(types: HandleTypes) -> Self {
-        Self { shape: types.shape, is_key: is_key::<K, C>, ..Self::of_value::<V, C>() }
+        Self {
+            shape: types.shape,
+            is_key: Arc::new(|it| is_key::<K, C>(it)),
+            ..Self::of_value::<V, C>()
+        }
+    }
+}
+
+impl fmt::Debug for Types {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Types").finish_non_exhaustive()
     }
 }
 

@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 pub(super) use self::check::{Check, with_prefix};
+use self::grant::{Accepts, Grant, Right, Types};
 pub use self::grant::{AtMost, Keys, Pushable};
-use self::grant::{Grant, Right, Types};
 use super::limits::{FRAME_BYTES, MAX_FRAME_BYTES, MAX_PREFIX_BYTES};
 use crate::collections::{
     Codec, Collection, CounterCodec, Emitter, EncodeAs, EncodeError, Jobs, Lock, Map, Purpose,
@@ -96,7 +96,7 @@ impl Rights {
 
     /// Permits follows, reads and conditions on a collection, or on a prefix of a map.
     pub fn read(self, collection: &impl Collection) -> Self {
-        self.with(Grant::new(collection, Right::Read, Types::NONE, AtMost(0)))
+        self.with(Grant::new(collection, Right::Read, Types::none(), AtMost(0)))
     }
 
     /// Permits to read, write and remove the entries of a map or of a prefix, while there are `at_most` of them.
@@ -194,6 +194,15 @@ impl Rights {
             let bytes = calls.max(2 * MAX_PREFIX_BYTES as u64 * u64::from(follows));
             usize::try_from(bytes).map_or(MAX_FRAME_BYTES, |it| it.min(MAX_FRAME_BYTES))
         })
+    }
+
+    /// Replaces the encoded prefix and the type checks of the latest right, for types that only exist at run time.
+    #[doc(hidden)]
+    pub fn with_types(mut self, prefix: Bytes, is_key: Accepts, is_value: Accepts) -> Self {
+        if let Some(grant) = self.grants.last_mut() {
+            (grant.prefix, grant.types.is_key, grant.types.is_value) = (prefix, is_key, is_value);
+        }
+        self
     }
 
     /// Returns the kinds of collections with this name whose keys with this prefix the user can read.

@@ -1,5 +1,6 @@
 //! Runs a `hamok_server::Server` for `js/src/node/server.ts`. Only the engine of `hamok/node` has it.
 
+mod clients;
 mod disk;
 mod network;
 
@@ -54,6 +55,7 @@ impl Served {
         (settings.is_voter, settings.is_forwarded) = (from.flag(), from.flag());
         settings.pid = from.small()?;
         let random = from.bytes()?.try_into().map_err(|_| Error::expected("32 bytes"))?;
+        settings.clients = from.optional(clients::settings)?;
         // `listens_at` remains unset: TypeScript checks the addresses, and only `address` is an own seed.
         (settings.tick, settings.has_remote_store) = (tick, true);
         settings.configure(move |own| *own = config);
@@ -67,12 +69,17 @@ impl Served {
         self.relay.server.runner()
     }
 
+    pub(crate) fn client_status(&self) -> Value {
+        clients::describe_status(self.relay.server.clients().unwrap_or_default())
+    }
+
     pub(crate) fn execute(&mut self, mut from: Arguments) -> Result<(), Error> {
         match from.text()?.as_str() {
             "network" => match from.number()? {
                 OWN => self.inputs.push(network::input(&mut from)?),
                 page => self.relay.push(page, network::input(&mut from)?),
             },
+            "client" => self.inputs.push(Input::Client(clients::input(&mut from, &self.mail)?)),
             "disk" => {
                 self.folder.complete(disk::result(&mut from)?);
                 self.take_results();
@@ -152,6 +159,7 @@ impl Served {
     fn carry_out(&mut self, output: Output) {
         let output = match output {
             Output::Disk(job) => return self.folder.submit(job),
+            Output::Client(output) => return clients::carry_out(output, &self.mail),
             Output::Started(handle) => {
                 self.started = Some(AppNode::clone(&handle));
                 list!["started"]

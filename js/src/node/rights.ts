@@ -1,0 +1,272 @@
+// Describes rights for `engine/src/server/clients.rs`, and checks bytes against the declared types.
+
+import { check } from '../browser/protocol.js';
+import type { Type } from '../cbor/type.js';
+import type { Declared } from '../collections/collection.js';
+import type { Value } from '../engine/values.js';
+import type { HamokCollection, HamokEmitter, HamokJobs, HamokLock, HamokMap } from '../index.js';
+import type { HamokQueue, JobOptions, MapPrefix } from '../index.js';
+import { cbor } from '../index.js';
+
+/** The most entries, values, jobs, claims or lock requests that a right lets a client create. */
+export interface Quota {
+  /** Calls that are pending together can exceed it. `Infinity` sets no limit. */
+  atMost: number;
+}
+
+/** How the entries of a client must end. Use one of these for guests, so that their entries do not pile up. */
+export interface Ending {
+  /** The client must write with `owned`. */
+  owned?: boolean | undefined;
+  /** The client must write with at most this `expiresInMs`. `add` needs exactly this one. */
+  expiresInMs?: number | undefined;
+}
+
+/** The limits of a user on one server. They count all connections of the user. */
+export interface UserLimits {
+  /** Default 16. */
+  connections?: number | undefined;
+  /** The most follows of each connection. Default 64. */
+  follows?: number | undefined;
+  /** The calls, keys or values per second. Twice as many can come at once. Default 100. */
+  rate?: number | undefined;
+  /** The size of the names, keys and values in one call. Default 16 KiB. */
+  callBytes?: number | undefined;
+  /** The size of the contents of a follow, and of what waits for a connection. Default 4 MiB. */
+  waitingBytes?: number | undefined;
+}
+
+const LIMITS = ['connections', 'follows', 'rate', 'callBytes', 'waitingBytes'] as const;
+const ENDING = ['owned', 'expiresInMs'];
+const JOB_OPTIONS = ['delayInMs', 'priority', 'maxAttempts', 'orderingKey'];
+const MAX_U32 = 2 ** 32 - 1;
+/** Only the value `undefined`: that of a lock without a codec. */
+const NOTHING = {
+  decode: (bytes: Uint8Array) => check(cbor.any.decode(bytes) === undefined, 'it', 'undefined'),
+};
+
+type Ticks = (milliseconds: number) => number;
+
+interface Grant {
+  right: string;
+  of: Declared;
+  /** The bytes with which the keys begin. */
+  prefix: Uint8Array;
+  atMost?: number;
+  key?: Type<unknown>;
+  value?: Pick<Type<unknown>, 'decode'>;
+  options?: (ticks: Ticks) => Value[];
+}
+
+interface State {
+  user: string;
+  isTrusted: boolean;
+  validity: number;
+  limits: UserLimits;
+  grants: Grant[];
+}
+
+/**
+ * What a client may do. Each method returns new rights.
+ *
+ * The options of the server's collection decide, whatever those of the client are. To accept keys or
+ * values, it needs codecs from `cbor`.
+ *
+ * @example
+ * Rights.user('ada')
+ *   .read(cursors.prefix('kitchen'))
+ *   .writeKey(cursors, ['kitchen', 'ada'], { owned: true })
+ *   .push(inbox, { atMost: 10_000 })
+ *   .validFor(900_000);
+ */
+export class Rights {
+  readonly #state: State;
+
+  private constructor(state: State) {
+    this.#state = state;
+  }
+
+  /**
+   * Returns the rights of a limited client, which permit nothing yet. The clients of a name share their
+   * limits, and can use each other's sessions and locks.
+   */
+  static user(name: string): Rights {
+    const user = requireText(name);
+    return new Rights({ user, isTrusted: false, validity: Infinity, limits: {}, grants: [] });
+  }
+
+  /** Returns the rights of a client that can read and change all data. It cannot change the group. */
+  static trusted(name: string): Rights {
+    return Rights.user(name).#with({ isTrusted: true });
+  }
+
+  /** Permits follows, reads and conditions on a collection, or on a prefix of a map. */
+  read<K, V>(target: HamokCollection | MapPrefix<K, V>): Rights {
+    const kinds = ['map', 'queue', 'record', 'emitter', 'remoteMap', 'lock', 'jobs'];
+    return this.#grant(grantOf('read', target, kinds));
+  }
+
+  /** Permits to read, write and remove the entries of a map or of a prefix. */
+  write<K, V>(keys: HamokMap<K, V> | MapPrefix<K, V>, options: Quota & Ending): Rights {
+    return this.#grant({ ...onKeys('write', keys, options), ...quotaOf(options, ENDING) });
+  }
+
+  /** Like {@link write}, for one key. */
+  writeKey<K, V>(map: HamokMap<K, V>, key: K, options: Ending = {}): Rights {
+    const grant = onKeys('write', map, requireOptions(options, ENDING));
+    // In CBOR, no other key begins with these bytes.
+    return this.#grant({ ...grant, prefix: grant.key!.encode(key) });
+  }
+
+  /** Permits to read counters and to add to them. A client can reach any sum, so declare `cbor.bigI64`. */
+  add<K, V>(keys: HamokMap<K, V> | MapPrefix<K, V>, options: Quota & Ending): Rights {
+    const grant = { ...onKeys('add', keys, options), ...quotaOf(options, ENDING) };
+    const fits = (sum: bigint) => accepts(grant, false, cbor.bigI64.encode(sum));
+    const name = `for the right to add, valueCodec of "${grant.of.id}"`;
+    check(fits(-(2n ** 63n)) && fits(2n ** 63n - 1n), name, 'cbor.bigI64');
+    return this.#grant(grant);
+  }
+
+  /** Permits to push to a queue or a job queue. Jobs get these options, and not those of the client. */
+  push<T>(queue: HamokQueue<T> | HamokJobs<T>, options: Quota & JobOptions): Rights {
+    const grant = grantOf('push', queue, ['queue', 'jobs']);
+    const quota = quotaOf(options, grant.of.kind === 'jobs' ? JOB_OPTIONS : []);
+    const { delayInMs = 0, priority, maxAttempts, orderingKey } = options;
+    requireNumber('delayInMs', delayInMs, 0, Infinity);
+    requireNumber('priority', priority ?? 0, 0, 255);
+    requireNumber('maxAttempts', maxAttempts ?? 1, 1, MAX_U32);
+    requireText(orderingKey ?? '', 'orderingKey');
+    const rest = [priority, maxAttempts, orderingKey].map((it) => it ?? undefined);
+    const value = typeOf(grant.of, 'codec', grant.of.valueCodec);
+    const ofJobs = (ticks: Ticks) => [ticks(delayInMs) || undefined, ...rest];
+    return this.#grant({ ...grant, ...quota, value, options: ofJobs });
+  }
+
+  /** Permits to pop values from a queue. */
+  pop<T>(queue: HamokQueue<T>): Rights {
+    return this.#grant(grantOf('pop', queue, ['queue']));
+  }
+
+  /** Permits to publish all events of an emitter. In its `payloadsCodec`, all must have the same codec. */
+  publish(emitter: HamokCollection & Pick<HamokEmitter<object>, 'payloadsCodec'>): Rights {
+    const grant = grantOf('publish', emitter, ['emitter']);
+    const [codec, ...others] = new Set(emitter.payloadsCodec.values());
+    const name = `for the right to publish, payloadsCodec of "${grant.of.id}"`;
+    check(others.length === 0, name, 'the same for all events; use one emitter for each type');
+    return this.#grant({ ...grant, value: typeOf(grant.of, 'payloadsCodec', codec) });
+  }
+
+  /** Permits each connection to have `atMost` requests. A lock without a codec accepts no value. */
+  lock<T>(lock: HamokLock<T>, options: Quota): Rights {
+    const grant = { ...grantOf('lock', lock, ['lock']), ...quotaOf(options, []) };
+    const { valueCodec, permits } = grant.of;
+    const value = valueCodec ? typeOf(grant.of, 'codec', valueCodec) : NOTHING;
+    return this.#grant({ ...grant, value, options: () => [permits ?? 1] });
+  }
+
+  /** Permits each connection to run `atMost` jobs at a time. */
+  work<T>(jobs: HamokJobs<T>, options: Quota): Rights {
+    return this.#grant({ ...grantOf('work', jobs, ['jobs']), ...quotaOf(options, []) });
+  }
+
+  /** Lets the server close the connection after this time. The client then presents a new token. */
+  validFor(timeInMs: number): Rights {
+    return this.#with({ validity: requireNumber('timeInMs', timeInMs, 0, Infinity) });
+  }
+
+  /** Changes the limits of a limited client. The latest connection of a user determines them. */
+  limits(limits: UserLimits): Rights {
+    requireOptions(limits, LIMITS);
+    for (const name of LIMITS) requireNumber(name, limits[name] ?? 0, 0, MAX_U32);
+    return this.#with({ limits: { ...this.#state.limits, ...limits } });
+  }
+
+  /** @internal */
+  describe(ticks: Ticks): Value {
+    const { user, isTrusted, validity, limits, grants } = this.#state;
+    const described = grants.map(({ prefix, right, of, atMost = Infinity, options }) => [
+      ...[prefix, right, of.kind, of.id, atMost],
+      ...(options?.(ticks) ?? []),
+    ]);
+    return [user, isTrusted, validity, LIMITS.map((it) => limits[it] ?? undefined), described];
+  }
+
+  /** @internal Returns whether a key or a value has the type of the right at this position. */
+  accepts(position: number, isKey: boolean, bytes: Uint8Array): boolean {
+    return accepts(this.#state.grants[position]!, isKey, bytes);
+  }
+
+  #grant(grant: Grant): Rights {
+    return this.#with({ grants: [...this.#state.grants, grant] });
+  }
+
+  #with(change: Partial<State>): Rights {
+    return new Rights({ ...this.#state, ...change });
+  }
+}
+
+function accepts({ key, value }: Grant, isKey: boolean, bytes: Uint8Array): boolean {
+  try {
+    // Another encoding of a key would be a second entry, which no program can remove by its key.
+    if (isKey) return Buffer.compare(key!.encode(key!.decode(bytes)), bytes) === 0;
+    value!.decode(bytes);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** A range is no target, since a right cannot have its bounds. */
+function grantOf(right: string, target: unknown, kinds: string[]): Grant {
+  const { declared, start } = (target ?? {}) as { declared?: Declared; start?: Uint8Array };
+  const expected = `one of ${kinds.join(', ').replace(/^map/, 'map, prefix')}`;
+  check(declared && kinds.includes(declared.kind), `the target of the right to ${right}`, expected);
+  return { right, of: declared!, prefix: start ?? new Uint8Array() };
+}
+
+function onKeys(right: string, target: unknown, ending: Ending | undefined): Grant {
+  const grant = grantOf(right, target, ['map']);
+  const [{ of }, { owned = false, expiresInMs }] = [grant, ending ?? {}];
+  check(typeof owned === 'boolean', 'owned', 'true or false');
+  if (expiresInMs !== undefined) requireNumber('expiresInMs', expiresInMs, 0, Infinity);
+  check(!owned || expiresInMs === undefined, 'expiresInMs', 'undefined together with owned');
+  const options = (ticks: Ticks) =>
+    expiresInMs === undefined ? [owned ? 'owned' : undefined] : ['after', ticks(expiresInMs)];
+  const key = typeOf(of, 'keyCodec', of.keyCodec);
+  return { ...grant, key, value: typeOf(of, 'valueCodec', of.valueCodec), options };
+}
+
+/** The default codec accepts any value, and another codec may have no CBOR, whose depth the engine checks. */
+function typeOf({ id }: Declared, option: string, codec: unknown): Type<unknown> {
+  check(
+    typeof (codec as Type<unknown> | undefined)?.read === 'function',
+    `to check what clients write, ${option} of "${id}"`,
+    'a type from `cbor`, such as cbor.string; cbor.any accepts all values',
+  );
+  return codec as Type<unknown>;
+}
+
+function quotaOf(options: Quota, others: readonly string[]): Quota {
+  const { atMost } = requireOptions(options, ['atMost', ...others]);
+  return { atMost: requireNumber('atMost', atMost, 0, Infinity) };
+}
+
+/** An option with a wrong name would permit more than the program intends. */
+function requireOptions<T extends object>(options: T, known: readonly string[]): T {
+  const isValid = typeof options === 'object' && options !== null;
+  const expected = `an object with no other properties than ${known.join(', ')}`;
+  check(isValid && Object.keys(options).every((it) => known.includes(it)), 'options', expected);
+  return options;
+}
+
+function requireNumber(name: string, value: number, min: number, max: number): number {
+  const holds = typeof value === 'number' && value >= min && value <= max;
+  check(holds, name, `a number from ${min} to ${max}`);
+  return value;
+}
+
+/** @internal */
+export function requireText(text: string, name = 'the name of a user'): string {
+  check(typeof text === 'string' && !/\p{Surrogate}/u.test(text), name, 'a well-formed string');
+  return text;
+}

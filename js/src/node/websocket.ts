@@ -1,0 +1,146 @@
+// The server's side of a WebSocket (RFC 6455), without extensions.
+//
+// Libraries have one limit of size for the whole life of a connection. Here it depends on the rights.
+
+import { createHash } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { ByteWriter } from '../bytes.js';
+
+const [CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG] = [0, 1, 2, 8, 9, 10];
+const [FINAL, MASKED, MAX_CONTROL_BYTES] = [0x80, 0x80, 125];
+const [NORMAL, PROTOCOL_ERROR, TOO_LARGE] = [1000, 1002, 1009];
+const KEY_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
+
+/** The largest message, and all that a client may send, until it is admitted. */
+const [HELLO_BYTES, ANONYMOUS_BYTES] = [4 << 10, 16 << 10];
+/** A limited client can send this many of its largest messages until it gets the next one. */
+const UNANSWERED = 16;
+/** Each frame also counts as this many bytes, since small ones take the time of the event loop. */
+const FRAME_COST = 256;
+/** The time for the last message after the gateway has closed the connection. */
+const CLOSE_TIME = 1000;
+
+/** One connection of a client. */
+export class ClientSocket {
+  /** The size of the largest message after the next {@link send}, and whether the client is limited. */
+  limit: [bytes: number, isLimited: boolean] = [HELLO_BYTES, true];
+  #stage: 'handshake' | 'open' | 'closed' = 'handshake';
+  #maxBytes = HELLO_BYTES;
+  /** What the client may still send. */
+  #budget = ANONYMOUS_BYTES;
+  /** The beginning of a frame. */
+  #pending: ByteWriter | undefined;
+  /** The beginning of a message that has several frames. */
+  #fragments: ByteWriter | undefined;
+
+  /** `report` gets each message, and then `undefined` at the end. */
+  constructor(
+    private readonly socket: Socket,
+    private readonly report: (message?: Uint8Array) => void,
+  ) {
+    socket.on('data', (chunk: Buffer) => this.#onData(chunk));
+    for (const event of ['error', 'end', 'close']) socket.on(event, () => this.close());
+  }
+
+  send(message: Uint8Array, onWritten: () => void): void {
+    if (this.#stage !== 'open') return this.close();
+    const [bytes, isLimited] = this.limit;
+    [this.#maxBytes, this.#budget] = [bytes, isLimited ? UNANSWERED * bytes : Infinity];
+    this.#write(BINARY, message, onWritten);
+  }
+
+  close(code = NORMAL): void {
+    const { socket } = this;
+    const stage = this.#stage;
+    if (stage === 'closed') return;
+    [this.#stage, this.#pending, this.#fragments] = ['closed', undefined, undefined];
+    this.report();
+    if (stage === 'handshake' || !socket.writable) return void socket.destroy();
+    this.#write(CLOSE, Uint8Array.of(code >> 8, code & 0xff));
+    socket.end();
+    setTimeout(() => socket.destroy(), CLOSE_TIME).unref();
+  }
+
+  #onData(chunk: Buffer): void {
+    const permitted = chunk.subarray(0, Math.max(0, this.#budget));
+    this.#budget -= chunk.length;
+    this.#pending?.append(permitted);
+    const held = this.#pending;
+    const all = held ? Buffer.from(held.bytes.buffer, 0, held.length) : permitted;
+    let [rest, used] = [all, 1];
+    while (used > 0 && rest.length > 0 && this.#stage !== 'closed') {
+      used = this.#stage === 'open' ? this.#readFrame(rest) : this.#readHandshake(rest);
+      rest = rest.subarray(used);
+    }
+    if (this.#budget < 0) {
+      this.close(TOO_LARGE);
+      this.socket.pause();
+    } else if (rest.length === 0 || this.#stage === 'closed') this.#pending = undefined;
+    else if (!held || rest.length < all.length) (this.#pending = new ByteWriter()).append(rest);
+  }
+
+  /** Returns the number of bytes that it has used. */
+  #readHandshake(bytes: Buffer): number {
+    const end = bytes.indexOf('\r\n\r\n');
+    if (end < 0) return 0;
+    const [request, ...lines] = bytes.toString('latin1', 0, end).split('\r\n');
+    const header = (name: string) =>
+      lines
+        .find((it) => it.toLowerCase().startsWith(`${name}:`))
+        ?.slice(name.length + 1)
+        .trim();
+    const key = header('sec-websocket-key');
+    const isUpgrade =
+      request!.startsWith('GET ') && header('upgrade')?.toLowerCase() === 'websocket';
+    if (!isUpgrade || !key || header('sec-websocket-version') !== '13') {
+      this.socket.write('HTTP/1.1 400 Bad Request\r\nSec-WebSocket-Version: 13\r\n\r\n');
+      return (this.close(), 0);
+    }
+    const proof = createHash('sha1').update(`${key}${KEY_SUFFIX}`).digest('base64');
+    const headers = `Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ${proof}`;
+    this.socket.write(`HTTP/1.1 101 Switching Protocols\r\n${headers}\r\n\r\n`);
+    this.#stage = 'open';
+    return end + 4;
+  }
+
+  /** Returns the number of bytes that it has used. It checks the length before the content arrives. */
+  #readFrame(bytes: Buffer): number {
+    const [first = 0, second = 0] = [bytes[0], bytes[1]];
+    const [type, short] = [first & ~FINAL, second & ~MASKED];
+    const start = short < 126 ? 6 : short === 126 ? 8 : 14;
+    if (bytes.length < start) return 0;
+    const length =
+      start === 6 ? short : start === 8 ? bytes.readUInt16BE(2) : Number(bytes.readBigUInt64BE(2));
+    const isValid =
+      type < CLOSE
+        ? (this.#fragments ? [CONTINUATION] : [TEXT, BINARY]).includes(type)
+        : type <= PONG && first >= FINAL && length <= MAX_CONTROL_BYTES;
+    if (!isValid || second < MASKED) return (this.close(PROTOCOL_ERROR), 0);
+    const size = type < CLOSE ? length + (this.#fragments?.length ?? 0) : 0;
+    if (size > this.#maxBytes) return (this.close(TOO_LARGE), 0);
+    if (bytes.length < start + length) return 0;
+    const content = bytes.subarray(start, start + length);
+    for (let i = 0; i < length; i++) content[i]! ^= bytes[start - 4 + (i & 3)]!;
+    this.#onFrame(type, first >= FINAL, content);
+    return (this.#budget -= FRAME_COST) < 0 ? 0 : start + length;
+  }
+
+  #onFrame(type: number, isFinal: boolean, content: Uint8Array): void {
+    if (type === CLOSE) return this.close();
+    if (type === PING && !this.socket.writableNeedDrain) this.#write(PONG, content);
+    if (type > CLOSE) return;
+    const fragments = isFinal ? this.#fragments : (this.#fragments ?? new ByteWriter());
+    fragments?.append(content);
+    this.#fragments = isFinal ? undefined : fragments;
+    if (isFinal) this.report(fragments?.content() ?? content);
+  }
+
+  #write(type: number, content: Uint8Array, onWritten?: () => void): void {
+    const { length } = content;
+    const head = Buffer.alloc(length < 126 ? 2 : length < 1 << 16 ? 4 : 10);
+    head.set([FINAL | type, head.length === 2 ? length : head.length === 4 ? 126 : 127]);
+    if (head.length === 4) head.writeUInt16BE(length, 2);
+    if (head.length === 10) head.writeUInt32BE(length, 6);
+    this.socket.write(Buffer.concat([head, content]), onWritten);
+  }
+}
