@@ -30,6 +30,8 @@ pub(crate) struct Claim {
     is_new: bool,
     /// Whether this is the first start of a folder that an operator has restored or recovered.
     is_restored: bool,
+    /// Whether a survey has found a conflict.
+    had_conflict: bool,
     pub(crate) begun: Duration,
     stage: Stage,
 }
@@ -50,7 +52,8 @@ pub(crate) struct Contents {
     pub(crate) can_append: bool,
 }
 
-/// How long a server waits until a competing process that is also starting has given up.
+/// How long a server waits until a competing process that is also starting has given up, or until a second
+/// survey confirms a conflict.
 const MAX_CONTEST: Duration = Duration::from_secs(10);
 const CONTEST_DELAY: Duration = Duration::from_millis(50);
 
@@ -127,7 +130,8 @@ impl Claim {
             is_forwarded: settings.is_forwarded,
         };
         let (is_new, begun) = (id.or(logged).is_none(), context.io.now);
-        Ok(Self { node, config, seeds, is_new, is_restored, begun, stage: Stage::Waiting(begun) })
+        let stage = Stage::Waiting(begun);
+        Ok(Self { node, config, seeds, is_new, is_restored, had_conflict: false, begun, stage })
     }
 
     /// Takes a seat and the address, unless another process has precedence. Returns the last survey once
@@ -166,10 +170,15 @@ impl Claim {
         let (me, now) = (context.card(), context.io.now);
         let second_group = diagnosis::of_restored(&me, &survey).filter(|_| self.is_restored);
         if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
-            return Err(Error::Conflict(problem));
+            // A handshake has no checksum, so one flipped bit can look like a conflict.
+            if std::mem::replace(&mut self.had_conflict, true) {
+                return Err(Error::Conflict(problem));
+            }
+            return Ok(Stage::Waiting(now));
         }
-        // A competitor may have completed its survey before this process listened.
-        let is_contested = survey.cards().any(|other| claims::competes(&me, other));
+        // A competitor may have completed its survey before this process listened, or missed this survey.
+        let is_contested =
+            self.had_conflict || survey.cards().any(|other| claims::competes(&me, other));
         if is_contested && now - self.begun <= MAX_CONTEST {
             return Ok(Stage::Waiting(now + CONTEST_DELAY));
         }
