@@ -131,3 +131,35 @@ impl Follower {
             .then(|| "it started an election without a quorum of pre-votes".to_owned())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use hamok::Output;
+
+    use super::*;
+    use crate::checkers::testing::{Recording, assert_reports};
+
+    /// In one step, a node without a leader receives a message, refuses a vote, and loses its leader again.
+    fn refusal_for(leader: impl Fn(NodeId) -> NodeId) -> Recording {
+        Recording::correct().with_change(|step| {
+            let (None, Some(sender)) = (step.before.leader, step.after.leader) else {
+                return false;
+            };
+            let is_first_contact = sender != step.node && step.before.term == step.after.term;
+            if is_first_contact {
+                let (candidate, term) = (step.node, step.after.term);
+                let reason = VoteRefusal::LeaderAlive { leader: leader(sender) };
+                let event = Event::VoteRefused { candidate, term, pre_vote: true, reason };
+                step.outputs.push(Output::Event(event));
+                step.after.leader = None;
+            }
+            is_first_contact
+        })
+    }
+
+    #[test]
+    fn only_a_message_of_the_named_leader_explains_a_refusal_in_the_same_step() {
+        assert_eq!(refusal_for(|sender| sender).replay(&mut ElectionTiming::default()), Ok(()));
+        assert_reports::<ElectionTiming>(&refusal_for(|_| NodeId::new(9)), "is silent");
+    }
+}

@@ -11,7 +11,10 @@ pub(crate) fn newly_committed<'a>(
     step: &'a Step<'_>,
     known: u64,
 ) -> impl Iterator<Item = &'a Entry> {
-    let known = if writes_its_log(step.after) { known } else { u64::MAX };
+    // A leader may commit entries, and reply, in the step in which its disk fails.
+    let is_written = writes_its_log(step.after)
+        || writes_its_log(step.before) && step.received().all(|it| it.log_part().is_none());
+    let known = if is_written { known } else { u64::MAX };
     let entry = move |index| {
         cluster.node(step.node).issued.entry(index).or_else(|| step.replaced?.entry(index))
     };

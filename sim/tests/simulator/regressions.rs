@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 use hamok::{
-    Bootstrap, Call, CollectionKind, Config, Entry, EntryContent, Envelope, Event, Input,
-    JobFailure, Jobs, JobsEvent, Leases, LogPart, Map, MemberRole, Membership, NextRole, Node,
-    NodeId, NotExecuted, Outcome, Output, Queue, Refusal, Request, RequestId, Role, Sequence,
-    SessionId, Ticks,
+    Bootstrap, Call, CollectionKind, Config, Emitter, Entry, EntryContent, Envelope, Event, Index,
+    Input, JobFailure, Jobs, JobsEvent, Leases, LogPart, Map, MemberRole, Membership, NextRole,
+    Node, NodeId, NotExecuted, Outcome, Output, Queue, Refusal, Reply, Request, RequestId, Role,
+    Sequence, SessionId, Ticks, Unknown,
 };
 use hamok_sim::{
-    Checker, Clients, Cluster, Fault, Invariant, Moment, Options, Phase, Plan, Profile, Settings,
-    SimTime, Simulation, Step, Violation, checkers,
+    Checker, Clients, Cluster, Context, Fault, Invariant, Moment, Options, Phase, Plan, Profile,
+    Settings, SimTime, Simulation, Step, Violation, Workload, checkers,
 };
 
 /// A step, with what a mark needs to recognize its situation.
@@ -102,10 +102,25 @@ fn assert_reaches(
     change: fn(&mut Plan),
     mark: impl FnMut(&Seen<'_>) -> bool + Clone + 'static,
 ) {
+    assert_workload_reaches(Clients::new, faults, change, mark);
+}
+
+fn calm(faults: &[(Fault, u32)]) -> Settings {
     let mut settings = Settings::new();
     (settings.profile, settings.time, settings.operations) =
         (Profile::Calm, SimTime::from_secs(30), 0);
     settings.faults.extend(faults.iter().copied());
+    settings
+}
+
+#[track_caller]
+fn assert_workload_reaches<W: Workload>(
+    workload: impl Fn() -> W,
+    faults: &[(Fault, u32)],
+    change: fn(&mut Plan),
+    mark: impl FnMut(&Seen<'_>) -> bool + Clone + 'static,
+) {
+    let settings = calm(faults);
     for seed in 0..SEEDS {
         let (mut plan, is_reached) = (Plan::draw(&settings, seed), Rc::new(Cell::new(false)));
         plan.options = Options::default();
@@ -118,7 +133,7 @@ fn assert_reaches(
             crashed: None,
             is_reached: is_reached.clone(),
         }));
-        let report = Simulation::new(seed).plan(plan).run_checked(&mut Clients::new(), all);
+        let report = Simulation::new(seed).plan(plan).run_checked(&mut workload(), all);
         assert!(report.passed(), "{report}");
         if is_reached.get() {
             return println!("seed {seed} has reached the situation");
@@ -559,15 +574,111 @@ fn a_snapshot_of_an_entry_with_time_does_not_count_as_a_disagreement() {
     });
 }
 
-/// With one entry per message and much reordering, the workers never left the nodes a moment to agree.
+/// Calls a function every 25 ms, with the number of the call and the index of the first completed request.
+struct Script(fn(&mut Context<'_>, u64, Option<Index>), Option<Index>);
+
+impl Workload for Script {
+    fn on_start(&mut self, context: &mut Context<'_>) {
+        // A run examines its group every 50 ms. One call comes just before that.
+        context.timer(1, 0, 24_990);
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_>, client: u64, round: u64) {
+        self.0(context, round, self.1);
+        context.timer(client, round + 1, 25_000);
+    }
+
+    fn on_reply(&mut self, _: &mut Context<'_>, _: u64, _: u64, reply: Reply) {
+        if let Outcome::Done { index, .. } = reply.outcome() {
+            self.1.get_or_insert(*index);
+        }
+    }
+}
+
+fn call_at<T>(context: &mut Context<'_>, node: u64, call: Call<T>) {
+    context.request_here(1, 0, NodeId::new(node), request(call));
+}
+
+/// The workers of an application never left the nodes a moment to agree.
 #[test]
-fn a_slow_group_recovers_while_its_workers_write() {
-    let change = |plan: &mut Plan| {
-        (plan.application, plan.nodes, plan.latency) = (true, 7, (4_000, 40_000));
-        (plan.knobs.max_message_bytes, plan.knobs.heartbeat_interval) = (200, 4);
+fn a_group_recovers_while_its_workers_write() {
+    let write = |context: &mut Context<'_>, round, _| {
+        if context.now() < SimTime::from_secs(35) {
+            for node in 1..=3 {
+                call_at(context, node, Map::<u64, u64>::new("map").set(0, round));
+            }
+        }
     };
-    assert_reaches(&[(Fault::Drop, OFTEN)], change, |it| {
-        let Step { after, .. } = it.step;
-        it.phase == Phase::Liveness && it.leads() && after.last.index.since(after.committed) > 5
-    });
+    let run = |has_workers| {
+        let mut plan = Plan::draw(&calm(&[]), 0);
+        (plan.options, plan.time) = (Options::default(), SimTime::from_secs(5));
+        (plan.knobs.election_timeout, plan.knobs.heartbeat_interval) = (5, 2);
+        plan.application = has_workers;
+        Simulation::new(0).plan(plan).run(&mut Script(write, None))
+    };
+    let (with, without) = (run(true), run(false));
+    assert!(with.passed(), "{with}");
+    // Only runs with workers get the longer wait.
+    assert!(without.to_string().contains("they do not agree"), "{without}");
+}
+
+/// Checker TX counted these replies as an endless exchange, since the receiver delivers nothing.
+#[test]
+fn a_publisher_sends_many_events_to_a_node_that_has_unsubscribed() {
+    let publish = |context: &mut Context<'_>, round, _| {
+        let news = Emitter::<u8, ()>::new("news");
+        if round == 300 {
+            call_at(context, 2, news.subscribe("a", ()));
+        } else if round == 400 {
+            call_at(context, 2, news.unsubscribe("a"));
+            (0..100).for_each(|payload| call_at(context, 1, news.publish("a", payload)));
+        }
+    };
+    let change = |plan: &mut Plan| {
+        (plan.knobs.max_inflight_bytes, plan.latency, plan.disk) = (1, (100, 500), (100, 500));
+    };
+    let mut refusals = BTreeMap::new();
+    assert_workload_reaches(
+        || Script(publish, None),
+        &[],
+        change,
+        move |it| {
+            let in_tick = refusals.entry(it.cluster.node(it.step.node).ticks).or_insert(0);
+            let is_refusal = |it: &&Envelope| it.to_string().contains("not subscribed");
+            *in_tick += it.sent("PublishReply").filter(is_refusal).count();
+            *in_tick > 40
+        },
+    );
+}
+
+/// Checker AN did not know the entries that a leader commits in the step in which its disk fails.
+#[test]
+fn a_leader_replies_in_the_step_in_which_its_disk_fails() {
+    let write = |context: &mut Context<'_>, round: u64, opened: Option<Index>| {
+        let node = 1 + round % 3;
+        let Some(session) = opened.map(SessionId::new) else {
+            return call_at(context, node, hamok::open_session());
+        };
+        // The number of the second command is below the `answered_below` of the first.
+        for number in [round + 1, round].map(Sequence::new) {
+            let call = Map::<u8, u8>::new("map").set(0, 0);
+            call_at(context, node, call.in_session(session, number, number));
+        }
+    };
+    let change = |plan: &mut Plan| (plan.collects, plan.longest_fault) = (20_000, 100_000);
+    assert_workload_reaches(
+        || Script(write, None),
+        &[(Fault::WriteFails, 20_000)],
+        change,
+        |it| {
+            let Step { node, before, after, .. } = *it.step;
+            let mut others = (1..=3).map(NodeId::new).filter(|it| *it != node);
+            let committed = |id| it.cluster.node(id).status.as_ref().map(|it| it.committed);
+            after.membership == Membership::OutOfService
+                && before.role == Role::Leader
+                && others.all(|id| committed(id) < Some(after.committed))
+                && after.committed > before.committed
+                && it.outcomes().any(|it| *it == Outcome::Unknown(Unknown::ResultUnavailable))
+        },
+    );
 }
