@@ -1,14 +1,15 @@
 //! Any frames for a client and for a gateway.
 //!
 //! A real client uses a group of one member. The input decides which calls it makes, when the frames arrive, and
-//! which of them are altered or invented.
+//! which of them are altered or invented. It also decides whether the client is limited.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use arbitrary::{Arbitrary, Result, Unstructured};
 use hamok::clients::{
-    Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
+    AtMost, Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
+    GatewaySettings, Rights,
 };
 use hamok::{
     Bootstrap, Bytes, Call, Collection, Config, Emitter, Incarnation, Input, Jobs, Leases, Lock,
@@ -17,23 +18,29 @@ use hamok::{
 
 /// What happens to the client and its member.
 #[derive(Debug)]
-pub struct Script(Vec<Action>);
+pub struct Script {
+    is_limited: bool,
+    actions: Vec<Action>,
+}
 
 #[derive(Debug)]
 enum Action {
     /// Time passes, and all frames arrive.
     Pass(u8),
     Request(u8, u8),
-    /// The next frame in this direction arrives with this number of bytes at a position replaced.
-    Alter {
-        to: Side,
-        at: usize,
-        removed: usize,
-        bytes: Vec<u8>,
-    },
+    /// The next frame in this direction arrives with a change.
+    Alter(Side, Edit),
     Invent(Side, Vec<u8>),
     Disconnect,
     Resume,
+}
+
+/// Replaces this number of bytes at a position of a frame.
+#[derive(Debug)]
+pub(crate) struct Edit {
+    at: usize,
+    removed: usize,
+    bytes: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -44,47 +51,57 @@ enum Side {
 
 impl<'a> Arbitrary<'a> for Script {
     fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
-        let mut actions = Vec::new();
+        let (is_limited, mut actions) = (u.ratio(2, 3)?, Vec::new());
         while !u.is_empty() && actions.len() < MAX_ACTIONS {
             actions.push(action(u)?);
         }
-        Ok(Self(actions))
+        Ok(Self { is_limited, actions })
     }
+}
+
+impl<'a> Arbitrary<'a> for Edit {
+    fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
+        let (at, removed) = (u.int_in_range(0..=255)?, u.int_in_range(0..=9)?);
+        Ok(Self { at, removed, bytes: bytes(u, 12)? })
+    }
+}
+
+impl Edit {
+    pub(crate) fn apply(&self, frame: &mut Vec<u8>) {
+        let at = self.at % (frame.len() + 1);
+        frame.splice(at..frame.len().min(at + self.removed), self.bytes.iter().copied());
+    }
+}
+
+fn bytes(u: &mut Unstructured<'_>, most: usize) -> Result<Vec<u8>> {
+    let length = u.int_in_range(0..=most)?.min(u.len());
+    u.bytes(length).map(<[u8]>::to_vec)
 }
 
 fn action(u: &mut Unstructured<'_>) -> Result<Action> {
     let (kind, to) = (u.int_in_range(0..=15_u8)?, *u.choose(&[Side::Gateway, Side::Client])?);
-    let mut bytes = |most: usize| {
-        let length = u.int_in_range(0..=most)?.min(u.len());
-        u.bytes(length).map(<[u8]>::to_vec)
-    };
     Ok(match kind {
-        0..=3 => {
-            let bytes = bytes(9)?;
-            Action::Alter {
-                to,
-                at: u.int_in_range(0..=255)?,
-                removed: u.int_in_range(0..=2)?,
-                bytes,
-            }
-        }
-        4 => Action::Invent(to, bytes(80)?),
-        5..=7 => Action::Pass(u.int_in_range(1..=12)?),
-        8..=13 => Action::Request(u.int_in_range(0..=21)?, u.int_in_range(0..=3)?),
+        0..=3 => Action::Alter(to, u.arbitrary()?),
+        4 => Action::Invent(to, bytes(u, 80)?),
+        5..=7 => Action::Pass(*u.choose(&[1, 1, 1, 1, 2, 2, 4, 12])?),
+        8..=13 => Action::Request(u.int_in_range(0..=LAST_REQUEST)?, u.int_in_range(0..=3)?),
         14 => Action::Disconnect,
         _ => Action::Resume,
     })
 }
 
-/// Runs the script. Then all requests must be answered, and the gateway must forget the client.
+/// Runs the script. Then all requests must be answered, and the gateway must forget the client. A limited
+/// client must neither get nor change a secret.
 ///
 /// # Panics
 /// If one of the two violates a rule.
 pub fn run(script: &Script) {
-    let mut pair = Pair::new();
-    pair.pass(4);
-    script.0.iter().for_each(|action| pair.act(action));
-    pair.pass(8);
+    let mut pair = Pair::new(script.is_limited);
+    script.actions.iter().for_each(|action| pair.act(action));
+    pair.pass(2);
+    if script.is_limited {
+        pair.check_state();
+    }
     pair.disconnect();
     pair.now += Duration::from_secs(1 << 40);
     pair.step_client(None);
@@ -93,7 +110,39 @@ pub fn run(script: &Script) {
     assert_eq!((status.clients, status.leases, status.follows, status.waiting_bytes), (0, 0, 0, 0));
 }
 
+/// Returns the frames of a trusted client that makes each request, and those of its gateway.
+pub(crate) fn sample_frames() -> Vec<Vec<u8>> {
+    let mut pair = Pair::new(false);
+    for kind in (0..=LAST_REQUEST).chain(0..=6) {
+        pair.act(&Action::Request(kind, 1));
+        pair.pass(1);
+    }
+    pair.delivered
+}
+
+pub(crate) fn config() -> Config {
+    let id = NodeId::new(1);
+    let mut config =
+        Config::latest(id, Incarnation::new(1), Bootstrap::Discover { peers: vec![id] });
+    (config.election_timeout, config.heartbeat_interval) = (Ticks::new(3), Ticks::new(1));
+    config
+}
+
+/// Permits no access to the prefix `HIDDEN`, and no write outside the prefix 0.
+fn limited_rights() -> Rights {
+    let ([own, other], few) = ([0, 1].map(|it| MAP.prefix(it).expect("it is a number")), AtMost(3));
+    let rights = Rights::user("ada").write(&own, few).read(&other).push(&QUEUE, few).pop(&QUEUE);
+    let rights = rights.lock(&LOCK, few).push(&JOBS, few).work(&JOBS, few).publish(&NEWS);
+    rights.valid_for(30 * TICK)
+}
+
 struct Pair {
+    rights: Rights,
+    /// Whether the client is limited, and has not sent the secret itself.
+    has_secret: bool,
+    /// The last value that the member has written under the prefix `HIDDEN`.
+    secret: Vec<u8>,
+    delivered: Vec<Vec<u8>>,
     now: Duration,
     node: Node,
     gateway: Gateway,
@@ -106,22 +155,50 @@ struct Pair {
 }
 
 impl Pair {
-    fn new() -> Self {
-        let id = NodeId::new(1);
-        let bootstrap = Bootstrap::Discover { peers: vec![id] };
-        let mut config = Config::latest(id, Incarnation::new(1), bootstrap);
-        (config.election_timeout, config.heartbeat_interval) = (Ticks::new(3), Ticks::new(1));
-        let mut settings = GatewaySettings::default();
+    fn new(is_limited: bool) -> Self {
+        let (config, mut settings) = (config(), GatewaySettings::default());
         (settings.lease_time, settings.max_waiting_bytes) = (20 * TICK, 2_000);
         let gateway = Gateway::new(settings, &config, TICK);
         let mut node = Node::new(config).expect("the configuration is valid");
         node.keep_history(2_000);
-        let (now, connection, frames, requests, unanswered) = Default::default();
+        let (now, connection, frames, requests, unanswered, secret, delivered) = Default::default();
         let client = Client::new(1, 0);
-        let mut pair =
-            Self { now, node, gateway, client, connection, frames, requests, unanswered };
+        let (rights, has_secret) =
+            (if is_limited { limited_rights() } else { Rights::trusted("") }, is_limited);
+        let mut pair = Self {
+            rights,
+            has_secret,
+            secret,
+            delivered,
+            now,
+            node,
+            gateway,
+            client,
+            connection,
+            frames,
+            requests,
+            unanswered,
+        };
         (0..10).for_each(|_| pair.step_member(Some(Input::Tick(Ticks::new(1)))));
+        pair.call_on_member(MAP.build_index());
+        pair.pass(1);
         pair
+    }
+
+    fn call_on_member<R>(&mut self, call: Call<R>) {
+        self.requests += 1;
+        self.step_member(Some(Input::Request(RequestId::new(self.requests), of(call))));
+    }
+
+    fn check_state(&self) {
+        let entries =
+            self.node.map(&MAP).iter().map(|it| it.expect("it has the types of the right"));
+        let others = Vec::from_iter(entries.filter(|((prefix, _), _)| *prefix != 0));
+        assert_eq!(others, [((HIDDEN, 7), self.secret.clone())]);
+        assert!(self.node.queue(&QUEUE).iter().all(|it| it.is_ok()));
+        assert!(self.node.jobs(&JOBS).iter().all(|it| it.value.is_ok()));
+        let names = ["map", "queue", "lock", "jobs", "\0clients"];
+        assert_eq!(self.node.collections().map(|it| it.name).find(|it| !names.contains(it)), None);
     }
 
     fn act(&mut self, action: &Action) {
@@ -134,13 +211,12 @@ impl Pair {
                 let request = request(*kind, *detail, &self.client.view(self.now));
                 self.step_client(Some(ClientInput::Request(id, request)));
             }
-            Action::Alter { to, at, removed, bytes } => {
+            Action::Alter(to, edit) => {
                 if let Side::Client = to {
                     self.deliver_next(Side::Gateway);
                 }
                 if let Some(mut frame) = self.frames[*to as usize].pop_front() {
-                    let at = at % frame.len();
-                    frame.splice(at..frame.len().min(at + removed), bytes.iter().copied());
+                    edit.apply(&mut frame);
                     self.deliver(*to, frame);
                 }
             }
@@ -151,6 +227,8 @@ impl Pair {
     }
 
     fn pass(&mut self, ticks: u8) {
+        self.secret = [SECRET, &self.requests.to_be_bytes()].concat();
+        self.call_on_member(MAP.set((HIDDEN, 7), self.secret.clone()));
         for _ in 0..ticks {
             self.now += TICK;
             self.step_member(Some(Input::Tick(Ticks::new(1))));
@@ -166,7 +244,9 @@ impl Pair {
     }
 
     fn deliver(&mut self, to: Side, frame: Vec<u8>) {
+        self.has_secret &= !contains_secret(&frame);
         let (number, frame) = (self.connection, Bytes::from(frame));
+        self.delivered.push(frame.to_vec());
         if let Side::Client = to {
             self.gateway.accept(self.now, GatewayInput::Sent(number));
             self.step_client(Some(ClientInput::Received(number, frame)));
@@ -219,11 +299,13 @@ impl Pair {
             }
             for output in sent {
                 if let GatewayOutput::Send(_, frame) = output {
+                    let is_leaked = self.has_secret && contains_secret(&frame);
+                    assert!(!is_leaked, "a limited client gets {}", frame.escape_ascii());
                     self.frames[Side::Client as usize].push_back(frame.to_vec());
                 } else if let GatewayOutput::Authenticate(id, _) = output {
                     self.gateway.accept(
                         self.now,
-                        GatewayInput::Authenticated(id, Some(hamok::clients::Rights::trusted(""))),
+                        GatewayInput::Authenticated(id, Some(self.rights.clone())),
                     );
                 }
             }
@@ -232,11 +314,16 @@ impl Pair {
     }
 }
 
+fn contains_secret(frame: &[u8]) -> bool {
+    frame.windows(SECRET.len()).any(|it| it[0] == SECRET[0] && it == SECRET)
+}
+
+fn of<R>(call: Call<R>) -> Request {
+    call.into_parts().expect("the arguments can be encoded").0
+}
+
 /// Returns a request, and reads what the client has for it.
 fn request(kind: u8, detail: u8, view: &Node) -> Request {
-    fn of<R>(call: Call<R>) -> Request {
-        call.into_parts().expect("the arguments can be encoded").0
-    }
     let (key, ticks) = ((detail, kind), Ticks::new(detail.into()));
     let prefix = MAP.prefix(detail).expect("it is a number");
     let _ = (view.map(&MAP).iter().count(), view.queue(&QUEUE).iter().count());
@@ -253,7 +340,7 @@ fn request(kind: u8, detail: u8, view: &Node) -> Request {
         7 => of(MAP.set(key, vec![detail; 40])),
         8 => of(MAP.owned().set(key, Vec::new())),
         9 => of(MAP.expires_after(ticks).renew((detail, 7))),
-        10 => of(MAP.read(key)),
+        10 => of(MAP.read((detail, 7))),
         11 => of(MAP.build_index()),
         12 => of(MAP.drop_collection()),
         13 => of(QUEUE.push(detail)),
@@ -264,6 +351,9 @@ fn request(kind: u8, detail: u8, view: &Node) -> Request {
         18 => of(LEASES.open(detail, ticks)),
         19 => of(NEWS.publish("news", detail)),
         20 => of(hamok::end_process()),
+        21 => of(prefix.read()),
+        22 => of(MAP.remove((detail, 7))),
+        23 => of(prefix.delete_up_to(2)),
         _ => {
             let mut both = Transaction::new();
             both.require(MAP.lacks(key));
@@ -280,7 +370,10 @@ const LOCK: Lock<u8> = Lock::new("lock");
 const JOBS: Jobs<u8> = Jobs::new("jobs");
 const LEASES: Leases<u8> = Leases::new("leases");
 const NEWS: Emitter<u8, ()> = Emitter::new("news");
-const TICK: Duration = Duration::from_millis(50);
+const LAST_REQUEST: u8 = 24;
+const HIDDEN: u8 = 3;
+const SECRET: &[u8] = b"a secret value";
+pub(crate) const TICK: Duration = Duration::from_millis(50);
 /// Longer scripts take too much time.
-const MAX_ACTIONS: usize = 100;
+const MAX_ACTIONS: usize = 24;
 const MAX_ROUNDS: usize = 2_000;

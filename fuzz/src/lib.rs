@@ -6,6 +6,7 @@
 pub mod clients;
 pub mod collections;
 pub mod envelope;
+pub mod frames;
 pub mod history;
 pub mod random;
 pub mod schedule;

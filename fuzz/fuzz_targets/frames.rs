@@ -1,0 +1,6 @@
+//! See [`hamok_fuzz::frames`].
+#![no_main]
+
+use hamok_fuzz::frames::{Frame, run};
+
+libfuzzer_sys::fuzz_target!(|frame: Frame| run(&frame));
