@@ -318,6 +318,8 @@ enum ProfileArgument {
     Deployments,
     /// Whole servers and their clients. It has no other settings
     Clients,
+    /// Whole servers and limited clients, which make any call and send any frame. It has no other settings
+    Rights,
 }
 
 /// A fault that does not occur, or an invariant that is not checked.
@@ -347,9 +349,10 @@ impl SettingsArguments {
             ProfileArgument::Calm => Profile::Calm,
             ProfileArgument::Storm => Profile::Storm,
             ProfileArgument::Radioactive => Profile::Radioactive,
-            ProfileArgument::Swarm | ProfileArgument::Deployments | ProfileArgument::Clients => {
-                Profile::Swarm
-            }
+            ProfileArgument::Swarm
+            | ProfileArgument::Deployments
+            | ProfileArgument::Clients
+            | ProfileArgument::Rights => Profile::Swarm,
             ProfileArgument::Hostile => Profile::Hostile,
         };
         settings.nodes = self.nodes;

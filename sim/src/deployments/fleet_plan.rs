@@ -23,6 +23,18 @@ pub(super) struct FleetPlan {
 }
 
 impl FleetPlan {
+    pub(super) fn draw(rng: &mut Rng, has_short_log: bool) -> Self {
+        let is_mild = rng.chance(150_000);
+        Self {
+            is_mild,
+            has_whole_history: !has_short_log && rng.chance(700_000),
+            has_short_sessions: rng.chance(250_000),
+            has_skew: !is_mild && rng.chance(400_000),
+            latency: *rng.pick(&[1_000, 20_000, 150_000]),
+            window: *rng.pick(&[4, 1024, 1024]),
+        }
+    }
+
     pub(super) fn configure(&self, config: &mut Config) {
         config.sessions.window = self.window;
         config.max_pending_requests = config.max_pending_requests.min(self.window);

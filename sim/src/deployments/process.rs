@@ -38,7 +38,7 @@ pub(super) struct Process {
     due: Duration,
     last_step: Duration,
     frame: Option<Duration>,
-    clock: Arc<Clock>,
+    pub(super) clock: Arc<Clock>,
     wakeup: Arc<Wakeup>,
     tasks: Tasks,
 }

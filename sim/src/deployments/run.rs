@@ -22,6 +22,8 @@ pub enum Scenario {
     Deployments,
     /// The servers have clients.
     Clients,
+    /// The servers have limited clients, which make any call and send any frame.
+    Rights,
 }
 
 /// The result of a random run.
@@ -43,7 +45,8 @@ pub fn run(scenario: Scenario, seed: u64, is_verbose: bool) -> Run {
     let plan = Plan::draw(&mut rng);
     let panic = catch_panic(|| match scenario {
         Scenario::Deployments => Deployment::new(&mut world, rng, plan).run(),
-        Scenario::Clients => clients::run(&mut world, rng, plan),
+        Scenario::Clients => clients::run(&mut world, rng, plan, false),
+        Scenario::Rights => clients::run(&mut world, rng, plan, true),
     });
     let panic = panic.err();
     let panic = panic.map(|text| Invariant::NO_PANIC.violated(None, text));
@@ -107,7 +110,7 @@ pub fn mixed_swarm(
 
 impl Scenario {
     /// All of them.
-    pub const ALL: [Self; 2] = [Self::Deployments, Self::Clients];
+    pub const ALL: [Self; 3] = [Self::Deployments, Self::Clients, Self::Rights];
 
     /// Returns the scenario of a failure in a [`mixed_swarm`], if it had one.
     #[must_use]
@@ -121,6 +124,7 @@ impl Scenario {
         match self {
             Self::Deployments => "deployments",
             Self::Clients => "clients",
+            Self::Rights => "rights",
         }
     }
 

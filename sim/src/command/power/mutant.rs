@@ -47,6 +47,9 @@ impl Mutant {
         if self.id.starts_with('F') {
             return Some(Scenario::Clients);
         }
+        if self.id.starts_with('U') {
+            return Some(Scenario::Rights);
+        }
         let files = ["server/", "app/src/runner.rs", "app/src/ticker.rs"];
         self.edits
             .iter()

@@ -62,6 +62,7 @@ impl Trials<'_> {
         match mutant.scenario() {
             Some(Scenario::Deployments) => vec!["--profile deployments"],
             Some(Scenario::Clients) => vec!["--profile clients"],
+            Some(Scenario::Rights) => vec!["--profile rights"],
             None => self.settings.iter().map(String::as_str).collect(),
         }
     }

@@ -5,13 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{JobReceipt, Lock};
+use futures_util::future::LocalBoxFuture;
+use hamok::{JobReceipt, Lock, Queue};
 use hamok_app::{AppNode, LockGuard};
 
+use super::permits::Users;
 use crate::observation::{Invariant, Violation};
 use crate::setup::Rng;
 
 pub(super) const SEAT: Lock<()> = Lock::new("seat");
+/// The number of a client, and the number of its call.
+pub(super) const CALLS: Queue<(usize, u64)> = Queue::new("calls");
+
+pub(super) type Task = LocalBoxFuture<'static, ()>;
 
 pub(super) type Book = Rc<RefCell<Ledger>>;
 
@@ -37,6 +43,7 @@ pub(super) struct Ledger {
     pub(super) connections: BTreeMap<Owner, u64>,
     /// Whether the tasks begin nothing new.
     pub(super) is_over: bool,
+    pub(super) users: Users,
     pub(super) violation: Option<Violation>,
 }
 

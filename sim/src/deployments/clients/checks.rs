@@ -8,6 +8,7 @@ use hamok::{Collection, JobState, Leases, Node, ViewError};
 use super::actor::{Owner, SEAT};
 use super::changes::{COUNTS, LINE, PASSES, PROFILE, ROOM_COUNT, ROOMS};
 use super::fleet::Fleet;
+use super::permits::{FORGER, MAIL, NOTES, notes};
 use super::rules::{BOUNDED, EXCLUSIVE, KEEPS, VIEWS};
 use super::workload::WORK;
 use crate::deployments::world::{Pid, World};
@@ -29,6 +30,10 @@ impl Fleet {
         if is_latest {
             self.check_leases(world);
         }
+        if self.has_users() {
+            self.expire_rights(world, pid);
+            is_latest.then(|| self.check_state(world));
+        }
         self.check_holders(world);
     }
 
@@ -39,8 +44,11 @@ impl Fleet {
             .filter_map(|(lease, ())| lease.to_string().strip_prefix("lease ")?.parse().ok())
             .collect();
         let before = std::mem::replace(&mut self.leases, open);
-        for (number, client) in
-            self.clients.iter().enumerate().filter(|_| !before.is_subset(&self.leases))
+        for (number, client) in self
+            .clients
+            .iter()
+            .enumerate()
+            .filter(|it| !before.is_subset(&self.leases) && !it.1.is_unruly())
         {
             let Some(view) = client.node.as_ref().map(|node| node.read(Node::view)) else {
                 continue;
@@ -98,8 +106,12 @@ impl Fleet {
     }
 
     pub(super) fn check_goodbye(&self, world: &mut World, client: usize, reason: &Goodbye) {
-        use Goodbye::{TimedOut, TooSlow, Transport, Unavailable};
-        let is_possible = matches!(reason, TimedOut | TooSlow | Transport(_) | Unavailable);
+        use Goodbye::{Denied, Expired, TimedOut, TooSlow, Transport, Unavailable};
+        let it = &self.clients[client];
+        let is_possible = matches!(reason, TimedOut | TooSlow | Transport(_) | Unavailable)
+            || it.user.is_some() && *reason == Expired
+            || it.is_unruly() && matches!(reason, Denied(_))
+            || it.user == Some(FORGER);
         world.require(
             is_possible,
             VIEWS,
@@ -112,6 +124,12 @@ impl Fleet {
         else {
             return;
         };
+        if self.has_users() {
+            self.check_lease(world, number, &view);
+        }
+        if self.clients[number].user == Some(FORGER) {
+            return;
+        }
         let index = view.status().applied;
         let before = std::mem::replace(&mut self.clients[number].index, index);
         let difference = match self.views.get(&index) {
@@ -135,6 +153,10 @@ fn compare(client: &Node, member: &Node) -> Result<(), String> {
     same(views, &LINE, |it| Vec::from_iter(it.queue(&LINE).iter()))?;
     same(views, &PROFILE, |it| Vec::from_iter(it.record(&PROFILE).iter()))?;
     same(views, &SEAT, |it| Vec::from_iter(it.lock(&SEAT).holders()))?;
+    same(views, &MAIL, |it| Vec::from_iter(it.queue(&MAIL).iter()))?;
+    for prefix in 0..3 {
+        same(views, &notes(prefix), |it| [0, 1, 2].map(|key| it.map(&NOTES).get((prefix, key))))?;
+    }
     // A client shows a lease until everything that it has owned is removed.
     let shows_lease = |lease| !client.follows(&PASSES) || client.leases(&PASSES).contains(lease);
     if let Some((lease, _)) =

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Index, NodeView};
+use hamok::{Bytes, Index, NodeView};
 
 use super::actor::Book;
 use super::links::Links;
@@ -23,4 +23,6 @@ pub(super) struct Fleet {
     pub(super) views: BTreeMap<Index, NodeView>,
     /// The leases that are open in the last of those.
     pub(super) leases: BTreeSet<u64>,
+    /// The last frame of a client that is not forged.
+    pub(super) overheard: Bytes,
 }

@@ -25,6 +25,9 @@ impl Fleet {
         let now = world.now();
         if let GatewayOutput::Send(id, frame) = output {
             world.hash.write(&frame);
+            if self.has_users() {
+                self.check_frame(world, id as usize, &frame);
+            }
             let at = self
                 .links
                 .pass_to_client(now, id as usize, |number| ClientInput::Received(number, frame));
@@ -39,16 +42,9 @@ impl Fleet {
             self.links.close(now, id as usize);
         } else if let GatewayOutput::Authenticate(id, token) = output {
             let checked = now + Duration::from_micros(self.rng.magnitude(10, 30_000));
-            self.links.post(
-                checked,
-                Delivery::Gateway(
-                    pid,
-                    GatewayInput::Authenticated(
-                        id,
-                        (token == TOKEN).then(|| hamok::clients::Rights::trusted("")),
-                    ),
-                ),
-            );
+            let rights = (token == TOKEN).then(|| self.admit(id as usize));
+            self.links
+                .post(checked, Delivery::Gateway(pid, GatewayInput::Authenticated(id, rights)));
         }
     }
 
@@ -62,7 +58,9 @@ impl Fleet {
             self.connect(world, client, connection, address);
         } else if let (ClientOutput::Send(frame), Some(id)) = (&output, link) {
             world.hash.write(frame);
-            self.links.pass_to_gateway(now, id, GatewayInput::Received(id as u64, frame.clone()));
+            for frame in self.forge(client, frame) {
+                self.links.pass_to_gateway(now, id, GatewayInput::Received(id as u64, frame));
+            }
         } else if let ClientOutput::Close(reason) = output {
             world.note(format_args!("client {client}  has lost its connection: {reason:?}"));
             self.check_goodbye(world, client, &reason);
@@ -92,6 +90,7 @@ impl Fleet {
             latency,
             blocked_until: [cut_until; 2],
             is_open: true,
+            admission: None,
         });
         self.clients[client].link = Some(id);
         self.links.pass_to_gateway(now, id, GatewayInput::Opened(id as u64));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hamok::clients::{ClientInput, GatewayInput};
 
+use super::permits::Permit;
 use crate::deployments::world::Pid;
 
 pub(super) const TOKEN: &str = "token";
@@ -27,6 +28,16 @@ pub(super) struct Link {
     pub(super) blocked_until: [Duration; 2],
     /// Whether the gateway has it.
     pub(super) is_open: bool,
+    pub(super) admission: Option<Admission>,
+}
+
+/// The rights of the connection of a limited client.
+pub(super) struct Admission {
+    pub(super) user: usize,
+    pub(super) permit: Permit,
+    pub(super) validity: Duration,
+    /// In the time that the server counts. It is known once the server has sent a frame.
+    pub(super) end: Option<Duration>,
 }
 
 pub(super) enum Delivery {

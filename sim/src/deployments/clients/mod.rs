@@ -1,4 +1,4 @@
-//! The profile `clients`: real [clients](hamok::manual::clients) of the servers of a deployment.
+//! The profiles `clients` and `rights`: real [clients](hamok::manual::clients) of the servers of a deployment.
 //!
 //! | file | content |
 //! |---|---|
@@ -6,19 +6,23 @@
 //! | `process.rs`, `steps.rs` | a client, its clock and its tasks |
 //! | `workload.rs`, `changes.rs` | the application, part of which also runs on the members |
 //! | `checks.rs` | the rules that hold after every step |
+//! | `permits.rs`, `attempts.rs`, `users.rs` | limited clients: the model of their rights, their calls, and their rules |
 //! | `run.rs` | a random run with its faults, and the rules that hold at its end |
 
 mod actor;
+mod attempts;
 mod changes;
 mod checks;
 mod fleet;
 mod frames;
 mod guests;
 mod links;
+mod permits;
 mod process;
 mod rules;
 mod run;
 mod steps;
+mod users;
 mod workload;
 
 pub(super) use self::run::run;

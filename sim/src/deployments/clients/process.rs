@@ -7,12 +7,15 @@ use hamok::Index;
 use hamok::clients::ClientInput;
 use hamok_app::{AppNode, ClientRunner};
 
+use super::permits::POLITE;
 use crate::deployments::process::{Clock, Tasks, Wakeup};
 
 pub(super) struct ClientProcess {
     /// `None` once the process has ended.
     pub(super) runner: Option<ClientRunner>,
     pub(super) node: Option<AppNode>,
+    /// `None` if it is trusted.
+    pub(super) user: Option<usize>,
     pub(super) link: Option<usize>,
     pub(super) cut_until: Duration,
     pub(super) paused_until: Duration,
@@ -43,6 +46,11 @@ impl ClientProcess {
 
     pub(super) fn wake(&mut self, now: Duration) {
         self.due = self.due.min(now + STEP);
+    }
+
+    /// Returns whether it makes forbidden calls, so that it cannot expect any service.
+    pub(super) fn is_unruly(&self) -> bool {
+        self.user.is_some_and(|it| it != POLITE)
     }
 
     pub(super) fn is_running(&self) -> bool {

@@ -28,3 +28,17 @@ pub(super) const KEEPS: Invariant =
 
 pub(super) const BOUNDED: Invariant =
     Invariant::new("BM", "buffers, connections and steps are bounded");
+
+pub(super) const CONFINED: Invariant =
+    Invariant::new("UC", "a limited client calls, changes and takes nothing outside its rights");
+
+pub(super) const HIDDEN: Invariant =
+    Invariant::new("UH", "no frame to a limited client contains data outside its rights");
+
+pub(super) const TYPED: Invariant =
+    Invariant::new("UT", "all stored keys and values have the types of the server");
+
+pub(super) const LIMITED: Invariant = Invariant::new("UL", "quotas and rates hold");
+
+pub(super) const SERVED: Invariant =
+    Invariant::new("US", "a permitted call within the limits is not denied");

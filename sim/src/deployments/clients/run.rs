@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use super::actor::{Actor, Owner};
+use super::actor::{Actor, CALLS, Owner};
 use super::fleet::Fleet;
+use super::permits::{FORGER, POLITE};
 use super::rules::{KEEPS, ONCE};
-use super::workload::{CALLS, ONLINE};
+use super::workload::ONLINE;
 use crate::deployments::deployment::{Deployment, Plan, Seeds};
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::proxy::Dialect;
@@ -29,7 +30,7 @@ enum Fault {
     Kill,
 }
 
-pub(crate) fn run(world: &mut World, mut rng: Rng, plan: Plan) {
+pub(crate) fn run(world: &mut World, mut rng: Rng, plan: Plan, has_users: bool) {
     let plan = Plan {
         seeds: Seeds::All,
         dialect: Dialect::Current,
@@ -38,17 +39,9 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, plan: Plan) {
         has_disks: true,
         ..plan
     };
-    let is_mild = rng.chance(150_000);
-    let for_clients = FleetPlan {
-        is_mild,
-        has_whole_history: !plan.has_short_log && rng.chance(700_000),
-        has_short_sessions: rng.chance(250_000),
-        has_skew: !is_mild && rng.chance(400_000),
-        latency: *rng.pick(&[1_000, 20_000, 150_000]),
-        window: *rng.pick(&[4, 1024, 1024]),
-    };
+    let for_clients @ FleetPlan { is_mild, .. } = FleetPlan::draw(&mut rng, plan.has_short_log);
     world.note(format_args!("{for_clients:?}"));
-    let (addresses, clients, links, book, views, leases) = Default::default();
+    let (addresses, clients, links, book, views, leases, overheard) = Default::default();
     world.fleet = Some(Box::new(Fleet {
         plan: for_clients,
         rng: rng.fork(),
@@ -58,6 +51,7 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, plan: Plan) {
         book,
         views,
         leases,
+        overheard,
     }));
     let mut deployment = Deployment::new(world, rng, Plan { max_servers: plan.size, ..plan });
     // Its large values would only take time.
@@ -65,7 +59,9 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, plan: Plan) {
     let addresses = deployment.machines.iter().map(|it| it.address.clone()).collect();
     deployment.world.with_clients(|fleet, world| {
         fleet.addresses = addresses;
-        (0..fleet.rng.between(2, 4)).for_each(|_| fleet.start_client(world));
+        has_users.then(|| fleet.draw_permits());
+        let trusted = if has_users { 1 } else { fleet.rng.between(2, 4) };
+        (0..trusted).for_each(|_| fleet.start_client(world, None));
     });
     deployment.pass(Duration::from_secs(3), true);
     // A founder that fails before it has responded keeps the group at version 1, which has no commands of clients.
@@ -73,8 +69,11 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, plan: Plan) {
         let version = fleet.views.last_key_value().map(|(_, view)| view.status().version);
         (version < Some(4)).then(|| "the group has an old version".into())
     });
+    if has_users {
+        deployment.start_limited_clients();
+    }
     deployment.faults = if is_mild { 0 } else { deployment.rng.raw() & deployment.rng.raw() };
-    for _ in 0..deployment.rng.between(10, 40) {
+    for _ in 0..deployment.rng.between(10, if has_users { 16 } else { 40 }) {
         let time = deployment.time(50, 1_500);
         deployment.pass(time, true);
         deployment.world.with_clients(Fleet::inject);
@@ -88,6 +87,13 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, plan: Plan) {
 
 impl Fleet {
     fn inject(&mut self, world: &mut World) {
+        if self.has_users() && self.rng.chance(300_000) {
+            return self.shrink_rights(world);
+        }
+        self.disturb_client(world);
+    }
+
+    fn disturb_client(&mut self, world: &mut World) {
         use Fault::{Cut, Kill, Pause, Reset, Sleep, StalledCalls, StalledUpdates};
         let running =
             Vec::from_iter((0..self.clients.len()).filter(|it| self.clients[*it].is_running()));
@@ -137,7 +143,7 @@ impl Fleet {
             }
             Kill => {
                 self.kill_client(world, number);
-                self.start_client(world);
+                self.start_client(world, self.clients[number].user);
             }
         }
     }
@@ -145,11 +151,12 @@ impl Fleet {
     /// Lets each client make a last call, and the last one execute the remaining jobs. Returns the number of
     /// clients whose call has not ended.
     fn finish(&mut self, world: &World) -> Rc<Cell<usize>> {
-        let (pending, last) = (Rc::new(Cell::new(0)), self.clients.len() - 1);
+        let last = self.clients.iter().rposition(|it| !it.is_unruly());
+        let pending = Rc::new(Cell::new(0));
         self.book.borrow_mut().is_over = true;
         for (number, client) in self.clients.iter_mut().enumerate() {
-            let Some(node) = client.node.clone() else { continue };
-            if number == last {
+            let Some(node) = client.node.clone().filter(|_| !client.is_unruly()) else { continue };
+            if Some(number) == last {
                 let (node, book, rng) = (node.clone(), Rc::clone(&self.book), self.rng.fork());
                 client.tasks.spawn(Actor { node, book, rng, owner: Owner::Client(number) }.work());
             }
@@ -213,8 +220,19 @@ impl World {
 }
 
 impl Deployment<'_> {
+    fn start_limited_clients(&mut self) {
+        self.await_clients(|fleet| {
+            (!fleet.book.borrow().users.is_prepared).then(|| "the maps have no index".into())
+        });
+        self.world.with_clients(|fleet, world| {
+            [POLITE, 1, 1, 2, FORGER].into_iter().for_each(|it| fleet.start_client(world, Some(it)))
+        });
+    }
+
     fn check_clients(&mut self) {
-        let is_up = |it: &super::process::ClientProcess| !it.is_running() || it.node.is_some();
+        let is_up = |it: &super::process::ClientProcess| {
+            !it.is_running() || it.is_unruly() || it.node.is_some()
+        };
         self.await_clients(|fleet| {
             (!fleet.clients.iter().all(is_up)).then(|| "a client has never connected".into())
         });

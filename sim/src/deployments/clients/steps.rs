@@ -16,7 +16,7 @@ use crate::deployments::process::{Clock, Tasks, Wakeup};
 use crate::deployments::world::World;
 
 impl Fleet {
-    pub(super) fn start_client(&mut self, world: &mut World) {
+    pub(super) fn start_client(&mut self, world: &mut World, user: Option<usize>) {
         let speed = if self.plan.has_skew { 700 } else { self.rng.between(950, 1_050) as u32 };
         let (clock, wakeup) = (Clock::new(&world.time, speed), Arc::new(Wakeup(false.into())));
         let client = Client::new(self.addresses.len(), self.rng.raw());
@@ -29,6 +29,7 @@ impl Fleet {
                 Arc::clone(&wakeup).into(),
             )),
             node: None,
+            user,
             link: None,
             cut_until: Duration::ZERO,
             paused_until: Duration::ZERO,
@@ -55,6 +56,7 @@ impl Fleet {
 
     pub(super) fn step_client(&mut self, world: &mut World, number: usize) {
         let (now, client, mut outputs) = (world.now(), &mut self.clients[number], Vec::new());
+        self.book.borrow_mut().users.now = now;
         if let Some(sleep) = client.sleep.take() {
             client.clock.miss(sleep);
             client.inputs.insert(0, ClientInput::Resumed);
@@ -65,7 +67,13 @@ impl Fleet {
         let wait = runner.step(&mut client.inputs, &mut outputs).saturating_sub(client.clock.now());
         client.due = now + client.clock.real(wait.min(Duration::from_secs(3600))).max(STEP);
         if let Some(node) = runner.take_node() {
-            let tasks = workload::of_client(&node, number, &self.book, self.plan, &mut self.rng);
+            let tasks = workload::of_client(
+                &node,
+                (number, client.user),
+                &self.book,
+                self.plan,
+                &mut self.rng,
+            );
             tasks.into_iter().for_each(|task| client.tasks.spawn(task));
             client.node = Some(node);
         }

@@ -4,43 +4,50 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::{LocalBoxFuture, join_all};
-use hamok::{Failure, Jobs, Map, Queue, Ticks, Unknown};
+use futures_util::future::join_all;
+use hamok::{Failure, Jobs, Map, Ticks, Unknown};
 use hamok_app::AppNode;
 
-use super::actor::{Actor, Book, Owner, SEAT};
+use super::actor::{Actor, Book, CALLS, Owner, SEAT, Task};
+use super::attempts::Attempts;
 use super::changes::{self, NEWS};
+use super::permits::POLITE;
 use super::rules::{EXCLUSIVE, ONCE};
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::setup::Rng;
 
-/// The number of a client, and the number of its call.
-pub(super) const CALLS: Queue<(usize, u64)> = Queue::new("calls");
 pub(super) const ONLINE: Map<usize, ()> = Map::new("online").owned();
 pub(super) const WORK: Jobs<(usize, u64)> = Jobs::new("work");
-
-pub(super) type Task = LocalBoxFuture<'static, ()>;
 
 pub(super) fn of_member(node: &AppNode, owner: Owner, book: &Book, rng: &mut Rng) -> Vec<Task> {
     let mut actor = || Actor { node: node.clone(), book: Rc::clone(book), rng: rng.fork(), owner };
     let subscriber = node.clone();
     let subscribe = async move { drop(subscriber.retry(NEWS.subscribe("news", ())).await) };
-    vec![
+    let mut tasks = vec![
         actor().lock().boxed_local(),
         changes::write(actor()).boxed_local(),
         subscribe.boxed_local(),
-    ]
+    ];
+    let has_users = !book.borrow().users.permits.is_empty();
+    tasks.extend(has_users.then(|| Attempts::new(actor(), None).run().boxed_local()));
+    tasks
 }
 
 pub(super) fn of_client(
     node: &AppNode,
-    number: usize,
+    (number, user): (usize, Option<usize>),
     book: &Book,
     plan: FleetPlan,
     rng: &mut Rng,
 ) -> Vec<Task> {
     let (chosen, owner) = (rng.raw() | rng.raw(), Owner::Client(number));
     let mut actor = || Actor { node: node.clone(), book: Rc::clone(book), rng: rng.fork(), owner };
+    let chosen = match user {
+        None => chosen,
+        // It may lock, work, push, call in order and observe.
+        Some(POLITE) => 0b100_1111,
+        Some(_) => return vec![Attempts::new(actor(), user).run().boxed_local()],
+    };
     let all = [
         actor().lock().boxed_local(),
         actor().work().boxed_local(),

@@ -1,0 +1,155 @@
+//! A small model of rights, which shares no code with the checks of the library.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use hamok::clients::{AtMost, Rights};
+use hamok::{Emitter, Index, JobReceipt, Jobs, Lock, LockRequest, Map, MapPrefix, Queue};
+
+use crate::deployments::world::Pid;
+use crate::setup::Rng;
+
+pub(super) const NOTES: Map<(u8, u64), String> = Map::new("notes");
+pub(super) const SEEN: Map<u8, String> = Map::new("seen");
+pub(super) const TALLY: Map<(u8, String), i64> = Map::new("tally");
+pub(super) const VAULT: Map<u8, String> = Map::new("vault");
+pub(super) const MAIL: Queue<String> = Queue::new("mail");
+pub(super) const BIN: Queue<String> = Queue::new("bin");
+pub(super) const TASKS: Jobs<String> = Jobs::new("tasks");
+pub(super) const GATE: Lock<String> = Lock::new("gate");
+pub(super) const CHAT: Emitter<String, ()> = Emitter::new("chat");
+
+/// It runs the tasks of a trusted client, and must get the same service.
+pub(super) const POLITE: usize = 0;
+/// Its frames are altered, so its calls and results mean nothing.
+pub(super) const FORGER: usize = 3;
+
+/// The limit of `Tally` and `Bin`, from which nothing is removed.
+pub(super) const QUOTA: u64 = 4;
+pub(super) const RATE: u32 = 20;
+pub(super) const MANY: AtMost = AtMost(100_000);
+
+/// A collection, a prefix or a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Area {
+    Notes(u8),
+    Seen(u8),
+    Tally,
+    Mail,
+    Bin,
+    Tasks,
+    Gate,
+    Chat,
+    Calls,
+    Vault,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Verb {
+    Read,
+    /// Also to add, push, lock and publish.
+    Write,
+    /// To pop or to work.
+    Take,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Permit(pub(super) BTreeSet<(Verb, Area)>);
+
+/// What the checkers know about limited clients. It is empty in a run without them.
+#[derive(Default)]
+pub(super) struct Users {
+    /// By user. They only shrink.
+    pub(super) permits: Vec<Permit>,
+    pub(super) first_permits: Vec<Permit>,
+    /// By client, unless they have ended.
+    pub(super) admitted: BTreeMap<usize, Permit>,
+    /// The values that may be stored, and where.
+    pub(super) values: BTreeMap<String, Area>,
+    /// The index at which an area has reached its quota.
+    pub(super) full_at: BTreeMap<Area, Index>,
+    /// The user of each session, lease, claim and lock request. `None` is a trusted process.
+    pub(super) sessions: BTreeMap<u64, Option<usize>>,
+    pub(super) owners: BTreeMap<Index, Option<usize>>,
+    /// Those of the latest state, for clients to guess.
+    pub(super) receipts: Vec<JobReceipt>,
+    pub(super) holder: Option<LockRequest>,
+    /// Whether the maps have their indexes and their first entries.
+    pub(super) is_prepared: bool,
+    /// The time of the world at the last step of a client.
+    pub(super) now: Duration,
+    /// The clock of each server at its last step, and the time that it has counted.
+    pub(super) server_times: BTreeMap<Pid, (Duration, Duration)>,
+}
+
+impl Area {
+    pub(super) const ALL: [Self; 14] = {
+        use Area::{Bin, Calls, Chat, Gate, Mail, Notes, Seen, Tally, Tasks, Vault};
+        let (a, b, c, d) = (Notes(0), Notes(1), Notes(2), Notes(3));
+        [a, b, c, d, Seen(0), Seen(1), Tally, Mail, Bin, Tasks, Gate, Chat, Calls, Vault]
+    };
+
+    /// Returns the text with which its values begin, unless they are forged.
+    pub(super) fn marker(self) -> [u8; 6] {
+        [b'A' + Self::ALL.iter().position(|it| *it == self).expect("it is listed") as u8; 6]
+    }
+
+    fn verbs(self) -> &'static [Verb] {
+        match self {
+            Self::Notes(3) | Self::Vault => &[],
+            Self::Seen(_) | Self::Calls => &[Verb::Write],
+            Self::Mail | Self::Tasks => &[Verb::Read, Verb::Write, Verb::Take],
+            Self::Notes(_) | Self::Tally | Self::Bin | Self::Gate | Self::Chat => {
+                &[Verb::Read, Verb::Write]
+            }
+        }
+    }
+}
+
+impl Permit {
+    pub(super) fn draw(user: usize, rng: &mut Rng) -> Self {
+        let ppm = if user == POLITE { 0 } else { *rng.pick(&[300_000, 500_000, 800_000]) };
+        let all = Area::ALL.into_iter().flat_map(|it| it.verbs().iter().map(move |v| (*v, it)));
+        Self(all.filter(|it| rng.chance(ppm) && (user, it.1) != (FORGER, Area::Calls)).collect())
+    }
+
+    pub(super) fn allows(&self, (verb, area): (Verb, Area)) -> bool {
+        let is_map = matches!(area, Area::Notes(_) | Area::Seen(_) | Area::Tally);
+        self.0.contains(&(verb, area)) || is_map && self.0.contains(&(Verb::Write, area))
+    }
+
+    /// Returns whether a frame may contain values of the area.
+    pub(super) fn shows(&self, area: Area) -> bool {
+        let holds = area == Area::Gate && self.allows((Verb::Write, area));
+        holds || self.allows((Verb::Read, area)) || self.allows((Verb::Take, area))
+    }
+
+    pub(super) fn add_to(&self, rights: Rights, calls: &Queue<(usize, u64)>) -> Rights {
+        let tally = TALLY.prefix(0).expect("it is a number");
+        self.0.iter().fold(rights, |rights, right| match *right {
+            (Verb::Read, Area::Notes(prefix)) => rights.read(&notes(prefix)),
+            (_, Area::Notes(prefix)) => rights.write(&notes(prefix), MANY),
+            (_, Area::Seen(key)) => rights.write_key(&SEEN.owned(), key).expect("it is a number"),
+            (Verb::Read, Area::Tally) => rights.read(&tally),
+            (_, Area::Tally) => rights.add(&tally, AtMost(QUOTA)),
+            (Verb::Read, Area::Mail) => rights.read(&MAIL),
+            (Verb::Write, Area::Mail) => rights.push(&MAIL, MANY),
+            (Verb::Take, Area::Mail) => rights.pop(&MAIL),
+            (Verb::Read, Area::Bin) => rights.read(&BIN),
+            (_, Area::Bin) => rights.push(&BIN, AtMost(QUOTA)),
+            (Verb::Read, Area::Tasks) => rights.read(&TASKS),
+            (Verb::Write, Area::Tasks) => rights.push(&TASKS, MANY),
+            (Verb::Take, Area::Tasks) => rights.work(&TASKS, MANY),
+            (Verb::Read, Area::Gate) => rights.read(&GATE),
+            (_, Area::Gate) => rights.lock(&GATE, MANY),
+            (Verb::Read, Area::Chat) => rights.read(&CHAT),
+            (_, Area::Chat) => rights.publish(&CHAT),
+            (_, Area::Calls) => rights.push(calls, MANY),
+            (_, Area::Vault) => rights,
+        })
+    }
+}
+
+pub(super) fn notes(prefix: u8) -> MapPrefix<(u8, u64), String> {
+    NOTES.prefix(prefix).expect("it is a number")
+}
