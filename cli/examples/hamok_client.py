@@ -15,6 +15,7 @@ import itertools
 import json
 import logging
 import random
+import re
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -100,8 +101,10 @@ class LocalCopy:
         return default if value is None else cbor2.loads(value)
 
     def _emit(self, event: str, index: int, key: bytes, value: bytes) -> None:
-        decoded = cbor2.loads(key)
-        entry = {"key": tuple(decoded) if isinstance(decoded, list) else decoded, "value": cbor2.loads(value)}
+        entry: dict[str, Any] = {"key_hex": key.hex(), "value_hex": value.hex()}
+        with suppress(cbor2.CBORError):  # One bad value must not stop the updates.
+            found = cbor2.loads(key)
+            entry = {"key": tuple(found) if isinstance(found, list) else found, "value": cbor2.loads(value)}
         self.events.put_nowait({"event": event, "index": index, **entry})
 
     def _replace(self, index: int, items: list[Variant]) -> None:
@@ -137,6 +140,11 @@ class Client:
         self._addresses = random.sample(servers, len(servers))
         self._token, self._tls, self._timeout = token, tls, timeout
         self._socket: ClientConnection | None = None  # Set while calls may be sent.
+        for host in (address.rpartition(":")[0].strip("[]") for address in self._addresses if not tls):
+            if not re.fullmatch(r"localhost|::1|127(\.\d+){3}", host):
+                raise HamokError(
+                    ["Transport", f"without TLS, others could read the token on its way to {host}"]
+                )
         self._ready = asyncio.Event()
         self._last_failure = "no server has responded"
         self._group: int | None = None

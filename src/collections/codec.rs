@@ -88,6 +88,12 @@ pub trait Codec<T> {
     fn is_safe_to_decode(_bytes: &[u8]) -> bool {
         true
     }
+
+    /// Returns false if readers in other languages may fail on bytes that `decode` accepts.
+    #[doc(hidden)]
+    fn is_plain(_bytes: &[u8]) -> bool {
+        true
+    }
 }
 
 /// Only this crate can name these types, and so implement or call the methods that take them.
@@ -257,6 +263,10 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
         while reader.step_in() {}
         (0..MAX_DEPTH).for_each(|_| reader.step_out());
         <IgnoredAny as Decode>::decode(&mut reader).is_ok()
+    }
+
+    fn is_plain(bytes: &[u8]) -> bool {
+        super::cbor_tags::is_plain(bytes)
     }
 
     // Values contain the names, so each of them shows whether it fits.

@@ -99,7 +99,7 @@ fn a_folder_is_saved_while_its_server_appends_and_replaces_the_log() -> Result {
     })
 }
 
-/// `HAMOK_BACKUP_MIB=1024 cargo test --test operation memory -- --nocapture` measures a large state.
+/// `HAMOK_BACKUP_MIB=1024 cargo test -p hamok-cli --test operation memory -- --nocapture` measures a large state.
 #[test]
 fn a_backup_needs_little_memory() -> Result {
     const NAME: &str = "online::a_backup_needs_little_memory";

@@ -167,6 +167,7 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     const { connection } = this.#driver;
     connection.machine.disconnect(connection.now(), ['Transport', 'reconnect() was called']);
     connection.machine.link.deadline = 0;
+    connection.forgetToken();
     connection.soon();
   }
 

@@ -50,7 +50,7 @@ export class Connection {
   });
   #socket: ClientSocket | undefined;
   /** A token that has arrived too late for its attempt. Otherwise a slow function would never succeed. */
-  #lateToken: string | undefined;
+  #late: { token?: string | undefined } = {};
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isQueued = false;
 
@@ -114,6 +114,11 @@ export class Connection {
     });
   }
 
+  /** A later connection must not present a token that was requested before this call. */
+  forgetToken(): void {
+    this.#late = {};
+  }
+
   soon(): void {
     if (this.#isQueued) return;
     this.#isQueued = true;
@@ -142,6 +147,7 @@ export class Connection {
       else if (output[0] === 'send') this.#socket?.send(output[1]);
       else {
         if (output[0] === 'close') this.#closeSocket();
+        if (output[0] === 'ready') this.forgetToken();
         this.#onOutput(output);
       }
     }
@@ -180,14 +186,15 @@ export class Connection {
     });
     socket.addEventListener('open', async () => {
       try {
-        const late = this.#lateToken;
-        this.#lateToken = undefined;
+        const late = this.#late;
+        const { token: known } = late;
+        late.token = undefined;
         const text = requireText(
           'token',
-          late ?? (typeof token === 'string' ? token : await token()),
+          known ?? (typeof token === 'string' ? token : await token()),
         );
         utf8(text);
-        if (socket !== this.#socket) this.#lateToken = text;
+        if (socket !== this.#socket) late.token = text;
         input((now) => machine.onOpened(now, text));
       } catch (error) {
         fail(`the token function has failed: ${messageOf(error)}`);

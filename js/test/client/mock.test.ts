@@ -290,6 +290,18 @@ test('an emitter follows its events, and a follow that the server ends is report
   assert.deepEqual(seen, ['hello', 'NotFollowed']);
 });
 
+test('a token that was requested before reconnect() is not presented', async (t) => {
+  const providers: ((token: string) => void)[] = [];
+  const gateway = new Gateway(t, { token: () => new Promise((it) => providers.push(it)) });
+  await gateway.runTimer(0);
+  await gateway.open();
+  gateway.client.reconnect();
+  providers[0]!('former');
+  await gateway.runTimer(0);
+  await gateway.open();
+  assert.deepEqual([providers.length, gateway.take('Hello')], [2, []]);
+});
+
 test('a slow token is used by the next attempt, and a token needs TLS or loopback', async (t) => {
   let provide: (token: string) => void;
   const gateway = new Gateway(t, { token: () => new Promise((resolve) => (provide = resolve)) });

@@ -90,6 +90,11 @@ fn keys_and_values_must_have_the_types_of_the_right() {
     );
     assert_eq!(world.call(guest, raw_texts.push(field(70))), denied(Denial::WrongType));
     assert_eq!(world.call(guest, raw_texts.push(field(60))), Ok(()));
+    // Rust would ignore these: a date that is a number, another tag, `undefined`, and invalid text.
+    for unknown in [&b"\xc0\x01"[..], b"\xc2\x01", b"\xf7", b"\x61\xff", b"\x78\x01\xff"] {
+        let value = [b"\xa1\x61x", unknown].concat();
+        assert_eq!(world.call(guest, raw_texts.push(value)), denied(Denial::WrongType));
+    }
     assert_eq!(
         world.call(guest, panics.push(b"panic".to_vec())),
         Err(Failure::NotExecuted(NotExecuted::CodecPanicked))
