@@ -52,7 +52,12 @@ export class ClientPort {
     const { tls } = config;
     try {
       this.#context = tls
-        ? createSecureContext({ cert: Buffer.from(tls.cert), key: Buffer.from(tls.key) })
+        ? createSecureContext({
+            cert: Buffer.from(tls.cert),
+            key: Buffer.from(tls.key),
+            // Earlier versions let a client repeat the handshake without a limit.
+            minVersion: 'TLSv1.3',
+          })
         : undefined;
     } catch (error) {
       const message = `OpenSSL refuses \`clients.tls\`: ${(error as Error).message}`;

@@ -114,6 +114,7 @@ export class Rights {
   /** Like {@link write}, for one key. */
   writeKey<K, V>(map: HamokMap<K, V>, key: K, options: Ending = {}): Rights {
     const grant = onKeys('write', map, requireOptions(options, ENDING));
+    check(grant.prefix.length === 0, 'the target of writeKey', 'a whole map');
     // In CBOR, no other key begins with these bytes.
     return this.#grant({ ...grant, prefix: grant.key!.encode(key) });
   }
@@ -178,7 +179,8 @@ export class Rights {
   limits(limits: UserLimits): Rights {
     requireOptions(limits, LIMITS);
     for (const name of LIMITS) requireNumber(name, limits[name] ?? 0, 0, MAX_U32);
-    return this.#with({ limits: { ...this.#state.limits, ...limits } });
+    const given = Object.entries(limits).filter(([, it]) => it !== undefined);
+    return this.#with({ limits: { ...this.#state.limits, ...Object.fromEntries(given) } });
   }
 
   /** @internal */
@@ -208,9 +210,11 @@ export class Rights {
 function accepts({ key, value }: Grant, isKey: boolean, bytes: Uint8Array): boolean {
   try {
     // Another encoding of a key would be a second entry, which no program can remove by its key.
-    if (isKey) return Buffer.compare(key!.encode(key!.decode(bytes)), bytes) === 0;
-    value!.decode(bytes);
-    return true;
+    // Rust could not read another encoding of a value, such as an integer in place of a float.
+    const codec = isKey ? key! : value!;
+    const decoded = codec.decode(bytes);
+    if (!isKey && (codec === cbor.any || codec === NOTHING)) return true;
+    return Buffer.compare((codec as Type<unknown>).encode(decoded), bytes) === 0;
   } catch {
     return false;
   }

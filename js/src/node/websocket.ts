@@ -8,7 +8,7 @@ import { ByteWriter } from '../bytes.js';
 
 const [CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG] = [0, 1, 2, 8, 9, 10];
 const [FINAL, MASKED, MAX_CONTROL_BYTES] = [0x80, 0x80, 125];
-const [NORMAL, PROTOCOL_ERROR, TOO_LARGE] = [1000, 1002, 1009];
+const [NORMAL, PROTOCOL_ERROR, TOO_MANY, TOO_LARGE] = [1000, 1002, 1008, 1009];
 const KEY_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 
 /** The largest message, and all that a client may send, until it is admitted. */
@@ -17,6 +17,8 @@ const [HELLO_BYTES, ANONYMOUS_BYTES] = [4 << 10, 16 << 10];
 const UNANSWERED = 16;
 /** Each frame also counts as this many bytes, since small ones take the time of the event loop. */
 const FRAME_COST = 256;
+/** The most pings, pongs and fragments of a limited client in a second. The gateway cannot count them. */
+const SIDE_FRAMES = 200;
 /** The time for the last message after the gateway has closed the connection. */
 const CLOSE_TIME = 1000;
 
@@ -28,6 +30,7 @@ export class ClientSocket {
   #maxBytes = HELLO_BYTES;
   /** What the client may still send. */
   #budget = ANONYMOUS_BYTES;
+  #sideFrames = { second: 0, count: 0 };
   /** The beginning of a frame. */
   #pending: ByteWriter | undefined;
   /** The beginning of a message that has several frames. */
@@ -127,6 +130,11 @@ export class ClientSocket {
 
   #onFrame(type: number, isFinal: boolean, content: Uint8Array): void {
     if (type === CLOSE) return this.close();
+    if (this.limit[1] && (type > CLOSE || !isFinal)) {
+      const second = Math.floor(performance.now() / 1000);
+      if (this.#sideFrames.second !== second) this.#sideFrames = { second, count: 0 };
+      if (++this.#sideFrames.count > SIDE_FRAMES) return this.close(TOO_MANY);
+    }
     if (type === PING && !this.socket.writableNeedDrain) this.#write(PONG, content);
     if (type > CLOSE) return;
     const fragments = isFinal ? this.#fragments : (this.#fragments ?? new ByteWriter());

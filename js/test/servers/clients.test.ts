@@ -91,13 +91,14 @@ scenario('a limited client writes only its own keys, with the right types', [], 
   const map = client.createMap({ mapId: 'cursors', keyCodec: raw, valueCodec: raw });
   const [owned, expiring] = [{ owned: true }, { expiresInMs: 600_000 }];
   const nested = (depth: number): unknown => (depth ? [nested(depth - 1)] : 0);
-  await map.set(['hall', 'ada'], { x: 2, ignored: nested(10) }, owned);
+  await map.set(['hall', 'ada'], { x: 2 }, owned);
   await assert.rejects(map.set(['hall', 'bob'], { x: 3 }, owned), NO_RIGHT);
   await assert.rejects(map.set(['hall', 'ada'], { x: 3 }), NO_RIGHT);
   await assert.rejects(map.set(['notes', 'a'], { x: 3 }, { expiresInMs: 700_000 }), NO_RIGHT);
   for (const value of [{ x: 256 }, 'text', { x: 3, ignored: nested(70) }, Uint8Array.of(0xa1)]) {
     await assert.rejects(map.set(['hall', 'ada'], value, owned), WRONG_TYPE);
   }
+  await assert.rejects(map.set(['hall', 'ada'], { x: 3, unknown: 1 }, owned), WRONG_TYPE);
   const longForm = Uint8Array.of(...encode(['notes', '']).subarray(0, -1), 0x78, 0);
   for (const key of [['notes', 1], longForm]) {
     await assert.rejects(map.set(key, { x: 3 }, expiring), WRONG_TYPE);
@@ -108,7 +109,7 @@ scenario('a limited client writes only its own keys, with the right types', [], 
     Array.from(cursors.values(), ({ x }) => x),
     [1, 2, 4, 4],
   );
-  assert.equal(hamok.clientStatus.denied, 11);
+  assert.equal(hamok.clientStatus.denied, 12);
   await client.close();
   await until('the owned entry is removed', () => !cursors.has(['hall', 'ada']));
 });
@@ -181,6 +182,11 @@ test('a right that would permit more than it seems to is an error', async () => 
   const [keyCodec, valueCodec] = [cbor.ascending(cbor.u8), cbor.i64];
   const map = hamok.createMap({ mapId: 'map', keyCodec, valueCodec });
   const payloadsCodec = { a: cbor.tuple(cbor.u8), b: cbor.tuple(cbor.i8) };
+  const pairs = hamok.createMap({
+    mapId: 'pairs',
+    keyCodec: cbor.tuple(cbor.u8, cbor.u8),
+    valueCodec,
+  });
   const json = createHamokJsonBinaryCodec();
   for (const [grant, message] of [
     [() => rights.write(hamok.createMap({ mapId: 'a', keyCodec }), ONE), /valueCodec of "a"/],
@@ -198,6 +204,7 @@ test('a right that would permit more than it seems to is an error', async () => 
     [() => rights.read(map.range({ max: 3 }) as never), /map, prefix/],
     [() => rights.write(map, {} as never), /atMost/],
     [() => rights.writeKey(map, 1, { owend: true } as never), /owned/],
+    [() => rights.writeKey(pairs.prefix(1) as never, [2, 2]), /whole map/],
     [() => Rights.user('\ud800'), /well-formed/],
   ] as const) {
     assert.throws(grant, { code: 'InvalidArgument', message });
@@ -264,7 +271,7 @@ scenario('the port limits frames, unanswered bytes and the time of a check', [],
   assert.match(await endOf(undefined, (it) => it.send('text', { mask: false })), /^1002/);
   assert.match(await endOf('ada', zeros(128 << 10)), /^1000 .*Welcome.*Malformed/s);
   assert.match(await endOf('ada', zeros((128 << 10) + 1)), /^1009 .*Welcome/s);
-  assert.match(await endOf('ada', pings(9000)), /^1009 .*Welcome/s);
+  assert.match(await endOf('ada', pings(1000)), /^1008 .*Welcome/s);
   const inParts = (it: WebSocket) =>
     [0, 1].forEach(() => it.send(new Uint8Array(100_000), { fin: false }));
   assert.match(await endOf('ada', inParts), /^1009 .*Welcome/s);

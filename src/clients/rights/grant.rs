@@ -89,7 +89,9 @@ impl Types {
     }
 
     pub(super) fn of_value<T, C: Codec<T>>() -> Self {
-        let is_value = |bytes: &[u8]| C::is_safe_to_decode(bytes) && C::decode(bytes).is_ok();
+        let is_value = |bytes: &[u8]| {
+            C::is_safe_to_decode(bytes) && C::is_plain(bytes) && C::decode(bytes).is_ok()
+        };
         Self { is_value: Arc::new(is_value), ..Self::none() }
     }
 
