@@ -97,6 +97,7 @@ export type ErrorCode =
   | 'Unsupported'
   | 'Version'
   | 'Waiting'
+  | 'Warning'
   | 'WeakLock'
   | 'WrongGroup'
   | 'WrongKind'

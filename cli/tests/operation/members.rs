@@ -34,8 +34,12 @@ fn members_change_only_after_the_effect_is_shown_and_confirmed() -> Result {
 
     ask(&format!("demote {id} --yes")).ends(0, "");
     assert_eq!(ask("--json").json()["members"][2]["role"], "learner");
-    hamok(&root, &format!("status {first} --voters 3")).ends(3, "degraded");
-    // A demoted leader continues to lead for a moment, and a transfer to the leader is complete at once.
+    // A demoted leader continues to lead for a moment, and the group then has none for a moment.
+    wait_until(|| {
+        let status = hamok(&root, &format!("status {first} --voters 3 --json"));
+        status.code == Some(3) && status.json()["health"] == "degraded"
+    });
+    // A transfer to the leader is complete at once.
     wait_until(|| hamok(&root, &format!("transfer {first} {first}")).code == Some(0));
     with_leader(&root, &format!("transfer {first} {third}")).ends(5, "declined");
     ask(&format!("promote {third}")).ends(0, "now, 1 afterwards");

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hamok::clients::{AtMost, Rights};
-use hamok::{Emitter, Index, JobReceipt, Jobs, Lock, LockRequest, Map, MapPrefix, Queue};
+use hamok::{Bytes, Emitter, Index, JobReceipt, Jobs, Lock, LockRequest, Map, MapPrefix, Queue};
 
 use crate::deployments::world::Pid;
 use crate::setup::Rng;
@@ -66,6 +66,8 @@ pub(super) struct Users {
     pub(super) admitted: BTreeMap<usize, Permit>,
     /// The values that may be stored, and where.
     pub(super) values: BTreeMap<String, Area>,
+    /// The frames of other clients that the forger has sent as its own.
+    pub(super) replayed: Vec<Bytes>,
     /// The index at which an area has reached its quota.
     pub(super) full_at: BTreeMap<Area, Index>,
     /// The user of each session, lease, claim and lock request. `None` is a trusted process.

@@ -120,7 +120,10 @@ impl Fleet {
                 let at = bytes.windows(2).position(|it| it[0] < 24 && it[0] == it[1]).unwrap_or(at);
                 bytes.splice(at..bytes.len().min(at + 2), huge.repeat(2));
             }
-            9 | 10 => return vec![self.overheard.clone(), frame.clone()],
+            9 | 10 => {
+                self.book.borrow_mut().users.replayed.push(self.overheard.clone());
+                return vec![self.overheard.clone(), frame.clone()];
+            }
             _ => {}
         }
         vec![bytes.into()]
@@ -162,10 +165,17 @@ impl Fleet {
         };
         for (area, value) in &values {
             let is_forged = !Area::ALL.iter().any(|it| value.as_bytes().starts_with(&it.marker()));
-            let is_explained = match is_forged {
-                true => users.first_permits[FORGER].allows((Verb::Write, *area)),
-                false => users.values.get(value) == Some(area),
-            };
+            let is_permitted = users.values.get(value) == Some(area);
+            // Another client may have named a session of the forger, who then has repeated its frame.
+            let is_replayed = !is_permitted
+                && value.as_bytes().starts_with(&area.marker())
+                && users.replayed.iter().any(|it| find(it, value.as_bytes()).is_some());
+            let is_explained = is_permitted
+                || (is_forged || is_replayed)
+                    && users.first_permits[FORGER].allows((Verb::Write, *area));
+            if is_replayed {
+                world.note(format_args!("user {FORGER}  has written the overheard {value:?}"));
+            }
             world.require(is_explained, CONFINED, format_args!("{area:?} contains {value:?}"));
         }
         for area in [0, 1, 2, 3].map(Area::Notes).into_iter().chain([Area::Vault]) {
