@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! cargo bench -p hamok-tokio --features clients --bench servers
+//! cargo bench -p hamok-tokio --features clients --bench servers -- hamok 500    # one row, for a profiler
 //! ```
 //!
 //! - **Writes.** The callers share one connection to each server. Each makes its next write when the last one is
@@ -57,16 +58,31 @@ async fn main() -> Result<()> {
         "{:>6} {:>15} {:>9} {:>9} {:>9} {:>14}",
         "", "", "writes/s", "median", "99 %", "CPU s/100,000"
     );
+    let arguments = Vec::from_iter(std::env::args().skip(1));
+    let only = arguments.iter().find_map(|it| it.parse().ok());
     let folder = tempfile::tempdir()?;
-    measure::<hamok_tokio::Client>("hamok", Servers::start(folder.path(), 3)?).await?;
-    match etcd::start(folder.path())? {
-        Some(servers) => measure::<etcd::Connection>("etcd", servers).await?,
-        None => println!("etcd is not installed"),
+    let servers = Servers::start(folder.path(), 3)?;
+    let own = measure::<hamok_tokio::Client>("hamok", servers, only).await?;
+    if arguments.iter().any(|it| it == "hamok") {
+        return Ok(());
+    }
+    let Some(servers) = etcd::start(folder.path())? else {
+        println!("etcd is not installed");
+        return Ok(());
+    };
+    let other = measure::<etcd::Connection>("etcd", servers, only).await?;
+    for ((callers, own), (_, other)) in own.into_iter().zip(other) {
+        println!("{:>6} {callers:>5} callers   {:>9.1}", "ratio", own / other);
     }
     Ok(())
 }
 
-async fn measure<S: System>(name: &str, servers: Servers) -> Result<()> {
+/// Prints all rows, or `only` the one with this number of callers. Returns the writes per second for each number.
+async fn measure<S: System>(
+    name: &str,
+    servers: Servers,
+    only: Option<u64>,
+) -> Result<Vec<(u64, f64)>> {
     let mut connections = Vec::new();
     for address in &servers.addresses {
         connections.push(connect_when_ready::<S>(address).await?);
@@ -74,7 +90,8 @@ async fn measure<S: System>(name: &str, servers: Servers) -> Result<()> {
     let processor_time = || {
         servers.processes.iter().map(|it| usage::processor_time(it.id())).sum::<Result<Duration>>()
     };
-    for callers in CALLERS {
+    let mut rates = Vec::new();
+    for callers in only.map_or(CALLERS.into(), |it| vec![it]) {
         let (before, end) = (processor_time()?, Instant::now() + DURATION);
         let writers = (0..callers).zip(connections.iter().cycle());
         let tasks = Vec::from_iter(
@@ -90,10 +107,13 @@ async fn measure<S: System>(name: &str, servers: Servers) -> Result<()> {
             "{name:>6} {callers:>5} callers   {rate:>9.0} {} {cost:>14.2}",
             percentiles(times)
         );
+        rates.push((callers, rate));
     }
-    let times = announce(&servers.addresses, &connections[0]).await?;
-    println!("{name:>6} {FOLLOWERS:>5} followers {:>9} {}", "", percentiles(times));
-    Ok(())
+    if only.is_none() {
+        let times = announce(&servers.addresses, &connections[0]).await?;
+        println!("{name:>6} {FOLLOWERS:>5} followers {:>9} {}", "", percentiles(times));
+    }
+    Ok(rates)
 }
 
 /// Writes until `end`, and returns the duration of each write.
