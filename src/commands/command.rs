@@ -144,6 +144,16 @@ impl Command {
         ))
     }
 
+    /// Returns the name of the map and the key, if an encoded command begins like one that sets one entry.
+    pub(crate) fn written_key(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+        let [_, EXECUTE, rest @ ..] = bytes else { return None };
+        let mut reader = Reader::copying(rest);
+        (0..3).try_for_each(|_| reader.number().map(drop)).ok()?;
+        let name = reader.skip(COLLECTION).then(|| reader.place())?.ok()?;
+        let key = reader.skip_all(SET_ONE).then(|| reader.place())?.ok()?;
+        Some((&rest[name], &rest[key]))
+    }
+
     /// Decodes a command of any format version up to `newest`.
     pub(crate) fn decode(bytes: &Bytes, newest: u8) -> Result<Self, CommandError> {
         let mut command = Self::NOTHING;

@@ -6,7 +6,8 @@ use alloc::borrow::ToOwned;
 use super::engine::Engine;
 use crate::interface::{Event, Output};
 use crate::log::Snapshot;
-use crate::replica::{Difference, Effect, SnapshotError};
+use crate::replica::{Difference, Effect, ReplicatedState, SnapshotError};
+use crate::types::Index;
 
 impl Engine {
     /// Loads, applies and writes snapshots as far as the step's budget allows.
@@ -80,12 +81,29 @@ impl Engine {
     }
 
     fn apply_committed(&mut self, budget: &mut u64) {
+        let mut prefetched =
+            if self.machine.state().needs_prefetch() { Index::ZERO } else { Index::MAX };
         while *budget > 0
             && self.machine.can_apply()
             && self.machine.applied() < self.raft.committed()
         {
+            if self.machine.applied() >= prefetched {
+                prefetched = self.prefetch();
+            }
             *budget = budget.saturating_sub(self.apply_next());
         }
+    }
+
+    /// Prefetches the data for the next committed entries. Returns the index of the last one.
+    #[inline(never)]
+    fn prefetch(&self) -> Index {
+        let applied = self.machine.applied();
+        let count = self.raft.committed().since(applied).min(ReplicatedState::PREFETCHED_ENTRIES);
+        if count > 1 {
+            let mut entries = (1..=count).map(|next| self.raft.entry_to_apply(applied.plus(next)));
+            self.machine.state().prefetch(&mut entries);
+        }
+        applied.plus(count)
     }
 
     /// Applies the next committed entry. Returns its cost in bytes of the step's budget.

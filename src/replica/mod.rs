@@ -14,6 +14,7 @@ mod limit;
 mod marks;
 mod older_forms;
 mod owners;
+mod prefetch;
 mod removal;
 mod renewal;
 mod session;

@@ -39,6 +39,18 @@ impl HashIndex {
         found.map(|(_, place)| *place)
     }
 
+    /// Returns the places of keys without comparing the keys. So a few places are wrong.
+    pub(super) fn probable_places<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<Place> {
+        // With the hashes computed before, the processor can search several tables at once.
+        let mut found: Vec<u32> = keys.map(|key| self.hash(key)).collect();
+        found.retain_mut(|hash| {
+            let table = self.tables.get(self.table_of(*hash));
+            let entry = table.and_then(|it| it.iter_hash(spread(*hash)).next());
+            entry.map(|(_, place)| *hash = *place).is_some()
+        });
+        found
+    }
+
     /// Adds a key, which must be new.
     pub(super) fn insert(&mut self, key: &[u8], place: Place) {
         if self.len == self.tables.len() * KEYS_PER_TABLE {
@@ -183,6 +195,9 @@ mod tests {
                         prop_assert_eq!(found, keys.iter().position(|it| it == key).map(place));
                     }
                 }
+                let probable = index.probable_places(keys.chunks(1));
+                prop_assert_eq!(probable.len(), keys.len());
+                prop_assert!(probable.iter().all(|at| (*at as usize) < keys.len()));
                 let stored: usize = index.tables.iter().map(|table| table.len()).sum();
                 prop_assert_eq!(stored, keys.len());
                 prop_assert!(keys.len() <= index.tables.len() * KEYS_PER_TABLE);

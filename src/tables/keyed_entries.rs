@@ -12,6 +12,13 @@ impl<'a> CollectionRef<'a> {
         self.0.keyed().into_iter().flat_map(move |slots| slots.all_of(owner))
     }
 
+    /// Loads the entries of these keys into the caches of the processor.
+    pub(crate) fn prefetch<'k>(self, keys: impl Iterator<Item = &'k [u8]>) {
+        if let Some(slots) = self.0.keyed() {
+            slots.prefetch(keys);
+        }
+    }
+
     /// Returns whether the map has an index of prefixes, which may be incomplete.
     pub(crate) fn has_index(self) -> bool {
         self.0.metadata.indexed_from.is_some()

@@ -5,6 +5,8 @@
 //! key.
 
 use alloc::boxed::Box;
+use core::hint::black_box;
+use core::iter::successors;
 use core::ops::Bound;
 
 use super::hash_index::HashIndex;
@@ -91,6 +93,10 @@ impl KeyedSlots {
     /// Returns the slot at a place as snapshots contain it.
     pub(super) fn snapshot_slot(&self, place: Place) -> Option<SnapshotSlot> {
         let slot = self.get(place)?;
+        if place.is_multiple_of(PREFETCHED_SLOTS) {
+            let next = successors(Some(slot), |slot| self.get(slot.next));
+            next.take(at(PREFETCHED_SLOTS)).for_each(|slot| slot.entry.prefetch());
+        }
         Some(slot.to_snapshot(self.lifetime(slot.position)))
     }
 
@@ -131,6 +137,15 @@ impl KeyedSlots {
             KeyIndex::Hashed(index) => index.find(key, |it| self.slots[at(it)].entry.key() == key),
             KeyIndex::Ordered(places) => places.get(key).copied(),
         }
+    }
+
+    /// The loads within each of its loops do not depend on each other.
+    pub(super) fn prefetch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
+        let KeyIndex::Hashed(index) = &self.index else { return };
+        let places = index.probable_places(keys);
+        let slots = || places.iter().filter_map(|place| self.get(*place));
+        slots().for_each(|slot| _ = black_box((slot.entry.len_u64(), slot.next)));
+        slots().for_each(|slot| slot.entry.prefetch());
     }
 
     /// Returns the slots whose keys begin with `prefix`, ordered by key. Only for ordered indexes.
@@ -344,6 +359,9 @@ impl DoubleEndedIterator for Iter<'_> {
 fn at(place: Place) -> usize {
     place as usize
 }
+
+/// A snapshot loads this many entries into the caches of the processor at once.
+const PREFETCHED_SLOTS: Place = 32;
 
 /// No slot.
 pub(super) const NONE: Place = Place::MAX;

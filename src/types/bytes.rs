@@ -72,6 +72,14 @@ impl Bytes {
         *self = Self::copy_from(self);
     }
 
+    /// Loads the count of references and the first bytes into the caches of the processor.
+    #[inline]
+    pub(crate) fn prefetch(&self) {
+        let first = &self[..self.len().min(512)];
+        let bytes = first.iter().step_by(64).chain(first.last()).fold(0, |all, byte| all ^ byte);
+        core::hint::black_box((Arc::strong_count(&self.memory), bytes));
+    }
+
     /// Returns all bytes in the memory that contains these, if there is any.
     pub(crate) fn shared_memory(&self) -> Option<Self> {
         (!self.is_empty()).then(|| Self { memory: Arc::clone(&self.memory), before: 0, after: 0 })

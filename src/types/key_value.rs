@@ -93,6 +93,11 @@ impl KeyValue {
         self.0.shared_memory()
     }
 
+    #[inline]
+    pub(crate) fn prefetch(&self) {
+        self.0.prefetch();
+    }
+
     /// Copies the entry if it keeps more than `waste` other bytes in memory.
     #[inline]
     pub(crate) fn detach(&mut self, waste: usize) {
@@ -121,6 +126,10 @@ fn write_part<E>(
     write(encoded)?;
     match encoded.len() - start - 1 {
         short @ ..0x80 => encoded[start] = short.to_le_bytes()[0],
+        medium @ 0x80..0x4000 => {
+            encoded[start] = (medium >> 7).to_le_bytes()[0];
+            encoded.insert(start, medium.to_le_bytes()[0] | 0x80);
+        }
         long => {
             let mut length = Vec::with_capacity(LONGEST_LENGTH);
             varint::write(long as u64, &mut length);
@@ -163,8 +172,8 @@ impl<'de> Deserialize<'de> for KeyValue {
     }
 }
 
-/// Enough for most entries.
-const USUAL_LENGTH: usize = 128;
+/// Enough for most entries. Allocators have a much slower path for a kilobyte or more.
+const USUAL_LENGTH: usize = 1000;
 /// The maximum number of bytes that a length takes.
 const LONGEST_LENGTH: usize = 5;
 
@@ -193,6 +202,18 @@ mod tests {
             prop_assert_eq!(&encoded[before..], entry.encoded());
             prop_assert_eq!(KeyValue::place(&encoded, before), Some(before..encoded.len()));
             prop_assert_eq!(postcard::from_bytes(&encoded[before..]), Ok(entry));
+        }
+    }
+
+    #[test]
+    fn lengths_of_one_two_and_three_bytes_are_encoded() {
+        for length in [0x7f, 0x80, 0x100, 0x3fff, 0x4000] {
+            let part = vec![7; length];
+            let add = |buffer: &mut Vec<u8>| {
+                buffer.extend(&part);
+                Ok::<_, ()>(())
+            };
+            assert_eq!(KeyValue::encode(add, add), Ok(KeyValue::new(&part, &part)), "{length}");
         }
     }
 

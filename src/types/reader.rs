@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
 
     /// Reads a length and skips as many bytes. Returns their place.
     #[inline(always)]
-    fn place(&mut self) -> Result<Range<usize>, Malformed> {
+    pub(crate) fn place(&mut self) -> Result<Range<usize>, Malformed> {
         let place = varint::read_place(self.bytes, self.at).ok_or(Malformed)?;
         self.at = place.end;
         Ok(place)
