@@ -121,9 +121,14 @@ impl Shared {
         if inbox.is_closed {
             return false;
         }
+        let calls = inbox.calls.len();
         add(&mut inbox);
+        // The backend takes all calls at once, and the first one has woken it.
+        let is_further_call = 0 < calls && calls < inbox.calls.len();
         drop(inbox);
-        self.wake_backend();
+        if !is_further_call {
+            self.wake_backend();
+        }
         true
     }
 

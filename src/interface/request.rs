@@ -1,6 +1,7 @@
 //! Requests of the application.
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -38,7 +39,7 @@ pub(crate) enum ExpectedTypes {
     /// Those of a transaction, or of a record.
     OfCollections(Box<UsedTypes>),
     /// Those that a client has stated.
-    Stated(Box<[(Name, Shape)]>),
+    Stated(Arc<[(Name, Shape)]>),
 }
 
 /// The types that the parts of a request use.

@@ -136,7 +136,9 @@ impl LogSlice {
         previous: EntryId,
         entries: impl IntoIterator<Item = (Term, Payload)>,
     ) -> Result<Self, Malformed> {
-        let mut checked = List::new();
+        let entries = entries.into_iter();
+        // A message may state any number.
+        let mut checked = List::with_capacity(entries.size_hint().1.unwrap_or(0).min(1024));
         let mut last = previous;
         for (term, payload) in entries {
             let index = Index::try_from(last.index.get() + 1).map_err(|_| Malformed)?;

@@ -18,6 +18,8 @@ pub(crate) struct History {
     items: VecDeque<Recorded>,
     /// The keys and the messages of the items.
     buffers: VecDeque<Vec<u8>>,
+    /// The buffer that was removed last.
+    spare: Option<Vec<u8>>,
     /// How many buffers were removed.
     first_buffer: usize,
     bytes: u64,
@@ -51,6 +53,7 @@ impl History {
             record: Self::add,
             items,
             buffers,
+            spare: None,
             first_buffer,
             bytes,
             limit,
@@ -79,13 +82,20 @@ impl History {
                 }
             };
         }
-        while self.bytes > self.limit
+        if self.bytes > self.limit {
+            self.remove_oldest();
+        }
+    }
+
+    /// Removes a little more than necessary. Old items are in no cache, and it is faster to read many at once.
+    fn remove_oldest(&mut self) {
+        while self.bytes > self.limit - self.limit / 1024
             && self.items.len() > self.unread.unwrap_or(0)
             && let Some(oldest) = self.items.pop_front()
         {
             (self.complete_after, self.bytes) = (oldest.index, self.bytes - oldest.size());
             if oldest.buffer > self.first_buffer {
-                self.buffers.pop_front();
+                self.spare = self.buffers.pop_front().filter(|it| it.len() <= BUFFER_BYTES);
                 self.first_buffer += 1;
             }
         }
@@ -98,9 +108,7 @@ impl History {
         write: &dyn Fn(&mut Vec<u8>),
     ) -> &mut Recorded {
         if self.buffers.back().is_none_or(|last| last.len() + SPARE_BYTES > BUFFER_BYTES) {
-            // A large message may have doubled its size.
-            self.buffers.back_mut().into_iter().for_each(|last| last.shrink_to(BUFFER_BYTES));
-            self.buffers.push_back(Vec::with_capacity(BUFFER_BYTES));
+            self.begin_buffer();
         }
         let buffer = self.first_buffer + self.buffers.len() - 1;
         let out = self.buffers.back_mut().expect("one was added");
@@ -114,6 +122,23 @@ impl History {
         self.unread.iter_mut().for_each(|unread| *unread += 1);
         self.items.push_back(item);
         self.items.back_mut().expect("it was just added")
+    }
+
+    /// Replaces the last buffer by a copy, and reuses its memory. That is in a cache, so small writes to it are fast.
+    #[cold]
+    fn begin_buffer(&mut self) {
+        let mut next = self.spare.take().unwrap_or_else(|| Vec::with_capacity(BUFFER_BYTES));
+        match self.buffers.back_mut() {
+            Some(last) if last.len() <= BUFFER_BYTES => {
+                next.clone_from(last);
+                core::mem::swap(last, &mut next);
+            }
+            // A large message may have doubled its size.
+            Some(last) => last.shrink_to_fit(),
+            None => {}
+        }
+        next.clear();
+        self.buffers.push_back(next);
     }
 
     /// Continues after a snapshot that covers this index.
@@ -166,7 +191,35 @@ fn granted_to(change: &Change) -> Option<Index> {
     Some(owner.lease()?.opened_at)
 }
 
-const BUFFER_BYTES: usize = 64 << 10;
+const BUFFER_BYTES: usize = 16 << 10;
 /// A buffer with less room gets no further item, which might have to move it.
-const SPARE_BYTES: usize = 2 << 10;
+const SPARE_BYTES: usize = 1 << 10;
 const ITEM_BYTES: u64 = 96;
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+    use crate::commands::EntryChange;
+    use crate::types::KeyValue;
+
+    #[test]
+    fn reused_buffers_keep_the_latest_changes_within_the_limit() {
+        let (mut history, mut changes) = (History::new(Index::ZERO), Vec::new());
+        history.limit = 300_000;
+        for number in 1..2_000_usize {
+            let size = if number % 300 == 0 { 40_000 } else { number * 37 % 1_500 };
+            let entry = KeyValue::new(&number.to_le_bytes(), &vec![number.to_le_bytes()[0]; size]);
+            let (index, kind) =
+                (Index::new(number as u64), ChangeKind::Map(EntryChange::Insert(entry)));
+            changes.push(Change { index, name: Name::constant("map"), kind, shape: None });
+            history.add(index, &changes[number - 1..], &[]);
+            assert!(history.buffers.iter().map(Vec::capacity).sum::<usize>() < 380_000);
+        }
+        assert!((250_000..=300_000).contains(&history.bytes));
+        let kept =
+            history.after(history.complete_after).unwrap().map(|it| history.change(it).unwrap());
+        assert!(kept.eq(changes.into_iter().filter(|it| it.index > history.complete_after)));
+    }
+}

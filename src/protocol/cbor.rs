@@ -7,7 +7,6 @@ use core::convert::Infallible;
 
 use cbor4ii::core::dec::{Decode, IgnoredAny, Read, Reference};
 use cbor4ii::core::enc::{Encode, Write};
-use cbor4ii::core::types;
 
 use crate::types::{Bytes, KeyValue, List, Malformed, Name, Shape};
 
@@ -35,7 +34,8 @@ pub(crate) struct Lenient<T>(pub(crate) Option<T>);
 pub(crate) struct Items<'a> {
     rest: &'a [u8],
     depth: u8,
-    /// The last shape, which the next one mostly repeats.
+    /// The last name and the last shape, which the next ones mostly repeat.
+    name: Name,
     shape: Option<Shape>,
 }
 
@@ -48,23 +48,46 @@ struct Out<'a>(&'a mut Vec<u8>);
 const MAX_DEPTH: u8 = 64;
 
 const NULL: u8 = 0xf6;
+// The major types that each call has dozens of (RFC 8949, section 3.1). The library handles the others.
+const NUMBER: u8 = 0;
+const BYTES: u8 = 2 << 5;
+const TEXT: u8 = 3 << 5;
+const ARRAY: u8 = 4 << 5;
 
 pub(super) fn encode(value: impl Encode, out: &mut Vec<u8>) {
     value.encode(&mut Out(out)).expect("it is written to memory");
 }
 
+/// Writes a major type, and its number or length in the shortest form.
+fn put_head(major: u8, number: u64, out: &mut Vec<u8>) {
+    let [a, b, c, d, e, f, g, h] = number.to_be_bytes();
+    match number {
+        0..24 => out.push(major | h),
+        24..=0xff => out.extend_from_slice(&[major | 24, h]),
+        0x100..=0xffff => out.extend_from_slice(&[major | 25, g, h]),
+        0x1_0000..=0xffff_ffff => out.extend_from_slice(&[major | 26, e, f, g, h]),
+        _ => out.extend_from_slice(&[major | 27, a, b, c, d, e, f, g, h]),
+    }
+}
+
+fn put_string(major: u8, bytes: &[u8], out: &mut Vec<u8>) {
+    put_head(major, bytes.len() as u64, out);
+    out.extend_from_slice(bytes);
+}
+
+#[inline]
 pub(super) fn begin_array(len: usize, out: &mut Vec<u8>) {
-    types::Array::bounded(len, &mut Out(out)).expect("it is written to memory");
+    if len < 24 { out.push(ARRAY | len.to_le_bytes()[0]) } else { put_head(ARRAY, len as u64, out) }
 }
 
 pub(super) fn begin_variant(name: &str, fields: usize, out: &mut Vec<u8>) {
     begin_array(1 + fields, out);
-    encode(name, out);
+    put_string(TEXT, name.as_bytes(), out);
 }
 
 impl<'a> Items<'a> {
     pub(crate) fn new(frame: &'a [u8]) -> Self {
-        Self { rest: frame, depth: 0, shape: None }
+        Self { rest: frame, depth: 0, name: Name::default(), shape: None }
     }
 
     /// Returns the next message of the frame, which is a sequence of them (RFC 8742).
@@ -76,19 +99,32 @@ impl<'a> Items<'a> {
         T::decode(self).map_err(|_| Malformed)
     }
 
-    fn bytes(&mut self) -> Result<&'a [u8], Malformed> {
-        self.decode::<types::Bytes<&[u8]>>().map(|it| it.0)
+    /// Reads the number or the definite length of an item of this major type.
+    fn head(&mut self, major: u8) -> Result<u64, Malformed> {
+        match *self.rest.split_off_first().ok_or(Malformed)? ^ major {
+            small @ 0..24 => Ok(small.into()),
+            size @ 24..28 => {
+                let bytes = self.rest.split_off(..1 << (size - 24)).ok_or(Malformed)?;
+                Ok(bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
+            }
+            _ => Err(Malformed),
+        }
+    }
+
+    fn string(&mut self, major: u8) -> Result<&'a [u8], Malformed> {
+        let len = usize::try_from(self.head(major)?).map_err(|_| Malformed)?;
+        self.rest.split_off(..len).ok_or(Malformed)
     }
 
     pub(super) fn begin_array(&mut self) -> Result<Fields, Malformed> {
-        let len = types::Array::len(self).ok().flatten().ok_or(Malformed)?;
+        let len = usize::try_from(self.head(ARRAY)?).map_err(|_| Malformed)?;
         if self.step_in() { Ok(Fields(len)) } else { Err(Malformed) }
     }
 
-    pub(super) fn begin_variant(&mut self) -> Result<(&'a str, Fields), Malformed> {
+    pub(super) fn begin_variant(&mut self) -> Result<(&'a [u8], Fields), Malformed> {
         let mut fields = self.begin_array()?;
         fields.count()?;
-        Ok((self.decode()?, fields))
+        Ok((self.string(TEXT)?, fields))
     }
 
     pub(super) fn end_array(&mut self, fields: Fields) -> Result<(), Malformed> {
@@ -196,7 +232,7 @@ macro_rules! enums {
             fn take(items: &mut Items<'_>) -> Result<Self, Malformed> {
                 let (name, mut fields) = items.begin_variant()?;
                 let value = match name {
-                    $(stringify!($variant) => Self::$variant
+                    $(_ if name == stringify!($variant).as_bytes() => Self::$variant
                         $(($(take_field!(items, fields, $item $(, $item_via)?)),*))?
                         $({
                             $($field: take_field!(items, fields, $field $(, $via)?),)*
@@ -228,37 +264,58 @@ macro_rules! values {
 
 values! {
     bool: |it, out| encode(it, out), |items| items.decode();
-    u64: |it, out| encode(it, out), |items| items.decode();
+    u64: |it, out| put_head(NUMBER, *it, out), |items| items.head(NUMBER);
     i64: |it, out| encode(it, out), |items| items.decode();
     u8: |it, out| encode(it, out), |items| u64::take(items)?.try_into().map_err(|_| Malformed);
     u32: |it, out| encode(it, out), |items| u64::take(items)?.try_into().map_err(|_| Malformed);
     usize: |it, out| encode(*it as u64, out), |items| Ok(u64::take(items)?.try_into().unwrap_or(Self::MAX));
     String: |it, out| encode(it, out), |items| items.decode::<&str>().map(Self::from);
-    Name: |it, out| encode(it.as_str(), out), |items| Self::new(items.decode()?).map_err(|_| Malformed);
-    Bytes: |it, out| encode(types::Bytes(&it[..]), out), |items| items.bytes().map(Self::copy_from);
+    Bytes: |it, out| put_string(BYTES, it, out), |items| items.string(BYTES).map(Self::copy_from);
+}
+
+impl Wire for Name {
+    fn put(&self, out: &mut Vec<u8>) {
+        put_string(TEXT, self.as_str().as_bytes(), out);
+    }
+
+    fn take(items: &mut Items<'_>) -> Result<Self, Malformed> {
+        let text = items.string(TEXT)?;
+        if text != items.name.as_str().as_bytes() {
+            items.name = Self::new(utf8(text)?).map_err(|_| Malformed)?;
+        }
+        Ok(items.name.clone())
+    }
+}
+
+fn utf8(text: &[u8]) -> Result<&str, Malformed> {
+    str::from_utf8(text).map_err(|_| Malformed)
 }
 
 impl Wire for Shape {
     fn put(&self, out: &mut Vec<u8>) {
-        encode(self.as_str(), out);
+        put_string(TEXT, self.as_str().as_bytes(), out);
     }
 
     fn take(items: &mut Items<'_>) -> Result<Self, Malformed> {
-        let text: &str = items.decode()?;
-        items.shape.take_if(|last| last.as_str() != text);
-        Ok(items.shape.get_or_insert_with(|| Self::new(text)).clone())
+        let text = items.string(TEXT)?;
+        match &items.shape {
+            Some(last) if last.as_str().as_bytes() == text => Ok(last.clone()),
+            _ => Ok(items.shape.insert(Self::new(utf8(text)?)).clone()),
+        }
     }
 }
 
 impl Wire for KeyValue {
     fn put(&self, out: &mut Vec<u8>) {
-        encode(&[types::Bytes(self.key()), types::Bytes(self.value())][..], out);
+        begin_array(2, out);
+        put_string(BYTES, self.key(), out);
+        put_string(BYTES, self.value(), out);
     }
 
     fn take(items: &mut Items<'_>) -> Result<Self, Malformed> {
         let mut fields = items.begin_array()?;
         fields.count().and(fields.count())?;
-        let entry = Self::new(items.bytes()?, items.bytes()?);
+        let entry = Self::new(items.string(BYTES)?, items.string(BYTES)?);
         items.end_array(fields).map(|()| entry)
     }
 }
@@ -349,3 +406,37 @@ macro_rules! lists {
 }
 
 lists!(Vec List);
+
+#[cfg(test)]
+mod tests {
+    use cbor4ii::core::types;
+
+    use super::*;
+
+    #[test]
+    fn numbers_are_written_as_by_the_library() {
+        for number in (0..64).flat_map(|bit| [(1 << bit) - 1, 1 << bit]).chain([23, 24, u64::MAX]) {
+            let (mut own, mut expected) = (Vec::new(), Vec::new());
+            number.put(&mut own);
+            encode(number, &mut expected);
+            let len = usize::try_from(number).unwrap_or(0);
+            begin_array(len, &mut own);
+            types::Array::bounded(len, &mut Out(&mut expected)).unwrap();
+            assert_eq!(own, expected);
+        }
+    }
+
+    #[test]
+    fn numbers_and_strings_are_read_as_by_the_library() {
+        for (first, zeros, end) in
+            (0..=u8::MAX).flat_map(|a| (0..8).flat_map(move |b| (0..14).map(move |c| (a, b, c))))
+        {
+            let bytes = [&[first], &[0; 8][..zeros], &[2; 13]].concat();
+            let items = || Items::new(&bytes[..end]);
+            assert_eq!(items().head(NUMBER), items().decode(), "{bytes:?}");
+            let expected = items().decode::<types::Bytes<&[u8]>>().map(|it| it.0);
+            assert_eq!(items().string(BYTES), expected, "{bytes:?}");
+            assert_eq!(items().string(TEXT).and_then(utf8), items().decode(), "{bytes:?}");
+        }
+    }
+}

@@ -97,6 +97,7 @@ impl ChunkBuilder {
         let last = self.collections.last().map(|(name, _)| (name.clone(), 1));
         let next = Self { collections: last.into_iter().collect(), ..Self::new() };
         let Self { encoded, collections, first, .. } = core::mem::replace(self, next);
+        self.encoded.reserve(encoded.len().min(1 << 16) + 1024);
         let shared = first.and_then(|entry| entry.shared_memory());
         if let Some(unchanged) = shared.filter(|memory| **memory == *encoded) {
             return unchanged;

@@ -35,7 +35,7 @@ impl ReplicatedState {
                     .map_or_else(Vec::new, |it| vec![(name.clone(), it)]);
             }
             ExpectedTypes::Stated(shapes) => {
-                return self.unknown_shapes(operation, shapes.into());
+                return self.unknown_shapes(operation, &shapes);
             }
             ExpectedTypes::OfCollections(types) => {
                 self.accept_older_forms(operation, &types);
@@ -85,10 +85,12 @@ impl ReplicatedState {
     fn unknown_shapes(
         &self,
         operation: &Operation,
-        mut shapes: Vec<(Name, Shape)>,
+        shapes: &[(Name, Shape)],
     ) -> Vec<(Name, Shape)> {
-        shapes.retain(|(name, shape)| operation.schedules() || self.shape(name) != Some(shape));
-        shapes
+        let unknown = shapes
+            .iter()
+            .filter(|(name, shape)| operation.schedules() || self.shape(name) != Some(shape));
+        unknown.cloned().collect()
     }
 }
 

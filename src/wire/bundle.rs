@@ -91,7 +91,7 @@ impl Bundle {
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Vec<Envelope>, Malformed> {
-        let (header, mut envelopes) = (Header::read(reader)?, Vec::new());
+        let (header, mut envelopes) = (Header::read(reader)?, Vec::with_capacity(16));
         while envelopes.len() < 2 || reader.peek().is_some() {
             envelopes.push(Envelope { header, message: Message::read(reader)? });
         }

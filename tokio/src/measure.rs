@@ -7,7 +7,10 @@ use hamok::Failure;
 /// Records the duration and the outcome of a call.
 pub(crate) fn call(failure: Option<&Failure>, duration: Duration) {
     let outcome = match failure {
-        None => "done",
+        // A literal label needs no allocation.
+        None => {
+            return metrics::histogram!("hamok_call_seconds", "outcome" => "done").record(duration);
+        }
         Some(Failure::Refused(_)) => "refused",
         Some(Failure::NotExecuted(_)) => "not_executed",
         Some(Failure::Unknown(_)) => "unknown",

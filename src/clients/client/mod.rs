@@ -203,7 +203,7 @@ impl Client {
             self.mirror.forget_holdings();
         }
         self.moment = moment;
-        let mut replies = Vec::new();
+        let mut replies = Vec::with_capacity(self.update.len().min(MOST_SPARE_MESSAGES));
         for message in self.update.drain(..) {
             if let ToClient::Reply(id, outcome) = message {
                 replies

@@ -58,9 +58,10 @@ impl Shapes {
             name = Some(collection.clone());
         }
         let shapes = match request.types {
-            ExpectedTypes::OfHandle(types) => {
-                name.zip(types).and_then(|it| self.describe(it)).into_iter().collect()
-            }
+            ExpectedTypes::OfHandle(types) => name
+                .zip(types)
+                .and_then(|it| self.describe(it))
+                .map_or_else(List::new, |it| [it].into()),
             ExpectedTypes::OfCollections(types) => {
                 let mut shapes = List::new();
                 for shape in types.handles.into_iter().filter_map(|it| self.describe(it)) {
@@ -68,7 +69,7 @@ impl Shapes {
                 }
                 shapes
             }
-            ExpectedTypes::Stated(shapes) => shapes.into_iter().collect(),
+            ExpectedTypes::Stated(shapes) => shapes.iter().cloned().collect(),
         };
         Some((Call { id, session, timeout: None, shapes, method: Lenient(Some(method)) }, class))
     }

@@ -197,6 +197,10 @@ impl Queue {
                         false => (Some(Bytes::copy_from(frame)), work + frame.len()),
                     };
                 }
+                Piece::Encoded(bytes, _) if self.sealed == 1 && frame.is_empty() => {
+                    work += bytes.len();
+                    return (self.pop(), work);
+                }
                 Piece::Encoded(bytes, _) => frame.extend_from_slice(bytes),
             }
             self.pop();

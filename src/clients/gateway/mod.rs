@@ -17,6 +17,7 @@ mod users;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -31,7 +32,7 @@ use crate::interface::{Input, Membership};
 use crate::node::Node;
 use crate::protocol::{Goodbye, ToClient, Wire};
 use crate::requests::FIRST_CLIENT_REQUEST;
-use crate::types::{Bytes, Index, RequestId, SortedMap, SortedSet, Ticks};
+use crate::types::{Bytes, Index, Name, RequestId, Shape, SortedMap, SortedSet, Ticks};
 
 /// Serves the [`Client`](super::Client)s of one member. It owns no node, and is called around the steps of one:
 ///
@@ -75,6 +76,8 @@ pub struct Gateway {
     outputs: Vec<GatewayOutput>,
     status: GatewayStatus,
     buffer: Vec<u8>,
+    /// The shapes of the last call, whose memory the next one can mostly share.
+    shapes: Arc<[(Name, Shape)]>,
 }
 
 /// The limits of a [`Gateway`].
@@ -190,6 +193,7 @@ impl Gateway {
             outputs: Vec::new(),
             status: GatewayStatus::default(),
             buffer: Vec::new(),
+            shapes: Arc::default(),
         }
     }
 

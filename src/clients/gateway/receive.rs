@@ -1,6 +1,7 @@
 //! Admits clients, and handles their frames.
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 use core::time::Duration;
 
 use super::connection::{Connection, FollowCall, Stage, Turn};
@@ -12,7 +13,7 @@ use crate::commands::{CLIENTS_FROM_VERSION, MAX_STEPS, Operation};
 use crate::interface::{Denial, ExpectedTypes, NotExecuted, Outcome, Request, RequestKind};
 use crate::node::Serving;
 use crate::protocol::{Call, Goodbye, Items, Method, ToGateway, VERSION};
-use crate::types::{Bytes, Identity, Index};
+use crate::types::{Bytes, Identity, Index, Name, Shape};
 
 impl Gateway {
     pub(super) fn on_opened(&mut self, now: Duration, id: u64) {
@@ -183,7 +184,7 @@ impl Gateway {
         let (number, has_session) = (call.id, call.session.is_some());
         let client = Identity::of_client(connection.lease.unwrap_or(Index::ZERO));
         let user = connection.rights.as_ref().map(|it| &it.user);
-        match request_of(call, (client, user), lease_time) {
+        match request_of(call, (client, user), lease_time, &mut self.shapes) {
             // In a session of the program, it would reach members that know no owners of this kind. The opening
             // of the client's own session is left to the node, which waits if the version may follow soon.
             Some(_) if has_session && self.version < CLIENTS_FROM_VERSION => {
@@ -222,6 +223,7 @@ fn request_of(
     call: Call,
     (client, user): (Identity, Option<&Bytes>),
     lease_time: u64,
+    last_shapes: &mut Arc<[(Name, Shape)]>,
 ) -> Option<Request> {
     let Call { session, timeout, shapes, method, .. } = call;
     let command = |mut operation: Operation| {
@@ -245,7 +247,10 @@ fn request_of(
     };
     request.timeout = timeout;
     if !shapes.is_empty() {
-        request.types = ExpectedTypes::Stated(shapes.into_boxed_slice());
+        if **last_shapes != *shapes {
+            *last_shapes = shapes.into_vec().into();
+        }
+        request.types = ExpectedTypes::Stated(Arc::clone(last_shapes));
     }
     Some(request)
 }

@@ -33,6 +33,9 @@ impl Gateway {
             // The snapshot may also cover commands, whose replies would then claim that they have not run.
             self.close_where(Goodbye::Unavailable, &|it| it.stage == Stage::Open);
         }
+        if self.routes.len() == 0 && self.owners.is_empty() {
+            return;
+        }
         let history = &*node.history_mut();
         for item in history.last(unread) {
             match history.read(item) {
