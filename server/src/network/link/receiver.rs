@@ -1,12 +1,11 @@
 //! The receiving end of a stream.
 
-use std::mem;
 use std::time::Duration;
 
 use hamok::MAX_ENVELOPE_BYTES;
 
 use super::frame::{Frame, Kind, damaged};
-use super::window::MIN_BYTES;
+use super::window::{MIN_BYTES, Window};
 use crate::io::Cause;
 use crate::network::sockets::{Io, MAX_SILENCE, Socket, release_memory, timed_out};
 
@@ -26,6 +25,8 @@ pub(crate) struct Receiver {
     /// The position of the next frame on this connection.
     position: u64,
     acknowledged: u64,
+    /// The window of the sender is at least as large, once it has all acknowledgements.
+    window: Window,
     /// When the frames after `acknowledged` must be acknowledged, if there are any.
     due: Option<Duration>,
     /// When the last frame arrived.
@@ -34,13 +35,18 @@ pub(crate) struct Receiver {
 
 /// The time for which small messages wait to share an acknowledgement.
 const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(20);
+/// The most bytes that share an acknowledgement without need. The sender keeps them in memory.
+const MAX_OPEN_BYTES: usize = 96 << 10;
+/// The memory that is kept for the pieces of the next message.
+const SPARE_BYTES: usize = 64 << 10;
 
 impl Receiver {
     /// Returns a receiver once the sender uses this connection.
     pub(crate) fn start(io: &mut Io, socket: &Socket) -> Result<Option<Self>, Cause> {
         let Some(frame) = Frame::take(io.input(socket))? else { return Ok(None) };
         let ([id, position], socket) = (frame.numbers(Kind::Start)?, socket.clone());
-        Ok(Some(Self { socket, id, position, acknowledged: position, due: None, since: io.now }))
+        let (acknowledged, window) = (position, Window::new(Duration::ZERO));
+        Ok(Some(Self { socket, id, position, acknowledged, window, due: None, since: io.now }))
     }
 
     /// Passes each message that has arrived to `deliver`.
@@ -69,11 +75,13 @@ impl Receiver {
         }
         release_memory(input);
         io.check(&self.socket)?;
+        let open = usize::try_from(self.position - self.acknowledged).unwrap_or(usize::MAX);
         // Below this, no sender waits for an acknowledgement.
-        let is_much = self.position - self.acknowledged >= MIN_BYTES as u64;
+        let is_much = open >= (self.window.size(now) / 4).clamp(MIN_BYTES, MAX_OPEN_BYTES);
         if self.due.take_if(|due| is_much || io.is_due(*due)).is_some() {
             io.send(&self.socket, |output| Kind::Received.write_numbers([self.position], output));
             self.acknowledged = self.position;
+            self.window.on_arrived(open, now);
         }
         // The sender detects a frame that makes no progress, and replaces the connection.
         if io.is_due(self.since + MAX_SILENCE) { Err(timed_out()) } else { Ok(()) }
@@ -92,9 +100,45 @@ impl Stream {
             Kind::Whole => deliver(content),
             Kind::Piece | Kind::LastPiece if fits => {
                 self.pieces.extend_from_slice(content);
-                if *kind == Kind::Piece { Ok(()) } else { deliver(&mem::take(&mut self.pieces)) }
+                if *kind == Kind::Piece {
+                    return Ok(());
+                }
+                let delivered = deliver(&self.pieces);
+                self.pieces.clear();
+                self.pieces.shrink_to(SPARE_BYTES);
+                delivered
             }
             Kind::Piece | Kind::LastPiece | Kind::Start | Kind::Received => Err(damaged()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::io::Connection;
+
+    #[test]
+    fn acknowledgements_become_rarer_and_never_block_the_sender() {
+        let (mut io, mut stream) = (Io::new([0; 32]), Stream::default());
+        let socket = io.adopt(Connection(1));
+        Kind::Start.write_numbers([7, 0], io.input(&socket));
+        let mut receiver = Receiver::start(&mut io, &socket).ok().flatten().expect("it starts");
+        let mut of_sender = Window::new(Duration::ZERO);
+        for _ in 0..2 {
+            io.now += Duration::from_secs(1);
+            let (mut open, mut acknowledged) = (0, Vec::new());
+            while acknowledged.len() < 20 {
+                assert!(open < of_sender.size(io.now), "{acknowledged:?}");
+                Kind::Whole.write(&[0; 4088], io.input(&socket));
+                open += 4096;
+                receiver.poll(&mut io, &mut stream, &mut |_| Ok(())).expect("it is intact");
+                if io.outputs.pop().is_some() {
+                    of_sender.on_arrived(open, io.now);
+                    acknowledged.push(std::mem::take(&mut open));
+                }
+            }
+            assert_eq!((acknowledged[0], acknowledged[19]), (MIN_BYTES, MAX_OPEN_BYTES));
         }
     }
 }
