@@ -254,7 +254,7 @@ impl Folder<'_> {
         settings.lobby.inspect(|_| Lobby::set_timeouts(&mut config));
         if settings.clients.is_some() {
             // Snapshots are then rarer, and after a restart the history for clients reaches further back.
-            (config.max_log_bytes, config.max_log_entries) = (32 << 20, 1 << 18);
+            (config.max_log_bytes, config.max_log_entries) = (64 << 20, 1 << 19);
         }
         if let Some(configure) = settings.configure.take() {
             configure(&mut config);

@@ -65,15 +65,21 @@ impl Handles {
             }
             Operation::Write { file, offset, ref bytes } => {
                 write_all_at(&self.files[&file], bytes, offset)?;
+                // A replacement is about to copy the latest records.
+                #[cfg(target_os = "linux")]
+                if file == File::Log && !self.files.contains_key(&File::NewLog) {
+                    release_cache(&self.files[&file], offset, bytes.len());
+                }
             }
             Operation::Truncate { file, length } => self.files[&file].set_len(length)?,
             Operation::Sync(file) => self.files[&file].sync_data()?,
             Operation::Close(file) => drop(self.files.remove(&file)),
             Operation::Rename { from, to } => {
-                self.files.remove(&to);
+                let replaced = self.files.remove(&to).filter(is_large);
                 fs::rename(self.path.join(from.name()), self.path.join(to.name()))?;
                 let handle = self.files.remove(&from);
                 self.files.extend(handle.map(|handle| (to, handle)));
+                replaced.into_iter().for_each(close_in_background);
             }
             Operation::Remove(file) => {
                 self.files.remove(&file);
@@ -97,6 +103,30 @@ impl Handles {
         self.files.insert(file, handle);
         Ok(())
     }
+}
+
+/// Removes records from the cache of the system, a little after they were appended. Only the next start reads them.
+/// Later appends then reuse the same pages of memory, which is faster than to get unused ones.
+#[cfg(target_os = "linux")]
+fn release_cache(log: &fs::File, offset: u64, appended: usize) {
+    const PART: u64 = 1 << 20;
+    let [start, end] =
+        [offset, offset + appended as u64].map(|it| (it / PART).saturating_sub(1) * PART);
+    if let length @ Some(_) = std::num::NonZero::new(end - start) {
+        // It is only advice.
+        let _ = rustix::fs::fadvise(log, start, length, rustix::fs::Advice::DontNeed);
+    }
+}
+
+/// Returns whether it takes longer to free a file than to sync a write.
+fn is_large(file: &fs::File) -> bool {
+    cfg!(unix) && file.metadata().is_ok_and(|it| it.len() > 4 << 20)
+}
+
+/// The system frees a replaced file when its last handle is closed. Writes should not wait for that.
+fn close_in_background(file: fs::File) {
+    // If no thread can be started, this closes the file at once.
+    drop(thread::Builder::new().name("hamok-disk".into()).spawn(|| drop(file)));
 }
 
 /// Makes the entries of a folder durable: new, renamed and removed files.

@@ -285,3 +285,25 @@ fn a_link_that_changes_later_does_not_redirect_the_writes() {
     outcomes.iter().for_each(drop);
     assert!(first.join("log").exists() && !second.join("log").exists());
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_replaced_log_of_any_size_is_closed() -> io::Result<()> {
+    let folder = tempdir()?;
+    let path = folder.path().canonicalize()?;
+    let mut handles = Handles::new(path.clone());
+    for size in [1, 5 << 20, 2] {
+        handles.perform(&Operation::Create(File::NewLog))?;
+        handles.perform(&Operation::Rename { from: File::NewLog, to: File::Log })?;
+        handles.perform(&Operation::Write { file: File::Log, offset: 0, bytes: vec![7; size] })?;
+        assert!(fs::read(path.join("log"))? == vec![7; size]);
+    }
+    for _ in 0..1000 {
+        let open = fs::read_dir("/proc/self/fd")?.flatten().flat_map(|it| fs::read_link(it.path()));
+        if open.filter(|it| it.starts_with(&path)).count() == 1 {
+            return Ok(());
+        }
+        std::thread::sleep(std::time::Duration::from_millis(10));
+    }
+    Err(ErrorKind::TimedOut.into())
+}
