@@ -3,6 +3,7 @@
 
 mod client;
 mod connect;
+mod movable;
 mod port;
 mod socket;
 

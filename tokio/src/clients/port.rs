@@ -1,6 +1,8 @@
 //! The port of a server for clients.
 //!
 //! Its sockets have their own thread. Otherwise thousands of handshakes would delay the heartbeats of the node.
+//! A few trusted connections move to the thread of the node, which saves two wakeups for each frame and its reply.
+//! With many connections, the frames share those wakeups.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,17 +12,21 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, Either, select};
 use hamok::Bytes;
-use hamok::clients::{GatewayInput, GatewayOutput, GatewaySettings, MAX_HELLO_BYTES, Rights};
+use hamok::clients::{
+    GatewayInput, GatewayOutput, GatewaySettings, MAX_FRAME_BYTES, MAX_HELLO_BYTES, Rights,
+};
 use hamok_server::Input;
 use subtle::ConstantTimeEq;
 use tokio::net::{TcpListener, TcpStream, lookup_host};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 use tokio_websockets::{Limits, ServerBuilder};
 
+use super::movable::Movable;
 use super::socket::{self, Outgoing, Socket, Transport};
 use crate::error::StartError;
 use crate::inbox::Inbox;
@@ -42,8 +48,13 @@ pub struct ClientPort {
 
 type Check = Arc<dyn Fn(String) -> BoxFuture<'static, Option<Rights>> + Send + Sync>;
 
-/// The frames for each connection, and the size of the largest frame that its client may send.
-type Connections = BTreeMap<u64, (UnboundedSender<Outgoing>, usize)>;
+struct Connection {
+    frames: UnboundedSender<Outgoing>,
+    /// The size of the largest frame that its client may send.
+    limit: usize,
+    /// Lets its task move to the thread of the node. `None` once the token is checked.
+    on_trusted: Option<oneshot::Sender<()>>,
+}
 
 /// The open port. It closes when it is dropped.
 pub(crate) struct Port {
@@ -56,7 +67,9 @@ pub(crate) struct Port {
 
 struct Shared {
     inbox: Arc<Inbox>,
-    connections: Mutex<Connections>,
+    connections: Mutex<BTreeMap<u64, Connection>>,
+    /// The runtime of the node, and its free places for connections.
+    node: (Handle, Arc<Semaphore>),
     tls: Option<Tls>,
 }
 
@@ -64,6 +77,8 @@ struct Shared {
 const CHECK_TIME: Duration = Duration::from_secs(5);
 /// What a client may send before it is admitted. The WebSocket library limits neither headers nor pings.
 const ANONYMOUS_BYTES: u64 = 16 << 10;
+/// The most connections on the thread of the node.
+const MAX_BESIDE_NODE: usize = 8;
 
 impl ClientPort {
     /// Listens at `address`, and trusts the clients that present this token.
@@ -126,8 +141,9 @@ impl Port {
             let _entered = thread.runtime.enter();
             TcpListener::from_std(listener).map_err(failed)?
         };
+        let node = (Handle::current(), Arc::new(Semaphore::new(MAX_BESIDE_NODE)));
         let shared =
-            Arc::new(Shared { inbox: Arc::clone(inbox), connections: Mutex::default(), tls });
+            Arc::new(Shared { inbox: Arc::clone(inbox), connections: Mutex::default(), node, tls });
         thread.runtime.spawn(Arc::clone(&shared).listen(listener));
         let runtime = caller.unwrap_or(&thread.runtime).clone();
         Ok(Some(Self { shared, check, runtime, _thread: thread }))
@@ -137,10 +153,7 @@ impl Port {
         match output {
             GatewayOutput::Send(id, frame) => {
                 // The connection may have ended, which the gateway is about to learn.
-                self.shared
-                    .connections()
-                    .get(&id)
-                    .map(|(frames, limit)| frames.send((frame, *limit)));
+                self.shared.connections().get(&id).map(|it| it.frames.send((frame, it.limit)));
             }
             GatewayOutput::Close(id, reason) => {
                 tracing::debug!(%reason, "closing the connection of a client");
@@ -152,10 +165,10 @@ impl Port {
                     let checked = AssertUnwindSafe(async { check(token).await }).catch_unwind();
                     let rights =
                         timeout(CHECK_TIME, checked).await.ok().and_then(Result::ok).flatten();
-                    if let Some((rights, (_, limit))) =
+                    if let Some((rights, connection)) =
                         rights.as_ref().zip(shared.connections().get_mut(&id))
                     {
-                        *limit = rights.max_frame_bytes();
+                        connection.admit(rights);
                     }
                     shared.pass(GatewayInput::Authenticated(id, rights));
                 });
@@ -165,16 +178,47 @@ impl Port {
     }
 }
 
+impl Drop for Port {
+    /// Ends the connections on the thread of the node, too.
+    fn drop(&mut self) {
+        self.shared.connections().clear();
+    }
+}
+
+impl Connection {
+    fn admit(&mut self, rights: &Rights) {
+        self.limit = rights.max_frame_bytes();
+        // Limited clients have smaller frames.
+        if let Some(task) = self.on_trusted.take().filter(|_| self.limit == MAX_FRAME_BYTES) {
+            // The connection may have ended.
+            let _ = task.send(());
+        }
+    }
+}
+
 impl Shared {
     async fn listen(self: Arc<Self>, mut listener: TcpListener) {
         for id in 0.. {
             let stream;
             (listener, stream, _) = accept(listener).await;
-            let (sender, frames) = unbounded_channel();
-            self.connections().insert(id, (sender, MAX_HELLO_BYTES));
+            let ((sender, frames), (on_trusted, trusted)) =
+                (unbounded_channel(), oneshot::channel());
+            let (limit, on_trusted) = (MAX_HELLO_BYTES, Some(on_trusted));
+            self.connections().insert(id, Connection { frames: sender, limit, on_trusted });
             // So the limits of the gateway include the handshakes.
             self.pass(GatewayInput::Opened(id));
-            tokio::spawn(Arc::clone(&self).serve(id, stream, frames));
+            let task = Arc::clone(&self).serve(id, stream, frames).boxed();
+            tokio::spawn(Arc::clone(&self).place(task, trusted));
+        }
+    }
+
+    /// Runs the task of a connection. Once it is `trusted`, it moves to the thread of the node if that has a free place.
+    async fn place(self: Arc<Self>, task: BoxFuture<'static, ()>, trusted: oneshot::Receiver<()>) {
+        let Either::Left((trusted, task)) = select(trusted, task).await else { return };
+        let (runtime, places) = &self.node;
+        match trusted.ok().and_then(|()| Arc::clone(places).try_acquire_owned().ok()) {
+            Some(place) => drop(runtime.spawn(task.map(|()| drop(place)))),
+            None => task.await,
         }
     }
 
@@ -206,6 +250,7 @@ impl Shared {
 
     async fn handshake(&self, stream: TcpStream) -> io::Result<Socket> {
         stream.set_nodelay(true)?;
+        let stream = Movable::new(stream);
         let stream: Box<dyn Transport> = match &self.tls {
             Some(tls) => Box::new(tls::clients::accept(tls, stream).await?),
             None => Box::new(stream),
@@ -219,7 +264,7 @@ impl Shared {
         self.inbox.push(Input::Client(input));
     }
 
-    fn connections(&self) -> MutexGuard<'_, Connections> {
+    fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, Connection>> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -10,12 +10,10 @@ use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
 use super::{Tls, TlsError, authorities_in, explain, host, provider};
+use crate::sockets::Duplex;
 
 /// Accepts a client with the current certificate of `tls`.
-pub(crate) async fn accept(
-    tls: &Tls,
-    stream: TcpStream,
-) -> io::Result<server::TlsStream<TcpStream>> {
+pub(crate) async fn accept<S: Duplex>(tls: &Tls, stream: S) -> io::Result<server::TlsStream<S>> {
     let of_members = Arc::clone(tls.endpoints().acceptor.config());
     let mut config = ServerConfig::builder_with_provider(Arc::clone(of_members.crypto_provider()))
         .with_safe_default_protocol_versions()

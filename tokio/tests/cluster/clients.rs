@@ -98,6 +98,25 @@ async fn a_shutdown_passes_on_locks_jobs_and_entries_at_once() {
     assert_eq!(first.call(sync()).await, Err(Failure::NotExecuted(NotExecuted::Stopped)));
 }
 
+/// The first eight connections move to the thread of the node.
+#[tokio::test]
+async fn connections_on_both_threads_work_and_continue_after_a_restart() {
+    let places = Places::new(1);
+    let (nodes, ports) = start(&places).await;
+    let mut clients = Vec::new();
+    for sum in 1..=10 {
+        let client = connect(&ports).await;
+        assert_eq!(add(&client, "ada").await, Some(sum));
+        clients.push(client);
+    }
+    nodes[0].shutdown().await.expect("it stops");
+    let builder = places.builder(0).clients(ClientPort::new(&ports[0], TOKEN));
+    let _node = builder.start().await.expect("its port is free again");
+    for (client, sum) in clients.iter().zip(11..) {
+        assert_eq!(add(client, "ada").await, Some(sum));
+    }
+}
+
 #[tokio::test]
 async fn the_last_handle_closes_the_connection() {
     let places = Places::new(1);
