@@ -20,8 +20,10 @@ mod process;
 mod usage;
 
 use std::error::Error;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
+use futures_util::future::try_join_all;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
@@ -29,8 +31,16 @@ use self::process::Servers;
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
+/// As the manual recommends for busy servers. The clients of both systems use it, too.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const CALLERS: [u64; 3] = [1, 50, 500];
-const DURATION: Duration = Duration::from_secs(5);
+/// The systems take turns, so that a change in the speed of the machine affects both.
+const TURNS: usize = 5;
+const TURN: Duration = Duration::from_secs(2);
+/// Lets the background work of one system end before the turn of the other.
+const PAUSE: Duration = Duration::from_millis(200);
 const VALUE_BYTES: usize = 256;
 /// The number of keys that each caller writes in turn.
 const KEYS: u64 = 100;
@@ -59,73 +69,126 @@ async fn main() -> Result<()> {
         "", "", "writes/s", "median", "99 %", "CPU s/100,000"
     );
     let arguments = Vec::from_iter(std::env::args().skip(1));
-    let only = arguments.iter().find_map(|it| it.parse().ok());
+    let only = Vec::from_iter(
+        arguments.iter().filter_map(|it| it.parse().ok()).filter(|callers| *callers > 0),
+    );
     let folder = tempfile::tempdir()?;
-    let servers = Servers::start(folder.path(), 3)?;
-    let own = measure::<hamok_tokio::Client>("hamok", servers, only).await?;
-    if arguments.iter().any(|it| it == "hamok") {
-        return Ok(());
+    let mut own =
+        Group::<hamok_tokio::Client>::connect("hamok", Servers::start(folder.path(), 3)?).await?;
+    let mut other = None;
+    if !arguments.iter().any(|it| it == "hamok") {
+        match etcd::start(folder.path())? {
+            Some(servers) => {
+                other = Some(Group::<etcd::Connection>::connect("etcd", servers).await?)
+            }
+            None => println!("etcd is not installed"),
+        }
     }
-    let Some(servers) = etcd::start(folder.path())? else {
-        println!("etcd is not installed");
-        return Ok(());
-    };
-    let other = measure::<etcd::Connection>("etcd", servers, only).await?;
-    for ((callers, own), (_, other)) in own.into_iter().zip(other) {
-        println!("{:>6} {callers:>5} callers   {:>9.1}", "ratio", own / other);
+    for &callers in if only.is_empty() { &CALLERS[..] } else { &only } {
+        for _ in 0..TURNS {
+            own.write(callers).await?;
+            if let Some(other) = &mut other {
+                other.write(callers).await?;
+            }
+        }
+        let rate = own.report(callers);
+        if let Some(ratio) = other.as_mut().map(|other| rate / other.report(callers)) {
+            println!("{:>6} {callers:>5} callers   {ratio:>9.2}", "ratio");
+        }
+    }
+    if only.is_empty() {
+        own.measure_followers().await?;
+        if let Some(other) = other {
+            other.measure_followers().await?;
+        }
     }
     Ok(())
 }
 
-/// Prints all rows, or `only` the one with this number of callers. Returns the writes per second for each number.
-async fn measure<S: System>(
-    name: &str,
+/// Three servers, and a connection to each.
+struct Group<S> {
+    name: &'static str,
     servers: Servers,
-    only: Option<u64>,
-) -> Result<Vec<(u64, f64)>> {
-    let mut connections = Vec::new();
-    for address in &servers.addresses {
-        connections.push(connect_when_ready::<S>(address).await?);
-    }
-    let processor_time = || {
-        servers.processes.iter().map(|it| usage::processor_time(it.id())).sum::<Result<Duration>>()
-    };
-    let mut rates = Vec::new();
-    for callers in only.map_or(CALLERS.into(), |it| vec![it]) {
-        let (before, end) = (processor_time()?, Instant::now() + DURATION);
-        let writers = (0..callers).zip(connections.iter().cycle());
-        let tasks = Vec::from_iter(
-            writers.map(|(caller, it)| tokio::spawn(write(it.clone(), caller, end))),
-        );
-        let mut times = Vec::new();
-        for task in tasks {
-            times.extend(task.await??);
+    connections: Vec<S>,
+    writes: Writes,
+}
+
+/// The measurements of all turns since the last report.
+#[derive(Default)]
+struct Writes {
+    times: Vec<Duration>,
+    elapsed: Duration,
+    processor_time: Duration,
+}
+
+impl<S: System> Group<S> {
+    async fn connect(name: &'static str, servers: Servers) -> Result<Self> {
+        let mut connections = Vec::new();
+        for address in &servers.addresses {
+            connections.push(connect_when_ready(address).await?);
         }
-        let (used, count) = (processor_time()?.saturating_sub(before), times.len() as f64);
-        let (rate, cost) = (count / DURATION.as_secs_f64(), used.as_secs_f64() * 1e5 / count);
+        Ok(Self { name, servers, connections, writes: Writes::default() })
+    }
+
+    /// Writes for one turn.
+    async fn write(&mut self, callers: u64) -> Result<()> {
+        let (before, begun) = (self.processor_time()?, Instant::now());
+        let first = self.writes.times.len() as u64 / callers;
+        let writers = (0..callers).zip(self.connections.iter().cycle());
+        let tasks = Vec::from_iter(
+            writers
+                .map(|(caller, it)| tokio::spawn(write(it.clone(), caller, first, begun + TURN))),
+        );
+        let times = try_join_all(tasks).await?;
+        self.writes.elapsed += begun.elapsed();
+        for times in times {
+            self.writes.times.extend(times?);
+        }
+        sleep(PAUSE).await;
+        self.writes.processor_time += self.processor_time()?.saturating_sub(before);
+        Ok(())
+    }
+
+    fn processor_time(&self) -> Result<Duration> {
+        self.servers.processes.iter().map(|it| usage::processor_time(it.id())).sum()
+    }
+
+    /// Prints a row, and returns the writes per second.
+    fn report(&mut self, callers: u64) -> f64 {
+        let Writes { times, elapsed, processor_time } = std::mem::take(&mut self.writes);
+        let (name, count) = (self.name, times.len() as f64);
+        let (rate, cost) =
+            (count / elapsed.as_secs_f64(), processor_time.as_secs_f64() * 1e5 / count);
         println!(
             "{name:>6} {callers:>5} callers   {rate:>9.0} {} {cost:>14.2}",
             percentiles(times)
         );
-        rates.push((callers, rate));
+        rate
     }
-    if only.is_none() {
-        let times = announce(&servers.addresses, &connections[0]).await?;
-        println!("{name:>6} {FOLLOWERS:>5} followers {:>9} {}", "", percentiles(times));
+
+    async fn measure_followers(self) -> Result<()> {
+        let times = announce(&self.servers.addresses, &self.connections[0]).await?;
+        println!("{:>6} {FOLLOWERS:>5} followers {:>9} {}", self.name, "", percentiles(times));
+        Ok(())
     }
-    Ok(rates)
 }
 
-/// Writes until `end`, and returns the duration of each write.
-async fn write(connection: impl System, caller: u64, end: Instant) -> Result<Vec<Duration>> {
-    let (mut times, value) = (Vec::new(), "x".repeat(VALUE_BYTES));
-    for number in 0.. {
-        let begun = Instant::now();
+/// Writes until `end`, beginning with the caller's key number `first`. Returns the duration of each write.
+async fn write(
+    connection: impl System,
+    caller: u64,
+    first: u64,
+    end: Instant,
+) -> Result<Vec<Duration>> {
+    static VALUE: LazyLock<String> = LazyLock::new(|| "x".repeat(VALUE_BYTES));
+    let (mut times, mut begun) = (Vec::new(), Instant::now());
+    for number in first.. {
         if begun >= end {
             break;
         }
-        connection.put(caller * KEYS + number % KEYS, &value).await?;
-        times.push(begun.elapsed());
+        connection.put(caller * KEYS + number % KEYS, &VALUE).await?;
+        let now = Instant::now();
+        times.push(now - std::mem::replace(&mut begun, now));
     }
     Ok(times)
 }
