@@ -137,7 +137,7 @@ impl LogSlice {
         entries: impl IntoIterator<Item = (Term, Payload)>,
     ) -> Result<Self, Malformed> {
         let entries = entries.into_iter();
-        // A message may state any number.
+        // A long message may state a wrong number.
         let mut checked = List::with_capacity(entries.size_hint().1.unwrap_or(0).min(1024));
         let mut last = previous;
         for (term, payload) in entries {

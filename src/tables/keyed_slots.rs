@@ -139,7 +139,7 @@ impl KeyedSlots {
         }
     }
 
-    /// The loads within each of its loops do not depend on each other.
+    /// Loads the entries of keys into the caches of the processor. The loads within each loop are independent.
     pub(super) fn prefetch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
         let KeyIndex::Hashed(index) = &self.index else { return };
         let places = index.probable_places(keys);

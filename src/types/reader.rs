@@ -42,6 +42,13 @@ impl<'a> Reader<'a> {
         Self { bytes, at, shared: Some(bytes) }
     }
 
+    /// Reads the length of a list. It is at most the number of remaining bytes, so it may reserve memory.
+    pub(crate) fn count(&mut self) -> Result<usize, Malformed> {
+        let place = varint::read_place(self.bytes, self.at).ok_or(Malformed)?;
+        self.at = place.start;
+        Ok(place.len())
+    }
+
     /// Returns an error unless everything was read.
     #[inline]
     pub(crate) fn finish(&self) -> Result<(), Malformed> {
@@ -180,5 +187,16 @@ impl<'a> Reader<'a> {
         let shortest = postcard::serialize_with_flavor(&decoded, Size::default());
         self.at += length;
         if shortest == Ok(length) { Ok(decoded) } else { Err(Malformed) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_cannot_be_longer_than_its_message() {
+        assert_eq!(Reader::copying(&[2, 7, 7]).count(), Ok(2));
+        assert_eq!(Reader::copying(&[3, 7, 7]).count(), Err(Malformed));
     }
 }

@@ -167,7 +167,7 @@ impl LogSlice {
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let (previous, count) = (reader.entry_id()?, reader.number()?);
+        let (previous, count) = (reader.entry_id()?, reader.count()?);
         let mut read = || -> Result<(Term, Payload), Malformed> {
             let term = reader.term()?;
             let is_command = reader.skip(COMMAND);

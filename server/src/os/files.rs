@@ -65,7 +65,7 @@ impl Handles {
             }
             Operation::Write { file, offset, ref bytes } => {
                 write_all_at(&self.files[&file], bytes, offset)?;
-                // A replacement is about to copy the latest records.
+                // Not during a replacement, which reads the latest records.
                 #[cfg(target_os = "linux")]
                 if file == File::Log && !self.files.contains_key(&File::NewLog) {
                     release_cache(&self.files[&file], offset, bytes.len());

@@ -192,7 +192,8 @@ impl Rights {
         self.limits.map_or(MAX_FRAME_BYTES, |UserLimits { call_bytes, follows, .. }| {
             let calls = FRAME_BYTES as u64 + 4 * u64::from(call_bytes);
             let bytes = calls.max(2 * MAX_PREFIX_BYTES as u64 * u64::from(follows));
-            usize::try_from(bytes).map_or(MAX_FRAME_BYTES, |it| it.min(MAX_FRAME_BYTES))
+            // Adapters recognize a trusted client by the full size.
+            usize::try_from(bytes).unwrap_or(usize::MAX).min(MAX_FRAME_BYTES - 1)
         })
     }
 

@@ -274,3 +274,22 @@ impl fmt::Debug for ClientPort {
         f.debug_struct("ClientPort").field("address", &self.address).finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_trusted_connections_move_to_the_node() {
+        let generous =
+            Rights::user("ada").configure(|it| (it.follows, it.call_bytes) = (u32::MAX, u32::MAX));
+        for (rights, moves) in
+            [(Rights::trusted("ada"), true), (Rights::user("ada"), false), (generous, false)]
+        {
+            let (sender, mut trusted) = oneshot::channel();
+            Connection { frames: unbounded_channel().0, limit: 0, on_trusted: Some(sender) }
+                .admit(&rights);
+            assert_eq!(trusted.try_recv().is_ok(), moves);
+        }
+    }
+}

@@ -25,7 +25,7 @@ pub(crate) struct Receiver {
     /// The position of the next frame on this connection.
     position: u64,
     acknowledged: u64,
-    /// The window of the sender is at least as large, once it has all acknowledgements.
+    /// A lower bound of the window that the sender has once all acknowledgements have arrived.
     window: Window,
     /// When the frames after `acknowledged` must be acknowledged, if there are any.
     due: Option<Duration>,
@@ -35,7 +35,7 @@ pub(crate) struct Receiver {
 
 /// The time for which small messages wait to share an acknowledgement.
 const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(20);
-/// The most bytes that share an acknowledgement without need. The sender keeps them in memory.
+/// This many bytes are always acknowledged at once, since the sender keeps them in memory until then.
 const MAX_OPEN_BYTES: usize = 96 << 10;
 /// The memory that is kept for the pieces of the next message.
 const SPARE_BYTES: usize = 64 << 10;
