@@ -63,14 +63,7 @@ impl Handles {
                 file.take(length as u64).read_to_end(&mut bytes)?;
                 return Ok(Reply::Bytes(bytes));
             }
-            Operation::Write { file, offset, ref bytes } => {
-                write_all_at(&self.files[&file], bytes, offset)?;
-                // Not during a replacement, which reads the latest records.
-                #[cfg(target_os = "linux")]
-                if file == File::Log && !self.files.contains_key(&File::NewLog) {
-                    release_cache(&self.files[&file], offset, bytes.len());
-                }
-            }
+            Operation::Write { file, offset, ref bytes } => self.write(file, offset, bytes)?,
             Operation::Truncate { file, length } => self.files[&file].set_len(length)?,
             Operation::Sync(file) => self.files[&file].sync_data()?,
             Operation::Close(file) => drop(self.files.remove(&file)),
@@ -95,6 +88,16 @@ impl Handles {
             }
         }
         Ok(Reply::Done)
+    }
+
+    fn write(&self, file: File, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        write_all_at(&self.files[&file], bytes, offset)?;
+        // Not during a replacement, which reads the latest records.
+        #[cfg(target_os = "linux")]
+        if file == File::Log && !self.files.contains_key(&File::NewLog) {
+            release_cache(&self.files[&file], offset, bytes.len());
+        }
+        Ok(())
     }
 
     fn create(&mut self, file: File) -> io::Result<()> {
