@@ -7,7 +7,7 @@ use super::engine::Engine;
 use crate::interface::{Event, Output};
 use crate::log::Snapshot;
 use crate::replica::{Difference, Effect, ReplicatedState, SnapshotError};
-use crate::types::Index;
+use crate::types::{Bytes, Index};
 
 impl Engine {
     /// Loads, applies and writes snapshots as far as the step's budget allows.
@@ -87,7 +87,7 @@ impl Engine {
             && self.machine.can_apply()
             && self.machine.applied() < self.raft.committed()
         {
-            if self.machine.applied() >= prefetched {
+            if Bytes::PREFETCHES && self.machine.applied() >= prefetched {
                 prefetched = self.prefetch();
             }
             *budget = budget.saturating_sub(self.apply_next());

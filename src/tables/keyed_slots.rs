@@ -93,7 +93,7 @@ impl KeyedSlots {
     /// Returns the slot at a place as snapshots contain it.
     pub(super) fn snapshot_slot(&self, place: Place) -> Option<SnapshotSlot> {
         let slot = self.get(place)?;
-        if place.is_multiple_of(PREFETCHED_SLOTS) {
+        if Bytes::PREFETCHES && place.is_multiple_of(PREFETCHED_SLOTS) {
             let next = successors(Some(slot), |slot| self.get(slot.next));
             next.take(at(PREFETCHED_SLOTS)).for_each(|slot| slot.entry.prefetch());
         }

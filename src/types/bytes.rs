@@ -23,6 +23,9 @@ pub struct Bytes {
 }
 
 impl Bytes {
+    /// Whether to [prefetch](Self::prefetch) at all. In WebAssembly, the size of the code matters more.
+    pub(crate) const PREFETCHES: bool = cfg!(not(target_family = "wasm"));
+
     /// Creates a value with a copy of `bytes`.
     #[must_use]
     pub fn copy_from(bytes: &[u8]) -> Self {
