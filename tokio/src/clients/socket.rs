@@ -7,7 +7,9 @@ use std::time::Duration;
 use futures_util::{SinkExt, StreamExt};
 use hamok::Bytes;
 use hamok::clients::MAX_FRAME_BYTES;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Join, ReadHalf, Take, WriteHalf};
+use tokio::io::{
+    AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Join, ReadHalf, Take, WriteHalf,
+};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::timeout;
 use tokio_websockets::{Error, Message, WebSocketStream};
@@ -61,10 +63,20 @@ pub(super) async fn run(
     let ended = ended.await;
     // After a frame that is too large, this sends the reason.
     let _ = timeout(CLOSE_TIME, socket.flush()).await;
+    if matches!(ended, Err(Error::PayloadTooLong { .. })) {
+        let _ = timeout(CLOSE_TIME, discard_rest(socket.get_mut())).await;
+    }
     ended.map_or_else(
         |error| error.to_string(),
         |()| "the other side has closed the connection".into(),
     )
+}
+
+/// Reads until the other side closes, or the limit of the stream is reached. To close a socket with unread bytes
+/// resets its connection, and the other side may then miss the reason.
+async fn discard_rest(stream: &mut Limited) -> std::io::Result<u64> {
+    stream.shutdown().await?;
+    tokio::io::copy(stream, &mut tokio::io::sink()).await
 }
 
 fn read(
