@@ -38,8 +38,10 @@ const PROGRAMS: Record<string, Program> = {
     await note(map.read('b'), map.read('z'), map.readAll(['b', 'z']), map.readSize());
     await note(map.delete('d'), map.delete('d'), map.deleteAll(['a', 'z']), map.removeAll(['b']));
     await note(map.set('o', 1, { owned: true }), map.set('o', 2, { keepExpiry: true }));
-    await note(map.renew('o', { expiresInMs: 0 }), map.renew('z', { expiresInMs: 1e30 }));
+    // The entry may expire before or after these replies arrive.
+    const renewed = [map.renew('o', { expiresInMs: 0 }), map.renew('z', { expiresInMs: 1e30 })];
     await until('it has expired', () => !map.has('o'));
+    await note(...renewed);
     await note(
       map.set('big', new Uint8Array(2 << 20)),
       node.createQueue({ queueId: 'e' }).popMany(0),
@@ -202,7 +204,7 @@ const PROGRAMS: Record<string, Program> = {
     listen(jobs, 'pushed', 'completed', 'returned', 'failed');
     const late = await jobs.push('late', { delayInMs: 1e6, orderingKey: 'k' });
     const bad = await jobs.push('bad', { maxAttempts: 1, priority: 9 });
-    await note(jobs.remove(late), jobs.push('twice'), jobs.push('together'));
+    await note(jobs.remove(late), jobs.push('together'), jobs.push('twice'));
     const [stop, seen] = [new AbortController(), [] as unknown[]];
     await jobs.work(
       async ({ id, value, attempt, held, condition, completion }) => {
