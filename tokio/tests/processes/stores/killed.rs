@@ -18,11 +18,13 @@ const CLIENTS: usize = 4;
 /// The longest time until a command is executed, with a margin for a busy machine.
 const MAX_DURATION: Duration = Duration::from_secs(120);
 
+/// Followers also call a script, for their reads. Only an operation has the fence, with 20 digits, after the keys.
+const REDIS_OPERATION: &[&str] = &[":row\r\n$20\r\n"];
 const REDIS: Moments = Moments {
-    late: Moment { words: &["EVALSHA"], held: Held::Call },
+    late: Moment { words: REDIS_OPERATION, held: Held::Call },
     others: &[
-        Moment { words: &["EVALSHA"], held: Held::Call },
-        Moment { words: &["EVALSHA"], held: Held::Response },
+        Moment { words: REDIS_OPERATION, held: Held::Call },
+        Moment { words: REDIS_OPERATION, held: Held::Response },
     ],
 };
 /// `late` is the start of the next transaction; a read-only one starts differently. The others are
@@ -216,6 +218,11 @@ impl Experiment<'_> {
                 self.nodes.leader_of(&others);
                 // Only a few rounds, because clients often wait for the paused node.
                 self.work(4);
+                // A round may have ended with a stored result. This operation changes nothing.
+                wait_until("the server has the new term", || {
+                    let reply = self.nodes.ask(others[0], "INSERT counter 0");
+                    reply.is_some_and(|it| it.starts_with("VALUE"))
+                });
                 // The refusal is visible in the output of the node, or in the response of the
                 // server.
                 let refused = |said: String| said.matches("refused: stale term").count();
