@@ -103,7 +103,7 @@ pub enum GatewayInput {
     Opened(u64),
     /// A frame has arrived.
     Received(u64, Bytes),
-    /// The last frame was written. The gateway sends no other one on the connection until then.
+    /// The last frame was written. Until then, the gateway only sends the reason of a [`Close`](GatewayOutput::Close).
     Sent(u64),
     /// The connection has ended.
     Closed(u64),
@@ -119,7 +119,7 @@ pub enum GatewayInput {
 pub enum GatewayOutput {
     /// Send this frame, and return [`Sent`](GatewayInput::Sent).
     Send(u64, Bytes),
-    /// Close the connection. Give a frame that is not written yet a moment, since it may contain the reason.
+    /// Close the connection. Give the frames that are not written yet a moment, since the last one has the reason.
     Close(u64, Goodbye),
     /// Check this token. Always return [`Authenticated`](GatewayInput::Authenticated), also if the connection ends.
     Authenticate(u64, String),
@@ -323,13 +323,13 @@ impl Gateway {
     }
 
     fn close(&mut self, id: u64, reason: Goodbye) {
-        let Some(connection) = self.remove(id) else { return };
+        if self.remove(id).is_none() {
+            return;
+        }
         self.status.too_slow += u64::from(reason == Goodbye::TooSlow);
         self.status.denied += u64::from(matches!(reason, Goodbye::Denied(_)));
-        if connection.writing_since.is_none() {
-            let frame = self.encode(&ToClient::Bye(reason.clone()));
-            self.outputs.push(GatewayOutput::Send(id, frame));
-        }
+        let frame = self.encode(&ToClient::Bye(reason.clone()));
+        self.outputs.push(GatewayOutput::Send(id, frame));
         self.outputs.push(GatewayOutput::Close(id, reason));
     }
 

@@ -121,6 +121,20 @@ fn a_client_that_stops_reading_is_disconnected_and_delays_nobody() {
 }
 
 #[test]
+fn a_client_gets_the_reason_also_while_another_frame_is_being_written() {
+    let mut world = World::new();
+    let client = world.client(1);
+    world.call(client, BLOBS.follow()).unwrap();
+    world.held_updates.insert(world.link(client));
+    world.on_member(1, BLOBS.set(1, "x")).unwrap();
+    world.until(|it| !it.to_clients.is_empty());
+    world.members[1].gateway.accept(world.now, GatewayInput::Disconnect("program".into()));
+    world.held_updates.clear();
+    world.settle();
+    assert_eq!(world.clients[client].goodbyes, [Goodbye::Expired]);
+}
+
+#[test]
 fn a_member_that_loads_a_snapshot_disconnects_its_clients() {
     let mut world =
         World::with(|config, _| (config.max_log_entries, config.trailing_log_bytes) = (10, 1));
