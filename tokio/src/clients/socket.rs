@@ -91,3 +91,22 @@ fn read(
     }
     Poll::Ready(Ok(()))
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::mpsc::unbounded_channel;
+    use tokio_websockets::{ClientBuilder, CloseCode, Limits, ServerBuilder};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_sender_of_an_oversized_frame_can_finish_it_and_read_the_reason() {
+        let ((near, far), (_sender, frames)) = (tokio::io::duplex(1_000), unbounded_channel());
+        let server = ServerBuilder::new().limits(Limits::default().max_payload_len(Some(100)));
+        tokio::spawn(run(server.serve(limit(Box::new(far), 200_000)), frames, drop));
+        let mut client = ClientBuilder::new().take_over(near);
+        client.send(Message::binary(vec![0; 100_000])).await.unwrap();
+        let reply = client.next().await.unwrap().unwrap();
+        assert_eq!(reply.as_close().unwrap().0, CloseCode::MESSAGE_TOO_BIG);
+    }
+}
