@@ -84,12 +84,20 @@ async fn change(Actor { node, rng, .. }: &mut Actor) {
     }
 }
 
-/// Begins and ends follows, also overlapping ones.
+/// Begins and ends follows, also overlapping ones. Checks that those deliver a change only once.
 pub(super) async fn follow(mut actor: Actor) {
     fn toggle(collection: &impl Collection, is_wanted: bool) -> hamok::Call<()> {
         if is_wanted { collection.follow() } else { collection.unfollow() }
     }
+    let (mut changes, mut last) = (actor.node.changes(&ROOMS), None);
     for round in 0.. {
+        while let Some(change) = changes.try_take() {
+            // Each write has a new value.
+            let is_repeated =
+                matches!(change, Ok(MapEvent::Insert { .. })) && last.as_ref() == Some(&change);
+            actor.require(!is_repeated, CONTINUES, format_args!("it has got {change:?} twice"));
+            last = Some(change);
+        }
         let is_wanted = actor.rng.chance(750_000);
         let room = ROOMS.prefix(actor.rng.between(0, ROOM_COUNT - 1)).expect("it is a number");
         let call = match actor.rng.between(0, 7) {
