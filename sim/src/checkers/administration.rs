@@ -145,10 +145,15 @@ impl Administration {
                 return Err(format!("no request or rule changes {peer} from {old} to {new}"));
             }
         }
-        if step.after.counters.transfers_started > step.before.counters.transfers_started
-            && !is_requested("transfer")
-        {
-            check_transfer_has_cause(cluster, step)?;
+        if step.after.counters.transfers_started > step.before.counters.transfers_started {
+            if !is_requested("transfer") {
+                check_transfer_has_cause(cluster, step)?;
+            }
+            // The request of another node may have waited ahead of the leader's request.
+            let has_rival = waiting.contains(std::iter::empty(), step.node, "transfer");
+            for (_, it) in self.pending.iter_mut().filter(|((node, _), _)| *node == step.node) {
+                it.is_postponed |= has_rival && matches!(it.request, AdminRequest::Transfer(_));
+            }
         }
         waiting.drop_ended(step);
         let is_answered = |id| replies(step).any(|it| it.id() == id);

@@ -24,6 +24,12 @@ fn runs_with_drawn_faults_pass() {
 }
 
 #[test]
+fn a_leader_repeats_its_transfer_that_has_waited_behind_another_one() {
+    let (report, _) = run(8536, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn groups_of_any_size_survive_storms() {
     for nodes in 1..=7 {
         let (report, tally) = run(nodes, Profile::Storm, Some(nodes));
