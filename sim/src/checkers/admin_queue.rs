@@ -50,6 +50,11 @@ impl Waiting {
         texts.any(|text| format!(" {text} ").contains(&format!(" {words} ")))
     }
 
+    /// Returns whether another node has requested a transfer, and has no answer yet.
+    pub(super) fn has_received_transfer(&self) -> bool {
+        self.received.iter().any(|(.., text)| text.starts_with("transfer"))
+    }
+
     /// Drops the requests that the step has answered or replaced.
     pub(super) fn drop_ended(&mut self, step: &Step<'_>) {
         for envelope in envelopes(step).filter(|it| it.kind() == "AdminReply") {

@@ -150,7 +150,7 @@ impl Administration {
                 check_transfer_has_cause(cluster, step)?;
             }
             // The request of another node may have waited ahead of the leader's request.
-            let has_rival = waiting.contains(std::iter::empty(), step.node, "transfer");
+            let has_rival = waiting.has_received_transfer();
             for (_, it) in self.pending.iter_mut().filter(|((node, _), _)| *node == step.node) {
                 it.is_postponed |= has_rival && matches!(it.request, AdminRequest::Transfer(_));
             }
