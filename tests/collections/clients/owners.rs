@@ -2,7 +2,8 @@
 
 use hamok::clients::ClientInput;
 use hamok::{
-    Event, Failure, JobState, Jobs, Leases, Lock, Map, Refusal, Ticks, Transaction, end_process,
+    Collection, Event, Failure, JobState, Jobs, Leases, Lock, Map, Refusal, Ticks, Transaction,
+    end_process,
 };
 
 use super::{LEASE, World};
@@ -114,6 +115,17 @@ fn nobody_else_ends_the_lease_of_a_client() {
     assert_eq!(world.on_member(0, leases.end(lease)).err(), refused);
     assert_eq!(world.on_member(0, transaction.commit()).err(), refused);
     assert_eq!(world.on_member(0, leases.open((), Ticks::new(9))).err(), refused);
+    assert_eq!(online(&world), 1);
+}
+
+#[test]
+fn clients_own_nothing_while_a_map_has_the_name_of_their_leases() {
+    let mut world = World::new();
+    let (client, map) = (world.client(1), Map::<u8, u8>::new("\0clients"));
+    world.on_member(0, map.set(1, 1)).unwrap();
+    world.call(client, ONLINE.set(1, ())).unwrap_err();
+    world.on_member(0, map.drop_collection()).unwrap();
+    world.call(client, ONLINE.set(2, ())).unwrap();
     assert_eq!(online(&world), 1);
 }
 
