@@ -168,7 +168,7 @@ fn documents_name_files_that_exist() {
 fn files_stay_short() {
     let over: Vec<(String, usize)> = sources()
         .into_iter()
-        .map(|(path, text)| (path, code_of(&text).lines().count()))
+        .map(|(path, text)| (path, lines_of_code(code_of(&text)).len()))
         .filter(|(path, lines)| {
             let known = LONG_FILES.iter().find(|(long, _)| long == path);
             *lines > known.map_or(FILE_LIMIT, |(_, lines)| *lines)
@@ -197,6 +197,13 @@ fn a_long_function_is_seen() {
     let body = "        let x = 1;\n".repeat(FUNCTION_LIMIT);
     let text = format!("impl A {{\n    fn long() {{\n{body}    }}\n    fn short() {{}}\n}}\n");
     assert_eq!(functions(&text), [("long".to_owned(), FUNCTION_LIMIT + 2)]);
+}
+
+#[test]
+fn blank_lines_and_comments_do_not_count() {
+    let text = "//! A file.\n\n/// A function.\nfn f() {\n    // Why.\n\n    g(); // Why.\n}\n";
+    assert_eq!(lines_of_code(text), ["fn f() {", "    g(); // Why.", "}"]);
+    assert_eq!(functions(text), [("f".to_owned(), 3)]);
 }
 
 /// The sources of all crates except examples, by path.
@@ -243,10 +250,16 @@ fn code_of(text: &str) -> &str {
     &text[..tests.unwrap_or(text.len())]
 }
 
+/// The lines that count towards a limit: all but blank lines and comments.
+fn lines_of_code(code: &str) -> Vec<&str> {
+    let is_code = |line: &str| !line.is_empty() && !line.starts_with("//");
+    code.lines().filter(|line| is_code(line.trim())).collect()
+}
+
 /// The functions of more than one line, as rustfmt lays them out: from the line of `fn` to the
 /// closing brace with the same indentation.
 fn functions(code: &str) -> Vec<(String, usize)> {
-    let lines: Vec<&str> = code.lines().collect();
+    let lines = lines_of_code(code);
     let mut found = Vec::new();
     for (start, line) in lines.iter().enumerate() {
         let trimmed = line.trim_start();
