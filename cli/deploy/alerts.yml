@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. The section "Problems" of the chapter "Operation" explains what to do.
+# Alert rules for Prometheus. The section "Problems" of docs/troubleshooting.md explains what to do.
 #
 # Each error and each warning in `hamok_problem` causes one of the first seven alerts. The parts that use other
 # metrics cover servers up to version 0.1.1. The last two alerts also cover servers that export nothing.

@@ -24,7 +24,7 @@ spec:
   replicas: 3
   # No server becomes ready alone.
   podManagementPolicy: Parallel
-  # A rolling update would delete a pod while another one is down. The chapter "Operation" shows how to update.
+  # A rolling update would delete a pod while another one is down. docs/deployment.md shows how to update.
   updateStrategy: {type: OnDelete}
   selector: {matchLabels: {app: players}}
   template:

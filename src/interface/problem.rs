@@ -35,7 +35,7 @@ pub enum Severity {
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident: $name:literal, $severity:ident;)*) => {
         /// The kind of a [`Problem`]. This is the list from which a server's log, its metrics and
-        /// `hamok status` come. [The manual](crate::manual::operation#problems) has the remedies.
+        /// `hamok status` come. [The manual](crate::manual::troubleshooting#problems) has the remedies.
         ///
         /// The core node detects `Removed`, `SnapshotTooLarge`, `SlowNetwork` and `MessageTooLarge`. It also
         /// detects `Waiting` if a majority of the voters does not reply, and `SecondGroup` if that group sends

@@ -75,6 +75,34 @@ pub mod group {}
 pub mod operation {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/deployment.md")]
+pub mod deployment {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/capacity.md")]
+pub mod capacity {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/monitoring.md")]
+pub mod monitoring {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/troubleshooting.md")]
+pub mod troubleshooting {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/maintenance.md")]
+pub mod maintenance {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/backups.md")]
+pub mod backups {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/recovery.md")]
+pub mod recovery {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/upgrades.md")]
 pub mod upgrades {}
 

@@ -109,7 +109,7 @@
 //!
 //! The crate logs with [`tracing`]. At the level `INFO`, it only writes a few lines when the leader
 //! or the members change. A healthy group causes no warnings. The crate also reports to the recorder
-//! that the program installs for [`metrics`]. [The manual](hamok::manual::operation) lists all
+//! that the program installs for [`metrics`]. [The manual](hamok::manual::monitoring) lists all
 //! warnings and metrics.
 //!
 //! [`Node::status`] returns the role, the progress, the sizes of all queues, and more counters.

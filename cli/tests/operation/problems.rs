@@ -121,14 +121,7 @@ fn all_advice_names_commands_that_exist() -> Result {
         Ok(())
     }
     let (mut lines, root) = (BTreeSet::new(), TempDir::new()?);
-    for path in [
-        "../src/interface",
-        "../server/src",
-        "../tokio/src",
-        "src",
-        "deploy",
-        "../docs/operation.md",
-    ] {
+    for path in ["../src/interface", "../server/src", "../tokio/src", "src", "deploy", "../docs"] {
         collect(Path::new(path), &mut lines)?;
     }
     assert!(lines.contains("limit ADDRESS 1") && lines.len() > 10, "{lines:?}");

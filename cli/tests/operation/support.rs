@@ -20,7 +20,17 @@ pub(crate) type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Erro
 
 pub(crate) const SCORES: Map<String, u64> = Map::new("scores");
 pub(crate) const HAMOK: &str = env!("CARGO_BIN_EXE_hamok");
-pub(crate) const CHAPTER: &str = include_str!("../../../docs/operation.md");
+/// The pages for operators.
+pub(crate) const CHAPTER: &str = concat!(
+    include_str!("../../../docs/operation.md"),
+    include_str!("../../../docs/deployment.md"),
+    include_str!("../../../docs/capacity.md"),
+    include_str!("../../../docs/monitoring.md"),
+    include_str!("../../../docs/troubleshooting.md"),
+    include_str!("../../../docs/maintenance.md"),
+    include_str!("../../../docs/backups.md"),
+    include_str!("../../../docs/recovery.md"),
+);
 
 /// A process that is being started shares the locks and sockets of all servers in this one.
 static STARTING: Mutex<()> = Mutex::new(());
