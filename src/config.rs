@@ -15,7 +15,7 @@ use crate::types::{
 
 /// The configuration of a node.
 ///
-/// Create it with [`Config::new`], then change the fields that need other values. All durations are
+/// Create it with [`Config::latest`], then change the fields that need other values. All durations are
 /// in ticks. All nodes of a group should use the same durations; different ones are safe, but may
 /// cause unnecessary elections.
 ///

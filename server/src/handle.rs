@@ -34,7 +34,7 @@ impl Handle {
     }
 
     /// Returns an invitation with the addresses of this server and the current members. Returns `None` if
-    /// the server is not in a [lobby](hamok::manual::embedding#lobbies).
+    /// the server is not in a [lobby](hamok::manual::lobbies).
     #[must_use]
     pub fn invitation(&self) -> Option<Invitation> {
         let mut invitation = self.invitation.clone()?;
@@ -46,7 +46,7 @@ impl Handle {
         Some(invitation)
     }
 
-    /// Continues a [lobby](hamok::manual::embedding#after-a-lost-majority) that has lost its majority. Call it
+    /// Continues a [lobby](hamok::manual::lobbies#after-a-lost-majority) that has lost its majority. Call it
     /// on each survivor, when the players have decided to continue without the others.
     ///
     /// The survivor with the most recent log founds a new group. The others wait for it, discard their data

@@ -5,7 +5,7 @@
 //! folder. It has no socket, thread or runtime. An *adapter* provides those, and only moves bytes.
 //!
 //! Use this crate to run a server in a game loop, or on another transport than TCP. Otherwise use `hamok-tokio`,
-//! which is such an adapter. [The manual](hamok::manual::embedding) compares the choices, and describes lobbies.
+//! which is such an adapter. [The manual](hamok::manual::embedding) compares the choices.
 //!
 //! # The loop
 //!
@@ -61,7 +61,7 @@
 //!   as [`Opened`](Input::Opened).
 //! - **Step often enough:** after the time that [`Server::step`] returns, when an input arrives, and when the
 //!   waker is woken. One step per frame also works. A step that is half an election timeout late is a
-//!   [pause](hamok::manual::embedding#pauses).
+//!   [pause](hamok::manual::ticks#pauses).
 //! - **Read before you step**, and pass everything that has arrived to one step. It then shares one write to
 //!   the disk.
 //! - **Carry out the outputs in order, and never wait for one.** Their results are inputs of a later step:

@@ -99,7 +99,7 @@ impl Settings {
         }
     }
 
-    /// Founds a [lobby](hamok::manual::embedding#lobbies) with a new random name, which replaces the
+    /// Founds a [lobby](hamok::manual::lobbies) with a new random name, which replaces the
     /// [`cluster`](Settings::cluster). [`Handle::invitation`](crate::Handle::invitation) lets others join it.
     ///
     /// The start fails if the folder contains data. A host that returns calls [`join`](Settings::join).
@@ -107,7 +107,7 @@ impl Settings {
         (self.lobby, self.seeds) = (Some(Lobby { name: 0, is_new: true }), Vec::new());
     }
 
-    /// Joins a [lobby](hamok::manual::embedding#lobbies), or returns to it. The server never founds a group.
+    /// Joins a [lobby](hamok::manual::lobbies), or returns to it. The server never founds a group.
     ///
     /// The invitation replaces the [`seeds`](Settings::seeds) and the [`cluster`](Settings::cluster). The
     /// start fails if the folder belongs to another lobby.

@@ -91,7 +91,7 @@ kinds! {
     /// node as a member. Both groups may accept changes.
     SecondGroup: "second_group", Error;
     /// The voters that still have their data are not a majority. Or a
-    /// [lobby](crate::manual::embedding#after-a-lost-majority) has had no majority for a lock timeout.
+    /// [lobby](crate::manual::lobbies#after-a-lost-majority) has had no majority for a lock timeout.
     MajorityLost: "majority_lost", Error;
     /// A round trip to a majority of the voters takes at least
     /// [`Config::election_timeout`](crate::Config::election_timeout), so elections fail. A lobby

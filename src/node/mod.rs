@@ -55,7 +55,7 @@ use crate::types::{NodeId, Peer, Ticks};
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let incarnation = Incarnation::new(0x6f3a_91c2); // Use a new random number for each new node.
-/// let config = Config::new(NodeId::new(1), incarnation, Bootstrap::Found);
+/// let config = Config::latest(NodeId::new(1), incarnation, Bootstrap::Found);
 /// let mut node = Node::new(config)?;
 ///
 /// let mut inputs = VecDeque::from([Input::Tick(Ticks::new(1))]);
@@ -75,6 +75,7 @@ use crate::types::{NodeId, Peer, Ticks};
 /// # }
 /// ```
 ///
+/// The [front page](crate#three-nodes-on-step) connects three nodes.
 /// For tests and examples, [`Cluster`](crate::Cluster) runs one or more nodes in memory.
 #[derive(Debug)]
 pub struct Node(Source);

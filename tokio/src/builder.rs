@@ -81,7 +81,7 @@ impl Builder {
         self
     }
 
-    /// Founds a [lobby](hamok::manual::embedding#lobbies) with a new random name, in place of `seeds` and
+    /// Founds a [lobby](hamok::manual::lobbies) with a new random name, in place of `seeds` and
     /// `cluster`. [`Node::invitation`](crate::Node::invitation) lets other players join it.
     ///
     /// The start fails if the folder contains data. A host that returns calls [`join`](Builder::join).
@@ -90,7 +90,7 @@ impl Builder {
         self
     }
 
-    /// Joins a [lobby](hamok::manual::embedding#lobbies) or returns to it, in place of `seeds` and `cluster`.
+    /// Joins a [lobby](hamok::manual::lobbies) or returns to it, in place of `seeds` and `cluster`.
     ///
     /// The node never founds a group. The start fails if the folder belongs to another lobby.
     pub fn join(mut self, invitation: Invitation) -> Self {

@@ -208,13 +208,13 @@ impl Node {
     }
 
     /// Returns an invitation with the addresses of this node and the current members. Returns `None` if the
-    /// node is not in a [lobby](hamok::manual::embedding#lobbies).
+    /// node is not in a [lobby](hamok::manual::lobbies).
     #[must_use]
     pub fn invitation(&self) -> Option<Invitation> {
         self.app.invitation()
     }
 
-    /// Continues a [lobby](hamok::manual::embedding#after-a-lost-majority) that has lost its majority, and
+    /// Continues a [lobby](hamok::manual::lobbies#after-a-lost-majority) that has lost its majority, and
     /// returns the node that replaces this one. Call it on each survivor, when the players have decided to
     /// continue without the others.
     ///

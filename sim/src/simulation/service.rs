@@ -1,5 +1,5 @@
 //! One ordinary fault in a healthy group of three or more voters, while the other members write and read.
-//! The README states the bounds.
+//! `sim/CHECKS.md` states the bounds.
 
 use std::collections::BTreeSet;
 

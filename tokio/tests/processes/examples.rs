@@ -14,16 +14,17 @@ use tempfile::TempDir;
 use crate::ports::reserve_address;
 use crate::processes::wait_until;
 
-/// The program in the README is the example `scores`. It has fixed addresses, so it is not started
-/// here.
+/// The first program is the example `scores`. It has fixed addresses, so it is not started here.
 #[test]
 fn the_readme_shows_the_first_program() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/");
-    let readme = std::fs::read_to_string(format!("{folder}../README.md")).expect("it exists");
-    let program =
-        std::fs::read_to_string(format!("{folder}examples/scores.rs")).expect("it exists");
-    let (_, program) = program.split_once("\n\n").expect("it starts with a comment");
-    assert!(readme.contains(program), "README.md does not contain examples/scores.rs");
+    let example = include_str!("../../examples/scores.rs");
+    let (_, program) = example.split_once("\n\n").expect("it starts with a comment");
+    assert!(include_str!("../../../docs/getting_started.md").contains(program));
+    assert!(include_str!("../../README.md").contains(program));
+
+    let mut blocks = include_str!("../../../README.md").split("```");
+    let excerpt = blocks.find_map(|block| block.strip_prefix("rust,ignore")).expect("a server");
+    assert!(program.replace("\n    ", "\n").contains(excerpt), "README.md differs from scores.rs");
 }
 
 #[test]
