@@ -12,11 +12,17 @@ trait Setting: Sized {
     fn describe(&self) -> Value;
 }
 
+/// Returns a configuration with the listed fields. The others have their defaults.
+pub(crate) fn config_of(fields: Arguments) -> Result<Config, Error> {
+    let mut config = Config::latest(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
+    set_fields(&mut config, fields)?;
+    Ok(config)
+}
+
 macro_rules! fields {
     ($($field:ident $(.$inner:ident)?)*) => {
-        /// Returns a configuration with the listed fields. The others have their defaults.
-        pub(crate) fn config_of(mut fields: Arguments) -> Result<Config, Error> {
-            let mut config = Config::latest(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
+        /// Sets the listed fields, and leaves the others unchanged.
+        pub(crate) fn set_fields(config: &mut Config, mut fields: Arguments) -> Result<(), Error> {
             while !fields.is_empty() {
                 match fields.text()?.as_str() {
                     $(concat!(stringify!($field) $(, ".", stringify!($inner))?) => {
@@ -25,7 +31,7 @@ macro_rules! fields {
                     other => return Err(Error::unknown(other)),
                 }
             }
-            Ok(config)
+            Ok(())
         }
 
         /// Returns the list from which the engine makes this configuration.

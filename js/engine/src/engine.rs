@@ -50,7 +50,10 @@ impl Engine {
     /// # Errors
     /// If the configuration is invalid, or the content cannot be restored.
     pub fn new(mut from: Arguments) -> Result<Self, Error> {
-        let mut config = config_of(from.list()?)?;
+        let fields = from.list()?;
+        #[cfg(feature = "server")]
+        let server_fields = fields.clone();
+        let mut config = config_of(fields)?;
         let tick = Duration::from_micros(from.number()?.max(1));
         let writes = from.flag().then(VecDeque::new);
         let stored = from.optional(Arguments::bytes)?.map(|it| Stored::decode(&it)).transpose()?;
@@ -62,7 +65,7 @@ impl Engine {
             #[cfg(feature = "server")]
             Some(settings) => {
                 let engine = (Arc::clone(&clock), tasks.waker(), tasks.mail.clone());
-                let server = crate::server::Served::new(settings, (config, tick), engine)?;
+                let server = crate::server::Served::new(settings, (server_fields, tick), engine)?;
                 (Machine::Server(Box::new(server)), None)
             }
             _ => {

@@ -126,7 +126,7 @@ fn read_content<'a>(from: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 /// The items of a list, which are taken from its beginning. Missing ones are `undefined`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Arguments(IntoIter<Value>);
 
 impl Arguments {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::task::Waker;
 use std::time::Duration;
 
-use hamok::{Bundle, Config, GroupId, Incarnation, Peer};
+use hamok::{Bundle, GroupId, Incarnation, Peer};
 use hamok_app::{AppNode, Runner};
 use hamok_server::disk::Folder;
 use hamok_server::guest::{GuestOutput, Relay};
@@ -17,6 +17,7 @@ use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::{Command, Input, Level, Output, Server, Settings};
 
 use crate::clock::Clock;
+use crate::config::set_fields;
 use crate::error::{Error, describe};
 use crate::handles::Data;
 use crate::list;
@@ -42,7 +43,7 @@ impl Served {
     /// Takes the settings in the order of `js/src/node/config.ts`.
     pub(crate) fn new(
         mut from: Arguments,
-        (config, tick): (Config, Duration),
+        (fields, tick): (Arguments, Duration),
         (clock, waker, mail): (Arc<Clock>, Waker, Mail),
     ) -> Result<Self, Error> {
         let mut settings = Settings::new(from.text()?);
@@ -58,7 +59,11 @@ impl Served {
         settings.clients = from.optional(clients::settings)?;
         // `listens_at` remains unset: TypeScript checks the addresses, and only `address` is an own seed.
         (settings.tick, settings.has_remote_store) = (tick, true);
-        settings.configure(move |own| *own = config);
+        // Unlisted fields keep the defaults of the server, such as its longer log for clients.
+        settings.configure(move |config| {
+            let result = set_fields(config, fields);
+            assert!(result.is_ok(), "`Engine::new` has checked these fields");
+        });
         let relay = Relay::new(Server::new(settings, random, clock, waker)?);
         let folder = Folder::new(path.unwrap_or_default().into());
         let (inputs, outputs, for_guests) = Default::default();
@@ -211,4 +216,34 @@ fn certificate(from: &mut Arguments) -> Result<Certificate, Error> {
         (start.cast_signed(), end.cast_signed()),
         from.number()?.cast_signed(),
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::machine::Machine;
+    use crate::value::Value::Nothing;
+    use crate::{Arguments, Engine, Value, list};
+
+    /// Starts a server without seeds or a disk, and returns the `max_log_bytes` of its node.
+    fn log_limit(fields: Value, clients: Value) -> u64 {
+        let random = Value::Bytes(vec![7; 32]);
+        let seeds = list![];
+        let settings = list![
+            "a:1", seeds, Nothing, "hamok", Nothing, false, Nothing, true, false, 1_u32, random,
+            clients
+        ];
+        let arguments = list![fields, 50_000_u32, false, Nothing, false, settings];
+        let mut engine = Arguments::of(arguments).and_then(Engine::new).expect("they are valid");
+        engine.run(0, &[], &mut Vec::new());
+
+        let Machine::Server(server) = &engine.machine else { panic!("it is a server") };
+        server.runner().expect("it has started").settings().config.max_log_bytes
+    }
+
+    #[test]
+    fn a_server_with_clients_has_a_longer_log_unless_its_program_sets_the_size() {
+        assert_eq!(log_limit(list![], Nothing), 8 << 20);
+        assert_eq!(log_limit(list![], list![]), 64 << 20);
+        assert_eq!(log_limit(list!["max_log_bytes", 8_u32 << 20], list![]), 8 << 20);
+    }
 }
