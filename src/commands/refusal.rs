@@ -21,7 +21,7 @@ pub enum Refusal {
         /// The kind of the existing collection.
         actual: CollectionKind,
     },
-    /// Only members of the group can subscribe to events, acquire locks and own entries.
+    /// A node must be a member of the group to subscribe to events, acquire locks and own entries.
     NotAMember,
     /// The queue of the remote map has reached its [limit](crate::RemoteQueueLimits). Retry when
     /// the external store has caught up.

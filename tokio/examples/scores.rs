@@ -1,4 +1,4 @@
-//! The first program of the README.
+//! The first program of `docs/getting_started.md`. The README shows a part of it.
 
 use hamok_tokio::{Map, Node};
 

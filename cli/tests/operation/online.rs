@@ -147,7 +147,7 @@ fn a_backup_needs_little_memory() -> Result {
     Ok(())
 }
 
-/// Writes each entry four times, and prints the bytes per entry for the section "Capacity". Other tests add
+/// Writes each entry four times, and prints the bytes per entry for `docs/capacity.md`. Other tests add
 /// to the memory, so run it alone.
 #[test]
 fn capacity() -> Result {
