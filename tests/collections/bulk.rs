@@ -17,30 +17,30 @@ const MANY: u32 = 100_000;
 struct Nothing {}
 
 fn split() -> Group {
-    Group::of(3, |config| config.max_keys = 1_000)
+    Group::settled(3, |config| config.max_keys = 1_000)
 }
 
 #[test]
 fn an_empty_bulk_call_succeeds_without_changes() {
     let none = [(0_u32, 0_u32); 0];
     let record: Record<Nothing> = Record::new("record");
-    let group = &mut Group::of(3, |_| {});
+    let group = &mut Group::settled(3, |_| {});
     let last = group.node(1).status().last;
-    assert_eq!(group.run(1, SCORES.set_all(none)), Ok(vec![]));
-    assert_eq!(group.run(1, SCORES.insert_all(none)), Ok(vec![]));
-    assert_eq!(group.run(1, SCORES.remove_all([0; 0])), Ok(vec![]));
-    assert_eq!(group.run(1, SCORES.delete_all([0; 0])), Ok(vec![]));
-    assert_eq!(group.run(1, SCORES.read_all([0; 0])), Ok(vec![]));
-    assert_eq!(group.run(1, JOBS.push_all([0; 0])), Ok(()));
-    assert_eq!(group.run(1, JOBS.pop_many(0)), Ok(vec![]));
-    let fields = group.run(1, record.insert_instance(&Nothing {})).unwrap();
+    assert_eq!(group.call(1, SCORES.set_all(none)), Ok(vec![]));
+    assert_eq!(group.call(1, SCORES.insert_all(none)), Ok(vec![]));
+    assert_eq!(group.call(1, SCORES.remove_all([0; 0])), Ok(vec![]));
+    assert_eq!(group.call(1, SCORES.delete_all([0; 0])), Ok(vec![]));
+    assert_eq!(group.call(1, SCORES.read_all([0; 0])), Ok(vec![]));
+    assert_eq!(group.call(1, JOBS.push_all([0; 0])), Ok(()));
+    assert_eq!(group.call(1, JOBS.pop_many(0)), Ok(vec![]));
+    let fields = group.call(1, record.insert_instance(&Nothing {})).unwrap();
     assert!(fields.is_empty());
-    assert_eq!(group.run(1, record.update_instance_if(&Nothing {}, &Nothing {})), Ok(true));
+    assert_eq!(group.call(1, record.update_instance_if(&Nothing {}, &Nothing {})), Ok(true));
     assert_eq!(group.node(1).status().last, last, "an empty call writes no log entry");
     assert_eq!(group.node(1).collections().count(), 0);
-    assert_eq!(group.run(1, SCORES.clear()), Ok(0));
-    assert_eq!(group.run(1, JOBS.clear()), Ok(0));
-    assert_eq!(group.run(1, record.clear()), Ok(0));
+    assert_eq!(group.call(1, SCORES.clear()), Ok(0));
+    assert_eq!(group.call(1, JOBS.clear()), Ok(0));
+    assert_eq!(group.call(1, record.clear()), Ok(0));
     group.sync();
     for id in group.ids() {
         assert_eq!(group.take_changes(id), []);
@@ -67,7 +67,7 @@ fn an_empty_bulk_call_needs_no_leader() {
     let record: Record<Nothing> = Record::new("record");
     let users: RemoteMap<u32, u32> = RemoteMap::new("users");
     let peers = [1, 2].map(NodeId::new).into();
-    let config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Discover { peers });
+    let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Discover { peers });
     let node = &mut Node::new(config).expect("a valid configuration");
     for call in [SCORES.set_all(none), SCORES.insert_all(none), SCORES.remove_all([0; 0])] {
         assert_eq!(answered_at_once(node, call), Ok(vec![]));
@@ -92,25 +92,25 @@ fn an_empty_bulk_call_needs_no_leader() {
 
 #[test]
 fn an_empty_bulk_call_is_refused_like_others_but_does_not_use_its_session() {
-    let group = &mut Group::of(3, |_| {});
-    let session = group.run(1, open_session()).unwrap();
+    let group = &mut Group::settled(3, |_| {});
+    let session = group.call(1, open_session()).unwrap();
     let first = Sequence::new(1);
-    assert_eq!(group.run(1, JOBS.pop_many(0).in_session(session, first, first)), Ok(vec![]));
-    assert_eq!(group.run(1, JOBS.push(5).in_session(session, first, first)), Ok(()));
+    assert_eq!(group.call(1, JOBS.pop_many(0).in_session(session, first, first)), Ok(vec![]));
+    assert_eq!(group.call(1, JOBS.push(5).in_session(session, first, first)), Ok(()));
     group.sync();
     assert_eq!(group.node(1).queue(&JOBS).len(), 1, "the number was still unused");
 
-    group.run(1, JOBS.close()).unwrap();
+    group.call(1, JOBS.close()).unwrap();
     let refused = |reason| Err(Failure::NotExecuted(reason));
-    assert_eq!(group.run(1, JOBS.pop_many(0)), refused(NotExecuted::Closed));
-    group.run(1, stop()).unwrap();
-    assert_eq!(group.run(1, SCORES.delete_all([0; 0])), refused(NotExecuted::Stopped));
+    assert_eq!(group.call(1, JOBS.pop_many(0)), refused(NotExecuted::Closed));
+    group.call(1, stop()).unwrap();
+    assert_eq!(group.call(1, SCORES.delete_all([0; 0])), refused(NotExecuted::Stopped));
 }
 
 #[test]
 fn a_call_below_the_limits_is_one_command() {
     let group = &mut split();
-    group.run(2, SCORES.set_all((0..1_000).map(|key| (key, 0)))).unwrap();
+    group.call(2, SCORES.set_all((0..1_000).map(|key| (key, 0)))).unwrap();
     group.sync();
     let mut positions: Vec<_> = group.take_changes(3).iter().map(|change| change.index()).collect();
     assert_eq!(positions.len(), 1_000);
@@ -123,32 +123,32 @@ fn a_large_call_is_split_and_its_results_are_merged() {
     let group = &mut split();
     let at = group.follower();
     let entries = |value| (0..MANY).map(move |key| (key, value));
-    assert_eq!(group.run(at, SCORES.set_all(entries(1))), Ok(vec![]));
-    let before = group.run(at, SCORES.set_all(entries(2))).unwrap();
+    assert_eq!(group.call(at, SCORES.set_all(entries(1))), Ok(vec![]));
+    let before = group.call(at, SCORES.set_all(entries(2))).unwrap();
     assert!(before.into_iter().eq(entries(1)), "all previous values, in the order of the call");
-    let existing = group.run(at, SCORES.insert_all(entries(3))).unwrap();
+    let existing = group.call(at, SCORES.insert_all(entries(3))).unwrap();
     assert!(existing.into_iter().eq(entries(2)));
     let odd = |key: &u32| key % 2 == 1;
-    let deleted = group.run(at, SCORES.delete_all((0..MANY).filter(odd))).unwrap();
+    let deleted = group.call(at, SCORES.delete_all((0..MANY).filter(odd))).unwrap();
     assert!(deleted.into_iter().eq((0..MANY).filter(odd)));
-    let removed = group.run(at, SCORES.remove_all(0..MANY)).unwrap();
+    let removed = group.call(at, SCORES.remove_all(0..MANY)).unwrap();
     assert!(removed.into_iter().eq((0..MANY).filter(|key| !odd(key)).map(|key| (key, 2))));
-    assert_eq!(group.run(at, SCORES.read_len()), Ok(0));
+    assert_eq!(group.call(at, SCORES.read_len()), Ok(0));
 }
 
 #[test]
 fn a_queue_keeps_the_order_of_large_calls() {
-    let group = &mut Group::of(3, |config| config.max_values = 5_000);
-    group.run(1, JOBS.push_all(0..MANY)).unwrap();
-    assert_eq!(group.run(2, JOBS.read_len()), Ok(u64::from(MANY)));
-    let popped = group.run(3, JOBS.pop_many(u64::MAX)).unwrap();
+    let group = &mut Group::settled(3, |config| config.max_values = 5_000);
+    group.call(1, JOBS.push_all(0..MANY)).unwrap();
+    assert_eq!(group.call(2, JOBS.read_len()), Ok(u64::from(MANY)));
+    let popped = group.call(3, JOBS.pop_many(u64::MAX)).unwrap();
     assert!(popped.into_iter().eq(0..MANY));
 }
 
 #[test]
 fn the_results_of_a_split_call_are_bounded() {
-    let group = &mut Group::of(3, |config| config.max_pending_bytes = 100_000);
-    group.run(1, JOBS.push_all(0..10_000)).unwrap();
+    let group = &mut Group::settled(3, |config| config.max_pending_bytes = 100_000);
+    group.call(1, JOBS.push_all(0..10_000)).unwrap();
     let pending = group.request(2, JOBS.pop_many(u64::MAX));
     group.process_until(|group| group.node(2).status().load.pending_bytes > 30_000);
     let (ticket, reply) = group.reply(pending);
@@ -160,18 +160,18 @@ fn the_results_of_a_split_call_are_bounded() {
     assert_eq!((next, reason), (6 * 1_024, Failure::NotExecuted(NotExecuted::Busy)));
     assert!(results.into_iter().eq(0..6 * 1_024), "all popped values are returned");
     assert_eq!(group.node(2).status().load.pending_bytes, 0);
-    assert_eq!(group.run(2, JOBS.pop()), Ok(Some(6 * 1_024)), "no value is lost");
+    assert_eq!(group.call(2, JOBS.pop()), Ok(Some(6 * 1_024)), "no value is lost");
 }
 
 #[test]
 fn a_partial_result_that_does_not_decode_reports_the_next_position() {
     let numbers: Map<u32, u8, Cbor> = Map::new("texts");
     let texts: Map<u32, String, Cbor> = Map::new("texts");
-    let group = &mut Group::of(3, |config| {
+    let group = &mut Group::settled(3, |config| {
         config.max_keys = 2;
         config.max_entry_bytes = 1_000;
     });
-    group.run(1, numbers.set(0, 0xff)).unwrap();
+    group.call(1, numbers.set(0, 0xff)).unwrap();
     let text = |key: u32| if key == 3 { "x".repeat(2_000) } else { "x".into() };
     let pending = group.request(1, texts.set_all((0..4).map(|key| (key, text(key)))));
     let (ticket, reply) = group.reply(pending);
@@ -182,7 +182,7 @@ fn a_partial_result_that_does_not_decode_reports_the_next_position() {
         let Failure::Partial { next: 2, reason } = failure else { panic!("{failure}") };
         assert!(matches!(*reason, Failure::NotExecuted(NotExecuted::TooLarge { .. })));
     }
-    assert_eq!(group.run(1, texts.read_len()), Ok(2));
+    assert_eq!(group.call(1, texts.read_len()), Ok(2));
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_split_call_that_times_out_reports_its_progress() {
     // `next`.
     group.heal();
     let rest = SCORES.insert_all((next..MANY).map(|key| (key, key)));
-    let existing = group.run(leader, rest).unwrap();
+    let existing = group.call(leader, rest).unwrap();
     assert!(existing.len() == 1_000 || existing.is_empty(), "{}", existing.len());
     group.sync();
     for id in group.ids() {
@@ -223,7 +223,7 @@ fn a_split_call_that_times_out_reports_its_progress() {
 #[test]
 fn a_split_call_ends_before_a_part_that_is_too_large() {
     let texts: Map<u32, String> = Map::new("texts");
-    let group = &mut Group::of(3, |config| {
+    let group = &mut Group::settled(3, |config| {
         config.max_keys = 2;
         config.max_entry_bytes = 1_000;
     });
@@ -236,16 +236,18 @@ fn a_split_call_ends_before_a_part_that_is_too_large() {
     let Failure::NotExecuted(NotExecuted::TooLarge { limit: 1_000, .. }) = *reason else {
         panic!("{reason}");
     };
-    assert_eq!(group.run(1, texts.read_len()), Ok(4));
+    assert_eq!(group.call(1, texts.read_len()), Ok(4));
 }
 
 #[test]
 fn a_split_call_ends_when_the_leader_is_busy() {
-    let group = &mut Group::of(3, |config| {
+    let group = &mut Group::settled(3, |config| {
         config.max_keys = 10;
         config.max_uncommitted_bytes = 400;
     });
     let (at, leader) = (group.follower(), group.leader());
+    // With an open session, the leader appends its own requests at once.
+    group.call(leader, JOBS.push(0)).unwrap();
     let pending = group.request(at, SCORES.set_all((0..1_000).map(|key| (key, key))));
     group.process_until(|group| group.map(at, &SCORES).len() >= 100);
     // These requests exceed the leader's limit before the next part reaches it.
@@ -259,7 +261,7 @@ fn a_split_call_ends_when_the_leader_is_busy() {
         let answer = group.result(other);
         assert!(matches!(answer, Ok(()) | Err(Failure::NotExecuted(NotExecuted::Busy))));
     }
-    assert_eq!(group.run(at, SCORES.read_len()), Ok(next), "no later part was executed");
+    assert_eq!(group.call(at, SCORES.read_len()), Ok(next), "no later part was executed");
 }
 
 #[test]
@@ -272,7 +274,7 @@ fn a_split_call_ends_when_the_collection_is_closed() {
     let redeemed = ticket.redeem_partial(reply);
     let Ok(BulkResult::Partial { next, reason, .. }) = redeemed else { panic!("{redeemed:?}") };
     assert_eq!(group.result(closing), Ok(()));
-    let len = group.run(2, SCORES.read_len()).unwrap();
+    let len = group.call(2, SCORES.read_len()).unwrap();
     let is_unknown = reason == Failure::Unknown(Unknown::Closed);
     assert!(is_unknown || reason == Failure::NotExecuted(NotExecuted::Closed), "{reason}");
     assert!(len == next || is_unknown && len == next + 1_000, "{len} after {next}: {reason}");
@@ -307,7 +309,7 @@ fn a_split_call_ends_when_the_node_is_stopped() {
     let redeemed = ticket.redeem_partial(reply);
     let Ok(BulkResult::Partial { next, reason, .. }) = redeemed else { panic!("{redeemed:?}") };
     assert_eq!(group.result(stopping), Ok(()));
-    let len = group.run(leader, SCORES.read_len()).unwrap();
+    let len = group.call(leader, SCORES.read_len()).unwrap();
     let is_unknown = reason == Failure::Unknown(Unknown::Stopped);
     assert!(is_unknown || reason == Failure::NotExecuted(NotExecuted::Stopped), "{reason}");
     assert!(len == next || is_unknown && len == next + 1_000, "{len} after {next}: {reason}");
@@ -316,21 +318,21 @@ fn a_split_call_ends_when_the_node_is_stopped() {
 #[test]
 fn a_call_in_a_session_is_never_split() {
     let group = &mut split();
-    let session = group.run(1, open_session()).unwrap();
+    let session = group.call(1, open_session()).unwrap();
     let place = |call: hamok::Call<_>| call.in_session(session, Sequence::new(1), Sequence::new(1));
     let call = place(SCORES.set_all((0..1_001).map(|key| (key, 0))));
     let too_many = NotExecuted::TooManyItems { count: 1_001, limit: 1_000 };
-    assert_eq!(group.run(1, call), Err(Failure::NotExecuted(too_many)));
+    assert_eq!(group.call(1, call), Err(Failure::NotExecuted(too_many)));
     let call = place(SCORES.set_all((0..1_000).map(|key| (key, 0))));
-    assert_eq!(group.run(1, call), Ok(vec![]));
+    assert_eq!(group.call(1, call), Ok(vec![]));
 }
 
 #[test]
 fn a_repeated_key_is_changed_and_reported_each_time() {
-    let group = &mut Group::of(3, |_| {});
+    let group = &mut Group::settled(3, |_| {});
     let set = SCORES.set_all([(1, 1), (1, 2), (2, 0), (1, 2)]);
-    assert_eq!(group.run(1, set), Ok(vec![(1, 1), (1, 2)]));
-    assert_eq!(group.run(1, SCORES.remove_all([2, 1, 2])), Ok(vec![(2, 0), (1, 2)]));
+    assert_eq!(group.call(1, set), Ok(vec![(1, 1), (1, 2)]));
+    assert_eq!(group.call(1, SCORES.remove_all([2, 1, 2])), Ok(vec![(2, 0), (1, 2)]));
     group.sync();
     let events: Vec<_> =
         group.take_changes(2).iter().map(|change| SCORES.event(change).unwrap().unwrap()).collect();
@@ -346,7 +348,7 @@ fn a_repeated_key_is_changed_and_reported_each_time() {
     assert_eq!(events, expected);
     let record: Record<Nothing> = Record::new("record");
     let field: Field<u8> = Field::new("field");
-    assert_eq!(group.run(1, record.set(&field, 1)), Ok(None));
+    assert_eq!(group.call(1, record.set(&field, 1)), Ok(None));
 }
 
 /// The only node of a group, and its unconfirmed writes.
@@ -390,7 +392,7 @@ impl SingleNode {
 
 #[test]
 fn the_number_of_changes_per_step_is_bounded() {
-    let config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+    let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
     let mut single = SingleNode { node: Node::new(config).unwrap(), writes: Vec::new() };
     while !single.node.status().ready {
         single.step(Input::Tick(Ticks::new(1)));

@@ -61,7 +61,7 @@ fn collections_can_be_required_to_exist() -> Result {
 
 #[test]
 fn values_are_compared_as_the_program_reads_them_in_every_format_version() -> Result {
-    for version in [1, 3] {
+    for version in 1..=hamok::Config::LATEST_VERSION {
         let cluster = &mut Cluster::with_config(3, |config| config.newest_version = version)?;
         cluster.call(OLD.set(1, STORED))?;
         cluster.call(MATCH.set(&OLD_HOST, STORED))?;

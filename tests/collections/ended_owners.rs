@@ -1,8 +1,8 @@
 //! What happens when processes and leases end, and in which order.
 
 use hamok::{
-    Cluster, Collection, Event, Jobs, Leases, Lock, Map, Schedule, Sequence, Ticks, Transaction,
-    end_process, open_session, remove_owned_entries, transfer_leadership,
+    Cluster, Collection, Config, Event, Jobs, Leases, Lock, Map, Schedule, Sequence, Ticks,
+    Transaction, end_process, open_session, remove_owned_entries, transfer_leadership,
 };
 
 // Its name comes first.
@@ -41,7 +41,7 @@ fn removed_before<const N: usize>(cluster: &mut Cluster, names: [&str; N]) -> [u
 
 #[test]
 fn a_process_ends_itself_once_and_can_own_new_things() -> Result {
-    let mut cluster = group(3, 3)?;
+    let mut cluster = group(3, Config::LATEST_VERSION)?;
     let lease = cluster.call(PLAYERS.open(1, LONG))?;
     cluster.call(LOCK.acquire(1))?;
     cluster.call(FEW.owned().set(1, 1))?;
@@ -59,7 +59,7 @@ fn a_process_ends_itself_once_and_can_own_new_things() -> Result {
 
 #[test]
 fn a_process_removes_its_entries_and_keeps_its_locks() -> Result {
-    let mut cluster = group(3, 3)?;
+    let mut cluster = group(3, Config::LATEST_VERSION)?;
     cluster.call(LOCK.acquire(1))?;
     cluster.call(CROWD.owned().set_all((0..300).map(|key| (key, 0))))?;
     cluster.call(FEW.owned().set(1, 1))?;
@@ -73,7 +73,7 @@ fn a_process_removes_its_entries_and_keeps_its_locks() -> Result {
 
 #[test]
 fn many_entries_of_a_process_only_delay_its_transactions() -> Result {
-    for (version, expected) in [(2, MANY..=MANY), (3, 0..=256)] {
+    for (version, expected) in [(2, MANY..=MANY), (3, 0..=256), (Config::LATEST_VERSION, 0..=256)] {
         let mut cluster = group(5, version)?;
         cluster.call(JOBS.push(1))?;
         cluster.call_on(4, CROWD.owned().set_all((0..MANY).map(|key| (key, 0))))?;
@@ -94,7 +94,7 @@ fn many_entries_of_a_process_only_delay_its_transactions() -> Result {
 
 #[test]
 fn many_entries_of_a_lease_delay_no_deadline_and_no_other_lease() -> Result {
-    for (version, expected) in [(2, MANY..=MANY), (3, 0..=256)] {
+    for (version, expected) in [(2, MANY..=MANY), (3, 0..=256), (Config::LATEST_VERSION, 0..=256)] {
         let mut cluster = group(3, version)?;
         let (large, small) =
             (cluster.call(PLAYERS.open(1, LONG))?, cluster.call(PLAYERS.open(2, LONG))?);
@@ -127,7 +127,7 @@ fn start_workers(cluster: &mut Cluster) -> Result<impl Fn(&Cluster) -> Option<u3
 
 #[test]
 fn a_job_skips_a_worker_that_died_shortly_after_its_own() -> Result {
-    for (version, expected) in [(2, 3), (3, 2)] {
+    for (version, expected) in [(2, 3), (3, 2), (Config::LATEST_VERSION, 2)] {
         let mut cluster = group(5, version)?;
         let attempt = start_workers(&mut cluster)?;
         cluster.crash(4);
@@ -143,7 +143,7 @@ fn a_job_skips_a_worker_that_died_shortly_after_its_own() -> Result {
 
 #[test]
 fn a_job_skips_a_worker_that_restarts_shortly_after_its_own() -> Result {
-    let mut cluster = group(5, 3)?;
+    let mut cluster = group(5, Config::LATEST_VERSION)?;
     let attempt = start_workers(&mut cluster)?;
     cluster.crash(4);
     cluster.crash(5);
@@ -158,7 +158,7 @@ fn a_job_skips_a_worker_that_restarts_shortly_after_its_own() -> Result {
 #[test]
 fn the_leader_waits_for_other_workers_only_briefly() -> Result {
     for (is_down, ticks) in [(false, 8), (true, 38)] {
-        let mut cluster = group(5, 3)?;
+        let mut cluster = group(5, Config::LATEST_VERSION)?;
         let _ = start_workers(&mut cluster)?;
         cluster.call_on(4, FEW.owned().set(1, 1))?;
         if is_down {

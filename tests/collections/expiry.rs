@@ -90,9 +90,16 @@ fn time_passes_in_the_log_only_while_entries_can_expire() -> Result {
 
 #[test]
 fn a_window_begins_with_the_first_call_in_every_format_version() -> Result {
+    for version in 1..=Config::LATEST_VERSION {
+        count_in_windows(version)?;
+    }
+    Ok(())
+}
+
+fn count_in_windows(version: u8) -> Result {
     const REQUESTS: Map<u64, i64> = Map::new("requests").expires_after(Ticks::new(1000));
     let count = || REQUESTS.add_in_window(1, 1, Ticks::new(100));
-    let mut cluster = Cluster::with_config(3, |config| config.newest_version = 1)?;
+    let mut cluster = Cluster::with_config(3, |config| config.newest_version = version)?;
     for (server, expected) in [(1, 1), (2, 2), (3, 3), (2, 1), (3, 2), (1, 3)] {
         assert_eq!(cluster.call_on(server, count())?, Some(expected));
         cluster.advance(Ticks::new(40));
@@ -134,7 +141,7 @@ fn entries_within(cluster: &mut Cluster, ticks: u64) -> u64 {
 
 #[test]
 fn a_distant_deadline_costs_few_entries_and_is_punctual() {
-    let mut cluster = with_distant_deadline(3, 4);
+    let mut cluster = with_distant_deadline(3, Config::LATEST_VERSION);
     assert_eq!(entries_within(&mut cluster, DISTANT / 60 - 1), 0);
     assert_eq!(time_left(&cluster, 1), Some(DISTANT));
     assert_eq!(entries_within(&mut cluster, 1), 1);
@@ -152,7 +159,7 @@ fn an_older_group_appends_the_time_once_per_election_timeout() {
 
 #[test]
 fn the_next_leader_counts_the_time_in_contact_but_no_outage() -> Result {
-    let mut cluster = with_distant_deadline(3, 4);
+    let mut cluster = with_distant_deadline(3, Config::LATEST_VERSION);
     cluster.advance(Ticks::new(3_000));
     let leader = cluster.node(1).status().leader.ok_or("no leader")?.get();
     let [survivor, other] = [leader % 3 + 1, (leader + 1) % 3 + 1];
@@ -169,7 +176,7 @@ fn the_next_leader_counts_the_time_in_contact_but_no_outage() -> Result {
 
 #[test]
 fn a_distant_deadline_comes_nearer_although_the_node_restarts_often() {
-    let mut cluster = with_distant_deadline(1, 4);
+    let mut cluster = with_distant_deadline(1, Config::LATEST_VERSION);
     for _ in 0..10 {
         cluster.restart(1);
         cluster.advance(Ticks::new(2_000));

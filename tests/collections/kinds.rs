@@ -23,7 +23,7 @@ struct Profile {
 }
 
 fn plain() -> Group {
-    Group::of(3, |_| {})
+    Group::settled(3, |_| {})
 }
 
 #[test]
@@ -31,20 +31,20 @@ fn a_name_of_another_kind_is_refused_on_every_node() {
     let group = &mut plain();
     let as_queue: Queue<u32> = Queue::new("scores");
     let as_record: Record<Profile> = Record::new("scores");
-    group.run(1, SCORES.set(1, 7)).unwrap();
+    group.call(1, SCORES.set(1, 7)).unwrap();
     let actual = CollectionKind::Map;
     let refused = Failure::Refused(Refusal::WrongKind { actual });
     for id in group.ids() {
-        assert_eq!(group.run(id, as_queue.push(1)), Err(refused.clone()));
-        assert_eq!(group.run(id, as_queue.pop()), Err(refused.clone()));
-        assert_eq!(group.run(id, as_queue.read_len()), Err(refused.clone()));
-        assert_eq!(group.run(id, as_record.set(&AGE, 1)), Err(refused.clone()));
+        assert_eq!(group.call(id, as_queue.push(1)), Err(refused.clone()));
+        assert_eq!(group.call(id, as_queue.pop()), Err(refused.clone()));
+        assert_eq!(group.call(id, as_queue.read_len()), Err(refused.clone()));
+        assert_eq!(group.call(id, as_record.set(&AGE, 1)), Err(refused.clone()));
         assert_eq!(
-            group.run(id, as_record.create(&Profile { name: "".into(), age: 0 })),
+            group.call(id, as_record.create(&Profile { name: "".into(), age: 0 })),
             Err(refused.clone())
         );
-        assert_eq!(group.run(id, as_queue.ready()), Err(refused.clone()));
-        assert_eq!(group.run(id, as_queue.drop_collection()), Err(refused.clone()));
+        assert_eq!(group.call(id, as_queue.ready()), Err(refused.clone()));
+        assert_eq!(group.call(id, as_queue.drop_collection()), Err(refused.clone()));
         assert_eq!(group.node(id).queue(&as_queue).peek(), Err(ViewError::WrongKind { actual }));
         let export = group.node(id).queue(&as_queue).export();
         assert_eq!(export.err(), Some(ViewError::WrongKind { actual }));
@@ -53,10 +53,10 @@ fn a_name_of_another_kind_is_refused_on_every_node() {
             Err(ViewError::WrongKind { actual })
         );
     }
-    assert_eq!(group.run(2, SCORES.read(1)), Ok(Some(7)), "the map is unchanged");
+    assert_eq!(group.call(2, SCORES.read(1)), Ok(Some(7)), "the map is unchanged");
     assert_eq!(group.take_changes(3).len(), 1);
-    assert_eq!(group.run(2, SCORES.drop_collection()), Ok(true));
-    assert_eq!(group.run(3, as_queue.push(1)), Ok(()), "the name is available again");
+    assert_eq!(group.call(2, SCORES.drop_collection()), Ok(true));
+    assert_eq!(group.call(3, as_queue.push(1)), Ok(()), "the name is available again");
 }
 
 #[test]
@@ -86,8 +86,8 @@ fn one_of_two_concurrent_kinds_gets_the_name() {
 fn a_collection_exists_on_nodes_that_have_not_used_it() {
     let group = &mut plain();
     assert_eq!(group.node(3).collection_kind("scores"), None);
-    group.run(1, SCORES.set_all([(2, 0), (1, 1)])).unwrap();
-    group.run(3, sync()).unwrap();
+    group.call(1, SCORES.set_all([(2, 0), (1, 1)])).unwrap();
+    group.call(3, sync()).unwrap();
     assert_eq!(group.node(3).collection_kind("scores"), Some(CollectionKind::Map));
     let late: Map<u32, u32> = Map::named("scores".into()).unwrap();
     assert!(group.map(3, &late).iter().map(Result::unwrap).eq([(2, 0), (1, 1)]));
@@ -119,9 +119,9 @@ fn all_nodes_report_the_same_events_once_and_in_order() {
     for pending in pending {
         group.result(pending).unwrap();
     }
-    let last = [group.run(1, SCORES.clear()).map(drop), group.run(2, JOBS.clear()).map(drop)];
+    let last = [group.call(1, SCORES.clear()).map(drop), group.call(2, JOBS.clear()).map(drop)];
     assert_eq!(last, [Ok(()), Ok(())]);
-    group.run(3, PROFILE.drop_collection()).unwrap();
+    group.call(3, PROFILE.drop_collection()).unwrap();
     group.sync();
     let reported: Vec<Vec<Change>> = group.ids().iter().map(|&id| group.take_changes(id)).collect();
     assert_eq!(reported[0], reported[1]);
@@ -169,7 +169,7 @@ fn check_events(reported: &[Change]) {
 #[test]
 fn each_queue_value_is_returned_by_one_pop() {
     let group = &mut plain();
-    group.run(1, JOBS.push_all(0..90)).unwrap();
+    group.call(1, JOBS.push_all(0..90)).unwrap();
     let ids = group.ids();
     let pending: Vec<_> =
         (0..120).map(|at| group.request(ids[at % ids.len()], JOBS.pop())).collect();
@@ -183,22 +183,22 @@ fn each_queue_value_is_returned_by_one_pop() {
 #[test]
 fn a_pop_retried_on_another_node_returns_the_same_value() {
     let group = &mut plain();
-    group.run(1, JOBS.push_all(0..5)).unwrap();
-    let session = group.run(1, open_session()).unwrap();
+    group.call(1, JOBS.push_all(0..5)).unwrap();
+    let session = group.call(1, open_session()).unwrap();
     let pop = |number| JOBS.pop().in_session(session, Sequence::new(number), Sequence::new(number));
     let (leader, follower) = (group.leader(), group.follower());
-    assert_eq!(group.run(leader, pop(1)), Ok(Some(0)));
+    assert_eq!(group.call(leader, pop(1)), Ok(Some(0)));
     group.isolate(leader);
     group.run_until(|group| {
         let status = group.node(follower).status();
         status.ready && status.leader != Some(NodeId::new(leader))
     });
-    assert_eq!(group.run(follower, pop(1)), Ok(Some(0)), "under another leader");
-    assert_eq!(group.run(follower, pop(2)), Ok(Some(1)));
+    assert_eq!(group.call(follower, pop(1)), Ok(Some(0)), "under another leader");
+    assert_eq!(group.call(follower, pop(2)), Ok(Some(1)));
     group.heal();
     group.sync();
-    assert_eq!(group.run(leader, pop(2)), Ok(Some(1)));
-    assert_eq!(group.run(leader, JOBS.read_len()), Ok(3));
+    assert_eq!(group.call(leader, pop(2)), Ok(Some(1)));
+    assert_eq!(group.call(leader, JOBS.read_len()), Ok(3));
 }
 
 #[test]
@@ -212,21 +212,21 @@ fn two_nodes_set_different_fields_without_conflict() {
     for id in group.ids() {
         assert_eq!(group.node(id).record(&PROFILE).instance(), Ok(both.clone()));
     }
-    assert_eq!(group.run(1, PROFILE.read_instance()).unwrap().instance(), Ok(both));
+    assert_eq!(group.call(1, PROFILE.read_instance()).unwrap().instance(), Ok(both));
 }
 
 #[test]
 fn an_update_by_a_predicate_is_conditional_on_the_version_read() {
     let group = &mut plain();
-    group.run(1, SCORES.set(1, 5)).unwrap();
+    group.call(1, SCORES.set(1, 5)).unwrap();
     group.sync();
     let update = |group: &Group| {
         let call = SCORES.update_if_by(group.map(2, &SCORES), 1, 6, |held| *held < 6).unwrap();
         call.expect("the predicate holds")
     };
     let (first, second) = (update(group), update(group));
-    assert_eq!(group.run(2, first), Ok(true));
-    assert_eq!(group.run(2, second), Ok(false), "the value has changed");
+    assert_eq!(group.call(2, first), Ok(true));
+    assert_eq!(group.call(2, second), Ok(false), "the value has changed");
     group.sync();
     assert!(SCORES.update_if_by(group.map(2, &SCORES), 1, 7, |held| *held < 6).unwrap().is_none());
 }
@@ -234,7 +234,7 @@ fn an_update_by_a_predicate_is_conditional_on_the_version_read() {
 #[test]
 fn a_failed_condition_is_reported_without_a_delay() {
     let group = &mut plain();
-    group.run(1, SCORES.set(1, 5)).unwrap();
+    group.call(1, SCORES.set(1, 5)).unwrap();
     let pending = [
         group.request(group.leader(), SCORES.remove_if(1, 4)),
         group.request(group.leader(), SCORES.update_if(1, 6, 4)),

@@ -11,7 +11,7 @@ use hamok::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::group::Group;
+use super::group::{Group, config};
 
 const SCORES: Map<String, u32> = Map::new("scores");
 const JOBS: Queue<u32> = Queue::new("jobs");
@@ -25,7 +25,7 @@ struct Profile {
 }
 
 fn plain() -> Group {
-    Group::of(3, |_| {})
+    Group::settled(3, |_| {})
 }
 
 fn profile() -> Profile {
@@ -38,10 +38,10 @@ fn entries(group: &Group, id: u64, map: &Map<String, u32>) -> Vec<(String, u32)>
 
 fn fill(group: &mut Group) {
     let scores = [("b", 1), ("a", 0), ("", 9)].map(|(key, value)| (String::from(key), value));
-    group.run(1, SCORES.set_all(scores)).unwrap();
-    group.run(1, JOBS.push_all([3, 1, 3])).unwrap();
-    group.run(1, JOBS.pop()).unwrap();
-    group.run(1, PROFILE.insert_instance(&profile())).unwrap();
+    group.call(1, SCORES.set_all(scores)).unwrap();
+    group.call(1, JOBS.push_all([3, 1, 3])).unwrap();
+    group.call(1, JOBS.pop()).unwrap();
+    group.call(1, PROFILE.insert_instance(&profile())).unwrap();
     group.sync();
 }
 
@@ -54,15 +54,15 @@ fn an_imported_copy_equals_the_exported_collection() {
     let scores: Map<String, u32> = Map::new("scores again");
     let jobs: Queue<u32> = Queue::new("jobs again");
     let again: Record<Profile> = Record::new("profile again");
-    group.run(1, scores.set("old", 1)).unwrap();
+    group.call(1, scores.set("old", 1)).unwrap();
     group.sync();
     group.ids().into_iter().for_each(|id| drop(group.take_events(id)));
     let export = transferred(group.map(3, &SCORES).export().unwrap());
-    assert_eq!(group.run(2, scores.import(&export, true).unwrap()), Ok(()));
+    assert_eq!(group.call(2, scores.import(&export, true).unwrap()), Ok(()));
     let export = transferred(group.node(3).queue(&JOBS).export().unwrap());
-    assert_eq!(group.run(2, jobs.import(&export, true).unwrap()), Ok(()));
+    assert_eq!(group.call(2, jobs.import(&export, true).unwrap()), Ok(()));
     let export = transferred(group.node(3).record(&PROFILE).export().unwrap());
-    assert_eq!(group.run(2, again.import(&export, true).unwrap()), Ok(()));
+    assert_eq!(group.call(2, again.import(&export, true).unwrap()), Ok(()));
     group.sync();
     for id in group.ids() {
         assert_eq!(
@@ -80,7 +80,7 @@ fn an_imported_copy_equals_the_exported_collection() {
         assert_eq!(positions.len(), 3, "each import is one command");
     }
     group
-        .run(
+        .call(
             3,
             scores.import(&transferred(group.map(1, &SCORES).export().unwrap()), false).unwrap(),
         )
@@ -94,15 +94,15 @@ fn an_import_keeps_the_results_in_sessions() {
     let group = &mut plain();
     fill(group);
     let export = group.map(1, &SCORES).export().unwrap();
-    let session = group.run(1, open_session()).unwrap();
+    let session = group.call(1, open_session()).unwrap();
     let remove = || {
         let call = SCORES.remove("b");
         call.in_session(session, Sequence::new(1), Sequence::new(1))
     };
-    assert_eq!(group.run(1, remove()), Ok(Some(1)));
-    group.run(2, SCORES.import(&export, true).unwrap()).unwrap();
-    assert_eq!(group.run(3, remove()), Ok(Some(1)), "the first result is returned");
-    assert_eq!(group.run(1, SCORES.read("b")), Ok(Some(1)), "the command is not executed again");
+    assert_eq!(group.call(1, remove()), Ok(Some(1)));
+    group.call(2, SCORES.import(&export, true).unwrap()).unwrap();
+    assert_eq!(group.call(3, remove()), Ok(Some(1)), "the first result is returned");
+    assert_eq!(group.call(1, SCORES.read("b")), Ok(Some(1)), "the command is not executed again");
 }
 
 #[test]
@@ -136,16 +136,16 @@ fn one_of_several_concurrent_creates_takes_effect() {
         assert!(events.iter().map(|it| SCORES.event(it).unwrap().unwrap()).eq([expected]));
     }
     // A later create does not restore deleted entries.
-    group.run(2, SCORES.delete("node")).unwrap();
-    assert_eq!(group.run(3, SCORES.create(initial(3))), Ok(false));
-    assert_eq!(group.run(3, SCORES.read_len()), Ok(0));
-    let jobs = (group.run(1, JOBS.create([1, 2])), group.run(2, JOBS.create([3])));
+    group.call(2, SCORES.delete("node")).unwrap();
+    assert_eq!(group.call(3, SCORES.create(initial(3))), Ok(false));
+    assert_eq!(group.call(3, SCORES.read_len()), Ok(0));
+    let jobs = (group.call(1, JOBS.create([1, 2])), group.call(2, JOBS.create([3])));
     assert_eq!(jobs, (Ok(true), Ok(false)));
     let nobody = Profile { name: "".into(), age: 0 };
     let profiles =
-        (group.run(1, PROFILE.create(&profile())), group.run(2, PROFILE.create(&nobody)));
+        (group.call(1, PROFILE.create(&profile())), group.call(2, PROFILE.create(&nobody)));
     assert_eq!(profiles, (Ok(true), Ok(false)));
-    assert_eq!(group.run(3, PROFILE.read(&AGE)), Ok(Some(7)));
+    assert_eq!(group.call(3, PROFILE.read(&AGE)), Ok(Some(7)));
 }
 
 #[test]
@@ -156,16 +156,16 @@ fn closing_a_collection_affects_only_one_node() {
     let other = group.leader();
     group.ids().into_iter().for_each(|id| drop(group.take_events(id)));
     let pending = group.request(at, SCORES.read("a"));
-    assert_eq!(group.run(at, SCORES.close()), Ok(()));
+    assert_eq!(group.call(at, SCORES.close()), Ok(()));
     let closed = Failure::NotExecuted(NotExecuted::Closed);
     assert!([Ok(Some(0)), Err(closed.clone())].contains(&group.result(pending)));
-    assert_eq!(group.run(at, SCORES.clear()), Err(closed.clone()));
-    assert_eq!(group.run(at, SCORES.read_len()), Err(closed.clone()));
-    assert_eq!(group.run(at, SCORES.ready()), Err(closed.clone()));
-    assert_eq!(group.run(at, SCORES.drop_collection()), Err(closed));
-    assert_eq!(group.run(at, SCORES.close()), Ok(()), "closing twice has no effect");
-    assert_eq!(group.run(other, SCORES.set("a", 5)), Ok(Some(0)));
-    assert_eq!(group.run(at, JOBS.read_len()), Ok(2), "other collections are open");
+    assert_eq!(group.call(at, SCORES.clear()), Err(closed.clone()));
+    assert_eq!(group.call(at, SCORES.read_len()), Err(closed.clone()));
+    assert_eq!(group.call(at, SCORES.ready()), Err(closed.clone()));
+    assert_eq!(group.call(at, SCORES.drop_collection()), Err(closed));
+    assert_eq!(group.call(at, SCORES.close()), Ok(()), "closing twice has no effect");
+    assert_eq!(group.call(other, SCORES.set("a", 5)), Ok(Some(0)));
+    assert_eq!(group.call(at, JOBS.read_len()), Ok(2), "other collections are open");
     group.sync();
     let reported = group.take_events(at);
     let is_closed = Event::Closed { collection: "scores".into() };
@@ -177,8 +177,8 @@ fn closing_a_collection_affects_only_one_node() {
         group.node(id).collections().find(|it| it.name == "scores").map(|it| it.closed)
     };
     assert_eq!((state(group, at), state(group, other)), (Some(true), Some(false)));
-    assert_eq!(group.run(at, SCORES.reopen()), Ok(()));
-    assert_eq!(group.run(at, SCORES.set("a", 6)), Ok(Some(5)));
+    assert_eq!(group.call(at, SCORES.reopen()), Ok(()));
+    assert_eq!(group.call(at, SCORES.set("a", 6)), Ok(Some(5)));
     assert_eq!(group.take_changes(at).len(), 1);
     assert_eq!(state(group, at), Some(false));
 }
@@ -187,15 +187,15 @@ fn closing_a_collection_affects_only_one_node() {
 fn dropping_a_collection_affects_all_nodes() {
     let group = &mut plain();
     fill(group);
-    assert_eq!(group.run(2, SCORES.drop_collection()), Ok(true));
-    assert_eq!(group.run(3, SCORES.drop_collection()), Ok(false));
+    assert_eq!(group.call(2, SCORES.drop_collection()), Ok(true));
+    assert_eq!(group.call(3, SCORES.drop_collection()), Ok(false));
     group.sync();
     for id in group.ids() {
         assert_eq!(group.node(id).collection_kind("scores"), None);
         let events = group.take_changes(id);
         assert_eq!(SCORES.event(events.last().unwrap()), Some(Ok(MapEvent::Dropped)));
     }
-    assert_eq!(group.run(1, SCORES.set("a", 1)), Ok(None), "the map is new and empty");
+    assert_eq!(group.call(1, SCORES.set("a", 1)), Ok(None), "the map is new and empty");
 }
 
 #[test]
@@ -204,13 +204,13 @@ fn a_stopped_node_ends_its_requests_and_remains_a_member() {
     fill(group);
     let at = group.follower();
     let pending = group.request(at, SCORES.read("a"));
-    group.run(at, stop()).unwrap();
+    group.call(at, stop()).unwrap();
     let stopped = Failure::NotExecuted(NotExecuted::Stopped);
     assert!([Ok(Some(0)), Err(stopped.clone())].contains(&group.result(pending)));
-    assert_eq!(group.run(at, SCORES.read_len()), Err(stopped.clone()));
-    assert_eq!(group.run(at, sync()), Err(stopped.clone()));
-    assert_eq!(group.run(at, ready()), Err(stopped));
-    assert_eq!(group.run(at, stop()), Ok(()), "stopping twice has no effect");
+    assert_eq!(group.call(at, SCORES.read_len()), Err(stopped.clone()));
+    assert_eq!(group.call(at, sync()), Err(stopped.clone()));
+    assert_eq!(group.call(at, ready()), Err(stopped));
+    assert_eq!(group.call(at, stop()), Ok(()), "stopping twice has no effect");
     let reported = group.take_events(at);
     let ends: Vec<&Event> = reported
         .iter()
@@ -219,7 +219,7 @@ fn a_stopped_node_ends_its_requests_and_remains_a_member() {
     let closed = |name: &str| Event::Closed { collection: name.into() };
     assert_eq!(ends, [&closed("jobs"), &closed("profile"), &closed("scores"), &Event::Stopped]);
     let other = group.leader();
-    group.run(other, SCORES.set("a", 5)).unwrap();
+    group.call(other, SCORES.set("a", 5)).unwrap();
     group.run_until(|group| group.map(at, &SCORES).get("a") == Ok(Some(5)));
 }
 
@@ -227,7 +227,7 @@ fn a_stopped_node_ends_its_requests_and_remains_a_member() {
 fn a_new_node_is_ready_after_it_has_joined_and_caught_up() {
     let group = &mut plain();
     fill(group);
-    group.add(4, Bootstrap::Join { contacts: vec![NodeId::new(1)], voter: true }, |_| {});
+    group.start(config(4, Bootstrap::Join { contacts: vec![NodeId::new(1)], voter: true }));
     let pending = group.request(4, ready());
     let usable = group.request(4, SCORES.ready());
     let unused: Map<u8, u8> = Map::new("unused");
@@ -237,21 +237,21 @@ fn a_new_node_is_ready_after_it_has_joined_and_caught_up() {
     assert_eq!(group.result(usable), Ok(()));
     assert_eq!(group.result(unused_ready), Ok(()));
     assert_eq!(entries(group, 4, &SCORES), entries(group, 1, &SCORES));
-    assert_eq!(group.run(4, SCORES.set("a", 5)), Ok(Some(0)));
+    assert_eq!(group.call(4, SCORES.set("a", 5)), Ok(Some(0)));
 }
 
 #[test]
 fn a_new_node_is_ready_after_a_snapshot_that_contains_it() {
-    let group = &mut Group::of(3, |config| {
+    let group = &mut Group::settled(3, |config| {
         config.max_log_entries = 10;
         config.trailing_log_bytes = 0;
     });
-    group.add(4, Bootstrap::Join { contacts: vec![NodeId::new(1)], voter: false }, |_| {});
+    group.start(config(4, Bootstrap::Join { contacts: vec![NodeId::new(1)], voter: false }));
     let pending = group.request(4, ready());
     group.run_until(|group| group.node(1).status().configuration.peers().count() == 4);
     group.isolate(4);
     for value in 0..30 {
-        group.run(1, SCORES.set("a", value)).unwrap();
+        group.call(1, SCORES.set("a", value)).unwrap();
     }
     assert!(group.node(1).status().snapshot.index > group.node(1).status().configuration_index);
     group.heal();
@@ -260,8 +260,8 @@ fn a_new_node_is_ready_after_a_snapshot_that_contains_it() {
 
 #[test]
 fn requests_of_a_node_without_a_group_time_out() {
-    let group = &mut Group::default();
-    group.add(4, Bootstrap::Join { contacts: vec![NodeId::new(1)], voter: true }, |_| {});
+    let group = &mut Group::empty(0);
+    group.start(config(4, Bootstrap::Join { contacts: vec![NodeId::new(1)], voter: true }));
     let pending = group.request(4, ready().with_timeout(Ticks::new(20)));
     let set = group.request(4, SCORES.set("a", 1).with_timeout(Ticks::new(5)));
     let no_group = Failure::NotExecuted(NotExecuted::NoGroup);
@@ -313,8 +313,9 @@ fn run_until(
 
 #[test]
 fn a_restored_node_loads_its_snapshot_and_repeats_later_events() {
-    let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
-    (config.max_log_entries, config.trailing_log_bytes) = (10, 0);
+    let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+    config.max_log_entries = 12;
+    config.trailing_log_bytes = 0;
     let mut node = Node::new(config.clone()).unwrap();
     let mut stored = Stored::new();
     let set = |value: u32| {
@@ -355,8 +356,9 @@ fn a_restored_node_loads_its_snapshot_and_repeats_later_events() {
 
 #[test]
 fn messages_covered_by_a_snapshot_are_not_repeated() {
-    let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
-    (config.max_log_entries, config.trailing_log_bytes) = (10, 0);
+    let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+    config.max_log_entries = 12;
+    config.trailing_log_bytes = 0;
     let mut node = Node::new(config.clone()).unwrap();
     let mut stored = Stored::new();
     let messages = |reported: Vec<Event>| -> Vec<Index> {
@@ -394,14 +396,14 @@ fn messages_covered_by_a_snapshot_are_not_repeated() {
 /// Lets one node miss so many entries that it needs a snapshot. Returns the group and the events of
 /// this node.
 fn install_snapshot(report: bool) -> (Group, Vec<Event>) {
-    let mut group = Group::of(3, |config| {
+    let mut group = Group::settled(3, |config| {
         config.max_log_entries = 10;
         config.trailing_log_bytes = 0;
         config.report_differences = report;
     });
     let gone: Map<String, u32> = Map::new("gone");
     fill(&mut group);
-    group.run(1, gone.set_all([("x", 1), ("y", 2)])).unwrap();
+    group.call(1, gone.set_all([("x", 1), ("y", 2)])).unwrap();
     group.sync();
     let behind = group.follower();
     let others: Vec<u64> = group.ids().into_iter().filter(|id| *id != behind).collect();
@@ -409,19 +411,19 @@ fn install_snapshot(report: bool) -> (Group, Vec<Event>) {
     group.isolate(behind);
     let at = others[0];
     for round in 0..30 {
-        group.run(at, SCORES.set("a", 100 + round)).unwrap();
+        group.call(at, SCORES.set("a", 100 + round)).unwrap();
     }
-    group.run(at, SCORES.remove("b")).unwrap();
-    group.run(at, SCORES.set("new", 0)).unwrap();
-    group.run(at, JOBS.pop()).unwrap();
-    group.run(at, JOBS.push(8)).unwrap();
-    group.run(at, PROFILE.set(&AGE, 8)).unwrap();
-    group.run(at, gone.drop_collection()).unwrap();
+    group.call(at, SCORES.remove("b")).unwrap();
+    group.call(at, SCORES.set("new", 0)).unwrap();
+    group.call(at, JOBS.pop()).unwrap();
+    group.call(at, JOBS.push(8)).unwrap();
+    group.call(at, PROFILE.set(&AGE, 8)).unwrap();
+    group.call(at, gone.drop_collection()).unwrap();
     let late: Map<String, u32> = Map::new("late");
-    group.run(at, late.set("z", 1)).unwrap();
+    group.call(at, late.set("z", 1)).unwrap();
     for _ in 0..30 {
-        group.run(at, JOBS.clear()).unwrap();
-        group.run(at, JOBS.push(9)).unwrap();
+        group.call(at, JOBS.clear()).unwrap();
+        group.call(at, JOBS.push(9)).unwrap();
     }
     group.heal();
     group.sync();

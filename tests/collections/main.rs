@@ -8,12 +8,14 @@ mod ended_owners;
 mod expiry;
 mod format_versions;
 mod giving_up;
+#[path = "../support/group.rs"]
 mod group;
 mod jobs;
 mod kinds;
 mod leases;
 mod lifecycle;
 mod locks;
+mod ordered_map;
 mod prefixes;
 mod published_events;
 mod ranges;
@@ -23,6 +25,9 @@ mod removed_values;
 mod restored_ids;
 mod schedules;
 mod state_limit;
+#[path = "../support/store.rs"]
+#[expect(dead_code, reason = "only the tests of remote maps examine the store")]
+mod store;
 mod thresholds;
 mod transactions;
 mod values;

@@ -2,7 +2,7 @@
 
 use hamok::{Bootstrap, Delivered, Emitter, Event, Failure, Map, NodeId, NotExecuted, Ticks};
 
-use super::group::{Group, Pending};
+use super::group::{Group, Pending, config};
 
 const NEWS: Emitter<u64> = Emitter::new("news");
 const SCORES: Map<u64, u64> = Map::new("scores");
@@ -10,15 +10,15 @@ const SCORES: Map<u64, u64> = Map::new("scores");
 /// A group whose nodes have all subscribed. Returns a publisher and another subscriber. Neither is
 /// the leader.
 fn subscribed(configure: impl Fn(&mut hamok::Config)) -> (Group, u64, u64) {
-    let mut group = Group::of(4, configure);
+    let mut group = Group::settled(4, configure);
     for id in group.ids() {
-        assert_eq!(group.run(id, NEWS.subscribe("score", ())), Ok(true));
+        assert_eq!(group.call(id, NEWS.subscribe("score", ())), Ok(true));
     }
     group.sync();
     let leader = group.leader();
     let others: Vec<u64> = group.ids().into_iter().filter(|id| *id != leader).collect();
     // The first publish also makes the members known to each other.
-    let first = group.run(others[0], NEWS.publish("score", 0));
+    let first = group.call(others[0], NEWS.publish("score", 0));
     assert_eq!(lists(first), (group.ids(), vec![]));
     group.ids().into_iter().for_each(|id| drop(group.take_events(id)));
     (group, others[0], others[1])
@@ -55,13 +55,13 @@ fn a_crashed_subscriber_delays_neither_events_nor_other_requests() {
             published.push((tick, pending));
         }
         let set = group.request(publisher, SCORES.set(tick, tick));
-        group.advance(1);
+        group.run(1);
         // The first events wait for an election timeout.
         let is_late = |(at, pending): &(u64, Pending<_>)| {
             tick >= 10.max(at + 1) && !group.is_answered(pending)
         };
         assert!(!published.iter().any(is_late), "tick {tick}");
-        group.advance(1);
+        group.run(1);
         assert_eq!(group.result(set), Ok(None), "tick {tick}");
     }
     for (_, pending) in published {
@@ -72,7 +72,7 @@ fn a_crashed_subscriber_delays_neither_events_nor_other_requests() {
     }
     let status = group.node(publisher).status();
     assert_eq!((status.counters.refused_busy, status.load.pending_requests), (0, 0));
-    group.advance(50);
+    group.run(50);
     assert_eq!(group.node(publisher).status().load.offered_events, 0);
 }
 
@@ -84,25 +84,25 @@ fn a_subscriber_that_returns_before_the_timeout_receives_the_events_in_order() {
     let expired = group.request(publisher, publish(1, 20));
     let pending: Vec<_> =
         (2..=12).map(|number| group.request(publisher, publish(number, 60))).collect();
-    group.advance(9);
+    group.run(9);
     assert!(!group.is_answered(&expired) && !pending.iter().any(|it| group.is_answered(it)));
-    group.advance(1);
+    group.run(1);
     for pending in pending.into_iter().chain([expired]) {
         assert!(group.is_answered(&pending));
         assert_eq!(lists(group.result(pending)), all_but(absent, &group));
     }
     assert_eq!(group.node(publisher).status().load.offered_events, 12);
-    group.advance(30);
+    group.run(30);
     assert_eq!(group.node(publisher).status().load.offered_events, 11);
     group.heal();
-    group.advance(4);
+    group.run(4);
     assert_eq!(received(&mut group, absent), (2..=12).collect::<Vec<u64>>());
     let load = group.node(publisher).status().load;
     assert_eq!((load.offered_events, load.pending_event_bytes), (0, 0));
     // The publisher waits for the subscriber again.
-    let next = group.run(publisher, publish(13, 60));
+    let next = group.call(publisher, publish(13, 60));
     assert_eq!(lists(next), (vec![1, 2, 3, 4], vec![]));
-    group.advance(60);
+    group.run(60);
     assert_eq!(received(&mut group, absent), [13]);
 }
 
@@ -115,23 +115,23 @@ fn events_and_other_requests_have_separate_limits() {
     let busy = || Failure::NotExecuted(NotExecuted::Busy);
     group.isolate(crashed);
     for number in 1..=3 {
-        let delivered = group.run(publisher, NEWS.publish("score", number));
+        let delivered = group.call(publisher, NEWS.publish("score", number));
         assert_eq!(lists(delivered), all_but(crashed, &group));
     }
     // All three are still offered to the crashed node.
-    assert_eq!(group.run(publisher, NEWS.publish("score", 4)), Err(busy()));
-    assert_eq!(group.run(publisher, NEWS.notify("score", 4)), Err(busy()));
-    assert_eq!(group.run(publisher, SCORES.set(1, 1)), Ok(None));
+    assert_eq!(group.call(publisher, NEWS.publish("score", 4)), Err(busy()));
+    assert_eq!(group.call(publisher, NEWS.notify("score", 4)), Err(busy()));
+    assert_eq!(group.call(publisher, SCORES.set(1, 1)), Ok(None));
     let status = group.node(publisher).status();
     assert_eq!((status.load.offered_events, status.load.pending_events), (3, 0));
     assert_eq!((status.counters.events_refused, status.counters.refused_busy), (2, 2));
 
     // Without a leader, requests use up their own limit only.
-    group.advance(60);
+    group.run(60);
     group.isolate(publisher);
     let waiting = [1, 2].map(|key| group.request(publisher, SCORES.set(key, 2)));
-    assert_eq!(group.run(publisher, SCORES.set(3, 2)), Err(busy()));
-    let (received, unanswered) = lists(group.run(publisher, NEWS.publish("score", 5)));
+    assert_eq!(group.call(publisher, SCORES.set(3, 2)), Err(busy()));
+    let (received, unanswered) = lists(group.call(publisher, NEWS.publish("score", 5)));
     assert_eq!((received, unanswered.len()), (vec![publisher], 3));
     assert!(!waiting.iter().any(|pending| group.is_answered(pending)));
     assert_eq!(group.node(publisher).status().counters.events_refused, 2);
@@ -141,12 +141,12 @@ fn events_and_other_requests_have_separate_limits() {
 fn an_event_published_before_the_node_joins_is_sent_when_it_has_joined() {
     let (mut group, ..) = subscribed(|_| {});
     let contacts = vec![NodeId::new(1)];
-    group.add(5, Bootstrap::Join { contacts, voter: true }, |_| {});
+    group.start(config(5, Bootstrap::Join { contacts, voter: true }));
     let published = group.request(5, NEWS.publish("score", 7));
     let notified = group.request(5, NEWS.notify("score", 8));
     assert_eq!(lists(group.result(published)), (vec![1, 2, 3, 4], vec![]));
     assert_eq!(group.result(notified), Ok(4));
-    group.advance(2);
+    group.run(2);
     for id in 1..=4 {
         let mut received = received(&mut group, id);
         received.sort_unstable();

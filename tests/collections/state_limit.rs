@@ -55,7 +55,8 @@ fn an_upgraded_group_has_no_limit_until_one_is_set() -> Result {
     for (version, old_nodes) in [(1, 1..=3), (3, 1..=3), (3, 3..=3)] {
         let old = old_nodes.clone();
         let mut cluster = Cluster::with_config(3, move |it| {
-            it.newest_version = if old.contains(&it.id.get()) { version } else { 4 };
+            it.newest_version =
+                if old.contains(&it.id.get()) { version } else { Config::LATEST_VERSION };
         })?;
         assert!(matches!(cluster.call(set_state_limit(Some(1))), Err(Failure::NotExecuted(_))));
         for id in old_nodes {

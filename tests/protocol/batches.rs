@@ -24,7 +24,7 @@ impl Group {
         let peers: Vec<NodeId> = (1..=3).map(NodeId::new).collect();
         let node = |id: u64| {
             let bootstrap = Bootstrap::Discover { peers: peers.clone() };
-            let config = Config::new(NodeId::new(id), Incarnation::new(id), bootstrap);
+            let config = Config::latest(NodeId::new(id), Incarnation::new(id), bootstrap);
             Node::new(config).expect("the configuration is valid")
         };
         let nodes = (1..=3).map(node).collect();

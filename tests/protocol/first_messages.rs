@@ -2,7 +2,7 @@
 
 use hamok::{Bootstrap, Emitter, Event, Input, Membership, RequestId, Role, transfer_leadership};
 
-use crate::group::{Group, config, ends, join};
+use crate::support::group::{Group, config, ends, join};
 
 const NEWS: Emitter<u64> = Emitter::new("news");
 
@@ -90,7 +90,7 @@ fn a_new_voter_wins_its_first_election_in_one_round_trip() {
         group.step(1, [Input::Request(RequestId::new(0), transfer)]);
         group.run_until(|group| group.status(4).role == Role::Candidate);
         let began_at = group.now;
-        group.run_until(|group| group.leader() == Some(4));
+        group.run_until(|group| group.find_leader() == Some(4));
         assert_eq!(group.now - began_at, 2 * delay);
     }
 }

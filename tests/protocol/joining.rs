@@ -6,7 +6,7 @@ use hamok::{
     Admission, Bootstrap, Config, Event, JoinRefusal, MemberChange, Membership, change_members,
 };
 
-use crate::group::{Addresses, Group, config, ends, join};
+use crate::support::group::{Addresses, Group, config, ends, join};
 
 #[test]
 fn a_node_joins_through_a_follower_and_each_envelope_has_an_address() {
@@ -30,7 +30,7 @@ fn a_node_that_asks_a_follower_is_admitted_manually() {
             group.start(config);
         }
         group.run_until(|group| (1..=3).all(|id| group.status(id).ready));
-        let leader = group.leader().expect("the nodes are ready");
+        let leader = group.leader();
         group.start(with_address(4, join(leader % 3 + 1), version));
         group.run(20);
 
@@ -93,7 +93,7 @@ fn three_voters(delay: u64, version: u8) -> Group {
         group.start(with_address(id, bootstrap, version));
         group.run(100);
     }
-    assert_eq!(group.leader(), Some(1));
+    assert_eq!(group.find_leader(), Some(1));
     group
 }
 

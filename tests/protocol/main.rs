@@ -3,7 +3,6 @@
 mod batches;
 mod events;
 mod first_messages;
-mod group;
 mod joining;
 mod leader;
 mod members;

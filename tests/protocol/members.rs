@@ -14,6 +14,8 @@ use hamok::{
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
+use crate::support::format_version;
+
 const SCORES: Map<u8, u64> = Map::new("scores");
 /// The first nodes found the group, and the others join it.
 const FOUNDERS: usize = 3;
@@ -90,14 +92,15 @@ fn peer(node: usize) -> Peer {
 }
 
 /// `is_removed`: whether members that do not respond are removed.
-fn config(node: usize, is_removed: bool) -> Config {
+fn config(node: usize, version: u8, is_removed: bool) -> Config {
     let founders: Vec<NodeId> = (0..FOUNDERS).map(id).collect();
     let bootstrap = if node < FOUNDERS {
         Bootstrap::Discover { peers: founders }
     } else {
         Bootstrap::Join { contacts: founders, voter: node.is_multiple_of(2) }
     };
-    let mut config = Config::new(id(node), peer(node).incarnation, bootstrap);
+    let mut config = Config::latest(id(node), peer(node).incarnation, bootstrap);
+    config.newest_version = version;
     config.max_log_entries = 5;
     config.trailing_log_bytes = 100 * node as u64;
     config.step_budget_bytes = 200;
@@ -113,6 +116,7 @@ struct Machine {
 }
 
 struct World {
+    version: u8,
     is_removed: bool,
     machines: Vec<Machine>,
     in_flight: Vec<Envelope>,
@@ -124,13 +128,14 @@ struct World {
 }
 
 impl World {
-    fn new(is_removed: bool) -> Self {
+    fn new(version: u8, is_removed: bool) -> Self {
         let machines = (0..NODES).map(|at| Machine {
-            node: Node::new(config(at, is_removed)).expect("a valid configuration"),
+            node: Node::new(config(at, version, is_removed)).expect("a valid configuration"),
             disk: Stored::new(),
             unconfirmed: VecDeque::new(),
         });
         let mut world = Self {
+            version,
             is_removed,
             machines: machines.collect(),
             in_flight: Vec::new(),
@@ -140,6 +145,9 @@ impl World {
             leaders: BTreeMap::new(),
         };
         world.settle(25);
+        for machine in &world.machines {
+            assert_eq!(machine.node.status().version, version);
+        }
         world
     }
 
@@ -232,7 +240,7 @@ impl World {
     }
 
     fn crash(&mut self, node: usize, kept: usize) {
-        let config = config(node, self.is_removed);
+        let config = config(node, self.version, self.is_removed);
         let machine = &mut self.machines[node];
         for _ in 0..kept {
             machine.store();
@@ -268,7 +276,7 @@ impl World {
         }
     }
 
-    /// Checks operation must hold after every step: equal states, and one leader per term.
+    /// Checks what must hold after every step: equal states, and one leader per term.
     fn check(&mut self, at: usize) {
         let status = self.machines[at].node.status();
         let digest = *self.states.entry(status.applied).or_insert(status.digest);
@@ -279,7 +287,7 @@ impl World {
         }
     }
 
-    /// Checks operation must hold after the faults: all members follow one leader and have applied
+    /// Checks what must hold after the faults: all members follow one leader and have applied
     /// the same.
     fn check_agreement(&self) {
         let statuses: Vec<_> = self.machines.iter().map(|machine| machine.node.status()).collect();
@@ -318,8 +326,9 @@ proptest! {
     fn members_agree_after_random_changes(
         actions in prop::collection::vec(action(), 50..400),
         is_removed in any::<bool>(),
+        version in format_version(),
     ) {
-        let mut world = World::new(is_removed);
+        let mut world = World::new(version, is_removed);
         for action in &actions {
             world.apply(action);
         }
@@ -372,7 +381,7 @@ impl Lobby {
         let contacts = vec![contact.into()];
         let bootstrap =
             if id == 1 { Bootstrap::Found } else { Bootstrap::Join { contacts, voter: true } };
-        let config = Config::new(id.into(), Incarnation::new(id), bootstrap);
+        let config = Config::latest(id.into(), Incarnation::new(id), bootstrap);
         self.nodes.insert(id, Node::new(config).expect("a valid configuration"));
     }
 

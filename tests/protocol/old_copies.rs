@@ -2,7 +2,7 @@
 
 use hamok::{Config, Event, Incarnation, Map, Membership, Node};
 
-use crate::group::{Group, config, join};
+use crate::support::group::{Group, config, join};
 
 const VALUES: Map<u8, u8> = Map::new("values");
 

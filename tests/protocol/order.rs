@@ -1,13 +1,11 @@
 //! The calls of one node take effect in their order, and its reads see them.
 
-use std::convert::identity;
-
 use hamok::{
     Bootstrap, Call, Config, Failure, Input, Map, NotExecuted, Queue, Request, RequestId, Ticks,
     Unknown, cancel,
 };
 
-use crate::group::{Group, Made, config, join};
+use crate::support::group::{Group, Pending, config, join};
 
 const MOVES: Queue<u32> = Queue::new("moves");
 const POSITION: Map<(), u32> = Map::new("position");
@@ -31,7 +29,12 @@ fn a_lost_proposal_delays_the_later_calls_which_are_logged_twice() {
 
 #[test]
 fn a_group_with_an_older_member_skips_nothing() {
-    let mut group = three(|config| config.newest_version -= u8::from(config.id.get() == 1));
+    // Calls keep their order from format version 4 on.
+    let mut group = three(|config| {
+        if config.id.get() == 1 {
+            config.newest_version = 3;
+        }
+    });
     group.delay_proposal(None);
     (1..=3).for_each(|step| drop(group.begin(MOVES.push(step))));
     let read = group.begin(MOVES.read_len());
@@ -68,7 +71,9 @@ fn a_burst_above_the_limits_of_the_leader_does_not_fill_the_log_with_skipped_com
         sent += u64::from(it.kind() == "Propose");
         Some(if it.kind() == "Propose" { 1 + sent % 3 } else { 1 })
     });
-    (0..60).for_each(|step| drop(group.make(FOLLOWER, MOVES.push(step), Request::until_known)));
+    (0..60).for_each(|step| {
+        drop(group.request_with(FOLLOWER, MOVES.push(step), Request::until_known))
+    });
     group.run(200);
     assert_eq!(group.moves(), Vec::from_iter(0..60));
     assert!(group.entries() - before < 130, "{} entries", group.entries() - before);
@@ -96,7 +101,7 @@ fn a_leader_that_sorts_proposals_appends_none_that_are_skipped() {
         let lost = group.begin(MOVES.push(0));
         (1..=5).for_each(|step| drop(group.begin(MOVES.push(step))));
         group.run(5);
-        group.begin(cancel(lost.0));
+        group.begin(cancel(lost.id));
         group.begin(MOVES.push(6));
         group.run(30);
         assert_eq!(group.entries() - before, if round == 0 { 6 + 5 } else { 6 });
@@ -189,7 +194,9 @@ fn calls_that_wait_for_room_keep_their_order() {
     ];
     for limit in limits {
         let mut group = three(limit);
-        (0..8).for_each(|step| drop(group.make(FOLLOWER, MOVES.push(step), Request::while_busy)));
+        (0..8).for_each(|step| {
+            drop(group.request_with(FOLLOWER, MOVES.push(step), Request::while_busy))
+        });
         group.run(49);
         assert_eq!(group.moves(), Vec::from_iter(0..8));
     }
@@ -200,12 +207,12 @@ fn a_call_without_a_timeout_outlasts_a_stalled_disk() {
     let mut group = three(|config| config.max_inflight_messages = 1);
     group.stalled = Some((FOLLOWER, None));
     for _ in 0..70 {
-        group.make(LEADER, POSITION.set((), 0), identity);
+        group.request(LEADER, POSITION.set((), 0));
         group.run(1);
     }
-    group.make(FOLLOWER, MOVES.push(1), Request::until_known);
+    group.request_with(FOLLOWER, MOVES.push(1), Request::until_known);
     let impatient = group.begin(MOVES.push(2));
-    group.make(FOLLOWER, MOVES.push(3), Request::until_known);
+    group.request_with(FOLLOWER, MOVES.push(3), Request::until_known);
     group.run(100);
     assert_eq!(group.result(impatient), Err(Failure::NotExecuted(NotExecuted::DiskStalled)));
     assert_eq!(group.moves(), []);
@@ -220,7 +227,7 @@ fn calls_complete_although_each_burst_lets_the_session_of_another_node_expire() 
     let mut group = three(|config| config.sessions.lifetime_entries = 10);
     for step in 0..30 {
         for node in [FOLLOWER, 3] {
-            group.make(node, MOVES.push(step), Request::until_known);
+            group.request_with(node, MOVES.push(step), Request::until_known);
         }
     }
     group.run(200);
@@ -232,10 +239,10 @@ fn a_cancelled_call_reports_whether_it_may_have_run() {
     let mut group = three(|_| {});
     group.delay_proposal(None);
     let [lost, skipped, _] =
-        [1, 2, 3].map(|it| group.make(FOLLOWER, MOVES.push(it), Request::until_known));
+        [1, 2, 3].map(|it| group.request_with(FOLLOWER, MOVES.push(it), Request::until_known));
     group.run(6);
-    group.begin(cancel(skipped.0));
-    group.begin(cancel(lost.0));
+    group.begin(cancel(skipped.id));
+    group.begin(cancel(lost.id));
     let unknown = group.begin(cancel(RequestId::new(999)));
     group.run(10);
     assert_eq!(group.result(lost), Err(Failure::Unknown(Unknown::Cancelled)));
@@ -258,8 +265,8 @@ fn three(configure: fn(&mut Config)) -> Group {
 
 impl Group {
     /// Makes a call on the follower, and does not wait.
-    fn begin<R>(&mut self, call: Call<R>) -> Made<R> {
-        self.make(FOLLOWER, call, identity)
+    fn begin<R>(&mut self, call: Call<R>) -> Pending<R> {
+        self.request(FOLLOWER, call)
     }
 
     /// Lets the next proposal take this many ticks, or loses it.

@@ -3,12 +3,13 @@
 //! unless the thesis is named.
 //!
 //! The tests use the script language of `support/script.rs`. In a `group`, entry `1@1` founds the
-//! group, `2@2` is the first entry of the leader n1, and `3@2` opens the session of the first node
-//! that sends a command.
+//! group, `2@2` is the first entry of the leader n1, `3@2` switches to the latest format version, and
+//! `4@2` limits the state. `5@2` opens the session of the first node that sends a command.
 
 use crate::support::Cluster;
 use hamok::{
-    Bootstrap, Config, ConfigError, EntryId, Incarnation, Index, NodeId, Role, Term, Ticks,
+    Bootstrap, Config, ConfigError, Configuration, EntryId, Incarnation, Index, NodeId, Role, Term,
+    Ticks,
 };
 
 /// n1 has stepped down and can vote. n2 and n3 are candidates in term 3, each with its own vote.
@@ -24,7 +25,7 @@ const TWO_CANDIDATES: &str = "group 3
     deliver 3 2 PreVoteGranted
     show RequestVote RequestVoteReply";
 
-/// Only n1 has 5@2 and 6@2. n3 leads term 3 and has committed 5@3 to 7@3.
+/// Only n1 has 7@2 and 8@2. n3 leads term 3 and has committed 7@3 to 9@3.
 const DIVERGED: &str = "group 3 timeout=500
     request 1 set k 0
     settle
@@ -46,15 +47,15 @@ const FIGURE_7: &str = "group 7
     tick all 20
     # f leads two terms, and no other node receives its entries
     win-election 7
-    request 7 set k 1 session=4/1/1
-    request 7 set k 1 session=4/2/1
+    request 7 set k 1 session=6/1/1
+    request 7 set k 1 session=6/2/1
     crash 7
     restart 7
     win-election 7
-    request 7 set k 2 session=4/1/1
-    request 7 set k 2 session=4/2/1
-    request 7 set k 2 session=4/3/1
-    request 7 set k 2 session=4/4/1
+    request 7 set k 2 session=6/1/1
+    request 7 set k 2 session=6/2/1
+    request 7 set k 2 session=6/3/1
+    request 7 set k 2 session=6/4/1
     crash 7
     drop all all
     tick all 20
@@ -62,11 +63,11 @@ const FIGURE_7: &str = "group 7
     win-election 6
     deliver 6 all AppendEntries
     deliver all 6
-    request 6 set k 3 session=4/5/1
+    request 6 set k 3 session=6/5/1
     drop 6 3
     deliver 6 all AppendEntries
-    request 6 set k 3 session=4/6/1
-    request 6 set k 3 session=4/7/1
+    request 6 set k 3 session=6/6/1
+    request 6 set k 3 session=6/7/1
     crash 6
     drop all all
     tick all 20
@@ -75,7 +76,7 @@ const FIGURE_7: &str = "group 7
     drop 1 3
     deliver 1 all AppendEntries
     deliver all 1
-    request 1 set k 4 session=4/8/1
+    request 1 set k 4 session=6/8/1
     deliver 1 all AppendEntries
     crash 1
     restart 1
@@ -86,12 +87,12 @@ const FIGURE_7: &str = "group 7
     drop 4 3
     deliver 4 all AppendEntries
     deliver all 4
-    request 4 set k 5 session=4/9/1
+    request 4 set k 5 session=6/9/1
     deliver 4 all AppendEntries
-    request 4 set k 5 session=4/10/1
+    request 4 set k 5 session=6/10/1
     drop 4 2
     deliver 4 all AppendEntries
-    request 4 set k 5 session=4/11/1
+    request 4 set k 5 session=6/11/1
     drop all all
     crash 4
     restart 6
@@ -99,15 +100,15 @@ const FIGURE_7: &str = "group 7
     drop all all
     # d leads, and no other node receives its entries
     win-election 5
-    request 5 set k 6 session=4/12/1
+    request 5 set k 6 session=6/12/1
     crash 5
     crash 6
     drop all all
     tick all 20";
 
-/// n3 has installed a snapshot up to 4@2 and received 5@2. The network holds a copy of the
+/// n3 has installed a snapshot up to 6@2 and received 7@2. The network holds a copy of the
 /// snapshot.
-const COMPACTED: &str = "group 3 log-entries=4 trailing-bytes=0
+const COMPACTED: &str = "group 3 log-entries=6 trailing-bytes=0
     isolate 3
     request 1 set k 1
     settle
@@ -142,9 +143,9 @@ fn entries_are_durable_before_they_are_acknowledged() {
         show persists AppendEntriesReply
         deliver 1 2",
     );
-    assert_eq!(output(&cluster), ["n2: persist w1.5; append after 2@2 3@2"]);
+    assert_eq!(output(&cluster), ["n2: persist w1.5; append after 4@2 5@2"]);
     cluster.play("confirm 2");
-    assert_eq!(output(&cluster), ["n2→n1 AppendEntriesReply t2 matched 3"]);
+    assert_eq!(output(&cluster), ["n2→n1 AppendEntriesReply t2 matched 5"]);
 }
 
 #[test]
@@ -155,7 +156,7 @@ fn commit_index_and_last_applied_start_at_zero_in_every_life() {
         restart 2",
     );
     assert_eq!(applied(&cluster, 2), (0, 0));
-    assert_eq!(last(&cluster, 2), entry(2, 2), "the log is kept");
+    assert_eq!(last(&cluster, 2), entry(4, 2), "the log is kept");
 }
 
 // Figure 2, AppendEntries, as the receiver.
@@ -175,7 +176,7 @@ fn append_entries_of_an_earlier_term_are_refused() {
     cluster.play("deliver 1 2");
     let dropped = "n2: dropped envelope from n1#11.1: stale term, ours is t3";
     assert!(!output(&cluster).iter().any(|line| line.contains("AppendEntriesReply")));
-    assert_eq!(last(&cluster, 2), entry(3, 3));
+    assert_eq!(last(&cluster, 2), entry(5, 3));
     cluster.play("tick 1 2\n show events TermPassed\n deliver 1 2");
     assert!(output(&cluster).contains(&dropped));
     assert!(output(&cluster).contains(&"n2→n1 TermPassed t3"));
@@ -193,7 +194,7 @@ fn append_entries_are_refused_when_the_previous_entry_is_missing() {
         show AppendEntriesReply",
     );
     cluster.play("deliver 1 2");
-    assert_eq!(output(&cluster), ["n2→n1 AppendEntriesReply t2 conflict at 5 hint 4@2"]);
+    assert_eq!(output(&cluster), ["n2→n1 AppendEntriesReply t2 conflict at 7 hint 6@2"]);
 }
 
 #[test]
@@ -204,21 +205,21 @@ fn append_entries_are_refused_when_the_previous_entry_is_of_another_term() {
         "isolate 1\n tick 2 10\n crash 3\n restart 3\n win-election 2\n settle\n heal\n tick 2 2",
     );
     cluster.play("deliver 2 1\n deliver 1 2");
-    assert_eq!(output(&cluster), ["n2→n1 AppendEntries t4 after 7@3 8@4 commit 8"]);
+    assert_eq!(output(&cluster), ["n2→n1 AppendEntries t4 after 9@3 10@4 commit 10"]);
     cluster.play("deliver 2 1");
-    assert_eq!(output(&cluster), ["n1→n2 AppendEntriesReply t4 conflict at 7 hint 6@2"]);
+    assert_eq!(output(&cluster), ["n1→n2 AppendEntriesReply t4 conflict at 9 hint 8@2"]);
 }
 
 #[test]
 fn a_conflicting_entry_and_all_after_it_are_deleted() {
     let mut cluster = after(DIVERGED);
-    assert_eq!(last(&cluster, 1), entry(6, 2));
+    assert_eq!(last(&cluster, 1), entry(8, 2));
     cluster.play("tick 3 2\n deliver 3 1\n deliver 1 3\n show persists\n deliver 3 1");
     assert_eq!(
         output(&cluster),
-        ["n1: persist w1.11; truncate after 4; append after 4@2 5@3..7@3"]
+        ["n1: persist w1.11; truncate after 6; append after 6@2 7@3..9@3"]
     );
-    assert_eq!(last(&cluster, 1), entry(7, 3));
+    assert_eq!(last(&cluster, 1), entry(9, 3));
 }
 
 #[test]
@@ -232,7 +233,7 @@ fn entries_already_in_the_log_are_not_appended_again() {
         show persists AppendEntriesReply",
     );
     cluster.play("deliver 1 2");
-    assert_eq!(output(&cluster), ["n2→n1 AppendEntriesReply t2 matched 3"]);
+    assert_eq!(output(&cluster), ["n2→n1 AppendEntriesReply t2 matched 5"]);
 }
 
 #[test]
@@ -240,9 +241,9 @@ fn a_follower_commits_no_further_than_the_last_entry_it_was_sent() {
     let mut cluster = after(DIVERGED);
     cluster.play("tick 3 2\n deliver 3 1 Heartbeat");
     let leader = cluster.status(NodeId::new(3));
-    assert_eq!(leader.committed, Index::new(7), "the heartbeat contains this index");
-    assert_eq!(last(&cluster, 1), entry(6, 2));
-    assert_eq!(applied(&cluster, 1), (4, 4));
+    assert_eq!(leader.committed, Index::new(9), "the heartbeat contains this index");
+    assert_eq!(last(&cluster, 1), entry(8, 2));
+    assert_eq!(applied(&cluster, 1), (6, 6));
 }
 
 // Figure 2, RequestVote, as the receiver.
@@ -288,7 +289,7 @@ fn a_candidate_needs_a_log_at_least_as_up_to_date() {
     cluster.play("deliver 3 2");
     assert_eq!(
         output(&cluster),
-        ["n2: pre-vote for n3 in t3 refused: log ends at 2@2, ours at 4@2"]
+        ["n2: pre-vote for n3 in t3 refused: log ends at 4@2, ours at 6@2"]
     );
 }
 
@@ -298,13 +299,13 @@ fn the_later_last_term_is_more_up_to_date_than_the_longer_log() {
     cluster.play(
         "isolate 3\n crash 3\n request 1 set k 4\n request 1 set k 5\n tick 1 20\n tick 2 10",
     );
-    assert_eq!((last(&cluster, 1), last(&cluster, 2)), (entry(8, 2), entry(7, 3)));
+    assert_eq!((last(&cluster, 1), last(&cluster, 2)), (entry(10, 2), entry(9, 3)));
     cluster.play("heal\n drop all all\n start-election 1\n show events\n deliver 1 2");
     assert_eq!(output(&cluster), ["n2: pre-vote for n1 in t3 refused: stale term, ours is t3"]);
     cluster.play("deliver 2 1\n start-election 1\n deliver 1 2");
     assert_eq!(
         output(&cluster),
-        ["n2: pre-vote for n1 in t4 refused: log ends at 8@2, ours at 7@3"]
+        ["n2: pre-vote for n1 in t4 refused: log ends at 10@2, ours at 9@3"]
     );
 }
 
@@ -318,7 +319,7 @@ fn committed_entries_are_applied() {
         settle",
     );
     for node in 1..=3 {
-        assert_eq!(applied(&cluster, node), (4, 4));
+        assert_eq!(applied(&cluster, node), (6, 6));
     }
 }
 
@@ -380,8 +381,8 @@ fn a_candidate_increments_its_term_and_requests_votes() {
         output(&cluster)[..3],
         [
             "n2: persist w1.5; life 1 t3 vote n2",
-            "n2→n1 RequestVote t3 last 2@2",
-            "n2→n3 RequestVote t3 last 2@2"
+            "n2→n1 RequestVote t3 last 4@2",
+            "n2→n3 RequestVote t3 last 4@2"
         ]
     );
 }
@@ -431,12 +432,12 @@ fn a_leader_sends_heartbeats_upon_election_and_when_idle() {
     cluster.play("deliver 3 1\n show Heartbeat\n deliver 1 3");
     assert_eq!(
         output(&cluster),
-        ["n3→n1 Heartbeat t3 commit 2 round 1", "n3→n2 Heartbeat t3 commit 2 round 1"]
+        ["n3→n1 Heartbeat t3 commit 4 round 1", "n3→n2 Heartbeat t3 commit 4 round 1"]
     );
     cluster.play("tick 3 2");
     assert_eq!(
         output(&cluster),
-        ["n3→n1 Heartbeat t3 commit 2 round 2", "n3→n2 Heartbeat t3 commit 2 round 2"]
+        ["n3→n1 Heartbeat t3 commit 4 round 2", "n3→n2 Heartbeat t3 commit 4 round 2"]
     );
 }
 
@@ -449,9 +450,9 @@ fn a_leader_appends_a_command_and_replies_after_applying_it() {
         show persists replies
         request 1 set k 1",
     );
-    assert_eq!(output(&cluster), ["n1: persist w1.8; append after 4@2 5@2"]);
+    assert_eq!(output(&cluster), ["n1: persist w1.8; append after 6@2 7@2"]);
     cluster.play("show replies\n deliver 1 2\n deliver 2 1");
-    assert_eq!(output(&cluster), [r#"n1: reply r2 done at 5: {"k" = "0"}"#]);
+    assert_eq!(output(&cluster), [r#"n1: reply r2 done at 7: {"k" = "0"}"#]);
 }
 
 #[test]
@@ -469,7 +470,7 @@ fn a_leader_sends_the_entries_that_a_follower_lacks() {
         show AppendEntries",
     );
     cluster.play("deliver 3 1");
-    assert_eq!(output(&cluster), ["n1→n3 AppendEntries t2 after 2@2 3@2..5@2 commit 5"]);
+    assert_eq!(output(&cluster), ["n1→n3 AppendEntries t2 after 4@2 5@2..7@2 commit 7"]);
 }
 
 #[test]
@@ -479,9 +480,9 @@ fn a_leader_goes_back_until_the_logs_match() {
         "isolate 1\n tick 2 10\n crash 3\n restart 3\n win-election 2\n settle\n heal\n tick 2 2",
     );
     cluster.play("deliver 2 1\n deliver 1 2\n deliver 2 1\n deliver 1 2");
-    assert_eq!(output(&cluster), ["n2→n1 AppendEntries t4 after 4@2 5@3..8@4 commit 8"]);
+    assert_eq!(output(&cluster), ["n2→n1 AppendEntries t4 after 6@2 7@3..10@4 commit 10"]);
     cluster.play("deliver 2 1");
-    assert_eq!(output(&cluster)[1..], ["n1→n2 AppendEntriesReply t4 matched 8"]);
+    assert_eq!(output(&cluster)[1..], ["n1→n2 AppendEntriesReply t4 matched 10"]);
 }
 
 #[test]
@@ -492,9 +493,9 @@ fn a_leader_commits_entries_on_a_majority() {
         deliver 1 2
         deliver 2 1",
     );
-    assert_eq!(applied(&cluster, 1), (2, 2), "two of five nodes have 3@2");
+    assert_eq!(applied(&cluster, 1), (4, 4), "two of five nodes have 5@2");
     cluster.play("deliver 1 3\n deliver 3 1");
-    assert_eq!(applied(&cluster, 1), (3, 3), "three of five nodes have it");
+    assert_eq!(applied(&cluster, 1), (5, 5), "three of five nodes have it");
 }
 
 #[test]
@@ -512,14 +513,14 @@ fn a_leader_counts_only_copies_of_entries_of_its_own_term() {
     cluster.play(
         "deliver 1 2 AppendEntries\n deliver 2 1\n deliver 1 2 AppendEntries first\n deliver 2 1",
     );
-    assert_eq!(last(&cluster, 2), entry(3, 2), "two of three nodes have 3@2, of an earlier term");
+    assert_eq!(last(&cluster, 2), entry(5, 2), "two of three nodes have 5@2, of an earlier term");
     assert_eq!(applied(&cluster, 1), (0, 0));
     cluster.play("deliver 1 2\n deliver 2 1");
-    assert_eq!(last(&cluster, 2), entry(4, 3));
+    assert_eq!(last(&cluster, 2), entry(6, 3));
     assert_eq!(
         cluster.status(NodeId::new(1)).committed,
-        Index::new(4),
-        "4@3 commits, and 3@2 with it"
+        Index::new(6),
+        "6@3 commits, and 5@2 with it"
     );
 }
 
@@ -564,7 +565,7 @@ fn logs_that_share_an_entry_share_all_before_it() {
 }
 
 /// §5.3, Figure 7. n1 is the leader of the figure, and n2 to n7 are its followers a to f. Each log
-/// has one more entry than in the figure, because four entries found the group and open its
+/// has three more entries than in the figure, because six entries found the group and open its
 /// sessions.
 #[test]
 fn a_leader_replaces_any_conflicting_log() {
@@ -573,13 +574,13 @@ fn a_leader_replaces_any_conflicting_log() {
     // The terms 4 and 5 are 2 and 3 in the figure, and 7, 9, 11 and 12 are 4 to 7. Other terms had
     // no leader.
     let shapes: [&[u64]; 7] = [
-        &[1, 2, 2, 2, 7, 7, 9, 9, 11, 11, 11],
-        &[1, 2, 2, 2, 7, 7, 9, 9, 11, 11],
-        &[1, 2, 2, 2, 7],
-        &[1, 2, 2, 2, 7, 7, 9, 9, 11, 11, 11, 11],
-        &[1, 2, 2, 2, 7, 7, 9, 9, 11, 11, 11, 12, 12],
-        &[1, 2, 2, 2, 7, 7, 7, 7],
-        &[1, 2, 2, 2, 4, 4, 4, 5, 5, 5, 5, 5],
+        &[1, 2, 2, 2, 2, 2, 7, 7, 9, 9, 11, 11, 11],
+        &[1, 2, 2, 2, 2, 2, 7, 7, 9, 9, 11, 11],
+        &[1, 2, 2, 2, 2, 2, 7],
+        &[1, 2, 2, 2, 2, 2, 7, 7, 9, 9, 11, 11, 11, 11],
+        &[1, 2, 2, 2, 2, 2, 7, 7, 9, 9, 11, 11, 11, 12, 12],
+        &[1, 2, 2, 2, 2, 2, 7, 7, 7, 7],
+        &[1, 2, 2, 2, 2, 2, 4, 4, 4, 5, 5, 5, 5, 5],
     ];
     assert_eq!(logs, shapes);
     cluster
@@ -608,7 +609,7 @@ fn a_leader_has_all_committed_entries() {
         run 5",
     );
     assert_eq!(role(&cluster, 2), Role::Leader, "n3 lacks committed entries");
-    assert_eq!(output(&cluster), [r#"n3: reply r2 done at 5: {"k" = "1"}"#]);
+    assert_eq!(output(&cluster), [r#"n3: reply r2 done at 7: {"k" = "1"}"#]);
 }
 
 /// §5.5.
@@ -623,13 +624,13 @@ fn a_leader_retries_until_a_crashed_node_answers() {
         run 10
         assert-equal",
     );
-    assert_eq!(applied(&cluster, 3), (4, 4));
+    assert_eq!(applied(&cluster, 3), (6, 6));
 }
 
 /// §5.6.
 #[test]
 fn the_heartbeat_interval_is_shorter_than_the_election_timeout() {
-    let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+    let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
     config.heartbeat_interval = config.election_timeout;
     let (heartbeat, election) = (Ticks::new(10), Ticks::new(10));
     let error = hamok::Node::new(config)
@@ -655,7 +656,7 @@ fn a_node_with_a_live_leader_does_not_vote() {
 #[test]
 fn a_configuration_applies_once_it_is_appended() {
     let cluster = after("group 4\n request 1 change -4");
-    assert_eq!(applied(&cluster, 1), (2, 2));
+    assert_eq!(applied(&cluster, 1), (4, 4));
     assert_eq!(members(&cluster, 1), "{n1 n2 n3 -n4}");
     assert_eq!(members(&cluster, 2), "{n1 n2 n3 n4}");
 }
@@ -672,9 +673,9 @@ fn a_configuration_is_rolled_back_with_its_entry() {
 fn a_joint_configuration_needs_both_majorities_to_commit() {
     // n1 and n2 are two of four old voters.
     let mut cluster = after("group 4\n request 1 change -3 -4\n deliver 1 2\n deliver 2 1");
-    assert_eq!(applied(&cluster, 1).0, 2);
+    assert_eq!(applied(&cluster, 1).0, 4);
     cluster.play("deliver 1 3\n deliver 3 1");
-    assert_eq!(applied(&cluster, 1).0, 3);
+    assert_eq!(applied(&cluster, 1).0, 5);
     // n1, n2 and n3 include one of three new voters.
     let mut cluster = after(
         "group 5
@@ -684,9 +685,9 @@ fn a_joint_configuration_needs_both_majorities_to_commit() {
         deliver 2 1
         deliver 3 1",
     );
-    assert_eq!(applied(&cluster, 1).0, 2);
+    assert_eq!(applied(&cluster, 1).0, 4);
     cluster.play("deliver 1 4\n deliver 4 1");
-    assert_eq!(applied(&cluster, 1).0, 3);
+    assert_eq!(applied(&cluster, 1).0, 5);
 }
 
 #[test]
@@ -795,7 +796,7 @@ fn a_removed_server_disrupts_nobody() {
 #[test]
 fn each_server_takes_its_own_snapshots_of_committed_entries() {
     let mut cluster = after(
-        "group 3 log-entries=4 trailing-bytes=0
+        "group 3 log-entries=6 trailing-bytes=0
         request 1 set k 1
         deliver 1 2
         deliver 2 1
@@ -804,15 +805,15 @@ fn each_server_takes_its_own_snapshots_of_committed_entries() {
         deliver 1 2",
     );
     let snapshots = [1, 2, 3].map(|node| cluster.status(NodeId::new(node)).snapshot);
-    assert_eq!(snapshots, [entry(4, 2), entry(4, 2), EntryId::ZERO]);
+    assert_eq!(snapshots, [entry(6, 2), entry(6, 2), EntryId::ZERO]);
     cluster.play("settle");
-    assert_eq!(cluster.status(NodeId::new(3)).snapshot, entry(4, 2));
+    assert_eq!(cluster.status(NodeId::new(3)).snapshot, entry(6, 2));
 }
 
 #[test]
 fn a_snapshot_contains_its_last_entry_and_configuration() {
     let cluster = after(
-        "group 3 log-entries=5 trailing-bytes=0
+        "group 3 log-entries=7 trailing-bytes=0
         request 1 set k 1
         settle
         request 1 set k 2
@@ -822,10 +823,10 @@ fn a_snapshot_contains_its_last_entry_and_configuration() {
     );
     assert_eq!(members(&cluster, 1), "{n1 n2 n3 ~n4}");
     let stored = cluster.stored(NodeId::new(1));
-    let head = stored.snapshot().expect("a snapshot is taken after five entries");
-    assert_eq!(head.last(), entry(5, 2));
-    assert_eq!(head.configuration().to_string(), "{n1 n2 n3}");
-    assert_eq!(stored.last(), entry(6, 2));
+    let head = stored.snapshot().expect("a snapshot is taken after seven entries");
+    assert_eq!(head.last(), entry(7, 2));
+    assert_eq!(members_of(head.configuration()), "{n1 n2 n3}");
+    assert_eq!(stored.last(), entry(8, 2));
 }
 
 #[test]
@@ -834,7 +835,7 @@ fn a_follower_that_lacks_compacted_entries_receives_the_snapshot() {
     let status = cluster.status(NodeId::new(3));
     assert_eq!(
         (status.snapshot, status.compacted, status.last),
-        (entry(4, 2), entry(4, 2), entry(5, 2))
+        (entry(6, 2), entry(6, 2), entry(7, 2))
     );
     assert_eq!(status.digest, cluster.status(NodeId::new(1)).digest);
 }
@@ -843,26 +844,26 @@ fn a_follower_that_lacks_compacted_entries_receives_the_snapshot() {
 fn a_snapshot_of_a_prefix_of_the_log_keeps_the_rest() {
     let mut cluster = after(COMPACTED);
     cluster.play("release\n show AppendEntriesReply snapshots\n deliver 1 3");
-    assert_eq!(output(&cluster), ["n3→n1 AppendEntriesReply t2 matched 4"]);
-    assert_eq!(last(&cluster, 3), entry(5, 2));
+    assert_eq!(output(&cluster), ["n3→n1 AppendEntriesReply t2 matched 6"]);
+    assert_eq!(last(&cluster, 3), entry(7, 2));
 }
 
 #[test]
 fn a_snapshot_replaces_a_conflicting_log() {
     let mut cluster =
-        after(&DIVERGED.replace("timeout=500", "timeout=500 log-entries=7 trailing-bytes=0"));
-    assert_eq!(last(&cluster, 1), entry(6, 2));
-    assert_eq!(cluster.status(NodeId::new(3)).compacted, entry(7, 3));
+        after(&DIVERGED.replace("timeout=500", "timeout=500 log-entries=9 trailing-bytes=0"));
+    assert_eq!(last(&cluster, 1), entry(8, 2));
+    assert_eq!(cluster.status(NodeId::new(3)).compacted, entry(9, 3));
     cluster.play("tick 3 2\n settle");
     let status = cluster.status(NodeId::new(1));
-    assert_eq!((status.snapshot, status.compacted), (entry(7, 3), entry(7, 3)));
+    assert_eq!((status.snapshot, status.compacted), (entry(9, 3), entry(9, 3)));
     assert_eq!(status.counters.snapshots_installed, 1);
 }
 
 #[test]
 fn snapshot_chunks_are_accepted_in_order() {
     let mut cluster = after(
-        "group 3 log-entries=5 trailing-bytes=0 inflight-messages=2
+        "group 3 log-entries=7 trailing-bytes=0 inflight-messages=2
         isolate 3
         request 1 set-big 80000
         settle
@@ -878,7 +879,7 @@ fn snapshot_chunks_are_accepted_in_order() {
         show InstallSnapshotReply",
     );
     cluster.play("deliver 1 3");
-    assert_eq!(output(&cluster), ["n3→n1 InstallSnapshotReply t2 5@2 received 1"]);
+    assert_eq!(output(&cluster), ["n3→n1 InstallSnapshotReply t2 7@2 received 1"]);
 }
 
 // Thesis §3.10: leadership transfer.
@@ -906,7 +907,7 @@ fn a_leader_catches_its_successor_up_before_the_transfer() {
 #[test]
 fn a_leader_appends_no_commands_during_a_transfer() {
     let cluster = after("group 3\n crash 2\n request 1 transfer 2\n request 1 set k 1");
-    assert_eq!(last(&cluster, 1), entry(2, 2));
+    assert_eq!(last(&cluster, 1), entry(4, 2));
 }
 
 #[test]
@@ -923,7 +924,7 @@ fn a_leader_resumes_when_a_transfer_times_out() {
     cluster.play("run 1");
     assert_eq!(cluster.status(NodeId::new(1)).transferring_to, None);
     cluster.play("request 1 set k 1\n run 1");
-    assert_eq!(applied(&cluster, 1), (4, 4));
+    assert_eq!(applied(&cluster, 1), (6, 6));
 }
 
 /// §8.
@@ -935,7 +936,7 @@ fn clients_can_send_requests_to_any_node() {
         show replies
         settle",
     );
-    assert_eq!(output(&cluster), ["n3: reply r1 done at 4: {}"]);
+    assert_eq!(output(&cluster), ["n3: reply r1 done at 6: {}"]);
 }
 
 /// §8.
@@ -945,13 +946,13 @@ fn a_command_sent_twice_is_executed_once() {
         "group 3
         request 1 open-session
         settle
-        request 1 set k 1 session=4/1/1
+        request 1 set k 1 session=6/1/1
         settle
-        request 2 set k 1 session=4/1/1
+        request 2 set k 1 session=6/1/1
         show events replies
         settle",
     );
-    assert_eq!(output(&cluster), ["n2: reply r3 done at 5: {}"]);
+    assert_eq!(output(&cluster), ["n2: reply r3 done at 7: {}"]);
 }
 
 /// §8.
@@ -963,7 +964,7 @@ fn a_leader_starts_its_term_with_a_new_entry() {
         tick 2 10
         win-election 3",
     );
-    assert_eq!(last(&cluster, 3), entry(3, 3));
+    assert_eq!(last(&cluster, 3), entry(5, 3));
 }
 
 /// §8.
@@ -980,7 +981,7 @@ fn a_leader_serves_reads_after_committing_in_its_term() {
     cluster.play("deliver 3 2 Heartbeat\n deliver 2 3 HeartbeatReply");
     assert_eq!(output(&cluster), [""; 0]);
     cluster.play("settle");
-    assert_eq!(output(&cluster), ["n3: reply r1 done at 3: {}"]);
+    assert_eq!(output(&cluster), ["n3: reply r1 done at 5: {}"]);
 }
 
 /// §8.
@@ -993,7 +994,7 @@ fn a_leader_serves_reads_after_a_majority_has_answered_a_heartbeat() {
     );
     assert_eq!(output(&cluster), [""; 0]);
     cluster.play("deliver 1 2\n deliver 2 1");
-    assert_eq!(output(&cluster), ["n1: reply r1 done at 2: {}"]);
+    assert_eq!(output(&cluster), ["n1: reply r1 done at 4: {}"]);
 }
 
 fn after(script: &str) -> Cluster {
@@ -1039,5 +1040,11 @@ fn terms(cluster: &Cluster, node: u64) -> Vec<u64> {
 
 /// The configuration that a node uses.
 fn members(cluster: &Cluster, node: u64) -> String {
-    cluster.status(NodeId::new(node)).configuration.to_string()
+    members_of(&cluster.status(NodeId::new(node)).configuration)
+}
+
+fn members_of(configuration: &Configuration) -> String {
+    let text = configuration.to_string();
+    let members = text.strip_suffix(&format!(" v{}", Config::LATEST_VERSION));
+    members.expect("the group has the latest format version").to_owned()
 }

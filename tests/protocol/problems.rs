@@ -2,7 +2,7 @@
 
 use hamok::{Bootstrap, Config, Incarnation, Map, ProblemKind, Ticks};
 
-use crate::group::{Group, config, ends, join};
+use crate::support::group::{Group, config, ends, join};
 
 const VALUES: Map<u64, String> = Map::new("values");
 /// The largest envelope on the links of some tests.
@@ -54,7 +54,7 @@ fn a_leader_reports_a_round_trip_that_has_grown_slowly() {
     for delay in [2, 3, 4, 6, 7] {
         group.set_link(move |_| Some(delay));
         group.run(100);
-        assert_eq!((group.leader(), group.status(1).problem.is_some()), (Some(1), delay > 5));
+        assert_eq!((group.find_leader(), group.status(1).problem.is_some()), (Some(1), delay > 5));
     }
     assert_reports(&group, 1, ProblemKind::SlowNetwork, &["takes 14 ticks"]);
     group.set_link(|_| Some(1));
@@ -180,10 +180,10 @@ fn starts_elections_and_a_missing_minority_are_no_problem() {
         let mut group = Group::empty(delay);
         group.discover(3, |config| config.seed = seed);
         assert_quiet(&mut group, 150);
-        let leader = group.leader().expect("the group has started");
+        let leader = group.leader();
         group.nodes.remove(&leader);
         assert_quiet(&mut group, 250);
-        assert!(group.leader().is_some(), "delay {delay}, seed {seed}");
+        assert!(group.find_leader().is_some(), "delay {delay}, seed {seed}");
     }
 }
 

@@ -79,7 +79,7 @@ fn the_readme_lists_the_tests() {
 fn a_repeated_snapshot_does_not_make_a_follower_ready() {
     let mut cluster = Cluster::new();
     cluster.play(
-        "group 3 log-entries=4 trailing-bytes=0
+        "group 3 log-entries=6 trailing-bytes=0
         crash 3
         request 1 set a 1
         request 1 set b 2
@@ -94,7 +94,7 @@ fn a_repeated_snapshot_does_not_make_a_follower_ready() {
     }
     cluster.play("release\n deliver 1 3 InstallSnapshot");
     let status = cluster.status(id);
-    assert!(status.applied.get() == 4 && !status.ready, "entry 5 is committed: {status:?}");
+    assert!(status.applied.get() == 6 && !status.ready, "entry 7 is committed: {status:?}");
     cluster.play("run 4");
     assert!(cluster.status(id).ready);
 }

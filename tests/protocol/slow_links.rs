@@ -100,7 +100,7 @@ impl Group {
     fn new(configure: fn(&mut Config)) -> Self {
         let node = |id| {
             let bootstrap = Bootstrap::Discover { peers: (1..=3).map(NodeId::new).collect() };
-            let mut config = Config::new(NodeId::new(id), Incarnation::new(id), bootstrap);
+            let mut config = Config::latest(NodeId::new(id), Incarnation::new(id), bootstrap);
             config.request_timeout = Ticks::new(400);
             configure(&mut config);
             Node::new(config).expect("a valid configuration")

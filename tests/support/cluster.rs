@@ -98,7 +98,7 @@ impl Cluster {
                 1 => Bootstrap::Found,
                 _ => Bootstrap::Discover { peers: ids.clone() },
             };
-            let mut config = Config::new(id, Incarnation::new(id.get() * 16 + 1), bootstrap);
+            let mut config = Config::latest(id, Incarnation::new(id.get() * 16 + 1), bootstrap);
             configure(&mut config);
             self.machines.insert(id, Machine::new(config));
         }

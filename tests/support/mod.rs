@@ -1,10 +1,11 @@
-//! A cluster of real nodes, driven by a script.
+//! Real nodes for tests: a cluster that a script drives, and a `group` that Rust code drives.
 //!
 //! The cluster uses only the public API. Messages cross the network as bytes, and disks store the
 //! bytes of each write, so a crash leaves what a real file would contain. The script decides which
 //! messages arrive, when a disk confirms a write, and when time passes.
 
 mod cluster;
+pub(crate) mod group;
 mod machine;
 mod network;
 mod remote;
@@ -14,5 +15,7 @@ mod script;
 mod settings;
 pub(crate) mod store;
 mod transcript;
+mod versions;
 
-pub(crate) use cluster::Cluster;
+pub(crate) use cluster::{Cluster, Text};
+pub(crate) use versions::format_version;

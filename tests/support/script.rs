@@ -8,7 +8,7 @@
 //!
 //! | command | effect |
 //! |---|---|
-//! | `group 3 [key=value …]` | starts n1 to n3 as a group: n1 leads in term 2, and all nodes have exchanged messages |
+//! | `group 3 [key=value …]` | starts n1 to n3 as a group: n1 leads in term 2, all nodes have exchanged messages, and they use the latest format version |
 //! | `nodes 3 [key=value …]` | creates n1 to n3 with each other as peers, but does not start them |
 //! | `join 4 [learner] [contact=2] [key=value …]` | starts a new node that asks n2 (default: n1) to join the group |
 //! | `configure 1 key=value …` | changes a node's settings from its next start on; see `settings.rs` for the keys |
@@ -194,6 +194,11 @@ impl Cluster {
                     cluster.run(2);
                 }
             });
+
+            for id in self.ids() {
+                let version = self.machine(id).config.newest_version;
+                assert_eq!(self.status(id).version, version, "the format version of {id}");
+            }
         }
     }
 

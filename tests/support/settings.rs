@@ -13,6 +13,7 @@ pub(super) fn configure(config: &mut Config, word: &str) {
     match key {
         "metadata" => config.metadata = Bytes::copy_from(value.as_bytes()),
         "admission" => config.admission = admission(value),
+        "version" if value == "latest" => config.newest_version = Config::LATEST_VERSION,
         "priority" => {
             config.priority = match value {
                 "last-resort" => Priority::Low,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::{Display, Write};
 
-use hamok::{Event, NodeId, Output};
+use hamok::{Config, Event, NodeId, Output};
 
 /// The text, and the kinds of output that it shows.
 pub(crate) struct Transcript {
@@ -31,7 +31,14 @@ impl Transcript {
         writeln!(self.text, "{line}").expect("writing to a string succeeds");
     }
 
+    /// Adds a line of output. It shows the latest format version as `L`, so that a new version changes
+    /// only the transcripts that its rules affect.
     pub(crate) fn note(&mut self, note: impl Display) {
+        let mut note = note.to_string();
+        for prefix in ["} v", ", version ", "format version "] {
+            let latest = format!("{prefix}{}", Config::LATEST_VERSION);
+            note = note.replace(&latest, &format!("{prefix}L"));
+        }
         writeln!(self.text, "    {note}").expect("writing to a string succeeds");
     }
 

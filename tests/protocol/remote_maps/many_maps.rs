@@ -8,9 +8,10 @@ use hamok::{
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use super::group::{Group, Text};
 use super::text;
+use crate::support::group::Group;
 use crate::support::store::Store;
+use crate::support::{Text, format_version};
 
 const NAMES: [&str; 6] = ["m0", "m1", "m2", "m3", "m4", "m5"];
 const MAX_CALLS: usize = 2;
@@ -25,13 +26,13 @@ fn queue(name: usize) -> Queue<String> {
 
 #[derive(Clone, Debug)]
 enum Action {
-    Set(usize, usize),
-    Read(usize, usize),
-    Adopt(usize, usize),
-    Drop(usize, usize),
+    Set(u64, usize),
+    Read(u64, usize),
+    Adopt(u64, usize),
+    Drop(u64, usize),
     /// Uses the name as a queue.
-    Push(usize, usize),
-    DropQueue(usize, usize),
+    Push(u64, usize),
+    DropQueue(u64, usize),
     Run(u64),
     Execute(usize),
     /// The store executes a call, but the result is lost.
@@ -40,15 +41,15 @@ enum Action {
     LoseCall(usize),
     /// A call returns a result of the wrong type.
     ReturnWrongResult(usize),
-    Transfer(usize),
-    Kill(usize),
-    Restore(usize),
-    Isolate(usize),
+    Transfer(u64),
+    Kill(u64),
+    Restore(u64),
+    Isolate(u64),
     Heal,
 }
 
 fn action() -> impl Strategy<Value = Action> {
-    let (node, call) = (0..3_usize, 0..12_usize);
+    let (node, call) = (1..=3_u64, 0..12_usize);
     let named = (node.clone(), 0..NAMES.len());
     prop_oneof![
         10 => named.clone().prop_map(|(at, name)| Action::Set(at, name)),
@@ -73,12 +74,13 @@ fn action() -> impl Strategy<Value = Action> {
 struct Run {
     group: Group,
     /// Calls without a result, each with the node and the life that made it.
-    calls: Vec<(usize, u64, RemoteCall)>,
+    calls: Vec<(u64, u64, RemoteCall)>,
 }
 
 impl Run {
-    fn new(step_budget_bytes: u64) -> Self {
-        let mut group = Group::new(3, |config| {
+    fn new(version: u8, step_budget_bytes: u64) -> Self {
+        let mut group = Group::settled(3, |config| {
+            config.newest_version = version;
             config.request_timeout = Ticks::new(60);
             (config.max_log_entries, config.trailing_log_bytes) = (20, 0);
             config.max_remote_retry = Ticks::new(8);
@@ -119,9 +121,9 @@ impl Run {
         self.collect();
     }
 
-    fn request<R>(&mut self, at: usize, call: Call<R>) {
+    fn request<R>(&mut self, at: u64, call: Call<R>) {
         if self.group.is_up(at) {
-            self.group.request(at, call);
+            self.group.submit(at, call);
         }
     }
 
@@ -142,10 +144,10 @@ impl Run {
         for (at, call) in std::mem::take(&mut self.group.calls) {
             self.calls.push((at, self.group.life(at), call));
         }
-        for at in (0..3).filter(|&at| self.group.is_up(at)) {
+        for at in (1..=3).filter(|&at| self.group.is_up(at)) {
             let life = self.group.life(at);
             let own_calls = || self.calls.iter().filter(|call| (call.0, call.1) == (at, life));
-            let executes = |call: &&(usize, u64, RemoteCall)| {
+            let executes = |call: &&(u64, u64, RemoteCall)| {
                 matches!(call.2.action(), RemoteAction::Execute { .. })
             };
             assert!(own_calls().filter(executes).count() <= MAX_CALLS);
@@ -157,12 +159,12 @@ impl Run {
     /// created again first need an adoption.
     fn recover(&mut self) {
         self.group.heal();
-        for at in 0..3 {
+        for at in 1..=3 {
             self.apply(&Action::Restore(at));
         }
         for round in 0..300 {
             if round == 50 {
-                (0..NAMES.len()).for_each(|name| self.apply(&Action::Adopt(0, name)));
+                (0..NAMES.len()).for_each(|name| self.apply(&Action::Adopt(1, name)));
             }
             self.collect();
             while !self.calls.is_empty() {
@@ -187,11 +189,12 @@ proptest! {
     fn operations_of_many_maps_take_effect_once_with_small_limits(
         actions in prop::collection::vec(action(), 1..160),
         step_budget_bytes in prop::sample::select(vec![1_u64, 64, 300, 100_000]),
+        version in format_version(),
     ) {
-        let mut run = Run::new(step_budget_bytes);
+        let mut run = Run::new(version, step_budget_bytes);
         actions.iter().for_each(|action| run.apply(action));
         run.recover();
-        for at in 0..3 {
+        for at in 1..=3 {
             let status = run.group.status(at);
             let load = status.load;
             prop_assert_eq!((load.queued_operations, load.pending_requests, load.remote_calls), (0, 0, 0));

@@ -1,8 +1,8 @@
 //! Remote maps on a store in memory: which node calls the store, when, and with which result.
 
 mod bounds;
+mod calls;
 mod damage;
-mod group;
 mod many_maps;
 mod schedules;
 
@@ -15,7 +15,8 @@ use hamok::{
     Unknown, transfer_leadership,
 };
 
-use group::{Group, Text};
+use crate::support::Text;
+use crate::support::group::Group;
 
 const USERS: RemoteMap<String, String, Text> = RemoteMap::new("users");
 const OTHERS: RemoteMap<String, String, Text> = RemoteMap::new("others");
@@ -40,10 +41,11 @@ fn ended(answer: RemoteAnswer) -> RemoteResult {
 }
 
 /// A group whose calls the test answers, with its leader and a follower.
-fn with_pending_calls(count: u64) -> (Group, usize, usize) {
-    let mut group = Group::new(count, |config| config.request_timeout = Ticks::new(500));
+fn with_pending_calls(count: u64) -> (Group, u64, u64) {
+    let mut group = Group::settled(count, |config| config.request_timeout = Ticks::new(500));
     group.executes_calls = false;
-    let (leader, follower) = (group.leader(), group.follower());
+    let leader = group.leader();
+    let follower = if count == 1 { leader } else { group.follower() };
     (group, leader, follower)
 }
 
@@ -52,7 +54,7 @@ fn with_pending_calls(count: u64) -> (Group, usize, usize) {
 #[test]
 fn the_leader_calls_the_store_and_all_nodes_report_the_change() {
     let (mut group, leader, follower) = with_pending_calls(3);
-    let pending = group.request(follower, set("a", "1"));
+    let pending = group.submit(follower, set("a", "1"));
     assert_eq!(group.status(leader).load.remote_calls, 1);
     let (caller, call) = group.only_call();
     assert_eq!((caller, call.map()), (leader, "users"));
@@ -65,11 +67,10 @@ fn the_leader_calls_the_store_and_all_nodes_report_the_change() {
     group.answer(caller, &call, result);
     assert_eq!(group.redeem(&pending), Some(Ok(None)));
     group.run(5);
-    for at in 0..3 {
+    for at in 1..=3 {
         let view = group.node(at).remote_map(&USERS);
         assert_eq!((view.executed(), view.queued()), (index, 0));
-        let changed: Vec<&Event> =
-            group.events.iter().filter(|(by, _)| *by == at).map(|(_, event)| event).collect();
+        let changed: Vec<&Event> = group.remote_events(at);
         let [Event::Changed(change)] = changed[..] else { panic!("{changed:?}") };
         let insert = RemoteMapEvent::Insert { key: text("a"), value: text("1") };
         assert_eq!(USERS.event(change), Some(Ok(insert)));
@@ -84,9 +85,9 @@ fn the_leader_calls_the_store_and_all_nodes_report_the_change() {
 fn operations_of_one_map_are_executed_one_at_a_time_and_in_order() {
     let (mut group, leader, follower) = with_pending_calls(3);
     let pending: Vec<_> =
-        ["1", "2", "3"].map(|value| group.request(follower, set("a", value))).into();
+        ["1", "2", "3"].map(|value| group.submit(follower, set("a", value))).into();
     let other = OTHERS.insert(text("b"), text("x"));
-    let other = group.request(leader, other);
+    let other = group.submit(leader, other);
     assert_eq!(group.calls.len(), 2, "one call per map");
     assert_eq!(group.node(leader).remote_map(&USERS).queued(), 3);
 
@@ -109,7 +110,7 @@ fn operations_of_one_map_are_executed_one_at_a_time_and_in_order() {
 
 #[test]
 fn an_unsuccessful_call_is_retried_after_doubling_pauses() {
-    let mut group = Group::new(1, |config| {
+    let mut group = Group::settled(1, |config| {
         config.request_timeout = Ticks::new(500);
         (config.remote_retry, config.max_remote_retry) = (Ticks::new(2), Ticks::new(9));
     });
@@ -117,7 +118,7 @@ fn an_unsuccessful_call_is_retried_after_doubling_pauses() {
     let refusal = RemoteResult::Refused(RemoteRefusal::OutOfOrder { last: Index::new(1) });
     let mut pauses = Vec::new();
     let mut ids = Vec::new();
-    let pending = [group.request(0, set("a", "1")), group.request(0, set("a", "2"))];
+    let pending = [group.submit(1, set("a", "1")), group.submit(1, set("a", "2"))];
     for nth in 0..10 {
         let (at, call) = group.only_call();
         ids.push(call.id());
@@ -129,15 +130,15 @@ fn an_unsuccessful_call_is_retried_after_doubling_pauses() {
         let unsuccessful = if nth % 2 == 0 { RemoteResult::Unanswered } else { refusal.clone() };
         group.answer(at, &call, unsuccessful);
         let begun = group.now;
-        group.run_until("the call is made again", |group| !group.calls.is_empty());
+        group.run_until(|group| !group.calls.is_empty());
         pauses.push(group.now - begun);
     }
     assert_eq!(pauses, [2, 4, 8, 9, 9, 2, 4, 8, 9]);
     assert!(ids.is_sorted_by(|one, next| one < next), "call ids must increase: {ids:?}");
-    let counters = group.status(0).counters;
+    let counters = group.status(1).counters;
     assert_eq!((counters.remote_calls_made, counters.remote_calls_retried), (11, 9));
     assert_eq!(counters.remote_calls_refused, 4);
-    let events = group.events_of(0);
+    let events = group.events_of(1);
     assert_eq!(
         events.iter().filter(|event| event.contains("not allowed")).count(),
         4,
@@ -152,7 +153,7 @@ fn an_unsuccessful_call_is_retried_after_doubling_pauses() {
 #[test]
 fn a_result_that_does_not_fit_the_call_is_ignored() {
     let (mut group, leader, _) = with_pending_calls(1);
-    let pending = group.request(leader, set("a", "1"));
+    let pending = group.submit(leader, set("a", "1"));
     let read =
         RemoteResult::Read { row: None, outcome: RemoteOutcome::Done(RemoteAnswer::Nothing) };
     for misfit in [ended(RemoteAnswer::Count(1)), ended(RemoteAnswer::Values(vec![])), read] {
@@ -166,7 +167,7 @@ fn a_result_that_does_not_fit_the_call_is_ignored() {
     let call = group.calls.pop_front().expect("a call").1;
     group.answer(leader, &call, ended(RemoteAnswer::Values(vec![None])));
     assert!(group.redeem(&pending).is_none());
-    group.input(leader, hamok::Input::Remote(RemoteCallId::new(99), RemoteResult::Unanswered));
+    group.step(leader, [hamok::Input::Remote(RemoteCallId::new(99), RemoteResult::Unanswered)]);
     assert_eq!(group.events_of(leader).pop(), Some(text("result of x99 ignored")));
     group.run(100);
     group.execute_next();
@@ -178,11 +179,12 @@ fn a_result_that_does_not_fit_the_call_is_ignored() {
 #[test]
 fn a_new_leader_repeats_the_call_and_the_old_one_is_refused() {
     let (mut group, old, _) = with_pending_calls(3);
-    let pending = group.request(old, USERS.insert(text("a"), text("1")));
+    let pending = group.submit(old, USERS.insert(text("a"), text("1")));
     let (_, stale) = group.only_call();
     group.isolate(old);
-    group.run_until("another node leads", |group| !group.calls.is_empty());
-    assert_eq!(group.status(old).role, Role::Follower, "it has no majority");
+    group.run_until(|group| !group.calls.is_empty());
+    // It steps down, since it has no majority.
+    group.run_until(|group| group.status(old).role == Role::Follower);
     assert_eq!(group.status(old).load.remote_calls, 1, "its call is still pending");
 
     let (new, call) = group.only_call();
@@ -208,13 +210,13 @@ fn a_new_leader_repeats_the_call_and_the_old_one_is_refused() {
 #[test]
 fn a_new_leader_reports_the_result_of_the_old_call() {
     let (mut group, old, follower) = with_pending_calls(3);
-    let pending = group.request(follower, USERS.insert(text("a"), text("1")));
+    let pending = group.submit(follower, USERS.insert(text("a"), text("1")));
     let (_, call) = group.only_call();
     // The call takes effect, but its result is lost with the leader.
     assert_eq!(group.store.perform(&call), ended(RemoteAnswer::Values(vec![None])));
     group.kill(old);
     group.executes_calls = true;
-    group.run_until("the request has a reply", |group| group.reply(pending.id).is_some());
+    group.run_until(|group| group.is_answered(&pending));
     assert_eq!(
         group.redeem(&pending),
         Some(Ok(None)),
@@ -229,12 +231,12 @@ fn a_new_leader_reports_the_result_of_the_old_call() {
 #[test]
 fn a_new_leader_continues_after_the_committed_results() {
     let (mut group, old, follower) = with_pending_calls(3);
-    let pending = [group.request(follower, set("a", "1")), group.request(follower, set("a", "2"))];
+    let pending = [group.submit(follower, set("a", "1")), group.submit(follower, set("a", "2"))];
     group.execute_next();
     let first = group.store.executed.keys().next().copied();
     let (_, lost) = group.only_call();
     group.kill(old);
-    group.run_until("another node leads", |group| !group.calls.is_empty());
+    group.run_until(|group| !group.calls.is_empty());
     let (new, call) = group.only_call();
     assert_eq!(Some(fence(&call).previous), first);
     assert_eq!(fence(&call).index, fence(&lost).index);
@@ -248,20 +250,20 @@ fn a_new_leader_continues_after_the_committed_results() {
 #[test]
 fn a_new_leader_makes_no_call_before_its_first_entry_is_applied() {
     let (mut group, old, follower) = with_pending_calls(3);
-    let pending = [group.request(follower, set("a", "1")), group.request(follower, set("a", "2"))];
-    group.request(follower, USERS.adopt());
+    let pending = [group.submit(follower, set("a", "1")), group.submit(follower, set("a", "2"))];
+    group.submit(follower, USERS.adopt());
     group.run(5);
     // The followers have the first result in their logs, but have not received its commit index.
     let (_, first) = group.only_call();
     let result = group.store.perform(&first);
-    group.input(old, hamok::Input::Remote(first.id(), result));
+    group.step(old, [hamok::Input::Remote(first.id(), result)]);
     group.settle_rounds(2);
     let (_, second) = group.only_call();
     assert!(fence(&second).adopt);
     assert_eq!(group.node(follower).remote_map(&USERS).queued(), 3);
     group.store.perform(&second);
     group.kill(old);
-    group.run_until("another node leads and makes a call", |group| !group.calls.is_empty());
+    group.run_until(|group| !group.calls.is_empty());
     assert_eq!(fence(&group.calls[0].1).index, fence(&second).index);
     group.execute_next();
     assert_eq!(group.redeem(&pending[1]), Some(Ok(Some(text("1")))));
@@ -272,12 +274,12 @@ fn a_new_leader_makes_no_call_before_its_first_entry_is_applied() {
 #[test]
 fn a_result_that_cannot_be_appended_is_proposed_again() {
     let (mut group, leader, follower) = with_pending_calls(3);
-    let pending = group.request(leader, set("a", "1"));
+    let pending = group.submit(leader, set("a", "1"));
     let (_, call) = group.only_call();
     // The leader starts a transfer to a node that it cannot reach.
     group.isolate(follower);
-    let to = NodeId::new(follower as u64 + 1);
-    group.request(leader, transfer_leadership(Some(to)));
+    let to = NodeId::new(follower);
+    group.submit(leader, transfer_leadership(Some(to)));
     let result = group.store.perform(&call);
     group.answer(leader, &call, result);
     group.run(3);
@@ -291,14 +293,14 @@ fn a_result_that_cannot_be_appended_is_proposed_again() {
 
 #[test]
 fn operations_continue_after_a_restart_of_all_nodes() {
-    let mut group = Group::new(3, |config| {
+    let mut group = Group::settled(3, |config| {
         config.request_timeout = Ticks::new(500);
         (config.max_log_entries, config.trailing_log_bytes) = (5, 0);
     });
     group.executes_calls = false;
     let leader = group.leader();
     for value in 0..20 {
-        group.request(leader, set("a", &value.to_string()));
+        group.submit(leader, set("a", &value.to_string()));
     }
     let performed = 3;
     for _ in 0..performed {
@@ -307,12 +309,10 @@ fn operations_continue_after_a_restart_of_all_nodes() {
     // One more call takes effect, but its result is lost.
     let (_, call) = group.only_call();
     group.store.perform(&call);
-    (0..3).for_each(|at| group.kill(at));
-    (0..3).for_each(|at| group.restore(at));
+    (1..=3).for_each(|at| group.kill(at));
+    (1..=3).for_each(|at| group.restore(at));
     group.executes_calls = true;
-    group.run_until("all operations are executed", |group| {
-        (0..3).all(|at| group.node(at).remote_map(&USERS).queued() == 0)
-    });
+    group.run_until(|group| (1..=3).all(|at| group.node(at).remote_map(&USERS).queued() == 0));
     assert_eq!(group.store.text("users"), "a=19");
     assert_eq!(group.store.executed.len(), 20);
     assert!(group.store.executed.values().all(|times| *times == 1));
@@ -322,17 +322,17 @@ fn operations_continue_after_a_restart_of_all_nodes() {
 
 #[test]
 fn an_adoption_takes_over_the_entries_of_another_group() {
-    let mut group = Group::new(1, |config| config.request_timeout = Ticks::new(500));
-    group.call(0, set("a", "1")).expect("the map is empty");
+    let mut group = Group::settled(1, |config| config.request_timeout = Ticks::new(500));
+    group.call(1, set("a", "1")).expect("the map is empty");
     group.store.change_group("users");
-    let waiting = group.request(0, set("a", "2"));
+    let waiting = group.submit(1, set("a", "2"));
     group.run(20);
-    let events = group.events_of(0).pop().expect("an event is reported");
+    let events = group.events_of(1).pop().expect("an event is reported");
     assert!(events.contains("not allowed: the entries belong to"), "{events}");
     assert!(group.redeem(&waiting).is_none(), "the operation waits for an adoption");
     group.executes_calls = false;
-    let adopted = group.request(0, USERS.adopt());
-    let after = group.request(0, set("a", "3"));
+    let adopted = group.submit(1, USERS.adopt());
+    let after = group.submit(1, set("a", "3"));
     group.run(100);
     let adopts: Vec<bool> = (0..3)
         .map(|_| {
@@ -350,9 +350,9 @@ fn an_adoption_takes_over_the_entries_of_another_group() {
 #[test]
 fn a_late_call_that_adopts_is_refused() {
     let (mut group, leader, _) = with_pending_calls(1);
-    group.request(leader, set("a", "1"));
-    group.request(leader, set("a", "2"));
-    group.request(leader, USERS.adopt());
+    group.submit(leader, set("a", "1"));
+    group.submit(leader, set("a", "2"));
+    group.submit(leader, USERS.adopt());
     let mut late = None;
     for adopts in [false, true] {
         let (at, call) = group.only_call();
@@ -372,46 +372,46 @@ fn a_late_call_that_adopts_is_refused() {
 
 #[test]
 fn an_error_of_the_store_is_a_result_and_an_event() {
-    let mut group = Group::new(1, |_| {});
+    let mut group = Group::settled(1, |_| {});
     group.store.failing = Some(StoreError::new("disk full"));
     let error = Err(Failure::Store(StoreError::new("disk full")));
-    assert_eq!(group.call(0, set("a", "1")), error);
-    let (_, event) = group.events.pop().expect("an event is reported");
+    assert_eq!(group.call(1, set("a", "1")), error);
+    let event = group.remote_events(1).pop().expect("an event is reported");
     let Event::Changed(change) = event else { panic!("{event}") };
     let index = *group.store.executed.keys().next().expect("the operation was executed");
     let failed = RemoteMapEvent::ApplyFailed { index, error: StoreError::new("disk full") };
-    assert_eq!(USERS.event(&change), Some(Ok(failed)));
+    assert_eq!(USERS.event(change), Some(Ok(failed)));
     group.store.failing = None;
-    assert_eq!(group.call(0, set("a", "1")), Ok(None), "the next operation is executed");
+    assert_eq!(group.call(1, set("a", "1")), Ok(None), "the next operation is executed");
 }
 
 #[test]
 fn a_result_larger_than_an_entry_is_dropped() {
-    let mut group = Group::new(1, |config| config.max_entry_bytes = 200);
+    let mut group = Group::settled(1, |config| config.max_entry_bytes = 200);
     let long = "x".repeat(1000);
     group.store.put("users", "a", &long);
     let forgotten = Err(Failure::Unknown(Unknown::ResultUnavailable));
-    assert_eq!(group.call(0, USERS.remove(text("a"))), forgotten);
+    assert_eq!(group.call(1, USERS.remove(text("a"))), forgotten);
     assert_eq!(group.store.text("users"), "", "the removal took effect");
     assert_eq!(
-        group.events_of(0),
+        group.events_of(1),
         [""; 0],
         "there is no event, because it would contain the value"
     );
     group.store.failing = Some(StoreError::new(&long));
-    let failed = group.call(0, set("a", "1"));
+    let failed = group.call(1, set("a", "1"));
     let Err(Failure::Store(error)) = failed else { panic!("{failed:?}") };
     assert!((100..200).contains(&error.as_str().len()), "{error}");
     group.store.failing = None;
-    assert_eq!(group.call(0, set("a", "1")), Ok(None));
+    assert_eq!(group.call(1, set("a", "1")), Ok(None));
 }
 
 #[test]
 fn an_operation_completes_whatever_the_entry_limit() {
     for entry_bytes in 1..40 {
-        let mut group = Group::new(1, |config| config.max_entry_bytes = entry_bytes);
+        let mut group = Group::settled(1, |config| config.max_entry_bytes = entry_bytes);
         group.store.put("users", "a", &"x".repeat(100_000));
-        match group.call(0, USERS.remove(text("a"))) {
+        match group.call(1, USERS.remove(text("a"))) {
             Err(Failure::Unknown(Unknown::ResultUnavailable)) => {}
             // The operation itself is too large.
             Err(Failure::NotExecuted(_)) if entry_bytes < 30 => {}
@@ -422,89 +422,89 @@ fn an_operation_completes_whatever_the_entry_limit() {
 
 #[test]
 fn the_queue_is_bounded() {
-    let mut group = Group::new(1, |config| config.remote_queue.operations = 2);
+    let mut group = Group::settled(1, |config| config.remote_queue.operations = 2);
     group.executes_calls = false;
-    let pending = [0; 3].map(|_| group.request(0, set("a", "1")));
+    let pending = [0; 3].map(|_| group.submit(1, set("a", "1")));
     let full = Refusal::RemoteQueueFull { operations: 2 };
     assert_eq!(group.redeem(&pending[2]), Some(Err(Failure::Refused(full))));
-    let dropped = group.call(0, USERS.drop_collection());
+    let dropped = group.call(1, USERS.drop_collection());
     let queued = Refusal::OperationsQueued { operations: 2 };
     assert_eq!(dropped, Err(Failure::Refused(queued)));
     group.execute_next();
-    let once_more = group.request(0, set("a", "1"));
+    let once_more = group.submit(1, set("a", "1"));
     group.execute_next();
     group.execute_next();
     assert_eq!(group.redeem(&once_more), Some(Ok(Some(text("1")))));
-    assert_eq!(group.call(0, USERS.drop_collection()), Ok(true));
-    let (_, event) = group.events.pop().expect("an event is reported");
+    assert_eq!(group.call(1, USERS.drop_collection()), Ok(true));
+    let event = group.remote_events(1).pop().expect("an event is reported");
     let Event::Changed(change) = event else { panic!("{event}") };
-    assert_eq!(USERS.event(&change), Some(Ok(RemoteMapEvent::Dropped)));
+    assert_eq!(USERS.event(change), Some(Ok(RemoteMapEvent::Dropped)));
 }
 
 // Methods.
 
 #[test]
 fn every_method_returns_its_typed_result() {
-    let group = &mut Group::new(1, |_| {});
+    let group = &mut Group::settled(1, |_| {});
     let (a, b, c) = (text("a"), text("b"), text("c"));
     let pair = |key: &str, value: &str| (text(key), text(value));
-    assert_eq!(group.call(0, USERS.set(&a, text("1"))), Ok(None));
-    assert_eq!(group.call(0, USERS.set(&a, text("2"))), Ok(Some(text("1"))));
+    assert_eq!(group.call(1, USERS.set(&a, text("1"))), Ok(None));
+    assert_eq!(group.call(1, USERS.set(&a, text("2"))), Ok(Some(text("1"))));
     let more = USERS.set_all([pair("a", "3"), pair("b", ""), pair("b", "x")]);
-    assert_eq!(group.call(0, more), Ok(vec![pair("a", "2"), pair("b", "")]));
-    assert_eq!(group.call(0, USERS.insert(&a, text("9"))), Ok(Some(text("3"))));
+    assert_eq!(group.call(1, more), Ok(vec![pair("a", "2"), pair("b", "")]));
+    assert_eq!(group.call(1, USERS.insert(&a, text("9"))), Ok(Some(text("3"))));
     let more = USERS.insert_all([pair("a", "9"), pair("c", "1"), pair("c", "9")]);
-    assert_eq!(group.call(0, more), Ok(vec![pair("a", "3"), pair("c", "1")]));
-    assert_eq!(group.call(0, USERS.update_if(&c, text("2"), text("1"))), Ok(true));
-    assert_eq!(group.call(0, USERS.update_if(&c, text("9"), text("1"))), Ok(false));
-    let held = group.call(0, USERS.get_stored(&c)).unwrap().expect("the key has a value");
+    assert_eq!(group.call(1, more), Ok(vec![pair("a", "3"), pair("c", "1")]));
+    assert_eq!(group.call(1, USERS.update_if(&c, text("2"), text("1"))), Ok(true));
+    assert_eq!(group.call(1, USERS.update_if(&c, text("9"), text("1"))), Ok(false));
+    let held = group.call(1, USERS.get_stored(&c)).unwrap().expect("the key has a value");
     assert_eq!(held.value, "2");
-    assert_eq!(group.call(0, USERS.update_if_unchanged(&c, text("3"), &held)), Ok(true));
-    assert_eq!(group.call(0, USERS.update_if_unchanged(&c, text("4"), &held)), Ok(false));
-    assert_eq!(group.call(0, USERS.get_stored(text("x"))), Ok(None));
+    assert_eq!(group.call(1, USERS.update_if_unchanged(&c, text("3"), &held)), Ok(true));
+    assert_eq!(group.call(1, USERS.update_if_unchanged(&c, text("4"), &held)), Ok(false));
+    assert_eq!(group.call(1, USERS.get_stored(text("x"))), Ok(None));
 
-    assert_eq!(group.call(0, USERS.get(&c)), Ok(Some(text("3"))));
-    assert_eq!(group.call(0, USERS.read(text("x"))), Ok(None));
+    assert_eq!(group.call(1, USERS.get(&c)), Ok(Some(text("3"))));
+    assert_eq!(group.call(1, USERS.read(text("x"))), Ok(None));
     let keys = [&c, &text("x"), &a];
     let both = Ok(vec![pair("c", "3"), pair("a", "3")]);
-    assert_eq!(group.call(0, USERS.get_all(keys)), both);
-    assert_eq!(group.call(0, USERS.read_all(keys)), both);
-    assert_eq!(group.call(0, USERS.contains_key(&b)), Ok(true));
-    assert_eq!(group.call(0, USERS.read_contains_key(text("x"))), Ok(false));
-    assert_eq!(group.call(0, USERS.len()), Ok(3));
-    assert_eq!(group.call(0, USERS.read_len()), Ok(3));
-    assert_eq!(group.call(0, USERS.is_empty()), Ok(false));
-    assert_eq!(group.call(0, USERS.read_is_empty()), Ok(false));
-    let page = group.call(0, USERS.keys(None, 2)).unwrap();
+    assert_eq!(group.call(1, USERS.get_all(keys)), both);
+    assert_eq!(group.call(1, USERS.read_all(keys)), both);
+    assert_eq!(group.call(1, USERS.contains_key(&b)), Ok(true));
+    assert_eq!(group.call(1, USERS.read_contains_key(text("x"))), Ok(false));
+    assert_eq!(group.call(1, USERS.len()), Ok(3));
+    assert_eq!(group.call(1, USERS.read_len()), Ok(3));
+    assert_eq!(group.call(1, USERS.is_empty()), Ok(false));
+    assert_eq!(group.call(1, USERS.read_is_empty()), Ok(false));
+    let page = group.call(1, USERS.keys(None, 2)).unwrap();
     assert_eq!(page.items, [text("a"), text("b")]);
-    let page = group.call(0, USERS.read_keys(page.next.as_ref(), 2)).unwrap();
+    let page = group.call(1, USERS.read_keys(page.next.as_ref(), 2)).unwrap();
     assert_eq!((page.items, page.next), (vec![text("c")], None));
-    let page = group.call(0, USERS.entries(None, 2)).unwrap();
+    let page = group.call(1, USERS.entries(None, 2)).unwrap();
     assert_eq!(page.items, [pair("a", "3"), pair("b", "x")]);
-    let page = group.call(0, USERS.read_entries(page.next.as_ref(), 2)).unwrap();
+    let page = group.call(1, USERS.read_entries(page.next.as_ref(), 2)).unwrap();
     assert_eq!((page.items, page.next), (vec![pair("c", "3")], None));
 
-    assert_eq!(group.call(0, USERS.remove_if(&c, text("9"))), Ok(false));
-    assert_eq!(group.call(0, USERS.remove_if(&c, text("3"))), Ok(true));
-    assert_eq!(group.call(0, USERS.remove(&a)), Ok(Some(text("3"))));
-    assert_eq!(group.call(0, USERS.remove_all([&a, &b])), Ok(vec![pair("b", "x")]));
-    assert_eq!(group.call(0, USERS.clear()), Ok(0));
-    assert_eq!(group.call(0, USERS.adopt()), Ok(()));
-    assert_eq!(group.call(0, USERS.sync()), Ok(()));
-    assert_eq!(group.call(0, USERS.ready()), Ok(()));
+    assert_eq!(group.call(1, USERS.remove_if(&c, text("9"))), Ok(false));
+    assert_eq!(group.call(1, USERS.remove_if(&c, text("3"))), Ok(true));
+    assert_eq!(group.call(1, USERS.remove(&a)), Ok(Some(text("3"))));
+    assert_eq!(group.call(1, USERS.remove_all([&a, &b])), Ok(vec![pair("b", "x")]));
+    assert_eq!(group.call(1, USERS.clear()), Ok(0));
+    assert_eq!(group.call(1, USERS.adopt()), Ok(()));
+    assert_eq!(group.call(1, USERS.sync()), Ok(()));
+    assert_eq!(group.call(1, USERS.ready()), Ok(()));
 }
 
 #[test]
 fn a_deletion_fetches_values_only_for_events() {
     const QUIET: RemoteMap<String, String, Text> = RemoteMap::new("users").without_events();
     for (map, events) in [(&USERS, 4), (&QUIET, 0)] {
-        let group = &mut Group::new(1, |_| {});
+        let group = &mut Group::settled(1, |_| {});
         group.store.put("users", "a", "1");
         group.store.put("users", "b", "2");
         group.store.put("users", "c", "3");
         group.store.put("users", "d", "4");
         group.executes_calls = false;
-        let pending = group.request(0, map.delete(text("d")));
+        let pending = group.submit(1, map.delete(text("d")));
         let RemoteAction::Execute { operation, .. } = group.calls[0].1.action() else {
             panic!("{:?}", group.calls)
         };
@@ -513,37 +513,37 @@ fn a_deletion_fetches_values_only_for_events() {
         group.execute_next();
         assert_eq!(group.redeem(&pending), Some(Ok(true)));
         group.executes_calls = true;
-        assert_eq!(group.call(0, map.delete(text("a"))), Ok(true));
-        assert_eq!(group.call(0, map.delete(text("a"))), Ok(false));
+        assert_eq!(group.call(1, map.delete(text("a"))), Ok(true));
+        assert_eq!(group.call(1, map.delete(text("a"))), Ok(false));
         let keys = [text("b"), text("x"), text("c")];
-        let gone = group.call(0, map.delete_all(&keys));
+        let gone = group.call(1, map.delete_all(&keys));
         assert_eq!(gone, Ok(vec![text("b"), text("c")]));
-        assert_eq!(group.events_of(0).len(), events, "{:?}", group.events_of(0));
+        assert_eq!(group.events_of(1).len(), events, "{:?}", group.events_of(1));
     }
 }
 
 #[test]
 fn a_large_bulk_call_is_split_into_operations() {
-    let mut group = Group::new(1, |config| {
+    let mut group = Group::settled(1, |config| {
         (config.max_keys, config.max_entry_bytes) = (2, 300);
     });
     let pairs = ["a", "b", "c", "d", "e"].map(|key| (text(key), text("1")));
-    assert_eq!(group.call(0, USERS.set_all(pairs.clone())), Ok(vec![]));
+    assert_eq!(group.call(1, USERS.set_all(pairs.clone())), Ok(vec![]));
     assert_eq!(group.store.executed.len(), 3);
     let keys = pairs.clone().map(|(key, _)| key);
-    let removed = group.call(0, USERS.remove_all(&keys));
+    let removed = group.call(1, USERS.remove_all(&keys));
     assert_eq!(removed, Ok(pairs.clone().into()));
 
     // The result of one operation is too large.
-    group.call(0, USERS.set_all(pairs)).expect("the entries fit");
+    group.call(1, USERS.set_all(pairs)).expect("the entries fit");
     group.store.put("users", "c", &"x".repeat(1000));
-    let pending = group.request(0, USERS.remove_all(&keys));
+    let pending = group.submit(1, USERS.remove_all(&keys));
     group.run(20);
     let reason = Box::new(Failure::Unknown(Unknown::ResultUnavailable));
     let partial = Failure::Partial { next: 2, reason };
     assert_eq!(group.redeem(&pending), Some(Err(partial)));
-    let reply = group.reply(pending.id).expect("the reply has arrived").clone();
-    let redeemed = pending.ticket.redeem_partial(reply).expect("some keys were removed");
+    let (ticket, reply) = group.reply(pending);
+    let redeemed = ticket.redeem_partial(reply).expect("some keys were removed");
     let BulkResult::Partial { results, .. } = redeemed else { panic!("{redeemed:?}") };
     assert_eq!(results, [(text("a"), text("1")), (text("b"), text("1"))]);
     assert_eq!(group.store.text("users"), "e=1");
@@ -557,7 +557,7 @@ fn a_direct_read_needs_only_the_store() {
     group.store.put("users", "a", "1");
     group.isolate(follower);
     group.run(50);
-    let pending = group.request(follower, USERS.get(text("a")));
+    let pending = group.submit(follower, USERS.get(text("a")));
     assert_eq!(group.calls[0].0, follower, "the follower makes the call");
     assert_eq!(group.status(follower).load.remote_calls, 1);
     group.execute_next();
@@ -567,11 +567,11 @@ fn a_direct_read_needs_only_the_store() {
 #[test]
 fn a_linearizable_read_waits_only_for_earlier_operations() {
     let (mut group, leader, follower) = with_pending_calls(3);
-    group.request(leader, set("a", "1"));
-    let read = group.request(follower, USERS.read(text("a")));
-    let synced = group.request(follower, USERS.sync());
+    group.submit(leader, set("a", "1"));
+    let read = group.submit(follower, USERS.read(text("a")));
+    let synced = group.submit(follower, USERS.sync());
     group.run(5);
-    group.request(leader, set("a", "2"));
+    group.submit(leader, set("a", "2"));
     group.run(5);
     assert_eq!(group.calls.len(), 1, "the call of the first operation");
     group.execute_next();
@@ -589,9 +589,9 @@ fn a_linearizable_read_waits_only_for_earlier_operations() {
 fn a_linearizable_read_ignores_a_stale_replica_of_the_store() {
     let (mut group, leader, _) = with_pending_calls(1);
     let behind = group.store.clone();
-    group.request(leader, set("a", "1"));
+    group.submit(leader, set("a", "1"));
     group.execute_next();
-    let read = group.request(leader, USERS.read(text("a")));
+    let read = group.submit(leader, USERS.read(text("a")));
     group.run(3);
     for mut store in [behind, group.store.clone()] {
         assert!(group.redeem(&read).is_none());
@@ -606,27 +606,27 @@ fn a_linearizable_read_ignores_a_stale_replica_of_the_store() {
 
 #[test]
 fn a_linearizable_read_does_not_return_entries_of_another_group() {
-    let mut group = Group::new(1, |config| config.request_timeout = Ticks::new(500));
-    group.call(0, set("a", "ours")).expect("the map is empty");
+    let mut group = Group::settled(1, |config| config.request_timeout = Ticks::new(500));
+    group.call(1, set("a", "ours")).expect("the map is empty");
     group.store.change_group("users");
     group.store.put("users", "a", "theirs");
     let read = || USERS.read(text("a"));
     let unavailable = Err(Failure::NotExecuted(NotExecuted::StoreUnavailable));
-    assert_eq!(group.call(0, read().with_timeout(Ticks::new(40))), unavailable);
-    let events = group.events_of(0);
+    assert_eq!(group.call(1, read().with_timeout(Ticks::new(40))), unavailable);
+    let events = group.events_of(1);
     let reason = "read of \"users\" not allowed: the entries belong to";
     assert!(events.iter().any(|event| event.starts_with(reason)), "{events:?}");
     let direct = USERS.get(text("a"));
-    assert_eq!(group.call(0, direct), Ok(Some(text("theirs"))), "a direct read returns it");
-    assert_eq!(group.call(0, USERS.adopt()), Ok(()));
-    assert_eq!(group.call(0, read()), Ok(Some(text("theirs"))));
+    assert_eq!(group.call(1, direct), Ok(Some(text("theirs"))), "a direct read returns it");
+    assert_eq!(group.call(1, USERS.adopt()), Ok(()));
+    assert_eq!(group.call(1, read()), Ok(Some(text("theirs"))));
 }
 
 #[test]
 fn an_unanswered_read_is_retried_until_its_timeout() {
     let (mut group, leader, _) = with_pending_calls(1);
     let call = USERS.get(text("a")).with_timeout(Ticks::new(40));
-    let pending = group.request(leader, call);
+    let pending = group.submit(leader, call);
     let (begun, mut at) = (group.now, Vec::new());
     let mut last = None;
     while group.redeem(&pending).is_none() {
@@ -649,8 +649,8 @@ fn an_unanswered_read_is_retried_until_its_timeout() {
 #[test]
 fn a_sync_behind_a_pending_operation_times_out() {
     let (mut group, leader, _) = with_pending_calls(1);
-    group.request(leader, set("a", "1"));
-    let pending = group.request(leader, USERS.sync().with_timeout(Ticks::new(20)));
+    group.submit(leader, set("a", "1"));
+    let pending = group.submit(leader, USERS.sync().with_timeout(Ticks::new(20)));
     group.run(21);
     let unavailable = Err(Failure::NotExecuted(NotExecuted::StoreUnavailable));
     assert_eq!(group.redeem(&pending), Some(unavailable));
@@ -659,24 +659,24 @@ fn a_sync_behind_a_pending_operation_times_out() {
 #[test]
 fn reads_of_a_collection_of_another_kind_are_refused() {
     const MAP: Map<String, String, Text> = Map::new("users");
-    let mut group = Group::new(1, |_| {});
-    group.call(0, MAP.set(text("a"), text("1"))).expect("the name is free");
+    let mut group = Group::settled(1, |_| {});
+    group.call(1, MAP.set(text("a"), text("1"))).expect("the name is free");
     let wrong = Failure::Refused(Refusal::WrongKind { actual: MAP.kind() });
-    assert_eq!(group.call(0, USERS.get(text("a"))), Err(wrong.clone()));
-    assert_eq!(group.call(0, USERS.read_len()), Err(wrong.clone()));
-    assert_eq!(group.call(0, USERS.sync()), Err(wrong.clone()));
-    assert_eq!(group.call(0, set("a", "1")), Err(wrong));
-    assert_eq!(group.node(0).remote_map(&USERS).executed(), Index::ZERO);
+    assert_eq!(group.call(1, USERS.get(text("a"))), Err(wrong.clone()));
+    assert_eq!(group.call(1, USERS.read_len()), Err(wrong.clone()));
+    assert_eq!(group.call(1, USERS.sync()), Err(wrong.clone()));
+    assert_eq!(group.call(1, set("a", "1")), Err(wrong));
+    assert_eq!(group.node(1).remote_map(&USERS).executed(), Index::ZERO);
 }
 
 #[test]
 fn closing_ends_requests_but_not_queued_operations() {
     let (mut group, leader, _) = with_pending_calls(1);
-    let queued = group.request(leader, set("a", "1"));
-    let read = group.request(leader, USERS.read(text("a")));
-    let direct = group.request(leader, USERS.get(text("a")));
+    let queued = group.submit(leader, set("a", "1"));
+    let read = group.submit(leader, USERS.read(text("a")));
+    let direct = group.submit(leader, USERS.get(text("a")));
     group.run(3);
-    group.request(leader, USERS.close());
+    group.submit(leader, USERS.close());
     assert_eq!(group.redeem(&queued), Some(Err(Failure::Unknown(Unknown::Closed))));
     let closed = || Some(Err(Failure::NotExecuted(NotExecuted::Closed)));
     assert_eq!(group.redeem(&read), closed());
@@ -698,7 +698,7 @@ fn closing_ends_requests_but_not_queued_operations() {
 #[test]
 fn a_queued_operation_that_times_out_has_an_unknown_outcome() {
     let (mut group, leader, _) = with_pending_calls(3);
-    let pending = group.request(leader, set("a", "1").with_timeout(Ticks::new(20)));
+    let pending = group.submit(leader, set("a", "1").with_timeout(Ticks::new(20)));
     group.run(21);
     let unknown = Err(Failure::Unknown(Unknown::TimedOut));
     assert_eq!(group.redeem(&pending), Some(unknown));
@@ -708,23 +708,23 @@ fn a_queued_operation_that_times_out_has_an_unknown_outcome() {
 
 #[test]
 fn an_operation_completes_after_its_session_has_expired() {
-    let mut group = Group::new(1, |config| {
+    let mut group = Group::settled(1, |config| {
         config.request_timeout = Ticks::new(500);
         config.sessions.lifetime_entries = 5;
     });
     group.executes_calls = false;
-    let session = group.call(0, hamok::open_session()).expect("a leader exists");
+    let session = group.call(1, hamok::open_session()).expect("a leader exists");
     let number = Sequence::new(1);
-    let queued = group.request(0, set("a", "1").in_session(session, number, number));
-    let own = group.request(0, set("a", "2"));
+    let queued = group.submit(1, set("a", "1").in_session(session, number, number));
+    let own = group.submit(1, set("a", "2"));
     // Both sessions expire because of other commands.
     for _ in 0..20 {
-        let next = group.call(0, hamok::open_session()).expect("a leader exists");
+        let next = group.call(1, hamok::open_session()).expect("a leader exists");
         let call = set("b", "1").in_session(next, number, number).with_timeout(Ticks::new(1));
-        group.request(0, call);
+        group.submit(1, call);
     }
     assert!(group.redeem(&queued).is_none() && group.redeem(&own).is_none());
-    let expired = group.request(0, set("a", "1").in_session(session, number, number));
+    let expired = group.submit(1, set("a", "1").in_session(session, number, number));
     let unknown = Err(Failure::Unknown(Unknown::SessionExpired));
     assert_eq!(group.redeem(&expired), Some(unknown));
     while !group.calls.is_empty() {
@@ -737,13 +737,13 @@ fn an_operation_completes_after_its_session_has_expired() {
 
 #[test]
 fn a_snapshot_contains_the_result_of_a_pending_operation() {
-    let mut group = Group::new(3, |config| {
+    let mut group = Group::settled(3, |config| {
         config.request_timeout = Ticks::new(5000);
         (config.max_log_entries, config.trailing_log_bytes) = (8, 0);
     });
     group.executes_calls = false;
     let (leader, follower) = (group.leader(), group.follower());
-    let pending = group.request(follower, set("a", "1"));
+    let pending = group.submit(follower, set("a", "1"));
     group.run(3);
     group.isolate(follower);
     group.executes_calls = true;
@@ -760,24 +760,24 @@ fn a_snapshot_contains_the_result_of_a_pending_operation() {
     group.run(100);
     assert!(group.status(follower).counters.snapshots_installed > 0);
     assert_eq!(group.redeem(&pending), Some(Ok(None)));
-    let executed = |at: usize| group.node(at).remote_map(&USERS).executed();
+    let executed = |at: u64| group.node(at).remote_map(&USERS).executed();
     assert_eq!(executed(follower), executed(leader));
 }
 
 #[test]
 fn a_retried_operation_waits_for_the_queued_one() {
     let (mut group, leader, follower) = with_pending_calls(3);
-    let session = group.request(leader, hamok::open_session());
+    let session = group.submit(leader, hamok::open_session());
     group.run(3);
     let session = group.redeem(&session).expect("a leader exists").expect("a session");
     let number = Sequence::new(1);
     let call = || USERS.insert(text("a"), text("1")).in_session(session, number, number);
-    let first = group.request(leader, call());
-    let again = group.request(follower, call());
+    let first = group.submit(leader, call());
+    let again = group.submit(follower, call());
     group.run(3);
     assert_eq!(group.node(leader).remote_map(&USERS).queued(), 1);
     group.execute_next();
-    let later = group.request(follower, call());
+    let later = group.submit(follower, call());
     group.run(3);
     for pending in [first, again, later] {
         assert_eq!(group.redeem(&pending), Some(Ok(None)));
@@ -785,7 +785,7 @@ fn a_retried_operation_waits_for_the_queued_one() {
     assert_eq!(group.store.executed, BTreeMap::from([(executed(&group, leader), 1)]));
 }
 
-fn executed(group: &Group, at: usize) -> Index {
+fn executed(group: &Group, at: u64) -> Index {
     group.node(at).remote_map(&USERS).executed()
 }
 
@@ -793,24 +793,24 @@ fn executed(group: &Group, at: usize) -> Index {
 fn a_value_that_does_not_decode_fails_only_its_reader() {
     let numbers: RemoteMap<String, u64> = RemoteMap::new("users");
     let texts: RemoteMap<String, String> = RemoteMap::new("users");
-    let mut group = Group::new(1, |_| {});
-    assert_eq!(group.call(0, texts.set(text("a"), text("long"))), Ok(None));
-    let read = group.call(0, numbers.get(text("a")));
+    let mut group = Group::settled(1, |_| {});
+    assert_eq!(group.call(1, texts.set(text("a"), text("long"))), Ok(None));
+    let read = group.call(1, numbers.get(text("a")));
     assert!(matches!(read, Err(Failure::Value(_))), "{read:?}");
-    assert_eq!(group.call(0, numbers.contains_key(text("a"))), Ok(true));
+    assert_eq!(group.call(1, numbers.contains_key(text("a"))), Ok(true));
 }
 
 #[test]
 fn removed_values_that_do_not_decode_are_returned_as_bytes() {
     let numbers: RemoteMap<String, u64> = RemoteMap::new("users");
     let texts: RemoteMap<String, String> = RemoteMap::new("users");
-    let mut group = Group::new(1, |_| {});
-    assert_eq!(group.call(0, texts.set_all([("a", "x"), ("b", "y")])), Ok(vec![]));
+    let mut group = Group::settled(1, |_| {});
+    assert_eq!(group.call(1, texts.set_all([("a", "x"), ("b", "y")])), Ok(vec![]));
     let removed = |key: &[u8], value: &[u8]| {
         let reason = Box::new(hamok::ValueError::LeftOver { bytes: 1 });
         let (keys, values) = (vec![key.into()], vec![value.into()]);
         Failure::Value(hamok::ValueError::Removed { reason, keys, values })
     };
-    assert_eq!(group.call(0, numbers.remove("a")), Err(removed(b"\x01a", b"\x01x")));
-    assert_eq!(group.call(0, numbers.remove_all(["a", "b"])), Err(removed(b"\x01b", b"\x01y")));
+    assert_eq!(group.call(1, numbers.remove("a")), Err(removed(b"\x01a", b"\x01x")));
+    assert_eq!(group.call(1, numbers.remove_all(["a", "b"])), Err(removed(b"\x01b", b"\x01y")));
 }

@@ -6,14 +6,15 @@ use hamok::{Failure, Index, NotExecuted, RemoteAction, RemoteCall, RemoteResult,
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use super::group::{Group, Pending};
 use super::{USERS, fence, set, text};
+use crate::support::format_version;
+use crate::support::group::{Group, Pending};
 
 #[derive(Clone, Debug)]
 enum Action {
     /// Sets the key to a unique value.
-    Set(usize),
-    Read(usize),
+    Set(u64),
+    Read(u64),
     Run(u64),
     /// The store executes a call, and its node receives the result.
     Execute(usize),
@@ -25,15 +26,15 @@ enum Action {
     DelayCall(usize),
     /// A delayed call reaches the store.
     ReleaseCall(usize),
-    Adopt(usize),
-    Kill(usize),
-    Restore(usize),
-    Isolate(usize),
+    Adopt(u64),
+    Kill(u64),
+    Restore(u64),
+    Isolate(u64),
     Heal,
 }
 
 fn action() -> impl Strategy<Value = Action> {
-    let node = || 0..3_usize;
+    let node = || 1..=3_u64;
     let call = || 0..8_usize;
     prop_oneof![
         6 => node().prop_map(Action::Set),
@@ -56,7 +57,7 @@ fn action() -> impl Strategy<Value = Action> {
 struct Run {
     group: Group,
     /// Calls without a result, each with the node and the life that made it.
-    calls: Vec<(usize, u64, RemoteCall)>,
+    calls: Vec<(u64, u64, RemoteCall)>,
     /// Calls that their nodes have given up on.
     delayed: Vec<RemoteCall>,
     sets: Vec<(String, Pending<Option<String>>)>,
@@ -64,8 +65,9 @@ struct Run {
 }
 
 impl Run {
-    fn new() -> Self {
-        let mut group = Group::new(3, |config| {
+    fn new(version: u8) -> Self {
+        let mut group = Group::settled(3, |config| {
+            config.newest_version = version;
             config.request_timeout = Ticks::new(40);
             (config.max_log_entries, config.trailing_log_bytes) = (20, 0);
             config.max_remote_retry = Ticks::new(8);
@@ -79,11 +81,11 @@ impl Run {
         match *action {
             Action::Set(at) if group.is_up(at) => {
                 let value = self.sets.len().to_string();
-                let pending = group.request(at, set("k", &value));
+                let pending = group.submit(at, set("k", &value));
                 self.sets.push((value, pending));
             }
             Action::Read(at) if group.is_up(at) => {
-                let pending = group.request(at, USERS.read(text("k")));
+                let pending = group.submit(at, USERS.read(text("k")));
                 self.reads.push(pending);
             }
             Action::Run(ticks) => group.run(ticks),
@@ -105,7 +107,7 @@ impl Run {
             Action::ReleaseCall(nth) if nth < self.delayed.len() => {
                 group.store.perform(&self.delayed.remove(nth));
             }
-            Action::Adopt(at) if group.is_up(at) => drop(group.request(at, USERS.adopt())),
+            Action::Adopt(at) if group.is_up(at) => drop(group.submit(at, USERS.adopt())),
             Action::Kill(at) if group.is_up(at) => group.kill(at),
             Action::Restore(at) if !group.is_up(at) => group.restore(at),
             Action::Isolate(at) => group.isolate(at),
@@ -120,7 +122,7 @@ impl Run {
         self.collect();
     }
 
-    fn with_call(&mut self, nth: usize, work: impl FnOnce(&mut Self, usize, u64, RemoteCall)) {
+    fn with_call(&mut self, nth: usize, work: impl FnOnce(&mut Self, u64, u64, RemoteCall)) {
         if nth < self.calls.len() {
             let (at, life, call) = self.calls.remove(nth);
             work(self, at, life, call);
@@ -128,7 +130,7 @@ impl Run {
     }
 
     /// Returns a result to its node, if that life of the node is still running.
-    fn answer(&mut self, at: usize, life: u64, call: &RemoteCall, result: RemoteResult) {
+    fn answer(&mut self, at: u64, life: u64, call: &RemoteCall, result: RemoteResult) {
         if self.group.is_up(at) && self.group.life(at) == life {
             self.group.answer(at, call, result);
         }
@@ -146,7 +148,7 @@ impl Run {
         let terms: Vec<_> = terms.collect();
         let distinct: BTreeSet<_> = terms.iter().collect();
         assert_eq!(distinct.len(), terms.len(), "two operations at a time: {terms:?}");
-        for at in (0..3).filter(|&at| self.group.is_up(at)) {
+        for at in (1..=3).filter(|&at| self.group.is_up(at)) {
             let life = self.group.life(at);
             let held = self.calls.iter().filter(|call| (call.0, call.1) == (at, life)).count();
             assert_eq!(self.group.status(at).load.remote_calls, held as u64);
@@ -156,7 +158,7 @@ impl Run {
     /// Ends all faults and completes all operations.
     fn recover(&mut self) {
         self.group.heal();
-        for at in 0..3 {
+        for at in 1..=3 {
             if !self.group.is_up(at) {
                 self.group.restore(at);
             }
@@ -184,12 +186,15 @@ proptest! {
     })]
 
     #[test]
-    fn each_operation_takes_effect_once_and_returns_its_result(actions in prop::collection::vec(action(), 1..120)) {
-        let mut run = Run::new();
+    fn each_operation_takes_effect_once_and_returns_its_result(
+        actions in prop::collection::vec(action(), 1..120),
+        version in format_version(),
+    ) {
+        let mut run = Run::new(version);
         actions.iter().for_each(|action| run.apply(action));
         run.recover();
         let group = &mut run.group;
-        for at in 0..3 {
+        for at in 1..=3 {
             let view = group.node(at).remote_map(&USERS);
             prop_assert_eq!(view.queued(), 0);
             let last = group.store.executed.keys().last().copied().unwrap_or(Index::ZERO);
@@ -224,15 +229,17 @@ proptest! {
     #[test]
     fn one_long_tick_equals_many_short_ones(
         actions in prop::collection::vec((0..6_u8, 1..40_u64), 1..40),
+        version in format_version(),
     ) {
-        let mut groups = [Group::new(1, |_| {}), Group::new(1, |_| {})];
+        let start = || Group::settled(1, |config| config.newest_version = version);
+        let mut groups = [start(), start()];
         groups.iter_mut().for_each(|group| group.executes_calls = false);
         for (what, ticks) in actions {
             for group in &mut groups {
                 match what {
-                    0 => drop(group.request(0, set("k", "1"))),
-                    1 => drop(group.request(0, USERS.read_len())),
-                    2 => drop(group.request(0, USERS.len())),
+                    0 => drop(group.submit(1, set("k", "1"))),
+                    1 => drop(group.submit(1, USERS.read_len())),
+                    2 => drop(group.submit(1, USERS.len())),
                     3 if !group.calls.is_empty() => group.execute_next(),
                     4 if !group.calls.is_empty() => {
                         let (at, call) = group.calls.pop_front().expect("a call is pending");
@@ -241,11 +248,11 @@ proptest! {
                     _ => {}
                 }
             }
-            groups[0].tick(0, ticks);
-            (0..ticks).for_each(|_| groups[1].tick(0, 1));
+            groups[0].tick(1, ticks);
+            (0..ticks).for_each(|_| groups[1].tick(1, 1));
             let [together, one_by_one] = &groups;
             prop_assert_eq!(&together.calls, &one_by_one.calls);
-            prop_assert_eq!(together.status(0), one_by_one.status(0));
+            prop_assert_eq!(together.status(1), one_by_one.status(1));
             prop_assert_eq!(&together.events, &one_by_one.events);
         }
     }
@@ -253,28 +260,28 @@ proptest! {
 
 #[test]
 fn idle_ticks_end_with_the_next_retry() {
-    let mut group = Group::new(1, |config| config.remote_retry = Ticks::new(7));
+    let mut group = Group::settled(1, |config| config.remote_retry = Ticks::new(7));
     group.executes_calls = false;
-    group.request(0, USERS.len());
+    group.submit(1, USERS.len());
     let (at, call) = group.only_call();
     group.answer(at, &call, RemoteResult::Unanswered);
     let mut waited = 0;
     while group.calls.is_empty() {
-        let ticks = group.node(0).idle_ticks().get();
+        let ticks = group.node(1).idle_ticks().get();
         assert!((1..=7).contains(&ticks), "{ticks}");
         waited += ticks;
-        group.tick(0, ticks);
+        group.tick(1, ticks);
     }
     assert_eq!(waited, 7);
     let (_, again) = group.only_call();
     assert_eq!(again.action(), call.action());
     assert!(matches!(again.action(), RemoteAction::Read(_)));
-    group.request(0, set("k", "1"));
+    group.submit(1, set("k", "1"));
     let (at, call) = group.only_call();
     group.answer(at, &call, RemoteResult::Unanswered);
     while group.calls.is_empty() {
-        let ticks = group.node(0).idle_ticks().get();
-        group.tick(0, ticks);
+        let ticks = group.node(1).idle_ticks().get();
+        group.tick(1, ticks);
     }
     assert_eq!(fence(&group.calls[0].1), fence(&call));
 }

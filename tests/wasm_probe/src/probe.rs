@@ -143,7 +143,7 @@ impl Probe {
 
 fn config(seed: u64, id: NodeId) -> Config {
     let peers = (1..=NODES).map(NodeId::new).collect();
-    let mut config = Config::new(id, Incarnation::new(id.get()), Bootstrap::Discover { peers });
+    let mut config = Config::latest(id, Incarnation::new(id.get()), Bootstrap::Discover { peers });
     config.seed = seed;
     config.max_log_entries = 20;
     config.verbose = true;
