@@ -103,7 +103,7 @@ mod tests {
     /// Returns whether a node of a group resumes, and its ticks, after each of these times in milliseconds.
     fn inputs(voters: u64, idle: u64, times: &[u64]) -> Vec<(bool, u64)> {
         let cluster = Cluster::new(voters).expect("it is valid");
-        let config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         let mut ticker = Ticker::new(&config, Duration::from_millis(10));
         let mut step = |time: u64| {
             let mut inputs = Vec::new();

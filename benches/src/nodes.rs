@@ -70,6 +70,11 @@ impl Nodes {
             group.add(config, disk());
         }
         group.tick_until(|group| group.nodes.iter().all(|node| node.status().ready));
+
+        // The switch to the latest format version is no part of a measurement.
+        let is_latest = |node: &Node| node.status().version == Config::LATEST_VERSION;
+        group.tick_until(|group| group.nodes.iter().all(is_latest));
+        group.settle();
         group
     }
 
@@ -222,7 +227,7 @@ impl Disk {
 
 /// Returns the default configuration of a node.
 pub(crate) fn config(id: NodeId, bootstrap: Bootstrap) -> Config {
-    let mut config = Config::new(id, Incarnation::new(id.get()), bootstrap);
+    let mut config = Config::latest(id, Incarnation::new(id.get()), bootstrap);
     config.max_pending_requests = 8192;
     config.sessions.window = 8192;
     config

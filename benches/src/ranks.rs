@@ -17,7 +17,6 @@ const BATCH: u64 = 1_000;
 /// Prints the memory per entry, and the processor time of single calls on one node.
 pub(crate) fn run(entries: u64) {
     let configure = |config: &mut Config| {
-        config.newest_version = Config::LATEST_VERSION;
         // A snapshot frees memory, which the index would then use without showing in the measurement.
         (config.max_log_entries, config.max_log_bytes) = (1 << 32, 1 << 32);
     };

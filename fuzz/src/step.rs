@@ -24,6 +24,8 @@ pub struct Script {
     /// The time in which the group works without disturbances.
     undisturbed: u64,
     max_log_entries: u64,
+    /// The latest format version that each node accepts.
+    versions: [u8; 3],
     actions: Vec<Action>,
 }
 
@@ -67,14 +69,26 @@ enum Action {
 
 impl<'a> Arbitrary<'a> for Script {
     fn arbitrary(u: &mut Unstructured<'a>) -> Result<Self> {
-        let undisturbed = u.int_in_range(0..=20)?;
+        let undisturbed = u.int_in_range(0..=MAX_UNDISTURBED)?;
         let max_log_entries = u.int_in_range(1..=30)?;
+        let versions = versions(u)?;
         let mut actions = Vec::new();
         while !u.is_empty() && actions.len() < MAX_ACTIONS {
             actions.push(action(u)?);
         }
-        Ok(Self { undisturbed, max_log_entries, actions })
+        Ok(Self { undisturbed, max_log_entries, versions, actions })
     }
+}
+
+/// Three of four groups have the latest format version. In the others, each node has any version.
+fn versions(u: &mut Unstructured<'_>) -> Result<[u8; 3]> {
+    let mut versions = [Config::LATEST_VERSION; 3];
+    if u.int_in_range(0..=3_u8)? == 3 {
+        for version in &mut versions {
+            *version = u.int_in_range(1..=Config::LATEST_VERSION)?;
+        }
+    }
+    Ok(versions)
 }
 
 fn action(u: &mut Unstructured<'_>) -> Result<Action> {
@@ -108,7 +122,7 @@ fn action(u: &mut Unstructured<'_>) -> Result<Action> {
 /// # Panics
 /// If a node violates a rule.
 pub fn run(script: &Script) {
-    let mut group = Group::new(script.max_log_entries);
+    let mut group = Group::new(script);
     for _ in 0..script.undisturbed {
         group.tick(0, 1);
         group.tick(1, 1);
@@ -116,6 +130,11 @@ pub fn run(script: &Script) {
         group.deliver_all();
         group.confirm_all();
     }
+    if script.undisturbed == MAX_UNDISTURBED {
+        let version = group.nodes[0].status().version;
+        assert_eq!(Some(version), script.versions.into_iter().min(), "the format version");
+    }
+
     for action in &script.actions {
         group.act(action);
     }
@@ -136,14 +155,15 @@ struct Group {
 }
 
 impl Group {
-    fn new(max_log_entries: u64) -> Self {
+    fn new(script: &Script) -> Self {
         let ids = || (1..=3).map(NodeId::new);
-        let start = |id: NodeId| {
+        let start = |(id, version): (NodeId, u8)| {
             let bootstrap = Bootstrap::Discover { peers: ids().collect() };
-            let mut config = Config::new(id, Incarnation::new(id.get()), bootstrap);
+            let mut config = Config::latest(id, Incarnation::new(id.get()), bootstrap);
             (config.election_timeout, config.heartbeat_interval) = (Ticks::new(3), Ticks::new(1));
             (config.request_timeout, config.lock_timeout) = (Ticks::new(15), Ticks::new(6));
-            config.max_log_entries = max_log_entries;
+            config.newest_version = version;
+            config.max_log_entries = script.max_log_entries;
             config.trailing_log_bytes = 0;
             config.snapshot_chunk_bytes = 100;
             // Short scripts reach these limits.
@@ -155,7 +175,7 @@ impl Group {
             CheckedNode::new(config, node)
         };
         Self {
-            nodes: ids().map(start).collect(),
+            nodes: ids().zip(script.versions).map(start).collect(),
             sent: VecDeque::new(),
             received: VecDeque::new(),
             writes: vec![VecDeque::new(); 3],
@@ -401,6 +421,8 @@ const SCHEDULE: Schedule<u8> = Schedule::new("schedule");
 const LEASES: Leases<u8> = Leases::new("leases");
 const EMITTER: Emitter<u8, u8> = Emitter::new("emitter");
 const REMOTE: RemoteMap<u8, u8> = RemoteMap::new("remote map");
+/// In this time, a group is founded and switches to the format version of its nodes.
+const MAX_UNDISTURBED: u64 = 20;
 /// Longer scripts take too much time.
 const MAX_ACTIONS: usize = 100;
 /// The most messages that arrive at once. It ends an endless exchange.

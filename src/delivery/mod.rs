@@ -253,7 +253,7 @@ mod tests {
     }
 
     fn config() -> Config {
-        let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         config.max_inflight_messages = 3;
         config
     }

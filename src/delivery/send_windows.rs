@@ -346,7 +346,7 @@ mod tests {
     }
 
     fn windows(events: u64, bytes: u64) -> SendWindows<&'static str> {
-        let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         config.max_inflight_messages = events;
         config.max_inflight_bytes = bytes;
         config.election_timeout = Ticks::new(10);

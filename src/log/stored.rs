@@ -664,7 +664,7 @@ mod tests {
 
     /// Returns whether a node starts with this data. If so, lets it run for a while.
     fn starts(stored: Stored) -> bool {
-        let config = crate::Config::new(peer().id, peer().incarnation, crate::Bootstrap::Found);
+        let config = crate::Config::latest(peer().id, peer().incarnation, crate::Bootstrap::Found);
         let Ok(mut node) = crate::Node::restore(config, stored) else { return false };
         for output in node.step(crate::Input::Tick(crate::Ticks::new(1))) {
             if let crate::Output::Persist(write) = output {

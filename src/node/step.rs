@@ -191,7 +191,7 @@ mod tests {
 
     fn config(id: u64) -> Config {
         let peers = (1..=3).map(NodeId::new).collect();
-        Config::new(NodeId::new(id), Incarnation::new(id), Bootstrap::Discover { peers })
+        Config::latest(NodeId::new(id), Incarnation::new(id), Bootstrap::Discover { peers })
     }
 
     /// The group that the three nodes found. It is the same in every run.

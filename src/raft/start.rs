@@ -126,7 +126,7 @@ mod tests {
     use crate::types::{Incarnation, NodeId};
 
     fn config(bootstrap: Bootstrap) -> Config {
-        Config::new(NodeId::new(1), Incarnation::new(1), bootstrap)
+        Config::latest(NodeId::new(1), Incarnation::new(1), bootstrap)
     }
 
     fn first_file(bootstrap: Bootstrap) -> Stored {

@@ -417,7 +417,7 @@ mod tests {
     use crate::types::{Identity, Incarnation, Life, NodeId, Peer, Sequence, SessionId, Ticks};
 
     fn config() -> Config {
-        let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         config.remote_retry = Ticks::new(3);
         config
     }

@@ -37,13 +37,13 @@ struct Run {
 }
 
 fn config(id: NodeId) -> Config {
-    let mut config = Config::new(
+    let mut config = Config::latest(
         id,
         Incarnation::new(1),
         Bootstrap::Discover { peers: (0..3).map(NodeId::new).collect() },
     );
     (config.max_log_entries, config.trailing_log_bytes, config.verbose) = (30, 0, true);
-    (config.newest_version, config.snapshot_chunk_bytes) = (Config::LATEST_VERSION, 256);
+    config.snapshot_chunk_bytes = 256;
     config
 }
 

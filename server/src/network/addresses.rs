@@ -113,7 +113,7 @@ mod tests {
 
     /// Returns the configuration of a group of one, with this metadata.
     fn configuration(metadata: &str) -> std::sync::Arc<Configuration> {
-        let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         config.metadata = metadata.as_bytes().into();
         let mut node = Node::new(config).expect("a valid configuration");
         let _ = node.step(Input::Tick(Ticks::new(1)));

@@ -68,7 +68,7 @@ fn writes(count: u64, bytes: usize) -> Vec<Write> {
 }
 
 fn writes_within(count: u64, bytes: usize, max_log_bytes: u64) -> Vec<Write> {
-    let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+    let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
     config.max_log_bytes = max_log_bytes;
     let (mut node, text) = (Node::new(config).expect("it is valid"), "x".repeat(bytes));
     let requests = (1..=count).map(|number| {

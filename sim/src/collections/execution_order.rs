@@ -105,7 +105,7 @@ mod tests {
     /// Returns the calls of a single node for three operations, with the results of a correct
     /// store, and the changes that the node reports.
     fn calls() -> (Vec<(RemoteCall, RemoteResult)>, Vec<Change>) {
-        let config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         let mut node = Node::new(config).expect("the defaults are valid");
         let mut store = ExternalStore::default();
         let (mut calls, mut changes) = (Vec::new(), Vec::new());

@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn only_statistics_are_ignored() {
-        let config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         let mut node = Node::new(config).expect("the configuration is valid");
         let mut buffer = String::new();
         let mut after = |input| {

@@ -1,6 +1,6 @@
 //! The transitions between the states of a group.
 
-use hamok::{NodeId, Ticks};
+use hamok::{Config, NodeId, Status, Ticks};
 
 use super::bounds::Bounds;
 use super::memories::Memories;
@@ -22,7 +22,7 @@ type Concerned = Result<u8, Violation>;
 
 impl Model {
     /// Returns a model, and the state from which everything else can happen: the first node leads,
-    /// all nodes have a session, and no packet is in transit.
+    /// all nodes have a session and the latest format version, and no packet is in transit.
     pub(super) fn new(
         bounds: Bounds,
         checkers: Vec<Box<dyn Fork>>,
@@ -34,8 +34,9 @@ impl Model {
         let nodes = nodes.collect();
         let (network, copies) = (Vec::new(), Vec::new());
         let mut state = State { nodes, network, copies, memory, left: bounds };
+        let is_ready = |status: &Status| status.ready && status.version == Config::LATEST_VERSION;
         for _ in 0..MOST_TICKS {
-            if state.nodes.iter().all(|&node| model.nodes.states[node].status.ready) {
+            if state.nodes.iter().all(|&node| is_ready(&model.nodes.states[node].status)) {
                 for node in 0..bounds.nodes {
                     model.feed(&mut state, node, Cause::Request(node), false)?;
                     model.deliver_all(&mut state)?;
@@ -47,7 +48,8 @@ impl Model {
             }
             model.deliver_all(&mut state)?;
         }
-        Err(FOUNDED.violated(None, format!("no group after {MOST_TICKS} ticks")))
+        Err(FOUNDED
+            .violated(None, format!("no group of the latest version after {MOST_TICKS} ticks")))
     }
 
     fn deliver_all(&mut self, state: &mut State) -> Result<(), Violation> {

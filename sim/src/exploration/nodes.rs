@@ -338,7 +338,7 @@ fn digest_of(view: &NodeState) -> u64 {
 
 fn config(id: NodeId, nodes: u8, starts: u64) -> Config {
     let peers = (1..=u64::from(nodes)).map(NodeId::new).collect();
-    let mut config = Config::new(id, incarnation(id, starts), Bootstrap::Discover { peers });
+    let mut config = Config::latest(id, incarnation(id, starts), Bootstrap::Discover { peers });
     // The shortest timeouts. Time only passes when the exploration decides so.
     config.election_timeout = Ticks::new(2);
     config.heartbeat_interval = Ticks::new(1);

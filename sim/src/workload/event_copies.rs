@@ -121,7 +121,7 @@ mod tests {
 
     /// Returns a node that has changed each kind of collection, and the changes that it reported.
     fn node_with_changes() -> (Node, Vec<Change>) {
-        let config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         let mut node = Node::new(config).expect("the defaults are valid");
         let mut changes = Vec::new();
         let mut inputs = vec![Input::Tick(Ticks::new(1))];

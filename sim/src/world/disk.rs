@@ -297,7 +297,7 @@ mod tests {
     /// Returns the writes of a single node that gets values of many sizes.
     fn writes(count: usize) -> Vec<Write> {
         let map: Map<u64, String> = Map::new("m");
-        let config = Config::new(NodeId::new(1), Incarnation::new(7), Bootstrap::Found);
+        let config = Config::latest(NodeId::new(1), Incarnation::new(7), Bootstrap::Found);
         let mut node = Node::new(config).expect("the defaults are valid");
         let mut writes = Vec::new();
         let mut inputs = VecDeque::from([Input::Tick(Ticks::ZERO), Input::Tick(Ticks::new(50))]);

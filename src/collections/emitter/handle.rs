@@ -359,7 +359,7 @@ mod tests {
     const CHAT: Emitter<String, u8> = Emitter::new("chat");
 
     fn node() -> Node {
-        let mut config = Config::new(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
         config.max_entry_bytes = 100;
         Node::new(config).expect("a valid configuration")
     }
@@ -519,7 +519,7 @@ mod tests {
     #[test]
     fn without_a_group_an_event_waits_until_its_timeout() {
         let bootstrap = Bootstrap::Join { contacts: vec![NodeId::new(9)], voter: true };
-        let config = Config::new(NodeId::new(1), Incarnation::new(1), bootstrap);
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), bootstrap);
         let mut node = Node::new(config).expect("a valid configuration");
         let publish = CHAT.publish("said", string("a")).into_parts().expect("it encodes").0;
         let notify = CHAT.notify("said", string("a")).into_parts().expect("it encodes").0;

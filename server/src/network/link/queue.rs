@@ -139,7 +139,7 @@ pub(super) mod tests {
     /// Returns the first envelope of a new node.
     fn envelope() -> Envelope {
         let bootstrap = Bootstrap::Discover { peers: vec![NodeId::new(2)] };
-        let config = Config::new(NodeId::new(1), Incarnation::new(1), bootstrap);
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), bootstrap);
         let (mut node, mut inputs) = (Node::new(config).expect("it is valid"), Vec::new());
         loop {
             for output in node.step(inputs.pop().unwrap_or(Input::Tick(Ticks::new(1)))) {

@@ -40,7 +40,7 @@ impl Group {
         let ids: Vec<NodeId> = (1..=size).map(NodeId::new).collect();
         let states = ids.iter().map(|&id| {
             let bootstrap = Bootstrap::Discover { peers: ids.clone() };
-            let mut config = Config::new(id, Incarnation::new(100 + id.get()), bootstrap);
+            let mut config = Config::latest(id, Incarnation::new(100 + id.get()), bootstrap);
             config.verbose = true;
             change(&mut config);
             let (issued, confirmed) = (Stored::new(), Stored::new());

@@ -48,7 +48,7 @@ impl Group {
         let ids: Vec<NodeId> = (1..=3).map(NodeId::new).collect();
         let machine = |&id: &NodeId| {
             let bootstrap = Bootstrap::Discover { peers: ids.clone() };
-            let mut config = Config::new(id, Incarnation::new(id.get()), bootstrap);
+            let mut config = Config::latest(id, Incarnation::new(id.get()), bootstrap);
             config.request_timeout = Ticks::new(300);
             config.max_remote_retry = Ticks::new(20);
             let (to_worker, _) = channel();
