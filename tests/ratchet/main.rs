@@ -1,6 +1,7 @@
 //! The sources stay readable: short files and functions, and imports that only point downwards.
 
 mod imports;
+mod versions;
 
 use std::fs;
 use std::path::{Path, PathBuf};
