@@ -15,6 +15,8 @@ struct Exception {
 const EXCEPTIONS: &[Exception] = &[
     // It tests the constructor.
     Exception { path: "src/config.rs", calls: 1 },
+    // It searches the manual for the call.
+    Exception { path: "src/manual/mod.rs", calls: 1 },
     // They only need default settings or the id of a write, and run no group.
     Exception { path: "app/src/client_runner.rs", calls: 1 },
     Exception { path: "js/engine/src/questions.rs", calls: 1 },
