@@ -1,8 +1,12 @@
+# shellcheck shell=bash
 # A part of `run`. It creates these folders in `target/released`:
 #
-#   0.1.0, 0.1.1   the sources of each release
+#   0.1.0, …       the sources of each release
 #   workspace      the programs of the latest release on today's crates, and a server on the crates of each release
 #   target         what cargo builds in that workspace
+
+# All features of `hamok-tokio` in the latest release.
+features='["clients", "postgres", "redis-tls"]'
 
 # The released tests of the commands are compiled with the paths of today's commands.
 in_workspace() {
@@ -53,9 +57,8 @@ write_workspace() {
     done
 
     cd "$workspace"
-    # Only programs remain. Their tests read the manual, and the recordings of all format versions.
-    find src app/src sim/src tokio/src -name '*.rs' ! -path 'sim/src/command/*' ! -path sim/src/main.rs -delete
-    echo '//! The library is a dependency.' | tee {.,app,sim,tokio}/src/lib.rs >/dev/null
+    # Only the programs are compiled. Their tests read the sources, the manual, and the recordings of all format versions.
+    echo '//! The library is a dependency.' | tee {.,app,server,sim,tokio}/src/lib.rs >/dev/null
     rm -r tests/released
     ln -s "$root/tests/released" tests/released
     use_todays_crates
@@ -78,13 +81,15 @@ use_todays_crates() {
     sed -i -E "
         s/^\[dev-dependencies\]/[target.'cfg(all())'.dependencies]/
         s#^(hamok = .*path = )\"[^\"]*\"#\1\"$root\"#
-        s#^(hamok-(app|sim|tokio) = .*path = )\"[^\"]*\"#\1\"$root/\2\"#
-        s/^name = \"(hamok(-app|-sim|-tokio)?)\"/name = \"released-\1\"/
-    " {.,app,benches,cli,examples,js/engine,sim,tokio}/Cargo.toml
+        s#^(hamok-(app|server|sim|tokio) = .*path = )\"[^\"]*\"#\1\"$root/\2\"#
+        s/^name = \"(hamok(-app|-server|-sim|-tokio)?)\"/name = \"released-\1\"/
+    " {.,app,benches,cli,examples,js/engine,server,sim,tokio}/Cargo.toml
     sed -i "/^\[dependencies\]/a hamok.path = \"$root\"" Cargo.toml
     sed -i "/^\[dependencies\]/a hamok-sim.path = \"$root/sim\"" sim/Cargo.toml
-    sed -i -E 's/^serde_json = (".*")/serde_json = { version = \1, features = ["float_roundtrip"] }/' cli/Cargo.toml
-    sed -i '/^\[features\]/a default = ["postgres", "redis-tls"]' tokio/Cargo.toml
+    sed -i "/^\[dependencies\]/a hamok-tokio = { path = \"$root/tokio\", features = $features }" tokio/Cargo.toml
+    sed -i "/^\[features\]/a default = $features" tokio/Cargo.toml
+    sed -i '/^\[features\]/a default = ["quic", "tokio"]' examples/Cargo.toml
+    sed -i '/^\[features\]/a default = ["server"]' js/engine/Cargo.toml
 }
 
 manifest() {
@@ -98,13 +103,13 @@ write_documentation() {
     {
         manifest documentation
         echo "hamok.path = \"$root\""
-        for crate in app sim tokio; do echo "hamok-$crate.path = \"$root/$crate\""; done
+        for crate in app server sim tokio; do echo "hamok-$crate.path = \"$root/$crate\""; done
     } >"$1/Cargo.toml"
-    git grep -hE '^\s*//[/!]' "${commits[$latest]}" -- {.,app,sim,tokio}/src | sed -E 's#^\s*//[/!] ?##' |
+    git grep -hE '^\s*//[/!]' "${commits[$latest]}" -- {.,app,server,sim,tokio}/src | sed -E 's#^\s*//[/!] ?##' |
         awk '/^```/ { inside = !inside; print; next } inside' >"$1/src/comments.md"
-    cp "$1"/../src/manual/*.md "$1/src"
+    cp "$1"/../docs/*.md "$1/../README.md" "$1/src"
     for page in $(basename -s .md "$1"/src/*.md); do
-        echo "#[cfg(doctest)] #[doc = include_str!(\"$page.md\")] mod $page {}"
+        echo "#[cfg(doctest)] #[doc = include_str!(\"$page.md\")] mod ${page,,} {}"
     done >"$1/src/lib.rs"
 }
 
@@ -114,7 +119,7 @@ write_baseline() {
     {
         manifest baseline
         echo "hamok-sim.path = \"$copies/$latest/sim\""
-        echo "hamok-tokio = { path = \"$copies/$latest/tokio\", features = [\"postgres\", \"redis-tls\"] }"
+        echo "hamok-tokio = { path = \"$copies/$latest/tokio\", features = $features }"
     } >"$1/Cargo.toml"
     touch "$1/src/lib.rs"
 }
@@ -126,8 +131,13 @@ write_server() {
         manifest "server-${commits[$version]}"
         echo "hamok.path = \"$copies/$version\""
         echo "hamok-tokio.path = \"$copies/$version/tokio\""
+        echo '[features]'
+        case $version in
+        0.1.0 | 0.1.1) echo 'clients = []' ;;
+        *) printf '%s\n' 'clients = ["hamok-tokio/clients"]' 'default = ["clients"]' ;;
+        esac
     } >"$folder/Cargo.toml"
-    cp tokio/tests/released/{contents,format_3}.rs "$folder/src"
+    cp tokio/tests/released/{contents,format_3,format_4}.rs "$folder/src"
     cp tokio/tests/released/server.rs "$folder/src/main.rs"
     [ "$version" != 0.1.0 ] || cp tokio/tests/released/without_format_3.rs "$folder/src/format_3.rs"
 }

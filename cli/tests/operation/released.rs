@@ -1,10 +1,13 @@
-//! The flags, the JSON fields and the metrics of release 0.1.1 remain. There may be more of each.
+//! The flags, the JSON fields and the metrics of release 0.1.2 remain. There may be more of each.
 
 use std::collections::BTreeSet;
 
 use crate::support::*;
 
 const ACCESS: &str = "--cluster --ca --cert --key HAMOK_CLUSTER HAMOK_CA HAMOK_CERT HAMOK_KEY";
+const CLIENT: &str = "--token-file --ca --timeout HAMOK_TOKEN_FILE HAMOK_CA";
+const SERVER: &str =
+    "--cluster --ca --cert --key --operators --token-file HAMOK_CLUSTER HAMOK_TOKEN_FILE";
 
 #[test]
 fn flags_remain() -> Result {
@@ -13,12 +16,19 @@ fn flags_remain() -> Result {
         ("inspect", "", ""),
         ("dump", "--collection", ""),
         ("backup", "--local", ACCESS),
-        ("restore", "--replace", ""),
-        ("recover", "--reused", ""),
-        ("status", "--wait --voters", ACCESS),
+        ("restore", "--replace --without", ""),
+        ("recover", "--reused --without", ""),
+        ("status", "--wait --voters --only-members", ACCESS),
         ("members", "remove promote demote", ACCESS),
         ("members a:1 remove", "--alive", ACCESS),
         ("transfer", "", ACCESS),
+        ("collections", "clear drop", ACCESS),
+        ("limit", "", ACCESS),
+        ("snapshot", "", ACCESS),
+        ("serve", "--data --address --listen --seeds --clients --http", SERVER),
+        ("get", "--prefix", CLIENT),
+        ("set", "", CLIENT),
+        ("watch", "--prefix", CLIENT),
     ] {
         let help = hamok(&root, &format!("{command} --help")).ends(0, "").output;
         for flag in format!("--json --yes {flags} {access}").split_whitespace() {
@@ -34,7 +44,8 @@ const FILE: &str = "file:text group:text last_term:number last_index:number form
 const STATUS: &str = "health:text cluster:text group:text leader:text term:number committed:number \
     format_version:number schema_version:number voters:number may_fail:number lacking_voters changing \
     problem members.id:text members.address:text members.role:text members.state:text \
-    members.lag:number members.missing_seconds";
+    members.lag:number members.missing_seconds members.clients problems:list state_bytes:number \
+    state_limit largest_collections:list";
 const NEW_GROUP: &str = "group:text folder:text retired:text sources.file:text";
 
 #[track_caller]
@@ -94,6 +105,15 @@ fn the_json_fields_of_commands_on_groups_remain() -> Result {
     assert_fields(json(format!("status {first} --voters 3 --wait 60")), STATUS);
     assert_fields(json(format!("members {first}")), STATUS);
     assert_fields(json(format!("transfer {first} {first}")), "leader:text");
+    wait_until(|| nodes[0].status().version >= 4);
+    let limit = json(format!("limit {first} 100MB"));
+    assert_fields(limit, "state_bytes:number state_limit:number highest_limit:number");
+    let sizes = "collections.collection:text collections.kind:text collections.items:number \
+        collections.bytes:number";
+    assert_fields(json(format!("collections {first}")), sizes);
+    let cleared = json(format!("collections {first} clear scores"));
+    assert_fields(cleared, "action:text collection:text removed");
+    assert_fields(json(format!("snapshot {first}")), "index:number");
     let change = json(format!("members {first} demote {third}"));
     assert_fields(change, "action:text id:text may_fail:number");
     nodes.iter().for_each(stop);
@@ -105,7 +125,18 @@ fn the_json_fields_of_commands_on_groups_remain() -> Result {
 const METRICS: &str = "
     hamok_apply_lag_entries gauge
     hamok_call_seconds histogram outcome done
+    hamok_certificate_expiry_timestamp_seconds gauge
+    hamok_client_calls_total counter
+    hamok_client_denied_total counter
+    hamok_client_follows gauge
+    hamok_client_leases gauge
+    hamok_client_reloads_total counter
+    hamok_client_too_slow_total counter
+    hamok_client_unauthorized_total counter
+    hamok_client_waiting_bytes gauge
+    hamok_clients gauge
     hamok_commit_lag_entries gauge
+    hamok_data_bytes gauge
     hamok_disk_free_bytes gauge
     hamok_disk_needed_bytes gauge
     hamok_disk_wait_seconds gauge
@@ -114,9 +145,16 @@ const METRICS: &str = "
     hamok_entries_total counter
     hamok_has_leader gauge
     hamok_limit_usage_ratio gauge limit max_snapshot_bytes max_uncommitted_bytes max_sessions
-    hamok_limit_usage_ratio gauge limit max_pending_requests max_pending_bytes
+    hamok_limit_usage_ratio gauge limit max_pending_requests max_pending_bytes state_limit
     hamok_log_bytes gauge
     hamok_members gauge state ready not_ready missing
+    hamok_problem gauge severity error warning
+    hamok_problem gauge problem no_leader waiting majority_lost member_missing member_not_ready
+    hamok_problem gauge problem members_changing removed removed_server server_not_joined too_few_servers
+    hamok_problem gauge problem second_group wrong_group unknown_size same_address copied_data halted
+    hamok_problem gauge problem state_near_limit state_full state_too_large snapshot_too_large
+    hamok_problem gauge problem state_limit_too_high disk_nearly_full disk_slow certificate_expiring
+    hamok_problem gauge problem certificate_expired slow_network message_too_large
     hamok_role gauge role leader follower candidate
     hamok_spare_voters gauge
     hamok_state_bytes gauge

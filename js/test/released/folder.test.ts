@@ -1,12 +1,18 @@
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { PACKAGE, PATIENCE, scenario, until } from '../servers/support.js';
+import { PACKAGE, PATIENCE, scenario, until, type World } from '../servers/support.js';
 import { LONG, openAll, PLACES, VALUES } from './contents.js';
 
-scenario('the data folder of release 0.1.1 opens whole', [], async (world) => {
+for (const release of ['0.1.1', '0.1.2']) {
+  scenario(`the data folder of release ${release} opens whole`, [], (world) =>
+    open(world, release),
+  );
+}
+
+async function open(world: World, release: string): Promise<void> {
   const [[address], dataDir] = [await world.addresses(), world.folder()];
-  const recorded = join(PACKAGE, '../tests/released/0.1.1/nodejs');
+  const recorded = join(PACKAGE, `../tests/released/${release}/nodejs`);
   cpSync(recorded, dataDir, { recursive: true });
   const { hamok } = await world.local({ address, dataDir, requestTimeoutInMs: PATIENCE });
   await hamok.waitUntilReady();
@@ -38,4 +44,4 @@ scenario('the data folder of release 0.1.1 opens whole', [], async (world) => {
     assert.deepEqual(await queue.popMany(9), ['first', 'second', 'process ended', 'lease ended']);
     assert.deepEqual([...map.keys()], ['stays', 'expires']);
   }
-});
+}

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { describe } from 'node:test';
 import { inspect, promisify } from 'node:util';
 import { createRelay } from 'hamok/node';
-import { program } from '../support/needs.js';
+import { releasedPackage, releasedServer } from '../support/needs.js';
 import { assertShared, insist, Program, scenario, until, type World } from './support.js';
 
 /** Creates an authority and a certificate, and returns their folder and their content. */
@@ -115,36 +115,39 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
     await assertShared(founder, node, world.rust([c, world.folder(), b]));
   });
 
-  scenario(
-    'Node.js of release 0.1.1 founds a group, and is upgraded on its folder',
-    ['with_typescript', 'HAMOK_RELEASED_NODEJS'],
-    async (world) => {
-      const [a, b, c] = await world.addresses();
-      const [seeds, dataDir] = [[a, b, c], world.folder()];
-      const script = [program('HAMOK_RELEASED_NODEJS'), a, dataDir, ...seeds];
-      const released = new Program(world, process.execPath, script, {});
-      const rust = world.rust([b, world.folder(), ...seeds]);
-      const node = await world.local({ address: c, seeds });
-      for (const leader of [released, rust, node]) {
-        const id = await insist(leader, 'id');
-        await until('it leads', async () => {
-          return (await leader.ask('lead')) && node.hamok.status.leaderId === id;
-        });
-        await assertShared(released, rust, node);
-      }
+  for (const release of ['0.1.1', '0.1.2']) {
+    scenario(
+      `Node.js of release ${release} founds a group, and is upgraded on its folder`,
+      ['with_typescript', 'HAMOK_RELEASED_NODEJS'],
+      async (world) => {
+        const [a, b, c] = await world.addresses();
+        const [seeds, dataDir] = [[a, b, c], world.folder()];
+        const script = [join(releasedPackage(release), 'server.mjs'), a, dataDir, ...seeds];
+        const released = new Program(world, process.execPath, script, {});
+        const rust = world.rust([b, world.folder(), ...seeds]);
+        const node = await world.local({ address: c, seeds });
+        for (const leader of [released, rust, node]) {
+          const id = await insist(leader, 'id');
+          await until('it leads', async () => {
+            return (await leader.ask('lead')) && node.hamok.status.leaderId === id;
+          });
+          await assertShared(released, rust, node);
+        }
 
-      const id = await insist(released, 'id');
-      await released.kill();
-      const upgraded = await world.local({ address: a, seeds, dataDir });
-      assert.equal(upgraded.hamok.localPeerId, id);
-      await assertShared(upgraded, rust, node);
-      await upgraded.hamok.close();
-    },
-  );
+        const id = await insist(released, 'id');
+        await released.kill();
+        const upgraded = await world.local({ address: a, seeds, dataDir });
+        assert.equal(upgraded.hamok.localPeerId, id);
+        await assertShared(upgraded, rust, node);
+        await upgraded.hamok.close();
+      },
+    );
+  }
 
   for (const [release, format] of [
     ['0.1.0', 1],
     ['0.1.1', 3],
+    ['0.1.2', 4],
   ] as const) {
     scenario(
       `release ${release} founds a group with Node.js`,
@@ -152,7 +155,7 @@ describe('with servers in Rust', { concurrency: 3 }, () => {
       async (world) => {
         const [a, b, c] = await world.addresses();
         const [seeds, dataDir, folder] = [[a, b, c], world.folder(), world.folder()];
-        const server = join(dirname(program('HAMOK_RELEASED_SERVER')), `server-${release}`);
+        const server = releasedServer(release);
         const released = new Program(world, server, ['serve', a, folder, ...seeds], {});
         const one = await world.local({ address: b, seeds });
         let other = await world.local({ address: c, seeds, dataDir });

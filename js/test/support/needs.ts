@@ -11,6 +11,7 @@ const ELSEWHERE: Record<string, string> = {
   with_typescript: process.env.HAMOK_RUST_SERVER ?? join(target, 'debug/examples/with_typescript'),
   clients: process.env.HAMOK_CLIENTS_SERVER ?? join(target, 'debug/examples/clients'),
   rooms: join(target, 'debug/examples/rooms'),
+  released_server: join(target, 'debug/examples/released_server'),
   HAMOK_RELEASED_SERVER: process.env.HAMOK_RELEASED_SERVER ?? '',
   HAMOK_RELEASED_NODEJS: process.env.HAMOK_RELEASED_NODEJS ?? '',
 };
@@ -22,6 +23,16 @@ export function program(name: string): string {
   const path = find(name);
   if (!path) throw new Error(`needs ${name}`);
   return path;
+}
+
+/** Returns the path of `tokio/tests/released/server.rs`, as built with a release. */
+export function releasedServer(release: string): string {
+  return join(program('HAMOK_RELEASED_SERVER'), `../server-${release}`);
+}
+
+/** Returns the folder with the sources of a release, and the bundles of its npm package. */
+export function releasedPackage(release: string): string {
+  return join(program('HAMOK_RELEASED_NODEJS'), '../..', release);
 }
 
 /**

@@ -1,9 +1,14 @@
 //! Data and servers of releases work with this version.
 
+#[cfg(feature = "clients")]
+mod clients;
 mod contents;
 mod data;
 #[expect(dead_code, reason = "only `server.rs` writes a backup")]
 mod format_3;
+#[cfg(feature = "clients")]
+#[expect(dead_code, reason = "only `server.rs` has commands")]
+mod format_4;
 mod mixed_group;
 mod nodejs;
 #[path = "../support/ports.rs"]

@@ -17,10 +17,11 @@ use crate::ports::reserve_address;
 use crate::{format_3, in_time, pause};
 
 /// A process that is being started shares the locks and sockets of all nodes in this one.
-static STARTING: Mutex<()> = Mutex::const_new(());
+pub(crate) static STARTING: Mutex<()> = Mutex::const_new(());
 
 const FIRST: Version = Released { number: "0.1.0", format: 1 };
 const SECOND: Version = Released { number: "0.1.1", format: 3 };
+const THIRD: Version = Released { number: "0.1.2", format: 4 };
 
 #[tokio::test]
 async fn a_group_of_the_first_release_is_upgraded_one_server_at_a_time() -> Result {
@@ -32,9 +33,15 @@ async fn a_group_of_the_second_release_is_upgraded_one_server_at_a_time() -> Res
     upgrade_with_disks(SECOND).await
 }
 
+#[tokio::test]
+async fn a_group_of_the_third_release_is_upgraded_one_server_at_a_time() -> Result {
+    upgrade_with_disks(THIRD).await
+}
+
 #[cfg(feature = "clients")]
 #[tokio::test]
-async fn a_client_follows_a_group_with_both_releases_and_writes_once_they_have_left() -> Result {
+async fn a_client_follows_a_group_with_the_first_two_releases_and_writes_once_they_have_left()
+-> Result {
     use hamok::{Collection, Failure, NotExecuted};
     use hamok_tokio::{Client, ClientPort};
 
@@ -93,8 +100,8 @@ async fn upgrade_with_disks(release: Version) -> Result {
 
 #[tokio::test]
 async fn all_versions_found_a_group_and_replace_each_other_without_disks() -> Result {
-    // The group raises its format version at the third restart, while it has servers of a release.
-    let restarts = [(0, FIRST), (1, Current), (0, SECOND), (2, Current), (0, Current)];
+    // The group raises its format version at the third and the fifth restart, while it has servers of a release.
+    let restarts = [(0, FIRST), (1, Current), (0, SECOND), (2, THIRD), (0, Current), (2, Current)];
     in_time(upgrade(["-"; 3].map(String::from), [Current, FIRST, SECOND], &restarts)).await
 }
 
@@ -113,7 +120,7 @@ impl Version {
     }
 }
 
-enum Server {
+pub(crate) enum Server {
     Released(Child, mpsc::UnboundedReceiver<String>),
     Current(Node),
 }
@@ -195,7 +202,7 @@ async fn write_through_all(servers: &mut [Server], writes: &mut u64) -> Result {
 }
 
 /// Waits until all servers have applied the same entries, and returns their state.
-async fn common_state(servers: &mut [Server]) -> Result<String> {
+pub(crate) async fn common_state(servers: &mut [Server]) -> Result<String> {
     loop {
         let mut states = Vec::new();
         for server in servers.iter_mut() {
@@ -209,7 +216,7 @@ async fn common_state(servers: &mut [Server]) -> Result<String> {
 }
 
 /// Returns the path of `server.rs`, as built with the first release. The other releases are beside it.
-fn released_server() -> Option<PathBuf> {
+pub(crate) fn released_server() -> Option<PathBuf> {
     static SKIPPED: Once = Once::new();
     let program = env::var_os("HAMOK_RELEASED_SERVER").map(PathBuf::from);
     if program.is_none() {
@@ -221,7 +228,7 @@ fn released_server() -> Option<PathBuf> {
 }
 
 impl Server {
-    fn spawn(command: &mut Command) -> Result<Self> {
+    pub(crate) fn spawn(command: &mut Command) -> Result<Self> {
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let output = BufReader::new(process.stdout.take().expect("it is piped"));
         let (sender, lines) = mpsc::unbounded_channel();
@@ -231,7 +238,7 @@ impl Server {
         Ok(Self::Released(process, lines))
     }
 
-    async fn execute(&mut self, order: &str) -> Result<String> {
+    pub(crate) async fn execute(&mut self, order: &str) -> Result<String> {
         match self {
             Self::Current(node) => execute(node, order).await,
             Self::Released(process, lines) => {
@@ -241,7 +248,7 @@ impl Server {
         }
     }
 
-    async fn stop(self) -> Result {
+    pub(crate) async fn stop(self) -> Result {
         match &self {
             Self::Current(node) => Ok(node.shutdown().await?),
             Self::Released(..) => Ok(()),

@@ -19,8 +19,14 @@ struct Player {
 }
 
 #[tokio::test]
-async fn a_folder_of_nodejs_opens_whole() -> Result {
-    let (from, copy) = (recorded("0.1.1/nodejs"), TempDir::new()?);
+async fn folders_of_nodejs_open_whole() -> Result {
+    open("0.1.1").await?;
+    open("0.1.2").await
+}
+
+async fn open(release: &str) -> Result {
+    let from = recorded(release).join("nodejs");
+    let copy = TempDir::new()?;
     let stored = Stored::decode(&fs::read(from.join("log"))?)?;
     assert!(stored.snapshot().is_some() && stored.entries().len() > 10);
     // The start of a server ends what the former process had, so only the file shows that.

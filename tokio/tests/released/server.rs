@@ -3,9 +3,13 @@
 //! - `record FOLDER` writes the data folders of three servers, exports and a backup. It uses the
 //!   ports 7401 to 7403.
 //! - `serve ADDRESS FOLDER SEED…` runs a server, and executes one order per line of its input.
+//!
+//! With the feature `clients`, it also has the commands of `format_4.rs`.
 
 mod contents;
 mod format_3;
+#[cfg(feature = "clients")]
+mod format_4;
 
 use std::path::Path;
 use std::time::Duration;
@@ -31,6 +35,8 @@ async fn main() -> Result {
             }
             Ok(node.shutdown().await?)
         }
+        #[cfg(feature = "clients")]
+        [_, command, arguments @ ..] => format_4::run(command, arguments).await,
         _ => Err("expected `record FOLDER` or `serve ADDRESS FOLDER SEED…`".into()),
     }
 }

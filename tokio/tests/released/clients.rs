@@ -1,0 +1,155 @@
+//! The sessions of clients outlast an upgrade: in recorded data, and in a running group.
+
+use std::path::Path;
+use std::process::Command;
+
+use hamok::{Config, Sequence};
+use hamok_tokio::{Client, Node};
+use tempfile::TempDir;
+
+use crate::contents::{LONG, PLACES, Result};
+use crate::data::{copy_folder, recorded, recordings};
+use crate::format_4::{
+    CLEARED, COUNTS, LINE, LOCK, SESSIONS, STATE_LIMIT, TEXTS, TOKENS, administer, kept_value,
+    make_calls, start,
+};
+use crate::mixed_group::{STARTING, Server, common_state, released_server};
+use crate::ports::reserve_address;
+use crate::{in_time, pause};
+
+#[tokio::test]
+async fn recorded_clients_keep_their_results_and_leases() -> Result {
+    assert!(recorded("0.1.2/clients").exists());
+    for (recording, _) in recordings() {
+        let folder = recording.join("clients");
+        if folder.exists() {
+            in_time(open(&folder)).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn open(folder: &Path) -> Result {
+    let root = TempDir::new()?;
+    let copy = root.path().join("data");
+    copy_folder(folder, &copy)?;
+    let node = Node::builder(reserve_address()).data_dir(copy).start().await?;
+    node.ready().await?;
+    while node.status().version < Config::LATEST_VERSION {
+        pause().await;
+    }
+
+    for place in PLACES {
+        for token in TOKENS {
+            let key = (place.to_owned(), token.to_owned());
+            let session = node.retry(SESSIONS.read(key)).await?.ok_or("no session")?;
+            let pop = LINE.pop().in_session(session, Sequence::new(1), Sequence::new(1));
+            assert_eq!(node.call(pop.with_timeout(LONG)).await?, Some(kept_value(place, token)));
+        }
+        assert_eq!(node.retry(TEXTS.read(place)).await?.as_deref(), Some("owned"));
+        assert_eq!(node.retry(COUNTS.read(place)).await?, Some(-300));
+    }
+    assert_eq!(node.retry(LINE.pop_many(9)).await?, ["stays"], "no pop has run twice");
+
+    let holder = node.read(|view| view.lock(&LOCK).holder())?.ok_or("no holder")?;
+    assert_eq!(holder.value, PLACES[0]);
+    assert_eq!(node.read(|view| view.lock(&LOCK).waiting()), 1);
+    assert_eq!(node.retry(CLEARED.read_len()).await?, 0);
+    assert_eq!(node.status().load.state_limit, Some(STATE_LIMIT));
+    Ok(node.shutdown().await?)
+}
+
+#[tokio::test]
+async fn released_and_current_clients_continue_while_their_servers_are_upgraded() -> Result {
+    let Some(program) = released_server() else { return Ok(()) };
+    in_time(upgrade(&program.with_file_name("server-0.1.2"))).await
+}
+
+async fn upgrade(program: &Path) -> Result {
+    let root = TempDir::new()?;
+    let folders = ["1", "2", "3"].map(|name| root.path().join(name).display().to_string());
+    let seeds = [(); 3].map(|()| reserve_address());
+    let ports = [(); 3].map(|()| reserve_address());
+
+    let mut servers = Vec::new();
+    for at in 0..3 {
+        let arguments = ["serve-clients", &ports[at], &seeds[at], &folders[at]];
+        servers.push(spawn(Command::new(program).args(arguments).args(&seeds)).await?);
+    }
+    wait_for_format(&mut servers, 4).await?;
+
+    // These clients use the first server, so they meet both versions of a gateway in a mixed group.
+    let mut lasting = Vec::new();
+    for token in TOKENS {
+        lasting.push(Clients::connect(program, token, &ports[0]).await?);
+    }
+
+    let mut rounds = 0;
+    for at in [1, 0, 2] {
+        for leader in [1, 2] {
+            servers[leader].execute("lead").await?;
+            for clients in &mut lasting {
+                clients.make_calls(&mut rounds).await?;
+            }
+        }
+        for (server, port) in servers.iter_mut().zip(&ports) {
+            match server {
+                Server::Current(node) => assert_eq!(administer(node).await?, 0),
+                Server::Released(..) => assert_eq!(server.execute("format 4").await?, "0"),
+            }
+            let mut brief = Clients::connect(program, "trusted", port).await?;
+            brief.make_calls(&mut rounds).await?;
+            brief.current.shutdown().await;
+        }
+        wait_for_format(&mut servers, 4).await?;
+
+        servers.remove(at).stop().await?;
+        let _turn = STARTING.lock().await;
+        let node = start(&ports[at], &seeds[at], &folders[at], &seeds).await?;
+        servers.insert(at, Server::Current(node));
+    }
+
+    wait_for_format(&mut servers, Config::LATEST_VERSION).await?;
+    for clients in &mut lasting {
+        clients.make_calls(&mut rounds).await?;
+    }
+    common_state(&mut servers).await?;
+    Ok(())
+}
+
+/// A client of the release and a current one, with the same token and server.
+struct Clients {
+    token: &'static str,
+    released: Server,
+    current: Client,
+}
+
+impl Clients {
+    async fn connect(program: &Path, token: &'static str, port: &str) -> Result<Self> {
+        let released = spawn(Command::new(program).args(["client", token, port])).await?;
+        let current = Client::connect([port]).token(token).await?;
+        Ok(Self { token, released, current })
+    }
+
+    async fn make_calls(&mut self, rounds: &mut i64) -> Result {
+        *rounds += 1;
+        assert_eq!(self.released.execute("released").await?, rounds.to_string());
+
+        *rounds += 1;
+        assert_eq!(make_calls(&self.current, self.token, "current").await?, *rounds);
+        Ok(())
+    }
+}
+
+async fn spawn(command: &mut Command) -> Result<Server> {
+    let _turn = STARTING.lock().await;
+    Server::spawn(command)
+}
+
+/// Waits until all servers have the same state, with this format version.
+async fn wait_for_format(servers: &mut [Server], version: u8) -> Result {
+    while !common_state(servers).await?.starts_with(&format!("version {version},")) {
+        pause().await;
+    }
+    Ok(())
+}
