@@ -13,7 +13,7 @@ use hamok::{Event, Failure, Index, Reply, Request, RequestId, Unknown};
 
 use crate::caller::Caller;
 use crate::calls::Calls;
-use crate::ending::{RELEASE_TIME, watch_application};
+use crate::ending::{RELEASE_TIME, on_unused, watch_application};
 use crate::holding::End;
 use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Submitted};
@@ -63,8 +63,9 @@ impl Backend {
     ) -> impl Iterator<Item = (RequestId, Request)> + use<'_> {
         self.shared.backend.register(waker);
         let now = self.shared.host.now();
-        if self.shared.is_unused.load(Ordering::Acquire) {
-            self.stops_at.get_or_insert(now + RELEASE_TIME);
+        if self.stops_at.is_none() && self.shared.is_unused.load(Ordering::Acquire) {
+            self.stops_at = Some(now + RELEASE_TIME);
+            on_unused(&self.shared);
         }
         self.shared.timers.fire(now);
         self.tasks.extend(locked(&self.shared.inbox).tasks.drain(..));
@@ -125,10 +126,14 @@ impl Backend {
         Caller(Arc::clone(&self.shared))
     }
 
-    /// Returns whether the node may stop: it has no handles, and its locks and claims are released.
+    /// Returns whether the node may stop: it has no handles, and its locks and claims are released. A client
+    /// also closes its session first.
     #[must_use]
     pub fn is_unused(&self) -> bool {
-        let is_released = || self.shared.process.get().holdings.is_empty();
+        let is_released = || {
+            let process = self.shared.process.get();
+            process.holdings.is_empty() && !process.is_closing_session
+        };
         self.stops_at.is_some_and(|latest| is_released() || self.shared.host.now() >= latest)
     }
 

@@ -99,6 +99,7 @@ impl ClientRunner {
         config.request_timeout = timeout;
         let settings = Settings { stuck_after: self.stuck_after, ..Settings::new(config, tick) };
         let (backend, node) = Backend::new(self.host.clone(), settings);
+        backend.shared.process.get().is_client = true;
         (self.backend, self.node) = (Some(backend), Some(node));
         Duration::ZERO
     }

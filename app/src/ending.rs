@@ -1,7 +1,8 @@
 //! Gives up what a process holds: before its node stops, and when its application is stuck.
 //!
 //! The order is always the same. First, guards and fences become invalid. Then each request is removed
-//! once the application no longer uses it. Last, the group removes the rest of what the process owns.
+//! once the application no longer uses it. Last, the group removes the rest of what the process owns,
+//! and the session of a client.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,7 +12,7 @@ use futures_util::future::join;
 use hamok::{CollectionKind, Failure, end_process, remove_owned_entries};
 
 use crate::holding::{End, Holding};
-use crate::retry::Persistence::Always;
+use crate::retry::Persistence::{Always, Retry};
 use crate::shared::Shared;
 
 /// Keeps a process from taking jobs and locks, until it is dropped. Returned by
@@ -81,6 +82,30 @@ async fn release(shared: &Arc<Shared>) {
         while let Ok(true) | Err(Failure::Unknown(_)) =
             shared.call(remove_owned_entries(), Always).await
         {}
+    }
+    close_session(shared).await;
+}
+
+/// Lets a client whose last handle was dropped close its session, once its locks and claims are released.
+pub(crate) fn on_unused(shared: &Arc<Shared>) {
+    if !shared.process.get().is_client {
+        return;
+    }
+
+    shared.process.get().is_closing_session = true;
+    let task = Arc::clone(shared);
+    shared.spawn(async move {
+        await_removals(&task).await;
+        close_session(&task).await;
+        task.process.get().is_closing_session = false;
+    });
+}
+
+/// A client without a connection does not wait for one. The group limits what open sessions keep.
+async fn close_session(shared: &Shared) {
+    let is_client = shared.process.get().is_client;
+    if is_client && shared.host.status().ready {
+        drop(shared.call(hamok::clients::close_session(), Retry).await);
     }
 }
 

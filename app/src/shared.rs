@@ -52,6 +52,10 @@ pub(crate) struct Process {
     /// The number of pending calls that remove everything that the process owns.
     pub(crate) ending: u32,
     pub(crate) is_stopped: bool,
+    /// Whether the process is a client, which closes its session when it ends.
+    pub(crate) is_client: bool,
+    /// Whether a client without handles waits for that.
+    pub(crate) is_closing_session: bool,
 }
 
 /// Keeps the node running. Handles and guards share it.

@@ -149,6 +149,7 @@ class Client:
         self._last_failure = "no server has responded"
         self._group: int | None = None
         self._index = self._sequence = 0
+        self._format_version = 0
         self._session: int | None = None
         self._ids = itertools.count(1)
         self._replies: dict[int, asyncio.Queue[Variant]] = {}
@@ -166,8 +167,11 @@ class Client:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self._task.cancel()
-        await asyncio.wait([self._task])
+        try:
+            await self._close_session()
+        finally:
+            self._task.cancel()
+            await asyncio.wait([self._task])
 
     async def get(self, name: str, key: Any, default: Any = None) -> Any:
         """Returns the value of a key, or `default`. The read is linearizable."""
@@ -237,6 +241,17 @@ class Client:
                             return self._answer(outcome)
                     await asyncio.sleep(0.02)
         raise (OutcomeUnknown if may_run else NotExecuted)(["TimedOut", self._last_failure])
+
+    async def _close_session(self) -> None:
+        """Lets the group drop the last result. One attempt suffices, since the group limits such results."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(2), self._one_command:
+                if self._socket is None or self._session is None or self._format_version < 5:
+                    return
+
+                command_id = [self._session, self._sequence + 1, self._sequence + 1]
+                self._session = None
+                await self._call(self._socket, command_id, (), ["CloseOwnSession"])
 
     async def _change(self, name: str, shape: str, command: Variant) -> Variant:
         return await self.command(["Command", name, command], [(name, shape)])
@@ -333,6 +348,7 @@ class Client:
                                 update.append(message)
                                 continue
                             self._apply(update, index=message[1][0])
+                            self._format_version = message[1][4]
                             answered = max([answered] + [pong[1] for pong in update if pong[0] == "Pong"])
                             update, self._socket = [], socket
                             self._ready.set()

@@ -52,7 +52,11 @@ pub(crate) async fn set(console: Console, target: &Target, key: &str, value: &st
         text => Data::of_argument("value", text)?,
     };
     let connection = Connection::open(target).await?;
-    let old = connection.call(connection.map.set((key.clone(), ()), &value)).await?;
+    let outcome = connection.call(connection.map.set((key.clone(), ()), &value)).await;
+    // Otherwise the group would keep the old value for a retry.
+    connection.client.shutdown().await;
+
+    let old = outcome?;
     let mut result = entry(json!({}), &key, &value);
     old.inspect(|old| old.add_to(&mut result, "old"));
     console.result("Stored.", &result)

@@ -43,7 +43,7 @@ export interface HamokConfig<AppData = Record<string, unknown>> {
   minVoters?: number | undefined;
   /** The largest size of a call. Default 1 MiB, at most 16 MiB. */
   maxEntryBytes?: number | undefined;
-  /** The size of the log at which the node takes a snapshot. Default 8 MiB. */
+  /** The size of the log at which the node takes a snapshot. Default 8 MiB, or 64 MiB on a server with `clients`. */
   maxLogBytes?: number | undefined;
   /**
    * The first [limit]{@link Hamok.setStateLimit} of a group that this node founds. By default and at
@@ -109,7 +109,7 @@ const NUMBERS = {
   maxEntryBytes: ['max_entry_bytes', 16 << 20],
   maxLogBytes: ['max_log_bytes', 1 << 30],
   stateLimitInBytes: ['state_limit', MAX_STATE_BYTES],
-  formatVersion: ['newest_version', 4],
+  formatVersion: ['newest_version', 5],
   schemaVersion: ['schema_version', 2 ** 32 - 1],
 } as const;
 

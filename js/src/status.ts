@@ -46,6 +46,8 @@ export interface HamokStatus {
   stateLimitInBytes?: number | undefined;
   /** The size of the data, as that limit counts it. */
   dataInBytes: number;
+  /** The size of the results that the group keeps for clients, in case they repeat a call. */
+  clientResultsInBytes?: number | undefined;
   /** A hash of all collections. It is equal on nodes with the same `appliedIndex`. */
   digest: string;
   /** What the node waits for, or what is wrong. The code is that of `onProblem`. */

@@ -149,3 +149,11 @@ test('a range follows a prefix, or covers keys that are numbers', async (t) => {
   const wider: HamokMap<unknown, number> = plain;
   assert.equal(wider.size, 4);
 });
+
+test('the option formatVersion accepts the latest version', async (t) => {
+  const [first] = (await Group.of(t, 1)).nodes;
+  await first!.createMap({ mapId: 'any' }).buildIndex();
+  const { formatVersion } = first!.status;
+  assert(formatVersion >= 5);
+  await Group.of(t, 1, () => ({ formatVersion }));
+});

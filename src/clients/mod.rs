@@ -16,4 +16,5 @@ pub use self::client::{Client, ClientInput, ClientOutput};
 pub use self::gateway::{Gateway, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus};
 pub use self::limits::{MAX_FRAME_BYTES, MAX_HELLO_BYTES};
 pub use self::rights::{AtMost, Keys, Pushable, Rights, UserLimits};
+pub use crate::collections::close_session;
 pub use crate::protocol::Goodbye;

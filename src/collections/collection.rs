@@ -144,7 +144,7 @@ impl Handle {
     #[inline(always)]
     pub(super) fn command(&self, command: CollectionCommand) -> Request {
         let operation = Operation::Collection { name: self.to_name(), command };
-        self.request(RequestKind::Command { operation, id: None })
+        self.request(RequestKind::Command { operation, id: None, bound: None })
     }
 
     /// Makes a call that executes a command on the collection.

@@ -138,6 +138,15 @@ pub fn remove_owned_entries() -> Call<bool> {
     Call::new(on_process(ProcessCommand::RemoveEntries), flag)
 }
 
+/// Closes the session of the client that executes this call, after its earlier commands have ended. The group then
+/// [keeps no result](crate::manual::client_results#kept-results) for it. A later command opens a new session.
+///
+/// Make this call before you drop a bare [`Client`](crate::clients::Client). `hamok-app` and `hamok-tokio` make it for
+/// you. It has no effect on a member, without a session, or before format version 5.
+pub fn close_session() -> Call<()> {
+    Call::new(Request::command(Operation::CloseClientSession), nothing)
+}
+
 fn on_process(command: ProcessCommand) -> Request {
     Request::command(Operation::Process { process: None, command })
 }

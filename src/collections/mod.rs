@@ -58,8 +58,8 @@ pub use self::emitter::view::EmitterView;
 pub use self::encode_as::EncodeAs;
 pub use self::export::{Export, ImportError};
 pub use self::group_calls::{
-    cancel, change_members, end_process, join, leave, open_session, ready, remove_owned_entries,
-    stop, submit, sync, transfer_leadership,
+    cancel, change_members, close_session, end_process, join, leave, open_session, ready,
+    remove_owned_entries, stop, submit, sync, transfer_leadership,
 };
 pub use self::jobs::handle::{Jobs, JobsEvent};
 pub use self::jobs::view::{ClaimedJob, JobStatus, JobsView};

@@ -83,6 +83,26 @@ impl Answer {
         }
     }
 
+    /// Returns whether this answer to a command contains popped values, which exist nowhere else.
+    ///
+    /// A new lease has the same form, and is treated alike.
+    pub(crate) fn has_popped_values(&self) -> bool {
+        if let AnswerData::Results(results) = &self.0 {
+            return results.iter().any(|result| matches!(**result, [VALUES, 1..=u8::MAX, ..]));
+        }
+        matches!(&self.0, AnswerData::Values(values) if !values.is_empty())
+    }
+
+    /// Removes the entries of maps and records from the results of a transaction.
+    pub(crate) fn drop_entries(&mut self) {
+        let AnswerData::Results(results) = &mut self.0 else { return };
+        for result in results.iter_mut() {
+            if matches!(**result, [ENTRIES, 1..=u8::MAX, ..]) {
+                *result = AnswerData::Nothing.encode();
+            }
+        }
+    }
+
     /// Returns the number of its items, plus one for itself.
     #[inline]
     pub(crate) fn items(&self) -> u64 {
@@ -189,6 +209,10 @@ fn list<T>(
     }
     f.write_str(close)
 }
+
+// The first byte of these encoded variants of `AnswerData`. The length of their list follows.
+const ENTRIES: u8 = 1;
+const VALUES: u8 = 6;
 
 /// The most bytes besides its own that a part of a stored answer keeps in memory.
 const MOST_WASTE: usize = 512;

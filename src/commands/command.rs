@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::collection_command::CollectionCommand;
 use super::map::MapCommand;
-use super::queue::QueueCommand;
+use super::queue::{PopBound, QueueCommand};
 use super::remote_operation::RemoteOutcome;
 use super::transaction::TransactionCommand;
 use crate::types::{
@@ -47,6 +47,15 @@ pub(crate) enum Command {
     },
     /// Sets the limit of the state, unless one was ever set or removed.
     DefaultLimit(u64),
+    /// Like `ExecuteWithShapes`, but the operation runs only if the values that it pops are within the bound.
+    ExecuteWithBound {
+        session: SessionId,
+        sequence: Sequence,
+        answered_below: Sequence,
+        operation: Operation,
+        shapes: Vec<(Name, Shape)>,
+        bound: PopBound,
+    },
 }
 
 /// Why a command cannot be decoded.
@@ -83,6 +92,8 @@ pub(crate) enum Operation {
     OpenClientSession(Option<Bytes>),
     /// Opens the lease of a client, with this time in ticks.
     OpenClientLease(u64, Option<Bytes>),
+    /// Closes the session that executes it, if that is the session of a client.
+    CloseClientSession,
 }
 
 /// An operation on what a process run owns.
@@ -104,6 +115,22 @@ impl Command {
     /// A command without an effect.
     pub(crate) const NOTHING: Self = Self::EndOwners(Vec::new());
 
+    /// Returns the shapes that it states.
+    #[inline]
+    pub(crate) fn shapes(&self) -> &[(Name, Shape)] {
+        if let Self::ExecuteWithShapes { shapes, .. } | Self::ExecuteWithBound { shapes, .. } = self
+        {
+            shapes
+        } else {
+            &[]
+        }
+    }
+
+    #[inline]
+    pub(crate) fn bound(&self) -> Option<&PopBound> {
+        if let Self::ExecuteWithBound { bound, .. } = self { Some(bound) } else { None }
+    }
+
     /// Encodes the command in the format version that the group uses.
     pub(crate) fn encode(&self, version: u8) -> Bytes {
         postcard::to_extend(self, Vec::from([version]))
@@ -117,25 +144,37 @@ impl Command {
         (session, sequence, answered_below): (SessionId, Sequence, Sequence),
         operation: &Operation,
         shapes: &[(Name, Shape)],
+        bound: Option<PopBound>,
         version: u8,
         buffer: &mut Vec<u8>,
     ) -> Bytes {
+        let variant = match bound {
+            Some(_) => EXECUTE_WITH_BOUND,
+            None if shapes.is_empty() => EXECUTE,
+            None => EXECUTE_WITH_SHAPES,
+        };
+
         buffer.clear();
-        buffer.extend([version, if shapes.is_empty() { EXECUTE } else { EXECUTE_WITH_SHAPES }]);
+        buffer.extend([version, variant]);
         let mut writer = Writer(buffer);
         for number in [session.opened_at().get(), sequence.get(), answered_below.get()] {
             writer.number(number);
         }
         operation.write(&mut writer);
-        if !shapes.is_empty() {
+        if variant != EXECUTE {
             writer.data(&shapes);
+        }
+        if let Some(bound) = bound {
+            writer.data(&bound);
         }
         Bytes::copy_from(buffer)
     }
 
     /// Returns the session, the sequence number and `answered_below` of an encoded execution.
     pub(crate) fn id_of(bytes: &[u8]) -> Option<(SessionId, Sequence, Sequence)> {
-        let [_, EXECUTE | EXECUTE_WITH_SHAPES, rest @ ..] = bytes else { return None };
+        let [_, EXECUTE | EXECUTE_WITH_SHAPES | EXECUTE_WITH_BOUND, rest @ ..] = bytes else {
+            return None;
+        };
         let mut reader = Reader::copying(rest);
         Some((
             SessionId::new(reader.index().ok()?),
@@ -293,6 +332,7 @@ impl Operation {
             | Self::Submit(_)
             | Self::SetLimit(_)
             | Self::OpenClientSession(_)
+            | Self::CloseClientSession
             | Self::OpenClientLease(..) => false,
         }
     }
@@ -311,6 +351,7 @@ impl Operation {
             | Self::Submit(_)
             | Self::SetLimit(_)
             | Self::OpenClientSession(_)
+            | Self::CloseClientSession
             | Self::OpenClientLease(..) => {}
         }
     }
@@ -325,8 +366,19 @@ impl Operation {
             | Self::Process { .. }
             | Self::SetLimit(_)
             | Self::OpenClientSession(_)
+            | Self::CloseClientSession
             | Self::OpenClientLease(..) => false,
         }
+    }
+
+    /// Returns whether its result may contain values that it has removed from a queue.
+    pub(crate) fn pops(&self) -> bool {
+        let is_pop =
+            |command: &_| matches!(command, CollectionCommand::Queue(QueueCommand::Pop(_)));
+        if let Self::Transaction(transaction) = self {
+            return transaction.commands.iter().any(|(_, command)| is_pop(command));
+        }
+        matches!(self, Self::Collection { command, .. } if is_pop(command))
     }
 
     /// Whether an external store executes the operation.
@@ -343,6 +395,7 @@ impl Operation {
             | Self::Process { .. }
             | Self::SetLimit(_)
             | Self::OpenClientSession(_)
+            | Self::CloseClientSession
             | Self::OpenClientLease(..) => 0,
             Self::Submit(payload) => payload.len_u64(),
             Self::Collection { name, command } => name.len_u64() + command.size(),
@@ -358,6 +411,7 @@ impl Operation {
             | Self::Process { .. }
             | Self::SetLimit(_)
             | Self::OpenClientSession(_)
+            | Self::CloseClientSession
             | Self::OpenClientLease(..) => false,
             Self::Collection { name: used, .. } => used == name,
             Self::Transaction(transaction) => {
@@ -370,6 +424,7 @@ impl Operation {
 // The positions of variants that are read in place.
 const EXECUTE: u8 = 1;
 const EXECUTE_WITH_SHAPES: u8 = 4;
+const EXECUTE_WITH_BOUND: u8 = 6;
 const COLLECTION: u8 = 2;
 const MAP: u8 = 0;
 const QUEUE: u8 = 1;
@@ -730,6 +785,25 @@ mod tests {
         ]
     }
 
+    /// The same for format version 5.
+    fn golden_of_results() -> Vec<(Command, &'static [u8])> {
+        let pop = Command::ExecuteWithBound {
+            session: SessionId::new(Index::new(2)),
+            sequence: Sequence::new(5),
+            answered_below: Sequence::new(4),
+            operation: Operation::Collection {
+                name: Name::new("m").expect("short"),
+                command: CollectionCommand::Queue(QueueCommand::Pop(3)),
+            },
+            shapes: vec![],
+            bound: PopBound { room: 7, limit: 300 },
+        };
+        vec![
+            (execute(Operation::CloseClientSession), b"\x01\x01\x02\x05\x04\x08"),
+            (pop, b"\x01\x06\x02\x05\x04\x02\x01m\x01\x01\x03\x00\x07\xac\x02"),
+        ]
+    }
+
     fn all_golden() -> impl Iterator<Item = (Command, &'static [u8])> {
         golden()
             .into_iter()
@@ -739,6 +813,7 @@ mod tests {
             .chain(golden_of_transactions())
             .chain(golden_of_remote_maps())
             .chain(golden_of_limits())
+            .chain(golden_of_results())
     }
 
     #[test]
@@ -746,9 +821,9 @@ mod tests {
         for (command, bytes) in all_golden() {
             assert_eq!(&*command.encode(1), bytes, "{command:?}");
             assert_eq!(Command::decode(&bytes.into(), 1).as_ref(), Ok(&command));
-            let (id, operation, shapes) = match command {
+            let (id, operation, shapes, bound) = match command {
                 Command::Execute { session, sequence, answered_below, operation } => {
-                    ((session, sequence, answered_below), operation, vec![])
+                    ((session, sequence, answered_below), operation, vec![], None)
                 }
                 Command::ExecuteWithShapes {
                     session,
@@ -756,14 +831,24 @@ mod tests {
                     answered_below,
                     operation,
                     shapes,
-                } => ((session, sequence, answered_below), operation, shapes),
+                } => ((session, sequence, answered_below), operation, shapes, None),
+                Command::ExecuteWithBound {
+                    session,
+                    sequence,
+                    answered_below,
+                    operation,
+                    shapes,
+                    bound,
+                } => ((session, sequence, answered_below), operation, shapes, Some(bound)),
                 Command::OpenSession { .. }
                 | Command::CompleteRemote { .. }
                 | Command::EndOwners(_)
                 | Command::DefaultLimit(_) => continue,
             };
 
-            let encoded = Command::encode_execution(id, &operation, &shapes, 1, &mut Vec::new());
+            let encoded =
+                Command::encode_execution(id, &operation, &shapes, bound, 1, &mut Vec::new());
+            assert_eq!(Command::id_of(bytes), Some(id));
             assert_eq!(&*encoded, bytes, "{operation:?}");
         }
     }

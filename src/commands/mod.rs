@@ -35,7 +35,7 @@ pub(crate) use self::lease::{CLIENT_LEASES, LeaseChange, LeaseCommand};
 pub(crate) use self::lock::{LockChange, LockCommand};
 pub(crate) use self::map::{EntryChange, Expiry, MapCommand, MapQuery, PrefixCommand};
 pub(crate) use self::query::Query;
-pub(crate) use self::queue::{QueueChange, QueueCommand, QueueQuery};
+pub(crate) use self::queue::{PopBound, QueueChange, QueueCommand, QueueQuery};
 pub(crate) use self::range::{Boundary, KeyRange, RangeQuery, Window};
 pub(crate) use self::record::{RecordCommand, RecordQuery};
 pub(crate) use self::remote_call::Calls;
@@ -44,7 +44,9 @@ pub(crate) use self::schedule::{ScheduleChange, ScheduleCommand};
 pub(crate) use self::transaction::{
     ConditionKind, MAX_STEPS, NamedCondition, ScheduledTransaction, TransactionCommand,
 };
-pub(crate) use self::versions::{CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION};
+pub(crate) use self::versions::{
+    CLIENTS_FROM_VERSION, LIMIT_FROM_VERSION, RESULT_LIMITS_FROM_VERSION,
+};
 
 pub use self::answer::Answer;
 pub use self::change::Change;

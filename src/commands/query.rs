@@ -70,6 +70,21 @@ impl Query {
         }
     }
 
+    /// Returns whether its answer contains stored values. All other answers are small.
+    pub(crate) fn returns_values(&self) -> bool {
+        match self {
+            Self::Map { query: MapQuery::Get(_) | MapQuery::Range(_), .. }
+            | Self::Queue { query: QueueQuery::Front, .. }
+            | Self::Record { query: RecordQuery::Get(_), .. } => true,
+            Self::Nothing
+            | Self::Map { query: MapQuery::Len, .. }
+            | Self::Queue { query: QueueQuery::Len, .. }
+            | Self::Emitter { query: EmitterQuery::HasSubscribers(_), .. }
+            | Self::Lease { .. }
+            | Self::Usable { .. } => false,
+        }
+    }
+
     /// Returns the lease that the read renews.
     pub(crate) fn renews(&self) -> Option<Lease> {
         if let Self::Lease { lease, .. } = self { Some(*lease) } else { None }

@@ -15,6 +15,15 @@ pub(crate) enum QueueCommand {
     Clear,
 }
 
+/// How many bytes a command of a client may pop, measured like [`Answer::size`](super::Answer::size).
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct PopBound {
+    /// What the gateway has reserved for this copy of the command. At most `limit`.
+    pub(crate) room: u32,
+    /// The most that the gateway would reserve.
+    pub(crate) limit: u32,
+}
+
 /// A read of a queue.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum QueueQuery {

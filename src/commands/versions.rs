@@ -13,6 +13,9 @@ pub(crate) const LIMIT_FROM_VERSION: u8 = 4;
 /// The first format version with sessions and leases of clients.
 pub(crate) const CLIENTS_FROM_VERSION: u8 = 4;
 
+/// The first format version that bounds the pops of clients, limits their kept results, and closes their sessions.
+pub(crate) const RESULT_LIMITS_FROM_VERSION: u8 = 5;
+
 impl Operation {
     /// Returns the first format version that has this operation and all of its parts.
     pub(crate) fn first_version(&self) -> u8 {
@@ -23,6 +26,7 @@ impl Operation {
             Self::Process { .. } => 3,
             Self::SetLimit(_) => LIMIT_FROM_VERSION,
             Self::OpenClientSession(_) | Self::OpenClientLease(..) => CLIENTS_FROM_VERSION,
+            Self::CloseClientSession => RESULT_LIMITS_FROM_VERSION,
         }
     }
 }

@@ -5,7 +5,9 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::commands::{CollectionKind, Operation, Query, RemoteQuery, SubscriptionChange};
+use crate::commands::{
+    CollectionKind, Operation, PopBound, Query, RemoteQuery, SubscriptionChange,
+};
 use crate::types::{
     Bytes, HandleTypes, KeyValue, MemberChange, Name, NodeId, RequestId, Sequence, SessionId,
     Shape, Ticks,
@@ -77,6 +79,8 @@ pub(crate) enum RequestKind {
     Command {
         operation: Operation,
         id: Option<CommandId>,
+        /// Set by a gateway.
+        bound: Option<PopBound>,
     },
     /// A command that changes the subscriptions of the node that executes the request.
     Subscription {
@@ -170,7 +174,7 @@ impl Request {
     }
 
     pub(crate) fn command(operation: Operation) -> Self {
-        Self::new(RequestKind::Command { operation, id: None })
+        Self::new(RequestKind::Command { operation, id: None, bound: None })
     }
 
     pub(crate) fn read(query: Query) -> Self {
@@ -307,6 +311,9 @@ impl fmt::Display for Request {
                 operation: Operation::OpenSession | Operation::OpenClientSession(_),
                 ..
             } => f.write_str("new session"),
+            RequestKind::Command { operation: Operation::CloseClientSession, .. } => {
+                f.write_str("end of the session")
+            }
             RequestKind::Command { operation: Operation::Submit(_), .. } => {
                 f.write_str("message to all nodes")
             }

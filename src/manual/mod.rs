@@ -123,6 +123,10 @@ pub mod protocol {}
 pub mod client_protocol {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/client_results.md")]
+pub mod client_results {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/embedding.md")]
 pub mod embedding {}
 

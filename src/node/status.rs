@@ -69,6 +69,7 @@ impl Engine {
             state_limit: self.machine.state().limit(),
             incoming_snapshot_bytes: self.raft.incoming_snapshot_bytes(),
             sessions: self.machine.state().sessions(),
+            client_result_bytes: self.machine.state().client_result_bytes(),
             queued_operations: self.machine.state().queued_operations(),
             remote_calls: self.execution.len() + self.requests.remote_calls(),
             unacknowledged_events: self.requests.unacknowledged_events(),

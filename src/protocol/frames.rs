@@ -46,6 +46,7 @@ pub(crate) enum Method {
     Follow { follow: Follow, kind: CollectionKind, is_wanted: bool },
     OpenOwnSession,
     OpenOwnLease,
+    CloseOwnSession,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -132,7 +133,7 @@ enums! {
     Method {
         Command(name, command), Transaction(transaction), Submit(payload), Process(command), OpenSession,
         Read(query), RemoteRead(read), Publish(event), Follow { follow, kind, is_wanted }, OpenOwnSession,
-        OpenOwnLease
+        OpenOwnLease, CloseOwnSession
     }
     ToClient {
         Welcome(terms), Change(change), Renewed(index, name, key), Contents(follow, shape), Item(version, change),

@@ -19,8 +19,8 @@ use crate::collections::record::state as record;
 use crate::collections::remote_map::state as remote_map;
 use crate::commands::{
     Answer, AnswerData, Change, ChangeKind, CollectionCommand, CollectionKind, Command, Contents,
-    JobsCommand, LeaseCommand, LockCommand, MapCommand, Operation, PrefixCommand, ProcessCommand,
-    Refusal, RemoteCommand, RemoteOutcome,
+    JobsCommand, LeaseCommand, LockCommand, MapCommand, Operation, PopBound, PrefixCommand,
+    ProcessCommand, Refusal, RemoteCommand, RemoteOutcome,
 };
 use crate::interface::{CommandId, Outcome};
 use crate::tables::{CollectionMut, CollectionRef, Edit};
@@ -57,14 +57,14 @@ impl ReplicatedState {
                 answered_below,
                 ref operation,
                 ..
+            }
+            | &Command::ExecuteWithBound {
+                session, sequence, answered_below, ref operation, ..
             } => {
                 let id = CommandId { session, sequence, answered_below };
-                let shapes = if let Command::ExecuteWithShapes { shapes, .. } = command {
-                    &shapes[..]
-                } else {
-                    &[]
-                };
-                Executor { state: self, index, applied, shapes }.execute_once(id, operation);
+                let mut executor =
+                    Executor { state: self, index, applied, shapes: command.shapes() };
+                executor.execute_once(id, operation, command.bound());
             }
             Command::CompleteRemote { name, operation, outcome } => {
                 let mut executor = Executor { state: self, index, applied, shapes: &[] };
@@ -81,6 +81,7 @@ impl ReplicatedState {
     pub(crate) fn set_members(&mut self, index: Index, members: Configuration) -> Vec<Change> {
         let mut changes = Vec::new();
         let transitions = transitions(&self.members, &members);
+        self.sessions.set_version(members.version());
         self.members = members.into();
         if transitions.is_empty() {
             return changes;
@@ -103,10 +104,15 @@ impl ReplicatedState {
 
 impl Executor<'_> {
     /// Executes a session command, unless it was executed before.
-    fn execute_once(&mut self, id: CommandId, operation: &Operation) {
+    fn execute_once(&mut self, id: CommandId, operation: &Operation, bound: Option<&PopBound>) {
         let check = self.state.sessions.begin_command(self.index, id, &self.state.members);
         self.applied.effect = Some(match check {
-            CommandCheck::Execute => return self.execute(id, operation),
+            CommandCheck::Execute => {
+                match bound.and_then(|bound| self.enforce_bound(id, operation, *bound)) {
+                    Some(effect) => effect,
+                    None => return self.execute(id, operation),
+                }
+            }
             CommandCheck::Reply { outcome, duplicate } => {
                 Effect::Executed { command: id, outcome, duplicate }
             }
@@ -115,6 +121,29 @@ impl Executor<'_> {
             }
             CommandCheck::Skip => Effect::Skipped { command: id },
         });
+    }
+
+    /// Returns the effect of a command that would pop more than its bound, and so is not executed.
+    #[inline(never)]
+    fn enforce_bound(
+        &mut self,
+        id: CommandId,
+        operation: &Operation,
+        bound: PopBound,
+    ) -> Option<Effect> {
+        let bytes = self.state.popped_bytes(operation);
+        let limit = u64::from(bound.limit);
+
+        if bytes > limit {
+            // Stored because a duplicate might otherwise run after the queue has changed.
+            let result = StoredResult::TooLarge { bytes, limit };
+            let outcome = result.outcome(self.index).expect("it is not queued");
+            self.state.sessions.store_reply(id, self.index, result);
+            return Some(Effect::Executed { command: id, outcome, duplicate: false });
+        }
+
+        // The client repeats the command under the same number, and the gateway then reserves more.
+        (bytes > u64::from(bound.room)).then_some(Effect::Skipped { command: id })
     }
 
     /// Executes a session command and stores the reply.
@@ -208,6 +237,10 @@ impl Executor<'_> {
                 Ok(Answer(AnswerData::Session(session)))
             }
             Operation::OpenClientLease(time, user) => self.open_client_lease(*time, user),
+            Operation::CloseClientSession => {
+                self.state.sessions.close_for_client(id.session);
+                Ok(Answer(AnswerData::Nothing))
+            }
             Operation::SetLimit(bytes) => {
                 self.state.set_limit(*bytes);
                 Ok(Answer(AnswerData::Nothing))

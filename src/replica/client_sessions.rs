@@ -1,8 +1,8 @@
 //! The sessions of clients. They have separate tables, so that they never evict the session of a member, and
 //! limited clients never evict that of a trusted one.
 //!
-//! A session is only dropped when another one opens: if it is older than the lifetime of sessions, or the
-//! oldest in a full table. So the table costs the commands of members nothing.
+//! A client closes its session when it ends. Otherwise a session is only dropped when another one opens: if it is older
+//! than the lifetime of sessions, or the oldest in a full table. So the table costs the commands of members nothing.
 
 use super::session::Session;
 use super::sessions::{ClientSessions, Sessions};
@@ -17,8 +17,7 @@ impl Sessions {
         for _ in 0..MAX_DROPPED {
             let Some((last_used, oldest)) = clients.table.unused_for_longest() else { break };
             if used.since(last_used) > lifetime || clients.table.len() >= MAX_CLIENT_SESSIONS {
-                clients.settle(Some(oldest));
-                clients.table.close(oldest);
+                clients.close(oldest);
             }
         }
         let id = SessionId::new(index);
@@ -26,6 +25,16 @@ impl Sessions {
         clients.table.add(id, Session::of_client(user, used, Sequence::new(0)));
         clients.changed = Some(id);
         id
+    }
+
+    /// Closes a session, if it is that of a client. Late copies of its commands then find none, and do not run.
+    #[cold]
+    pub(super) fn close_for_client(&mut self, id: SessionId) {
+        for clients in &mut self.clients {
+            if clients.table.get(id).is_some() {
+                clients.close(id);
+            }
+        }
     }
 
     /// Adds a session from a snapshot. Returns whether it is valid.
@@ -44,7 +53,7 @@ impl Sessions {
         let limits = SessionLimits { max_sessions: MAX_CLIENT_SESSIONS, ..self.limits };
         while self.clients.len() <= usize::from(are_limited) {
             let (table, settled) = (Self::new(limits), SetDigest::default());
-            self.clients.push(ClientSessions { table, settled, changed: None });
+            self.clients.push(ClientSessions { table, settled, settled_bytes: 0, changed: None });
         }
         &mut self.clients[usize::from(are_limited)]
     }
@@ -74,15 +83,37 @@ impl ClientSessions {
         self.table.get_mut(self.changed?)
     }
 
-    /// Moves the last changed session into the sum, and takes the `next` one out of it.
-    fn settle(&mut self, next: Option<SessionId>) {
-        if self.changed != next {
-            (self.settled, self.changed) = (self.digest(), next);
-            if let Some(id) = next
-                && let Some(session) = self.table.get(id)
-            {
-                self.settled.remove(session.digest(id));
-            }
+    /// Returns the size of the keys and values in all kept results.
+    pub(super) fn data_bytes(&self) -> u64 {
+        let changed = self.changed.and_then(|id| self.table.get(id));
+        self.settled_bytes + changed.map_or(0, |session| session.data_bytes)
+    }
+
+    fn close(&mut self, id: SessionId) {
+        self.settle(Some(id));
+        self.table.close(id);
+        self.changed = None;
+    }
+
+    /// Moves the last changed session into the sums, and takes the `next` one out of them.
+    pub(super) fn settle(&mut self, next: Option<SessionId>) {
+        if self.changed == next {
+            return;
+        }
+
+        if let Some(id) = self.changed
+            && let Some(session) = self.table.get(id)
+        {
+            self.settled.add(session.digest(id));
+            self.settled_bytes += session.data_bytes;
+        }
+
+        self.changed = next;
+        if let Some(id) = next
+            && let Some(session) = self.table.get(id)
+        {
+            self.settled.remove(session.digest(id));
+            self.settled_bytes -= session.data_bytes;
         }
     }
 }
@@ -99,7 +130,7 @@ impl Session {
     }
 }
 
-const MAX_CLIENT_SESSIONS: u64 = 65_536;
+pub(super) const MAX_CLIENT_SESSIONS: u64 = 65_536;
 
 /// The most sessions that are dropped when one opens.
 const MAX_DROPPED: usize = 16;

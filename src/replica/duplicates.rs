@@ -10,7 +10,7 @@
 use super::session::{Executed, Session, StoredReply, StoredResult};
 use super::sessions::Sessions;
 use crate::commands::Refusal;
-use crate::interface::{CommandId, Outcome, Unknown};
+use crate::interface::{CommandId, NotExecuted, Outcome, Unknown};
 use crate::types::{Configuration, Index, Sequence, SessionId};
 
 /// The first format version in which the calls of a node keep their order.
@@ -100,6 +100,9 @@ impl StoredResult {
             Self::Answer(answer) => Some(Outcome::Done { index, answer: answer.clone() }),
             Self::Refused(reason) => Some(Outcome::Refused { index, reason: *reason }),
             Self::Queued => None,
+            &Self::TooLarge { bytes, limit } => {
+                Some(Outcome::NotExecuted(NotExecuted::TooLarge { bytes, limit }))
+            }
         }
     }
 }

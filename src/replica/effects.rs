@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::commands::Change;
-use crate::interface::{CommandId, Outcome};
+use crate::interface::{CommandId, NotExecuted, Outcome};
 use crate::types::{Bytes, Digest, Element, Identity, Index, SessionId};
 
 /// The result of applying a log entry.
@@ -38,7 +38,7 @@ pub(crate) enum Effect {
     /// A session command is queued for an external store, as this operation. `duplicate` if it was
     /// queued before.
     Queued { command: CommandId, operation: Index, duplicate: bool },
-    /// A command in the session of a node has no effect, because a lower number may still run.
+    /// This copy of a command has no effect: a lower number may still run, or its popped values have no room.
     Skipped { command: CommandId },
     /// A queued operation has completed.
     Completed { operation: Index, outcome: Outcome },
@@ -100,6 +100,9 @@ fn digest_of_outcome(digest: Digest, outcome: &Outcome) -> Digest {
         }
         Outcome::Refused { index, reason } => digest.number(1).number(index.get()).encoded(reason),
         Outcome::Unknown(reason) => digest.number(2).number(*reason as u64),
+        Outcome::NotExecuted(NotExecuted::TooLarge { bytes, limit }) => {
+            digest.number(3).number(*bytes).number(*limit)
+        }
         Outcome::NotExecuted(_) | Outcome::Partial { .. } => {
             unreachable!("a command cannot have this outcome: {outcome}")
         }

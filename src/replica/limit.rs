@@ -71,6 +71,7 @@ impl ReplicatedState {
             | Operation::Process { .. }
             | Operation::SetLimit(_)
             | Operation::OpenClientSession(_)
+            | Operation::CloseClientSession
             | Operation::OpenClientLease(..) => Allowance::Any,
         };
         let Some(limit) = self.limit().filter(|_| self.exceeds(allowance)) else { return Ok(()) };
@@ -88,6 +89,7 @@ impl ReplicatedState {
             | Operation::Process { .. }
             | Operation::SetLimit(_)
             | Operation::OpenClientSession(_)
+            | Operation::CloseClientSession
             | Operation::OpenClientLease(..) => Vec::new(),
         };
         names.into_iter().filter(|it| self.collection(it.as_str()).is_none()).cloned().collect()

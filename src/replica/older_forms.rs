@@ -60,6 +60,7 @@ impl ReplicatedState {
             | Operation::Process { .. }
             | Operation::SetLimit(_)
             | Operation::OpenClientSession(_)
+            | Operation::CloseClientSession
             | Operation::OpenClientLease(..) => {}
         }
     }

@@ -66,6 +66,11 @@ impl ReplicatedState {
         leases.and_then(|it| value_of(it, Lease::of_client(lease))) == Some(encode_user(Some(user)))
     }
 
+    /// Returns whether this session is open, and is the ordered session of a client.
+    pub(crate) fn is_client_session(&self, session: SessionId) -> bool {
+        self.sessions.get(session).is_some_and(|session| session.is_of_client)
+    }
+
     /// Returns whether this session is open, and belongs to a limited client of this user.
     pub(crate) fn is_session_of(&self, session: SessionId, user: &[u8]) -> bool {
         self.sessions.get(session).is_some_and(|it| it.user.as_deref() == Some(user))

@@ -26,6 +26,8 @@ pub(super) struct Session {
     /// No reply is stored at a lower position in `executed`.
     first_reply: usize,
     pub(super) reply_bytes: u64,
+    /// The part of `reply_bytes` that is freed if all replies are dropped. See [`StoredReply::data_bytes`].
+    pub(super) data_bytes: u64,
     /// How many commands were executed from `answered_below` on.
     commands: u64,
 }
@@ -55,6 +57,11 @@ pub(super) enum StoredResult {
     Refused(Refusal),
     /// The command is queued for an external store.
     Queued,
+    /// The command would have popped more than its limit.
+    TooLarge {
+        bytes: u64,
+        limit: u64,
+    },
 }
 
 impl Session {
@@ -70,6 +77,7 @@ impl Session {
             executed: VecDeque::new(),
             first_reply: 0,
             reply_bytes: 0,
+            data_bytes: 0,
             commands: 0,
         }
     }
@@ -123,13 +131,26 @@ impl Session {
         }
     }
 
-    /// Stores a reply, then drops the replies with the lowest numbers until at most `max_bytes` are
-    /// left. The number must be in the window of the session.
+    /// Returns the stored replies, ordered by their numbers.
+    pub(super) fn replies(&self) -> impl Iterator<Item = (Sequence, &StoredReply)> {
+        let numbered = self.executed.iter().zip(self.answered_below.get()..);
+        numbered.filter_map(|(executed, number)| match executed {
+            Some(Executed::Replied(reply)) => Some((Sequence::new(number), reply)),
+            Some(Executed::Forgotten) | None => None,
+        })
+    }
+
+    /// Stores a reply. The number must be in the window of the session.
     #[inline(always)]
-    pub(super) fn store(&mut self, sequence: Sequence, reply: StoredReply, max_bytes: u64) {
+    pub(super) fn store(&mut self, sequence: Sequence, reply: StoredReply) {
         self.reply_bytes += reply.size();
+        self.data_bytes += reply.data_bytes();
         let position = self.set(sequence, Executed::Replied(reply));
         self.first_reply = self.first_reply.min(position);
+    }
+
+    /// Drops the replies with the lowest numbers until at most `max_bytes` are left.
+    pub(super) fn drop_lowest(&mut self, max_bytes: u64) {
         while self.reply_bytes > max_bytes {
             let lowest = Sequence::new(self.answered_below.get() + self.first_reply as u64);
             if matches!(self.get(lowest), Some(Executed::Replied(_))) {
@@ -166,6 +187,7 @@ impl Session {
         self.commands -= u64::from(executed.is_some());
         if let Some(Executed::Replied(reply)) = executed {
             self.reply_bytes -= reply.size();
+            self.data_bytes -= reply.data_bytes();
         }
     }
 
@@ -183,7 +205,9 @@ impl StoredReply {
     pub(super) fn new(index: Index, result: StoredResult) -> Self {
         let size = match &result {
             StoredResult::Answer(answer) => answer.size(),
-            StoredResult::Refused(_) | StoredResult::Queued => answer::OVERHEAD,
+            StoredResult::Refused(_) | StoredResult::Queued | StoredResult::TooLarge { .. } => {
+                answer::OVERHEAD
+            }
         };
         Self { index, result, size }
     }
@@ -192,11 +216,16 @@ impl StoredReply {
         self.size
     }
 
+    /// Returns the size of its keys and values. A flag or a number takes no more memory than a dropped reply.
+    pub(super) fn data_bytes(&self) -> u64 {
+        self.size - answer::OVERHEAD
+    }
+
     /// Returns the cost of freeing the reply.
     fn weight(&self) -> u64 {
         match &self.result {
             StoredResult::Answer(answer) => answer.items(),
-            StoredResult::Refused(_) | StoredResult::Queued => 1,
+            StoredResult::Refused(_) | StoredResult::Queued | StoredResult::TooLarge { .. } => 1,
         }
     }
 }
@@ -213,6 +242,7 @@ impl Session {
             }
         }
         assert_eq!(self.reply_bytes, bytes);
+        assert_eq!(self.data_bytes, self.replies().map(|(_, reply)| reply.data_bytes()).sum());
         assert_eq!(self.commands, self.executed.iter().flatten().count() as u64);
         assert!(bytes <= max_bytes && self.executed.len() as u64 <= window, "{self:?}");
     }

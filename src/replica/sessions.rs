@@ -3,6 +3,7 @@
 //! Each command has a sequence number in its session. `duplicates.rs` looks up the reply if the
 //! command is sent again. Three limits bound the memory: the window of sequence numbers, the bytes
 //! of stored replies, and the number of log entries after which an unused session expires.
+//! `kept_results.rs` has further limits for the results of clients.
 
 use alloc::vec::Vec;
 use core::ops::Bound;
@@ -20,7 +21,7 @@ pub(super) struct Sessions {
     pub(super) limits: SessionLimits,
     /// The number of log entries with time. They do not bring the end of a session nearer.
     time_entries: u64,
-    open: SortedMap<SessionId, Session>,
+    pub(super) open: SortedMap<SessionId, Session>,
     frozen: Option<Frozen>,
     /// Closed sessions, whose replies are freed in later steps.
     closed: Vec<Session>,
@@ -31,6 +32,8 @@ pub(super) struct Sessions {
     by_node: SortedMap<NodeId, (Identity, SessionId)>,
     /// The sessions of trusted clients, and then those of limited ones. Empty until a client opens one.
     pub(super) clients: Vec<ClientSessions>,
+    /// Whether the format version of the group has the rules of `kept_results.rs`.
+    pub(super) limits_results: bool,
 }
 
 /// The frozen sessions that were not returned yet.
@@ -58,6 +61,8 @@ pub(super) struct ClientSessions {
     pub(super) table: Sessions,
     /// The digests of all sessions but `changed`. There are too many to compute them for each status.
     pub(super) settled: SetDigest,
+    /// The sum of [`Session::data_bytes`] for the same sessions.
+    pub(super) settled_bytes: u64,
     pub(super) changed: Option<SessionId>,
 }
 
@@ -72,6 +77,7 @@ impl Sessions {
             by_last_use: SortedSet::new(),
             by_node: SortedMap::new(),
             clients: Vec::new(),
+            limits_results: false,
         }
     }
 
@@ -231,11 +237,24 @@ impl Sessions {
     /// session that executes the command.
     #[inline(always)]
     pub(super) fn store_reply(&mut self, command: CommandId, index: Index, result: StoredResult) {
-        let max_bytes = self.limits.max_reply_bytes;
-        if let Some(session) = self.get_mut(command.session) {
-            let max_bytes =
-                if session.user.is_some() { max_bytes.min(USER_REPLY_BYTES) } else { max_bytes };
-            session.store(command.sequence, StoredReply::new(index, result), max_bytes);
+        let mut max_bytes = self.limits.max_reply_bytes;
+        let limits_results = self.limits_results;
+        let Some(session) = self.get_mut(command.session) else { return };
+        let has_result_limits = session.is_of_client && limits_results;
+        if session.user.is_some() {
+            max_bytes = max_bytes.min(USER_REPLY_BYTES);
+        }
+
+        session.store(command.sequence, StoredReply::new(index, result));
+        if session.reply_bytes > max_bytes {
+            if has_result_limits {
+                session.drop_by_rank(command, max_bytes);
+            }
+            session.drop_lowest(max_bytes);
+        }
+
+        if has_result_limits {
+            self.limit_client_results();
         }
     }
 
@@ -351,7 +370,7 @@ impl Sessions {
             && session.reply_bytes().saturating_add(bytes) <= max_reply_bytes;
         if is_valid {
             match reply {
-                Some(reply) => session.store(sequence, reply, max_reply_bytes),
+                Some(reply) => session.store(sequence, reply),
                 None => session.store_forgotten(sequence),
             }
         }

@@ -76,6 +76,13 @@ impl ReplicatedState {
         }
     }
 
+    /// Returns whether a query reads a collection with another shape than a client has stated.
+    pub(crate) fn has_other_shape(&self, query: &Query, stated: Option<&Shape>) -> bool {
+        let Some(stated) = stated else { return false };
+        let stored = query.collection().and_then(|name| self.shape(name));
+        stored.is_some_and(|stored| stored != stated)
+    }
+
     pub(crate) fn shape(&self, name: &Name) -> Option<&Shape> {
         self.collections.get(name).and_then(CollectionRef::shape)
     }

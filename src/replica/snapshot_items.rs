@@ -81,6 +81,11 @@ pub(super) enum EncodedResult {
     Answer(AnswerData),
     Refused(Refusal),
     Queued,
+    /// From format version 5 on.
+    TooLarge {
+        bytes: u64,
+        limit: u64,
+    },
 }
 
 impl Item {
@@ -117,6 +122,7 @@ impl From<StoredResult> for EncodedResult {
             StoredResult::Answer(answer) => Self::Answer(answer.0),
             StoredResult::Refused(reason) => Self::Refused(reason),
             StoredResult::Queued => Self::Queued,
+            StoredResult::TooLarge { bytes, limit } => Self::TooLarge { bytes, limit },
         }
     }
 }
@@ -127,6 +133,7 @@ impl From<EncodedResult> for StoredResult {
             EncodedResult::Answer(content) => Self::Answer(Answer(content)),
             EncodedResult::Refused(reason) => Self::Refused(reason),
             EncodedResult::Queued => Self::Queued,
+            EncodedResult::TooLarge { bytes, limit } => Self::TooLarge { bytes, limit },
         }
     }
 }

@@ -125,6 +125,13 @@ impl ReplicatedState {
     /// # Errors
     /// If the collection has another kind than the query expects, or lacks an index that it needs.
     pub(crate) fn query(&self, query: &Query) -> Result<Answer, Refusal> {
+        let mut answer = self.query_in_place(query)?;
+        answer.detach();
+        Ok(answer)
+    }
+
+    /// Like [`query`](Self::query), but copies no value. The answer may keep whole chunks of a snapshot in memory.
+    pub(crate) fn query_in_place(&self, query: &Query) -> Result<Answer, Refusal> {
         let collection = query.collection().and_then(|name| self.collection(name.as_str()));
         if let (Some(found), Some(kind)) = (collection.map(CollectionRef::kind), query.kind())
             && found != kind
@@ -136,9 +143,7 @@ impl ReplicatedState {
         {
             return Err(Refusal::NoIndex);
         }
-        let mut answer = collections::query(collection, &self.members, query);
-        answer.detach();
-        Ok(answer)
+        Ok(collections::query(collection, &self.members, query))
     }
 
     /// Returns a digest of the state. It is equal on all nodes that have applied the same entries.

@@ -35,6 +35,8 @@ pub(crate) struct StateMachine {
     snapshot_bytes: u64,
     /// The sizes of the collections and of the replies in the last snapshot, complete or not.
     saved_bytes: (u64, u64),
+    /// The size of the results of clients among those replies.
+    saved_result_bytes: u64,
     /// Whether a snapshot was requested that has not begun.
     is_requested: bool,
     taking: Option<TakenSnapshot>,
@@ -109,6 +111,7 @@ impl StateMachine {
             uncovered: (0, 0),
             snapshot_bytes: 0,
             saved_bytes: (0, 0),
+            saved_result_bytes: 0,
             is_requested: false,
             taking: None,
             loading: None,
@@ -253,6 +256,7 @@ impl StateMachine {
         (self.applied, self.digest) = (head.last, None);
         self.uncovered = (0, 0);
         (self.snapshot_bytes, self.saved_bytes) = (head.bytes, self.sizes());
+        self.saved_result_bytes = self.state.client_result_bytes();
         let entries = self.limits.report_differences;
         self.comparing = Some(Comparison::new(before, head.last.index, entries));
         Ok(head.last)
@@ -370,11 +374,25 @@ impl StateMachine {
         if self.snapshot_bytes > self.limits.snapshot_bytes {
             self.request_smaller_snapshot();
         }
-        let removed = self.saved_bytes.0.saturating_sub(self.state.data_bytes());
-        let has_shrunk = removed > (self.saved_bytes.0 / 2).max(LEAST_FREED_BYTES);
-        if (core::mem::take(&mut self.is_requested) || has_shrunk) && self.uncovered.0 > 0 {
+        if (core::mem::take(&mut self.is_requested) || self.has_shrunk()) && self.uncovered.0 > 0 {
             self.begin_snapshot();
         }
+    }
+
+    /// Returns whether most of the data in the last snapshot was removed, with or without the results of clients.
+    #[inline]
+    fn has_shrunk(&self) -> bool {
+        let is_halved =
+            |saved: u64, now: u64| saved.saturating_sub(now) > (saved / 2).max(LEAST_FREED_BYTES);
+        let (saved, _) = self.saved_bytes;
+        let data = self.state.data_bytes();
+
+        is_halved(saved, data)
+            || self.saved_result_bytes > LEAST_FREED_BYTES
+                && is_halved(
+                    saved + self.saved_result_bytes,
+                    data + self.state.client_result_bytes(),
+                )
     }
 
     /// Continues [`SKIPPED_ENTRIES`] entries later, and returns a snapshot of the result.
@@ -394,6 +412,7 @@ impl StateMachine {
     fn begin_snapshot(&mut self) {
         self.state.freeze(self.applied.index);
         (self.uncovered, self.saved_bytes) = ((0, 0), self.sizes());
+        self.saved_result_bytes = self.state.client_result_bytes();
         self.is_requested = false;
         self.taking = Some(TakenSnapshot {
             last: self.applied,

@@ -83,7 +83,7 @@ impl Requests {
         match self.pending.get(&key).map(|pending| &pending.kind) {
             Some(PendingKind::Read(read)) => {
                 let outcome = match self.guarded(|| state.query_types(&read.query, read.types)) {
-                    Some(Ok(_)) if read.has_other_shape(state) => {
+                    Some(Ok(_)) if state.has_other_shape(&read.query, read.shape.as_ref()) => {
                         Outcome::Refused { index: applied, reason: Refusal::OtherShape }
                     }
                     Some(Ok(answer)) => Outcome::Done { index: applied, answer },

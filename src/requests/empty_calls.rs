@@ -123,7 +123,7 @@ mod tests {
 
     fn answer_to(command: CollectionCommand) -> Option<Answer> {
         let operation = Operation::Collection { name: name(), command };
-        answer_if_empty(&RequestKind::Command { operation, id: None })
+        answer_if_empty(&RequestKind::Command { operation, id: None, bound: None })
     }
 
     /// Executes a command on a state without collections.

@@ -127,8 +127,14 @@ impl Requests {
         let (id, proposals) = ((session, sequence, answered_below), command.proposals);
         let (operation, shapes) = (&command.operation, &command.shapes);
         let needs_time = command.operation.needs_time();
-        let command =
-            Command::encode_execution(id, operation, shapes, raft.version(), &mut self.buffer);
+        let command = Command::encode_execution(
+            id,
+            operation,
+            shapes,
+            command.bound,
+            raft.version(),
+            &mut self.buffer,
+        );
         let (bytes, limit) = (command.len() as u64, self.limits.entry_bytes);
         // The encoded length grows with `answered_below`, so an earlier proposal may have been
         // short enough.

@@ -4,13 +4,12 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::bulk::BulkCall;
-use crate::commands::{Answer, AnswerData, Operation, Query};
+use crate::commands::{Answer, AnswerData, Operation, PopBound, Query};
 use crate::delivery::SendWindows;
 use crate::interface::ExpectedTypes;
 use crate::interface::{
     AdminRequest, CommandId, NotExecuted, Outcome, Patience, Publish, RemoteRead, Unknown, WaitsFor,
 };
-use crate::replica::ReplicatedState;
 use crate::types::{
     EntryId, HandleTypes, Index, Name, NodeId, Peer, RemoteCallId, RequestId, Sequence, Sequential,
     Shape, SortedMap, SortedSet, Term,
@@ -45,6 +44,7 @@ pub(super) struct PendingCommand {
     pub(super) operation: Operation,
     /// The shapes that it states.
     pub(super) shapes: Vec<(Name, Shape)>,
+    pub(super) bound: Option<PopBound>,
     /// Its session and sequence number. In the session of this node, they are assigned when the
     /// command is first forwarded.
     pub(super) command_id: Option<CommandId>,
@@ -310,11 +310,6 @@ impl PendingRead {
             ExpectedTypes::OfCollections(_) => (None, None),
         };
         Self { types, shape, ..Self::new(query, false) }
-    }
-
-    pub(super) fn has_other_shape(&self, state: &ReplicatedState) -> bool {
-        let stored = || state.shape(self.query.collection()?);
-        self.shape.as_ref().is_some_and(|stated| stored().is_some_and(|it| it != stated))
     }
 }
 

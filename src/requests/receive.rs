@@ -9,7 +9,7 @@ use super::pending::{
     PendingRemoteRead, Proposals, RequestKey,
 };
 use super::table::Requests;
-use crate::commands::{CollectionCommand, Operation};
+use crate::commands::{CollectionCommand, Operation, PopBound};
 use crate::interface::{
     CommandId, Event, ExpectedTypes, NotExecuted, Outcome, Output, OutsideField, Patience, Request,
     RequestKind, WaitsFor,
@@ -44,7 +44,7 @@ impl Requests {
         }
         let kind = match *requested {
             RequestKind::NodeRequest(request) => return self.on_node_request(id, request, state),
-            RequestKind::Command { ref mut operation, id: command_id } => {
+            RequestKind::Command { ref mut operation, id: command_id, bound } => {
                 operation.set_owner(self.me);
                 if let ExpectedTypes::OfCollections(types) = &types {
                     self.report_outside_fields(&types.outside);
@@ -52,7 +52,14 @@ impl Requests {
                 let Some(shapes) = self.guarded(|| state.compare_types(operation, types)) else {
                     return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
                 };
-                return self.add_command(id, operation, command_id, shapes, (deadline, patience));
+                return self.add_command(
+                    id,
+                    operation,
+                    command_id,
+                    shapes,
+                    bound,
+                    (deadline, patience),
+                );
             }
             RequestKind::Subscription { emitter, change, id: command_id } => {
                 let subscriber = self.me.peer;
@@ -63,6 +70,7 @@ impl Requests {
                     operation,
                     command_id,
                     Vec::new(),
+                    None,
                     (deadline, patience),
                 );
             }
@@ -105,6 +113,7 @@ impl Requests {
         operation: &mut Operation,
         command_id: Option<CommandId>,
         shapes: Vec<(Name, Shape)>,
+        bound: Option<PopBound>,
         (deadline, patience): (u64, Patience),
     ) {
         let bytes = operation.size();
@@ -130,6 +139,7 @@ impl Requests {
         let kind = PendingKind::Command(PendingCommand {
             operation: operation.take(),
             shapes,
+            bound,
             command_id,
             in_own_session: command_id.is_none(),
             patience,

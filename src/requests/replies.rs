@@ -103,7 +103,19 @@ impl Requests {
 
     /// Ends a request whose deadline has passed.
     pub(super) fn time_out(&mut self, key: RequestKey, raft: &Raft) {
-        let Some(pending) = self.pending.get(&key) else { return };
+        let Some(pending) = self.pending.get_mut(&key) else { return };
+
+        // The session of a client may not keep what this command pops, so only this request can return it. The
+        // gateway cancels the request when the connection ends.
+        let is_bounded = pending.command().is_some_and(|command| command.bound.is_some());
+        if is_bounded && pending.kind.may_take_effect() {
+            pending.deadline = u64::MAX;
+            if let Some(retry) = pending.retry {
+                self.set_retry(key, Some(retry));
+            }
+            return;
+        }
+
         let outcome = match &pending.kind {
             PendingKind::RemoteRead(read) if read.stage.waits_for_store() => {
                 Outcome::NotExecuted(NotExecuted::StoreUnavailable)

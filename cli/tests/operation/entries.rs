@@ -32,6 +32,16 @@ fn start() -> Result<(TempDir, Node, String)> {
 }
 
 #[test]
+fn set_leaves_no_old_value_in_the_group() -> Result {
+    let (root, node, at) = start()?;
+    for value in ["first", "second"] {
+        hamok(&root, &format!("set {at} m k {value}")).ends(0, "Stored");
+    }
+    wait_until(|| node.status().load.client_result_bytes == 0);
+    Ok(())
+}
+
+#[test]
 fn json_has_the_bytes_of_typescript() -> Result {
     const RAW: Map<Bytes, Bytes, Raw> = Map::new("m");
     let (root, node, at) = start()?;

@@ -105,6 +105,7 @@ pub(crate) fn status(status: &Status) -> Value {
         ("formatVersion", u32::from(status.version).into()),
         ("schemaVersion", status.schema_version.into()),
         ("stateLimitInBytes", status.load.state_limit.into()),
+        ("clientResultsInBytes", status.load.client_result_bytes.into()),
         ("dataInBytes", status.load.data_bytes.into()),
         ("digest", Value::id(status.digest)),
         ("problem", status.problem.as_ref().map(describe).into()),

@@ -4,7 +4,7 @@
 // A command with a number is *held* while no copy of it is under way.
 
 import { isBytes } from '../bytes.js';
-import type { Terms } from './messages.js';
+import type { Moment, Terms } from './messages.js';
 import type { Outbox, Reply } from './outbox.js';
 import type { Outcome, Wire } from './wire.js';
 
@@ -32,6 +32,8 @@ interface Pending extends Request {
 
 const PAUSE = 20;
 const MAX_PENDING_CALLS = 1024;
+/** The first format version in which a client can close its session. */
+const CLOSES_FROM_VERSION = 5;
 const TIMED_OUT: Outcome = ['Unknown', 'TimedOut'];
 
 export class Calls {
@@ -62,7 +64,7 @@ export class Calls {
   }
 
   add(request: Request, deadline: number, reply?: Reply): void {
-    const isCommand = /^(Command|Transaction|Process)$/.test(request.method[0]);
+    const isCommand = /^(Command|Transaction|Process|CloseOwnSession)$/.test(request.method[0]);
     const call = { ...request, key: ++this.#lastKey, isCommand, reply, deadline };
     this.#nextDeadline = Math.min(this.#nextDeadline, deadline);
     this.pending.set(call.key, call);
@@ -70,11 +72,11 @@ export class Calls {
   }
 
   /** Sends everything that may be sent. */
-  send(now: number, terms: Terms, hasLease: boolean): void {
+  send(now: number, terms: Terms, moment: Moment): void {
     const numbered = [...this.#numbered];
     if (this.#isSessionLost && !numbered.some((it) => it.isSent)) this.#leaveSession();
     const isPaused = this.#pausedUntil > now;
-    if (!isPaused && !this.#isSessionLost) this.#sendCommands(terms, hasLease);
+    if (!isPaused && !this.#isSessionLost) this.#sendCommands(terms, moment);
     const firstCommand = (first(this.#numbered) ?? first(this.#unnumbered))?.key ?? Infinity;
     for (const call of this.#others) {
       if (call.key > firstCommand || this.#sentOthers >= MAX_PENDING_CALLS) break;
@@ -88,6 +90,11 @@ export class Calls {
     if (!call?.isSent) return;
     const [kind, name, value] = outcome;
     const isExpired = kind === 'Unknown' && name === 'SessionExpired';
+    if (closesSession(call) && (isExpired || kind === 'Done')) {
+      this.#session = undefined;
+      this.#nextSequence = 1;
+      return this.#finish(call, ['Done', 'Nothing']);
+    }
     if (call.isCommand && (isTemporary(outcome) || isExpired)) {
       // Without the session, this copy has not run. One that had would have got its result.
       call.mayHaveRun ||= !isExpired && kind === 'Unknown';
@@ -141,7 +148,9 @@ export class Calls {
     (call.isCommand ? this.#unnumbered : isUrgent ? this.#urgent : this.#others).add(call);
   }
 
-  #sendCommands(terms: Terms, hasLease: boolean): void {
+  #sendCommands(terms: Terms, moment: Moment): void {
+    const [, , lease, version] = moment;
+    const hasLease = lease !== undefined;
     const answeredBelow = first(this.#numbered)?.sequence ?? this.#nextSequence;
     const send = (call: Pending) =>
       this.#sendCopy(call, [this.#session!, call.sequence!, answeredBelow], null);
@@ -154,6 +163,18 @@ export class Calls {
     if ([...this.#numbered].some((it) => !it.isSent)) return;
     for (const call of this.#unnumbered) {
       if (this.#refuseIfLarger(call, terms.maxEntryBytes)) continue;
+
+      // Later commands wait for the next session.
+      if (closesSession(first(this.#numbered))) return;
+      if (closesSession(call)) {
+        if (this.#session === undefined || version < CLOSES_FROM_VERSION) {
+          this.#finish(call, ['Done', 'Nothing']);
+          continue;
+        }
+        // An earlier command may still need its kept result.
+        if (this.#numbered.size > 0) return;
+      }
+
       if (this.#session === undefined) return this.#open('OpenOwnSession', call);
       const isFull =
         this.#nextSequence - answeredBelow >= Math.min(terms.window, MAX_PENDING_CALLS);
@@ -229,6 +250,8 @@ export const isTemporary = ([kind, name]: Outcome): boolean =>
     : kind === 'Unknown' && name === 'TimedOut';
 
 const hasEffect = (call: Pending): boolean => call.isCommand || call.method[0] === 'Publish';
+
+const closesSession = (call?: Pending): boolean => call?.method[0] === 'CloseOwnSession';
 
 const first = ([call]: Set<Pending>): Pending | undefined => call;
 

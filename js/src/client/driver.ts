@@ -9,13 +9,14 @@ import { HamokError, requireTime } from '../error.js';
 import { Connection, type Endpoints } from './connection.js';
 import { Follows, type Subject } from './follows.js';
 import { Holdings } from './holdings.js';
+import { OPEN } from './link.js';
 import { read } from './reads.js';
 import { requestOf } from './requests.js';
 import { describe, keyOf } from './wire.js';
 
 /** How long `close` waits for calls, and for jobs and locks that are in use. */
 const PATIENCE = 5000;
-/** How long it waits for the group to end the lease. */
+/** How long it waits for the group to end the lease, and to close the session. */
 const RELEASE_TIME = 2000;
 
 export class ClientDriver implements Host {
@@ -132,6 +133,13 @@ export class ClientDriver implements Host {
     if (mirror.holdings.size > 0) {
       await connection
         .call({ method: ['Process', command], decode: nothing }, RELEASE_TIME)
+        .catch(nothing);
+    }
+
+    // Without a working connection, it does not wait. The group limits what open sessions keep.
+    if (connection.machine.link.stage === OPEN && !hasCalls()) {
+      await connection
+        .call({ method: ['CloseOwnSession'], decode: nothing }, RELEASE_TIME)
         .catch(nothing);
     }
     connection.close();

@@ -24,7 +24,7 @@ export class Machine {
   /** Those of the last gateway. */
   terms: Terms | undefined;
   /** That of the last update. */
-  moment: Moment = [0, 0, undefined];
+  moment: Moment = [0, 0, undefined, 0];
   /** The update that is arriving. */
   #update: Message[] = [];
 
@@ -49,7 +49,7 @@ export class Machine {
     calls.endLate(now);
     const ping =
       link.stage < RESUMING ? Infinity : certainty.pingIfDue(now, this.#pingInterval(), outbox);
-    if (link.stage === OPEN) calls.send(now, this.terms!, this.moment[2] !== undefined);
+    if (link.stage === OPEN) calls.send(now, this.terms!, this.moment);
     outbox.endFrame();
     const isConfirmed = this.mirror.holdings.size > 0 && now < certainty.certainUntil;
     const uncertainAt = isConfirmed ? certainty.certainUntil : Infinity;

@@ -19,7 +19,7 @@ export interface Terms {
   maxReadBytes: number;
 }
 
-export type Moment = [index: number, time: number, lease: number | undefined];
+export type Moment = [index: number, time: number, lease: number | undefined, version: number];
 
 /** An event in the form of the engine, and the key of its entry in the mirror. */
 export type Change = [event: [string, ...Value[]], key?: string];
@@ -96,7 +96,7 @@ function messageOf([type, first, second]: Variant): Message {
         optional(second, (it) => [0, 1].map((i) => integer(list(it)[i]))),
       ];
     case 'End':
-      return [type, [integer(a), integer(b), optional(c, integer)]];
+      return [type, [integer(a), integer(b), optional(c, integer), integer(e ?? 0)]];
     case 'Bye':
       return [type, variant(first)];
   }

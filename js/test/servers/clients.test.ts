@@ -311,3 +311,28 @@ scenario('a public port needs TLS, and clients need no certificate', ['openssl']
   const map = (await client('token', Trusting as never)).createMap({ mapId: 'map' });
   assert.equal(await map.add('a', 1 as never), 1);
 });
+
+scenario('a closed client leaves no result', [], async (world) => {
+  const { hamok, admit } = await serve(world);
+  const client = await admit(Rights.trusted('backend'));
+  const map = client.createMap({ mapId: 'documents' });
+  await map.set(1, 'x'.repeat(10_000));
+  await map.set(1, '');
+  assert(hamok.status.clientResultsInBytes! > 10_000);
+
+  await client.close();
+  await until('the result is dropped', () => hamok.status.clientResultsInBytes === 0);
+});
+
+scenario('large pops of a limited client lose no value', [], async (world) => {
+  const { hamok, admit } = await serve(world);
+  const stored = hamok.createQueue({ queueId: 'letters', codec: cbor.string });
+  const sizes = [10, 800_000, 800_000, 20, 800_000, 800_000, 800_000, 800_000];
+  for (const size of sizes) await stored.push('x'.repeat(size));
+  const client = await admit(Rights.user('ada').pop(stored));
+  const letters = client.createQueue<string>({ queueId: 'letters' });
+
+  await assert.rejects(letters.popMany(5), { code: 'TooLarge' });
+  const popped = await Promise.all(sizes.map(async () => (await letters.pop())?.length));
+  assert.deepEqual(popped, sizes);
+});

@@ -15,9 +15,9 @@ use core::time::Duration;
 use super::outbox::Outbox;
 use super::request::{Class, Shapes, needs_lease};
 use crate::clients::limits::{MAX_PENDING_CALLS, ticks};
-use crate::commands::{Answer, AnswerData};
+use crate::commands::{Answer, AnswerData, RESULT_LIMITS_FROM_VERSION};
 use crate::interface::{CommandId, NotExecuted, Outcome, Request, Unknown};
-use crate::protocol::{Call, Lenient, Method, Terms};
+use crate::protocol::{Call, Lenient, Method, Moment, Terms};
 use crate::requests::answer_if_empty;
 use crate::types::{Index, List, RecentMap, RequestId, Sequence, SessionId, SortedSet};
 
@@ -40,6 +40,8 @@ pub(super) struct Calls {
     session: Option<(SessionId, Sequence)>,
     /// Whether the group has dropped the session.
     is_session_lost: bool,
+    /// The numbered command that closes the session. Later ones wait for the next session.
+    closing: Option<u64>,
     /// The call that waits for the session or the lease that is being opened.
     opening_for: Option<u64>,
     /// The end of the pause after a failed attempt.
@@ -76,6 +78,7 @@ impl Calls {
             sent_others: 0,
             session: None,
             is_session_lost: false,
+            closing: None,
             opening_for: None,
             paused_until: Duration::ZERO,
             next_deadline: Duration::MAX,
@@ -154,15 +157,16 @@ impl Calls {
         &mut self,
         now: Duration,
         terms: &Terms,
-        has_lease: bool,
+        moment: &Moment,
         outbox: &mut Outbox,
     ) {
+        let has_lease = moment.lease.is_some();
         if self.is_session_lost && self.held.len() == self.numbered.len() {
             self.leave_session(outbox);
         }
         if self.paused_until <= now && !self.is_session_lost {
             self.send_held(has_lease, outbox);
-            while self.held.is_empty() && self.send_next_command(terms, has_lease, outbox) {}
+            while self.held.is_empty() && self.send_next_command(terms, moment, outbox) {}
         }
         let first_command =
             self.numbered.first_key().and_then(|first| self.numbered.get(&first).copied());
@@ -196,18 +200,35 @@ impl Calls {
     }
 
     /// Returns whether to continue with the next one.
-    fn send_next_command(&mut self, terms: &Terms, has_lease: bool, outbox: &mut Outbox) -> bool {
+    fn send_next_command(&mut self, terms: &Terms, moment: &Moment, outbox: &mut Outbox) -> bool {
         let Some(key) = self.first_unnumbered() else { return false };
         if self.refuse_if_larger(key, terms.max_entry_bytes, outbox) {
             return true;
         }
+
+        if self.closing.is_some() {
+            return false;
+        }
+        if self.pending.get(&key).is_some_and(Pending::closes_session) {
+            if self.session.is_none() || moment.version < RESULT_LIMITS_FROM_VERSION {
+                let answer = Answer(AnswerData::Nothing);
+                self.finish(key, Outcome::Done { index: moment.index, answer }, outbox);
+                return true;
+            }
+            // An earlier command may still need its kept result.
+            if !self.numbered.is_empty() {
+                return false;
+            }
+            self.closing = Some(key);
+        }
+
         let Some((session, sequence)) = self.session else {
             self.open(Method::OpenOwnSession, key);
             return false;
         };
         let first = self.numbered.first_key().unwrap_or(sequence);
         if sequence.get() - first.get() >= terms.window.min(MAX_PENDING_CALLS)
-            || !self.has_owner(key, has_lease)
+            || !self.has_owner(key, moment.lease.is_some())
         {
             return false;
         }
@@ -307,6 +328,7 @@ impl Calls {
     pub(super) fn on_reply(
         &mut self,
         now: Duration,
+        index: Index,
         key: u64,
         mut outcome: Outcome,
         outbox: &mut Outbox,
@@ -314,6 +336,11 @@ impl Calls {
         let Some(pending) = self.pending.get_mut(&key).filter(|it| it.is_sent) else { return };
         let (class, is_temporary) = (pending.class, is_temporary(&outcome));
         let is_expired = outcome == Outcome::Unknown(Unknown::SessionExpired);
+        if self.closing == Some(key) && (is_expired || matches!(outcome, Outcome::Done { .. })) {
+            self.session = None;
+            let answer = Answer(AnswerData::Nothing);
+            return self.finish(key, Outcome::Done { index, answer }, outbox);
+        }
         if class == Class::Command && (is_temporary || is_expired) {
             // Without the session, this copy has not run. One that had would have got its result.
             pending.may_have_run |= !is_expired && matches!(outcome, Outcome::Unknown(_));
@@ -411,6 +438,7 @@ impl Calls {
 
     fn finish(&mut self, key: u64, mut outcome: Outcome, outbox: &mut Outbox) {
         let Some(pending) = self.pending.remove(&key) else { return };
+        self.closing.take_if(|closing| *closing == key);
         if pending.class != Class::Command {
             self.others.remove(&key);
             self.sent_others -= u64::from(pending.is_sent);
@@ -428,6 +456,10 @@ impl Calls {
 }
 
 impl Pending {
+    fn closes_session(&self) -> bool {
+        matches!(self.call.method.0, Some(Method::CloseOwnSession))
+    }
+
     fn has_effect(&self) -> bool {
         matches!(self.class, Class::Command | Class::InSession | Class::Publish)
     }

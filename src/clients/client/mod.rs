@@ -95,7 +95,7 @@ impl Client {
             next = next.min(self.certainty.ping_if_due(now, interval, &mut self.outbox));
         }
         if let (Stage::Open, Some(terms)) = (self.link.stage, &self.terms) {
-            self.calls.send(now, terms, self.moment.lease.is_some(), &mut self.outbox);
+            self.calls.send(now, terms, &self.moment, &mut self.outbox);
         }
         self.report_locks(now);
         self.outbox.end_frame();
@@ -221,7 +221,7 @@ impl Client {
             self.outbox.outputs.push(ClientOutput::Ready);
         }
         for (id, outcome) in replies {
-            self.calls.on_reply(now, id, outcome, &mut self.outbox);
+            self.calls.on_reply(now, self.moment.index, id, outcome, &mut self.outbox);
         }
         Ok(())
     }

@@ -35,7 +35,7 @@ impl Shapes {
     pub(super) fn convert(&mut self, id: u64, request: Request) -> Option<(Call, Class)> {
         let (mut session, mut name) = (None, None);
         let (method, class) = match *request.kind {
-            RequestKind::Command { operation, id } => {
+            RequestKind::Command { operation, id, .. } => {
                 session = id;
                 (command(operation)?, id.map_or(Class::Command, |_| Class::InSession))
             }
@@ -99,6 +99,7 @@ fn command(operation: Operation) -> Option<Method> {
         Operation::Submit(payload) => Method::Submit(payload),
         Operation::Process { command, .. } => Method::Process(command),
         Operation::OpenSession => Method::OpenSession,
+        Operation::CloseClientSession => Method::CloseOwnSession,
         Operation::SetLimit(_)
         | Operation::OpenClientSession(_)
         | Operation::OpenClientLease(..) => {

@@ -4,12 +4,13 @@ use core::mem::take;
 
 use super::Gateway;
 use super::connection::{Stage, Turn};
+use super::inbox::{Read, WaitingCall};
 use super::limited::keeps_lease;
-use super::requests::Purpose;
-use crate::clients::limits::MAX_FRAME_BYTES;
+use super::pops::Reservation;
+use super::requests::{CallKind, Purpose};
 use crate::commands::{Answer, AnswerData, CLIENT_LEASES, CollectionKind, Operation, Query};
 use crate::interface::{
-    Demand, Event, Input, NodeRequest, NotExecuted, Outcome, Output, Request, RequestKind, Unknown,
+    Event, Input, NodeRequest, NotExecuted, Outcome, Output, Request, RequestKind, Unknown,
     WaitsFor,
 };
 use crate::node::Serving;
@@ -46,56 +47,89 @@ impl Gateway {
             let request = Request::new(RequestKind::NodeRequest(NodeRequest::Cancel(id)));
             add(requests.make(request, Purpose::Cancellation));
         }
-        self.make_calls(false, add);
-        self.make_calls(true, add);
+        requests.resume_waiting();
+        self.make_calls(false, node, add);
+        self.make_calls(true, node, add);
     }
 
-    fn make_calls(&mut self, is_limited: bool, add: &mut dyn FnMut(Input)) {
+    fn make_calls(&mut self, is_limited: bool, node: &Serving<'_>, add: &mut dyn FnMut(Input)) {
         while self.requests.may_call(is_limited)
             && let Some(connection) =
                 self.requests.turns[usize::from(is_limited)].callers.pop_front()
         {
-            for _ in (0..CALLS_PER_TURN).take_while(|_| self.make_call(connection, is_limited, add))
-            {
-            }
-            match self.connections.get_mut(&connection).map(|it| &mut it.inbox.0) {
-                Some(inbox) if inbox.is_empty() => inbox.shrink_to(CALLS_PER_TURN),
-                Some(_) => self.requests.take_turn(connection, is_limited),
-                None => {}
-            }
+            self.run_turn(connection, is_limited, node, add);
         }
     }
 
-    /// Makes the next call of a connection. Returns whether to continue.
-    fn make_call(&mut self, connection: u64, is_limited: bool, add: &mut dyn FnMut(Input)) -> bool {
-        let Some((inbox, waiting)) = self.connections.get_mut(&connection).map(|it| &mut it.inbox)
-        else {
-            return false;
-        };
-        let Some((id, request)) = inbox.pop_front() else { return false };
+    /// Makes the next calls of a connection. Lists it for another turn if it has more.
+    fn run_turn(
+        &mut self,
+        id: u64,
+        is_limited: bool,
+        node: &Serving<'_>,
+        add: &mut dyn FnMut(Input),
+    ) {
+        for made in 0.. {
+            let Some(connection) = self.connections.get_mut(&id) else { return };
+            let Some(next) = connection.inbox.calls.front() else {
+                return connection.inbox.calls.shrink_to(CALLS_PER_TURN);
+            };
+            if made == CALLS_PER_TURN || !self.requests.has_room(None, is_limited) {
+                return self.requests.take_turn(id, is_limited);
+            }
+
+            let pops = matches!(&*next.request.kind, RequestKind::Command { operation, .. } if operation.pops());
+            let reservation =
+                if pops { self.reserve_for_pop(id, node) } else { Reservation::Needless };
+            if reservation == Reservation::NoRoom {
+                return self.requests.turns[usize::from(is_limited)].pool.poppers.push(id);
+            }
+            self.make_call(id, is_limited, reservation, add);
+        }
+    }
+
+    fn make_call(
+        &mut self,
+        connection: u64,
+        is_limited: bool,
+        reservation: Reservation,
+        add: &mut dyn FnMut(Input),
+    ) {
+        let inbox = &mut self.connections.get_mut(&connection).expect("it has a call").inbox;
+        let WaitingCall { id, mut request, .. } = inbox.calls.pop_front().expect("it has a call");
         let demand = request.demand();
-        *waiting -= demand.bytes;
+        inbox.bytes -= demand.bytes;
+
+        if reservation == Reservation::TooLate {
+            return self.reply(connection, id, Outcome::NotExecuted(NotExecuted::TimedOut));
+        }
         // If it waited for a store or a subscriber that does not respond, so would all other calls.
         if !self.requests.has_room(demand.waits_for, is_limited) {
-            self.reply(connection, id, Outcome::NotExecuted(NotExecuted::Busy));
-            return true;
+            return self.reply(connection, id, Outcome::NotExecuted(NotExecuted::Busy));
         }
-        let calls = self.requests.calls_like(&demand, is_limited);
-        *calls = (calls.0 + 1, calls.1 + demand.bytes);
-        let opens_lease = matches!(
-            *request.kind,
-            RequestKind::Command { operation: Operation::OpenClientLease(..), .. }
-        );
+
+        let kind = if let Reservation::Made(reserved) = reservation {
+            CallKind::Pop(reserved)
+        } else if let RequestKind::Command { operation: Operation::OpenClientLease(..), .. } =
+            *request.kind
+        {
+            CallKind::OpensLease
+        } else {
+            Read::take_from(id, &mut request).map_or(CallKind::Plain, CallKind::Read)
+        };
+
+        let (calls, bytes) = self.requests.calls_like(&demand, is_limited);
+        *calls += 1;
+        *bytes += demand.bytes;
         add(self
             .requests
-            .make(request, Purpose::Call { connection, id, demand, opens_lease, is_limited }));
-        self.requests.has_room(None, is_limited)
+            .make(request, Purpose::Call { connection, id, demand, kind, is_limited }));
     }
 
     pub(super) fn find_abandoned_calls(&mut self) {
         for (id, purpose) in self.requests.pending.iter() {
-            if let Purpose::Call { connection, demand, .. } = purpose
-                && demand.waits_for != Some(WaitsFor::Group)
+            if let Purpose::Call { connection, demand, kind, .. } = purpose
+                && (demand.waits_for != Some(WaitsFor::Group) || matches!(kind, CallKind::Pop(_)))
                 && !self.connections.contains_key(connection)
             {
                 self.requests.abandoned.push(*id);
@@ -119,17 +153,12 @@ impl Gateway {
         };
         match purpose {
             Purpose::Cancellation => {}
-            Purpose::Call { connection, id, demand, opens_lease, is_limited } => {
+            Purpose::Call { connection, id, demand, kind, is_limited } => {
                 let calls = self.requests.calls_like(&demand, is_limited);
                 *calls = (calls.0 - 1, calls.1 - demand.bytes);
-                if opens_lease && let Some(opener) = self.connections.get_mut(&connection) {
-                    opener.opens_lease = false;
-                    if let Outcome::Done { index, .. } = reply.outcome {
-                        self.set_lease(connection, Some(index));
-                    }
-                }
-                let outcome = self.limit(connection, &demand, reply.outcome);
-                self.reply(connection, id, outcome);
+                let has_effect =
+                    demand.is_command || demand.waits_for == Some(WaitsFor::Subscribers);
+                self.on_answered(connection, id, kind, has_effect, reply.outcome);
             }
             Purpose::Renewal { connection, ping, lease } => {
                 self.requests.renewals -= 1;
@@ -150,25 +179,35 @@ impl Gateway {
         None
     }
 
-    /// Replaces a result that would end its connection. The client would only repeat the call.
-    fn limit(&mut self, id: u64, demand: &Demand, outcome: Outcome) -> Outcome {
-        let (Outcome::Done { answer, .. } | Outcome::Partial { answer, .. }) = &outcome else {
-            return outcome;
-        };
-        let Some(connection) = self.connections.get(&id) else { return outcome };
-        let most = connection.max_waiting_bytes(self.settings.max_waiting_bytes);
-        let (bytes, limit, waiting) =
-            (answer.size(), most.min(MAX_FRAME_BYTES as u64) / 2, connection.queue.bytes());
-        connection.rights.iter().for_each(|it| self.users.get(&it.user).count(self.now, 0, bytes));
-        let is_read = !demand.is_command && demand.waits_for != Some(WaitsFor::Subscribers);
-        match (is_read, bytes > limit) {
-            (false, true) => Outcome::Unknown(Unknown::ResultUnavailable),
-            (true, true) => Outcome::NotExecuted(NotExecuted::TooLarge { bytes, limit }),
-            (true, false) if bytes >= SMALL_RESULT && waiting + bytes > limit => {
-                Outcome::NotExecuted(NotExecuted::Busy)
+    fn on_answered(
+        &mut self,
+        id: u64,
+        call: u64,
+        kind: CallKind,
+        has_effect: bool,
+        outcome: Outcome,
+    ) {
+        match kind {
+            CallKind::Read(read) if matches!(outcome, Outcome::Done { .. }) => {
+                return self.on_read_confirmed(id, *read);
             }
-            (_, false) => outcome,
+            CallKind::Read(_) | CallKind::Plain => {}
+            CallKind::Pop(reserved) => self.release_pop(id, reserved, &outcome),
+            CallKind::OpensLease => {
+                let Some(connection) = self.connections.get_mut(&id) else { return };
+                connection.opens_lease = false;
+                if let Outcome::Done { index, .. } = outcome {
+                    self.set_lease(id, Some(index));
+                }
+            }
         }
+
+        let outcome = if has_effect {
+            self.admit_command_result(id, outcome)
+        } else {
+            self.admit_read_result(id, outcome)
+        };
+        self.reply(id, call, outcome);
     }
 
     pub(super) fn reply(&mut self, id: u64, call: u64, outcome: Outcome) {
@@ -223,6 +262,3 @@ impl Gateway {
 }
 
 const CALLS_PER_TURN: usize = 16;
-
-/// A smaller result takes little more room than a failure.
-const SMALL_RESULT: u64 = 1 << 10;

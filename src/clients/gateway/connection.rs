@@ -7,10 +7,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::contents::Contents;
-use crate::clients::limits::{FRAME_BYTES, MAX_PREFIX_BYTES};
+use super::inbox::Inbox;
+use super::room::Room;
+use crate::clients::limits::{FRAME_BYTES, MAX_FRAME_BYTES, MAX_PREFIX_BYTES};
 use crate::clients::rights::{Rights, UserLimits};
 use crate::commands::CollectionKind;
-use crate::interface::{Follow, Request};
+use crate::interface::Follow;
 use crate::protocol::{Held, ToClient, Wire};
 use crate::types::{Bytes, Index, Name, Sequence, SessionId, SortedMap};
 
@@ -47,8 +49,10 @@ pub(super) struct Connection {
     pub(super) ping: Option<u64>,
     /// Whether it has a renewal, or waits for its turn to have one.
     pub(super) is_renewing: bool,
-    /// The calls that wait for their turn, and their size.
-    pub(super) inbox: (VecDeque<(u64, Request)>, u64),
+    pub(super) inbox: Inbox,
+    pub(super) room: Room,
+    /// What its next pop reserves at least. At most the limit of a result. Each sweep halves it.
+    pub(super) pop_estimate: u64,
     pub(super) queue: Queue,
 }
 
@@ -120,6 +124,11 @@ impl Connection {
     /// Returns how many bytes may wait for it, if that is `most` for a trusted client.
     pub(super) fn max_waiting_bytes(&self, most: u64) -> u64 {
         self.limits().map_or(most, |it| most.min(it.waiting_bytes.into()))
+    }
+
+    /// Returns the limit of one result, if `most` bytes may wait for a trusted client.
+    pub(super) fn max_result_bytes(&self, most: u64) -> u64 {
+        self.max_waiting_bytes(most).min(MAX_FRAME_BYTES as u64) / 2
     }
 
     pub(super) fn may_follow(&self, follow: &Follow) -> bool {

@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use super::Gateway;
 use super::connection::{Connection, Gaps};
+use super::reads::ENTRY_WORK;
 use super::users::{DEBT_TO_RESUME, User};
 use crate::clients::limits::USER_WINDOW;
 use crate::clients::rights::{Rights, with_prefix};
@@ -31,7 +32,12 @@ impl Gateway {
         call.timeout = call.timeout.map(|it| it.min(self.request_timeout));
         let is_command = matches!(
             call.method.0,
-            Some(Method::Command(..) | Method::Transaction(_) | Method::Process(_))
+            Some(
+                Method::Command(..)
+                    | Method::Transaction(_)
+                    | Method::Process(_)
+                    | Method::CloseOwnSession
+            )
         );
         let command = call.session.filter(|_| is_command);
         if let Some(command) = command {
@@ -53,7 +59,7 @@ impl Gateway {
         let user = self.users.get(&rights.user);
         let checked = check(now, call, (connection, rights, user), node);
         let is_blocked =
-            connection.gaps.blocks(command) || connection.inbox.0.len() >= MAX_WAITING_CALLS;
+            connection.gaps.blocks(command) || connection.inbox.len() >= MAX_WAITING_CALLS;
         match checked {
             Ok(items) if !is_blocked => {
                 user.count(now, items, 0);
@@ -92,7 +98,7 @@ impl Gateway {
         } else if let Some(found) = found.filter(|_| kind != CollectionKind::Jobs) {
             (bytes, len) = (found.bytes() + found.len() * ITEM_BYTES, found.len());
         }
-        user.count(now, 0, bytes.min(limit) + len.min(limit / ITEM_BYTES) * ITEM_WORK);
+        user.count(now, 0, bytes.min(limit) + len.min(limit / ITEM_BYTES) * ENTRY_WORK);
         if bytes > limit { Err(NotExecuted::TooLarge { bytes, limit }) } else { Ok(()) }
     }
 }
@@ -125,7 +131,12 @@ fn check(
     {
         return Err(Denial::TooMany.into());
     }
-    user.has_items(now, count)?;
+    if *method == Method::CloseOwnSession {
+        // A client that has just used up its burst can still end properly.
+        user.check_debt(now, DEBT_TO_RESUME)?;
+    } else {
+        user.has_items(now, count)?;
+    }
     let checked = node.requests.guarded(|| {
         let mut check = rights.check(node, connection.lease);
         check.method(method)?;
@@ -196,6 +207,7 @@ fn size(method: &Method) -> u64 {
         | Method::Process(_)
         | Method::OpenSession
         | Method::OpenOwnSession
+        | Method::CloseOwnSession
         | Method::OpenOwnLease => 0,
     }
 }
@@ -227,5 +239,3 @@ const MAX_WAITING_CALLS: usize = 256;
 const MAX_LIMITED_LEASES: u64 = 49_152;
 /// What an entry adds to contents, apart from its key and its value.
 const ITEM_BYTES: u64 = 32;
-/// The work to find an entry, in bytes.
-const ITEM_WORK: u64 = 256;

@@ -2,14 +2,19 @@
 //!
 //! `receive.rs` handles the frames of clients, `calls.rs` makes their requests, `routes.rs` finds the
 //! followers of a change, and `updates.rs` decides what a connection gets, and when. `limited.rs` and `users.rs`
-//! restrict limited clients.
+//! restrict limited clients. `reads.rs`, `pops.rs` and `results.rs` keep results within the memory that `room.rs` counts.
 
 mod calls;
 mod connection;
 mod contents;
+mod inbox;
 mod limited;
+mod pops;
+mod reads;
 mod receive;
 mod requests;
+mod results;
+mod room;
 mod routes;
 mod updates;
 mod users;
@@ -243,7 +248,9 @@ impl Gateway {
             self.sweep(now, node);
         }
         self.check_tokens();
-        self.send_updates(now, &node.serving());
+        let serving = node.serving();
+        self.serve_reads(&serving);
+        self.send_updates(now, &serving);
         outputs.append(&mut self.outputs);
         if !self.due.is_empty() || self.requests.has_work() || !self.unchecked.is_empty() {
             return now;
@@ -289,6 +296,14 @@ impl Gateway {
             self.close_where(Goodbye::Unavailable, &|_| true);
         }
         self.find_abandoned_calls();
+        for (_, connection) in self.connections.iter_mut() {
+            connection.pop_estimate /= 2;
+        }
+        for turns in &mut self.requests.turns {
+            // A waiting pop may have timed out.
+            turns.pool.has_changed = true;
+            debug_assert!(!self.connections.is_empty() || turns.pool.is_empty());
+        }
         self.close_where(Goodbye::Expired, &|it| {
             it.user.as_ref().is_some_and(|(_, end)| *end <= now)
         });
@@ -335,7 +350,9 @@ impl Gateway {
 
     /// The lists of waiting connections may keep its number.
     fn remove(&mut self, id: u64) -> Option<Box<Connection>> {
-        let connection = self.connections.remove(&id)?;
+        let mut connection = self.connections.remove(&id)?;
+        let pool = self.requests.pool_of(&connection);
+        connection.room.on_closed(pool);
         self.anonymous.remove(&(connection.heard_at, id));
         connection.follows.iter().for_each(|follow| self.routes.remove(follow, id));
         self.replace_lease(id, connection.lease, None);

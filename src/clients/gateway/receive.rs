@@ -5,6 +5,7 @@ use alloc::sync::Arc;
 use core::time::Duration;
 
 use super::connection::{Connection, FollowCall, Stage, Turn};
+use super::inbox::WaitingCall;
 use super::users::Users;
 use super::{Gateway, GatewayOutput};
 use crate::clients::limits::{MAX_HELLO_BYTES, MAX_PENDING_CALLS};
@@ -170,9 +171,9 @@ impl Gateway {
         let lease_time = self.lease_ticks().get();
         let connection = self.connections.get_mut(&id).expect("it has sent the call");
         // A correct client stays far below these limits, unless its calls time out before they have their turn.
-        let (inbox, bytes) = &mut connection.inbox;
+        let inbox = &connection.inbox;
         if (inbox.len() + connection.follow_calls.len()) as u64 > 4 * MAX_PENDING_CALLS
-            || *bytes > MAX_INBOX_BYTES
+            || inbox.bytes > MAX_INBOX_BYTES
         {
             return Err(Goodbye::Overloaded);
         }
@@ -196,11 +197,8 @@ impl Gateway {
                 );
             }
             Some(request) => {
-                *bytes += request.demand().bytes;
-                inbox.push_back((number, request));
-                if inbox.len() == 1 {
-                    self.requests.take_turn(id, node.is_some());
-                }
+                let call = WaitingCall { id: number, request, arrived_at: self.now };
+                self.requests.enqueue(id, connection, call);
             }
             None => self.reply(id, number, Outcome::NotExecuted(NotExecuted::NotForClients)),
         }
@@ -228,7 +226,10 @@ fn request_of(
     let Call { session, timeout, shapes, method, .. } = call;
     let command = |mut operation: Operation| {
         operation.set_owner(client);
-        Some(Request::new(RequestKind::Command { operation, id: Some(session?) }).while_busy())
+        Some(
+            Request::new(RequestKind::Command { operation, id: Some(session?), bound: None })
+                .while_busy(),
+        )
     };
     let mut request = match method.0? {
         Method::Command(name, it) => command(Operation::Collection { name, command: it })?,
@@ -236,6 +237,7 @@ fn request_of(
         Method::Submit(payload) => command(Operation::Submit(payload))?,
         Method::Process(it) => command(Operation::Process { process: None, command: it })?,
         Method::OpenSession => command(Operation::OpenSession)?,
+        Method::CloseOwnSession => command(Operation::CloseClientSession)?,
         Method::Read(query) => Request::read(query),
         Method::RemoteRead(read) => Request::new(RequestKind::RemoteRead(read)),
         Method::Publish(publish) => Request::new(RequestKind::Publish(publish)),

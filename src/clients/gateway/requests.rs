@@ -3,11 +3,14 @@
 //! A ping is answered by a linearizable read that *starts after the ping has arrived*. One that is in progress
 //! may have reached the leader earlier. The clients without a lease share one such read.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::connection::Connection;
-use crate::interface::{Demand, Input, Request, WaitsFor};
+use super::inbox::{Read, WaitingCall};
+use super::room::{Pool, Reserved};
+use crate::interface::{Demand, Input, Request, RequestKind, WaitsFor};
 use crate::requests::FIRST_CLIENT_REQUEST;
 use crate::types::{Index, RecentMap, RequestId};
 
@@ -35,14 +38,26 @@ pub(super) struct Turns {
     calls: [(u64, u64); 3],
     /// The connections with calls that wait.
     pub(super) callers: VecDeque<u64>,
+    /// The connections with confirmed reads that wait.
+    pub(super) readers: VecDeque<u64>,
+    pub(super) pool: Pool,
 }
 
 #[derive(Debug)]
 pub(super) enum Purpose {
-    Call { connection: u64, id: u64, demand: Demand, opens_lease: bool, is_limited: bool },
+    Call { connection: u64, id: u64, demand: Demand, kind: CallKind, is_limited: bool },
     Cancellation,
     Renewal { connection: u64, ping: u64, lease: Index },
     SharedRead(Vec<(u64, Option<u64>)>),
+}
+
+/// What the gateway has to do when the node answers a call.
+#[derive(Debug)]
+pub(super) enum CallKind {
+    Plain,
+    OpensLease,
+    Pop(Reserved),
+    Read(Box<Read>),
 }
 
 impl Requests {
@@ -74,6 +89,42 @@ impl Requests {
             || self.may_renew()
             || self.may_read()
             || !self.abandoned.is_empty()
+            || self.turns.iter().any(|turns| !turns.readers.is_empty() || turns.pool.has_work())
+    }
+
+    pub(super) fn turns_of(&mut self, connection: &Connection) -> &mut Turns {
+        &mut self.turns[usize::from(connection.rights.is_some())]
+    }
+
+    pub(super) fn pool_of(&mut self, connection: &Connection) -> &mut Pool {
+        &mut self.turns_of(connection).pool
+    }
+
+    /// Gives the connections that wait for room another turn, if they may have room now.
+    pub(super) fn resume_waiting(&mut self) {
+        for Turns { callers, readers, pool, .. } in &mut self.turns {
+            if core::mem::take(&mut pool.has_changed) {
+                callers.extend(pool.poppers.drain(..));
+                readers.extend(pool.readers.drain(..));
+            }
+        }
+    }
+
+    pub(super) fn enqueue(&mut self, id: u64, connection: &mut Connection, call: WaitingCall) {
+        let turns = self.turns_of(connection);
+        let inbox = &mut connection.inbox;
+        inbox.bytes += call.request.demand().bytes;
+        if inbox.calls.is_empty() {
+            turns.callers.push_back(id);
+        }
+
+        // A renewal must not wait behind a pop that has no room.
+        if matches!(&*call.request.kind, RequestKind::Read(query) if query.renews().is_some()) {
+            turns.pool.has_changed |= !inbox.calls.is_empty();
+            inbox.calls.push_front(call);
+        } else {
+            inbox.calls.push_back(call);
+        }
     }
 
     pub(super) fn take_turn(&mut self, id: u64, is_limited: bool) {

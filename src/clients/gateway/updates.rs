@@ -100,8 +100,9 @@ impl Gateway {
         self.status.waiting_bytes -= connection.queue.share();
         add(connection);
         self.status.waiting_bytes += connection.queue.share();
-        if connection.queue.bytes() > connection.max_waiting_bytes(self.settings.max_waiting_bytes)
-        {
+        // Results have their own limits.
+        let waiting = connection.queue.bytes().saturating_sub(connection.room.unwritten());
+        if waiting > connection.max_waiting_bytes(self.settings.max_waiting_bytes) {
             return self.close(id, Goodbye::TooSlow);
         }
         // Otherwise `on_sent` lists it.
@@ -114,6 +115,10 @@ impl Gateway {
     pub(super) fn on_sent(&mut self, id: u64) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         connection.writing_since = None;
+        if !connection.queue.is_sending() {
+            let pool = self.requests.pool_of(connection);
+            connection.room.on_written(pool);
+        }
         if connection.queue.is_sending() || connection.turn == Turn::AtOnce {
             self.due.push_back(id);
         } else if connection.turn == Turn::WithBatch {
@@ -231,6 +236,7 @@ impl Gateway {
             connection.queue.reply(&ToClient::Reply(number, Lenient(Some(outcome))));
         }
         add_holdings(&mut connection, node);
+        connection.room.on_sealed();
         let versions = node.state.members().versions();
         connection.queue.seal(&ToClient::End(Moment {
             index: node.applied,

@@ -65,7 +65,8 @@ impl<'a> Check<'a> {
             Method::OpenOwnLease => permitted(self.grants.iter().any(|it| it.right.owns())),
             Method::Follow { is_wanted: false, .. }
             | Method::Process(_)
-            | Method::OpenOwnSession => Ok(()),
+            | Method::OpenOwnSession
+            | Method::CloseOwnSession => Ok(()),
             Method::Submit(_) | Method::OpenSession => Err(Denial::NoRight),
         }
     }

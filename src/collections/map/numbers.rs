@@ -105,7 +105,10 @@ impl<K, C: Codec<K> + CounterCodec> Map<K, i64, C> {
                 Operation::Transaction(TransactionCommand { conditions: vec![], commands });
             let handles = vec![(name(), types_of_map::<K, i64, C>())];
             let types = UsedTypes { handles, ..UsedTypes::default() }.into();
-            Request { types, ..self.handle().request(RequestKind::Command { operation, id: None }) }
+            Request {
+                types,
+                ..self.handle().request(RequestKind::Command { operation, id: None, bound: None })
+            }
         });
         Call::of_parts(request, first_value::<i64, C>)
     }

@@ -131,6 +131,7 @@ impl Transaction {
             | Operation::Process { .. }
             | Operation::SetLimit(_)
             | Operation::OpenClientSession(_)
+            | Operation::CloseClientSession
             | Operation::OpenClientLease(..)
             | Operation::Submit(_) => {
                 return Err(EncodeError::NotTransactional);

@@ -3,6 +3,9 @@
 mod calls;
 mod connections;
 mod following;
+mod kept_results;
+mod large_pops;
+mod large_reads;
 mod limits;
 mod owners;
 mod rights;
@@ -41,6 +44,8 @@ struct World {
     requests: u64,
     /// Why the gateways have closed connections.
     goodbyes: Vec<Goodbye>,
+    /// The most bytes that a gateway has encoded in one step.
+    largest_step: u64,
     /// The tokens of limited clients.
     rights: BTreeMap<&'static str, Rights>,
 }
@@ -156,6 +161,22 @@ impl World {
         self.clients[client].inputs.push(ClientInput::Request(pending.0, request));
         self.settle();
         pending
+    }
+
+    /// Makes calls that reach the gateway in the same step.
+    fn request_all<R>(
+        &mut self,
+        client: usize,
+        calls: impl IntoIterator<Item = Call<R>>,
+    ) -> Vec<Pending<R>> {
+        let mut all = Vec::new();
+        for call in calls {
+            let (pending, request) = self.prepare(call);
+            self.clients[client].inputs.push(ClientInput::Request(pending.0, request));
+            all.push(pending);
+        }
+        self.settle();
+        all
     }
 
     fn result<R>(&mut self, Pending(id, ticket): Pending<R>) -> Result<R, Failure> {
@@ -274,6 +295,7 @@ impl World {
     fn step_member(&mut self, number: usize) -> bool {
         let Member { node, gateway, inputs, disk, is_isolated, .. } = &mut self.members[number];
         let (mut outputs, mut frames, mut envelopes) = (Vec::new(), Vec::new(), Vec::new());
+        let waiting_before = gateway.status().waiting_bytes;
         gateway.requests(node, &mut |request| inputs.push(request));
         inputs.extend((node.idle_ticks() == Ticks::ZERO).then_some(Input::Tick(Ticks::ZERO)));
         let is_active = !inputs.is_empty();
@@ -290,6 +312,13 @@ impl World {
             }
         }
         let has_work = gateway.flush(self.now, node, &mut frames) <= self.now || !frames.is_empty();
+        let mut encoded = gateway.status().waiting_bytes;
+        for output in &frames {
+            if let GatewayOutput::Send(_, frame) = output {
+                encoded += frame.len() as u64;
+            }
+        }
+        self.largest_step = self.largest_step.max(encoded.saturating_sub(waiting_before));
         for envelope in envelopes {
             let receiver = &mut self.members[envelope.to().get() as usize];
             receiver.inputs.extend((!receiver.is_isolated).then_some(Input::Receive(envelope)));

@@ -85,7 +85,7 @@ impl Client {
         Connect::new(addresses.into_iter().map(Into::into).collect())
     }
 
-    /// Gives up the locks, jobs and owned entries of this client, and then closes its connection.
+    /// Gives up the locks, jobs and owned entries of this client, and then closes its session and its connection.
     ///
     /// Running jobs get five seconds to complete. Without this call, the group removes those things only after
     /// the time of the client's lease. Later calls of all clones fail with `Stopped`.

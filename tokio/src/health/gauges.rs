@@ -69,6 +69,11 @@ pub(super) fn of_group(group: &GroupStatus) {
 pub(super) fn of_limits(status: &Status, config: &Config) {
     let load = &status.load;
     set("hamok_state_bytes", "The size of the latest snapshot.", load.state_bytes);
+    set(
+        "hamok_client_result_bytes",
+        "The results that the group keeps for clients.",
+        load.client_result_bytes,
+    );
     set("hamok_data_bytes", "The size of the state, as its limit counts it.", load.data_bytes);
     describe_gauge!("hamok_limit_usage_ratio", "The used part of each limit.");
     for (name, used, limit) in [

@@ -47,6 +47,25 @@ async fn add(node: &AppNode, player: &str) -> Option<i64> {
 }
 
 #[tokio::test]
+async fn a_client_that_is_shut_down_or_dropped_leaves_no_result() {
+    let places = Places::new(1);
+    let (nodes, ports) = start(&places).await;
+    let kept = || nodes[0].status().load.client_result_bytes;
+
+    for is_shut_down in [true, false] {
+        let client = connect(&ports).await;
+        add(&client, "ada").await;
+        wait_until("the result is kept", || kept() > 0).await;
+
+        if is_shut_down {
+            client.shutdown().await;
+        }
+        drop(client);
+        wait_until("the result is dropped", || kept() == 0).await;
+    }
+}
+
+#[tokio::test]
 async fn a_client_sees_every_change_while_its_members_stop() {
     let places = Places::new(3);
     let (mut nodes, ports) = start(&places).await;

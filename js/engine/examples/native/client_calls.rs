@@ -177,6 +177,7 @@ fn holdings(view: &NodeView, choice: u8) -> Vec<Made> {
     all.push(method(LOCK.try_acquire(""), true, acquire(false)));
     all.push(method(JOBS.claim(1, time), true, jobs(list!["Claim", 1_u32, time, true])));
     if choice == 0 {
+        all.push(method(hamok::clients::close_session(), false, list!["CloseOwnSession"]));
         all.push(method(end_process(), false, list!["Process", list!["End"]]));
         all.push(method(remove_owned_entries(), false, list!["Process", list!["RemoveEntries"]]));
     }

@@ -1,0 +1,109 @@
+//! Answers the reads of clients that return values, within a budget for each step.
+//!
+//! The node only confirms such a read: it replies once it has applied everything that was committed before. Any later
+//! state is as linearizable, so the gateway reads the values when the connection has its turn. It copies them only
+//! after it has checked their size.
+//!
+//! Pings, renewals and the reads of the member's own program never come here.
+
+use alloc::boxed::Box;
+use core::mem::replace;
+
+use super::Gateway;
+use super::inbox::Read;
+use crate::commands::{Query, Refusal};
+use crate::interface::{ExpectedTypes, Outcome, Request, RequestKind};
+use crate::node::Serving;
+
+impl Read {
+    /// Takes the query out of a request that returns values. The rest of the request confirms the read.
+    pub(super) fn take_from(id: u64, request: &mut Request) -> Option<Box<Self>> {
+        let RequestKind::Read(query) = &mut *request.kind else { return None };
+        if !query.returns_values() {
+            return None;
+        }
+
+        let shape = match replace(&mut request.types, ExpectedTypes::OfHandle(None)) {
+            ExpectedTypes::Stated(shapes) => shapes.first().map(|(_, shape)| shape.clone()),
+            ExpectedTypes::OfHandle(_) | ExpectedTypes::OfCollections(_) => None,
+        };
+        Some(Box::new(Self { id, query: replace(query, Query::Nothing), shape }))
+    }
+
+    /// Returns an outcome that shares the memory of the state.
+    fn outcome(&self, node: &Serving<'_>) -> Outcome {
+        let index = node.applied;
+        match node.state.query_in_place(&self.query) {
+            Ok(_) if node.state.has_other_shape(&self.query, self.shape.as_ref()) => {
+                Outcome::Refused { index, reason: Refusal::OtherShape }
+            }
+            Ok(answer) => Outcome::Done { index, answer },
+            Err(reason) => Outcome::Refused { index, reason },
+        }
+    }
+}
+
+impl Gateway {
+    pub(super) fn on_read_confirmed(&mut self, id: u64, read: Read) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        connection.inbox.bytes += read.query.size();
+        connection.inbox.reads.push_back(read);
+        if connection.inbox.reads.len() == 1 {
+            self.requests.turns_of(connection).readers.push_back(id);
+        }
+    }
+
+    /// Answers one read of each connection in turn. Trusted and limited clients have separate budgets.
+    pub(super) fn serve_reads(&mut self, node: &Serving<'_>) {
+        for class in 0..self.requests.turns.len() {
+            let mut work = 0;
+            while work < STEP_BUDGET
+                && let Some(id) = self.requests.turns[class].readers.pop_front()
+            {
+                work += self.serve_read(id, node);
+            }
+        }
+    }
+
+    /// Answers the next read of a connection, or lets it wait for room. Returns the work in bytes.
+    fn serve_read(&mut self, id: u64, node: &Serving<'_>) -> u64 {
+        let Some(connection) = self.connections.get_mut(&id) else { return 0 };
+        let Some(read) = connection.inbox.reads.pop_front() else { return 0 };
+        let turns = self.requests.turns_of(connection);
+        let outcome = read.outcome(node);
+        let mut work = ENTRY_WORK + read.query.size();
+
+        if let Outcome::Done { answer, .. } = &outcome {
+            work += answer.items() * ENTRY_WORK;
+
+            let bytes = answer.size();
+            let may_succeed = bytes <= connection.max_result_bytes(self.settings.max_waiting_bytes);
+            if may_succeed && !turns.pool.admits(bytes, self.settings.max_total_waiting_bytes) {
+                connection.inbox.reads.push_front(read);
+                turns.pool.readers.push(id);
+                return work;
+            }
+        }
+
+        connection.inbox.bytes -= read.query.size();
+        if connection.inbox.reads.is_empty() {
+            connection.inbox.reads.shrink_to(SPARE_READS);
+        } else {
+            turns.readers.push_back(id);
+        }
+
+        let outcome = self.admit_read_result(id, outcome);
+        if let Outcome::Done { answer, .. } = &outcome {
+            work += answer.size();
+        }
+        self.reply(id, read.id, outcome);
+        work
+    }
+}
+
+/// The work after which a step begins no further read.
+const STEP_BUDGET: u64 = 4 << 20;
+/// The work to find an entry, in bytes.
+pub(super) const ENTRY_WORK: u64 = 256;
+
+const SPARE_READS: usize = 4;
