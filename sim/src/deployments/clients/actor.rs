@@ -43,8 +43,18 @@ pub(super) struct Ledger {
     pub(super) connections: BTreeMap<Owner, u64>,
     /// Whether the tasks begin nothing new.
     pub(super) is_over: bool,
+    pub(super) parcels: Parcels,
     pub(super) users: Users,
     pub(super) violation: Option<Violation>,
+}
+
+/// The values of the queue from which clients pop.
+#[derive(Default)]
+pub(super) struct Parcels {
+    pub(super) pushed: BTreeSet<u64>,
+    pub(super) popped: BTreeSet<u64>,
+    /// The most values of the pops that are pending, or whose client or session has ended.
+    pub(super) uncertain: u64,
 }
 
 /// One task of a process.

@@ -17,6 +17,7 @@ mod fleet;
 mod frames;
 mod guests;
 mod links;
+mod parcels;
 mod permits;
 mod process;
 mod rules;

@@ -20,6 +20,11 @@ pub(super) const ONCE: Invariant = Invariant::new(
     "the calls of a client run at most once, in order, and as their results report",
 );
 
+pub(super) const POPPED: Invariant = Invariant::new(
+    "PV",
+    "a value stays in its queue, or reaches the one client that has popped it",
+);
+
 pub(super) const EXCLUSIVE: Invariant =
     Invariant::new("MX", "a process is only certain of the locks, jobs and leases that it has");
 

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use super::actor::{Actor, CALLS, Owner};
 use super::fleet::Fleet;
+use super::parcels;
 use super::permits::{FORGER, POLITE};
-use super::rules::{KEEPS, ONCE};
+use super::rules::{KEEPS, ONCE, POPPED};
 use super::workload::ONLINE;
 use crate::deployments::deployment::{Deployment, Plan, Seeds};
 use crate::deployments::fleet_plan::FleetPlan;
@@ -186,6 +187,10 @@ impl Fleet {
     fn check_calls(&mut self, world: &mut World) {
         let (executed, book) =
             (Vec::from_iter(self.latest().queue(&CALLS).iter().flatten()), self.book.borrow());
+        let missing = parcels::missing(&book.parcels, self.latest());
+        let is_explained = missing.len() as u64 <= book.parcels.uncertain;
+        world.require(is_explained, POPPED, format_args!("the parcels {missing:?} are lost"));
+
         let mut last = BTreeMap::new();
         for (client, number) in &executed {
             let before = last.insert(client, number);

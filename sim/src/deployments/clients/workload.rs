@@ -11,6 +11,7 @@ use hamok_app::AppNode;
 use super::actor::{Actor, Book, CALLS, Owner, SEAT, Task};
 use super::attempts::Attempts;
 use super::changes::{self, NEWS};
+use super::parcels;
 use super::permits::POLITE;
 use super::rules::{EXCLUSIVE, ONCE};
 use crate::deployments::fleet_plan::FleetPlan;
@@ -57,6 +58,7 @@ pub(super) fn of_client(
         changes::follow(actor()).boxed_local(),
         changes::observe(actor(), plan).boxed_local(),
         changes::listen(actor()).boxed_local(),
+        parcels::exchange(actor(), plan).boxed_local(),
     ];
     all.into_iter()
         .zip(0..)
