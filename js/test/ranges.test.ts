@@ -151,9 +151,9 @@ test('a range follows a prefix, or covers keys that are numbers', async (t) => {
 });
 
 test('the option formatVersion accepts the latest version', async (t) => {
-  const [first] = (await Group.of(t, 1)).nodes;
-  await first!.createMap({ mapId: 'any' }).buildIndex();
-  const { formatVersion } = first!.status;
+  const group = await Group.of(t, 1);
+  await group.run(group.leader.createMap({ mapId: 'any' }).buildIndex());
+  const { formatVersion } = group.leader.status;
   assert(formatVersion >= 5);
   await Group.of(t, 1, () => ({ formatVersion }));
 });
