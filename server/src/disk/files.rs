@@ -15,6 +15,9 @@ pub(crate) trait Host {
     async fn perform(&mut self, operation: &Operation) -> io::Result<Reply>;
 
     fn report(&mut self, outcome: Outcome);
+
+    /// Whether a write may begin before the end of its file.
+    fn can_overwrite(&self) -> bool;
 }
 
 /// A host, and the jobs that wait.
@@ -58,6 +61,12 @@ impl<H: Host> Files<H> {
             *buffer = bytes;
         }
         result.map(drop)
+    }
+
+    /// Shortens a file durably. Otherwise a power cut could leave a mix of its former end and later writes.
+    pub(super) async fn truncate(&mut self, file: File, length: u64) -> io::Result<()> {
+        self.perform(Operation::Truncate { file, length }).await?;
+        self.perform(Operation::Sync(file)).await
     }
 
     /// Renames a file durably.

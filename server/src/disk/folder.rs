@@ -35,14 +35,27 @@ struct Exchange {
     operation: Option<Operation>,
     result: Option<io::Result<Reply>>,
     outcomes: VecDeque<Outcome>,
+    can_overwrite: bool,
 }
 
 impl Folder {
     /// Creates the state of a folder that is not open yet. `path` only appears in messages.
+    ///
+    /// Add [`with_overwrites`](Self::with_overwrites), unless the adapter can only append to a file.
     #[must_use]
     pub fn new(path: PathBuf) -> Self {
         let shared = Shared::default();
         Self { task: Some(Box::pin(run(path, shared.clone()))), shared }
+    }
+
+    /// Declares that the adapter performs an [`Operation::Write`] at any offset, and keeps the bytes after it.
+    ///
+    /// Each start then writes up to 5 MiB at the end of the log again, unchanged. Without that, a failed sync can
+    /// leave a gap on the disk that the system's cache hides, and the log is damaged after the next power cut.
+    #[must_use]
+    pub fn with_overwrites(self) -> Self {
+        self.shared.lock().can_overwrite = true;
+        self
     }
 
     /// Adds a job.
@@ -110,5 +123,9 @@ impl Host for Shared {
 
     fn report(&mut self, outcome: Outcome) {
         self.lock().outcomes.push_back(outcome);
+    }
+
+    fn can_overwrite(&self) -> bool {
+        self.lock().can_overwrite
     }
 }

@@ -1,13 +1,14 @@
 //! The file with the state of a node.
 
 use std::io::{self, ErrorKind};
-use std::mem;
 use std::time::Duration;
+use std::{iter, mem};
 
 use hamok::backup::FileReader;
 use hamok::{RestoreError, Stored, Write};
 
 use super::files::{Files, Host};
+use super::inherited::{InheritedEnd, MAX_UNSYNCED_BYTES};
 use super::job::{Job, Outcome};
 use super::operation::{File, Operation};
 
@@ -22,13 +23,13 @@ pub(super) struct Log {
     replacement: Option<Replacement>,
 }
 
-#[derive(Clone, Copy, Default, PartialEq)]
+#[derive(Default)]
 enum State {
     /// The file is missing, damaged or read-only, so the next write must be an image.
     #[default]
     Unusable,
     /// An earlier process has written the file. Its end may be torn, and it may not be durable.
-    Inherited,
+    Inherited(InheritedEnd),
     Durable,
 }
 
@@ -51,8 +52,8 @@ impl Log {
         &mut self,
         files: &mut Files<impl Host>,
     ) -> io::Result<Option<Result<Box<Stored>, RestoreError>>> {
-        let state = match files.perform(Operation::Open(File::Log)).await {
-            Ok(()) => State::Inherited,
+        let mut state = match files.perform(Operation::Open(File::Log)).await {
+            Ok(()) => State::Inherited(InheritedEnd::default()),
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             // Another user may have copied the file into the folder, or a backup is a link to it.
             Err(error) if error.kind() == ErrorKind::PermissionDenied => State::Unusable,
@@ -70,6 +71,9 @@ impl Log {
                 return Ok(Some(Err(error)));
             }
             offset += piece.len() as u64;
+            if let State::Inherited(end) = &mut state {
+                end.push(piece);
+            }
         }
         if let Err(error @ RestoreError::IncompleteSnapshot) = reader.check_end() {
             return Ok(Some(Err(error)));
@@ -79,7 +83,7 @@ impl Log {
     }
 
     pub(super) fn can_append(&self) -> bool {
-        self.state != State::Unusable
+        !matches!(self.state, State::Unusable)
     }
 
     /// Whether [`continue_replacement`](Self::continue_replacement) has work to do.
@@ -87,7 +91,7 @@ impl Log {
         self.replacement.is_some()
     }
 
-    /// Performs a write and those that wait after it, and makes them durable with one sync.
+    /// Performs a write and those that wait after it, and makes them durable together.
     pub(super) async fn write(
         &mut self,
         files: &mut Files<impl Host>,
@@ -125,34 +129,52 @@ impl Log {
     /// Adds the buffer to the end of the file, and makes it durable.
     async fn append(&mut self, files: &mut Files<impl Host>) -> io::Result<()> {
         assert!(self.can_append(), "the first write to an unusable log is an image");
-        let cut = Operation::Truncate { file: File::Log, length: self.bytes };
-        if self.state == State::Inherited {
-            // Without this sync, a power cut could leave a mix of the torn end and the new records.
-            files.perform(cut.clone()).await?;
-            files.perform(Operation::Sync(File::Log)).await?;
-            // The earlier process may have been killed right after it had renamed the file.
-            files.perform(Operation::SyncFolder).await?;
-            self.state = State::Durable;
+        if let State::Inherited(end) = mem::replace(&mut self.state, State::Durable) {
+            end.make_durable(files, self.bytes).await?;
         }
-        if let Err(error) = files.write(File::Log, self.bytes, &mut self.buffer).await {
+
+        let mut buffer = mem::take(&mut self.buffer);
+        if buffer.len() <= MAX_UNSYNCED_BYTES {
+            self.append_part(files, &mut buffer).await?;
+        } else {
+            // Zeros within a frame only count as a torn end if they begin at a sector boundary.
+            let (first, rest) =
+                buffer.split_at(MAX_UNSYNCED_BYTES - (self.bytes % PAGE_BYTES) as usize);
+            for part in iter::once(first).chain(rest.chunks(MAX_UNSYNCED_BYTES)) {
+                self.append_part(files, &mut part.to_vec()).await?;
+            }
+        }
+        self.buffer = buffer;
+        Ok(())
+    }
+
+    /// Adds bytes to the end of the file, and syncs it.
+    async fn append_part(
+        &mut self,
+        files: &mut Files<impl Host>,
+        part: &mut Vec<u8>,
+    ) -> io::Result<()> {
+        if let Err(error) = files.write(File::Log, self.bytes, part).await {
             if !self.is_being_replaced() {
                 return Err(error);
             }
             // The new file may have taken the space.
             warn_not_shortened(files, &error);
             self.abandon_replacement(files).await;
-            files.perform(cut.clone()).await?;
-            files.write(File::Log, self.bytes, &mut self.buffer).await?;
+            files.truncate(File::Log, self.bytes).await?;
+            files.write(File::Log, self.bytes, part).await?;
         }
+
         if let Err(error) = files.perform(Operation::Sync(File::Log)).await {
-            // Linux keeps these bytes in its cache, but never writes them. The next process would
-            // read them, and append after a gap.
-            files.attempt(cut).await;
+            // Linux keeps these bytes in its cache, but never writes them. A next process that does
+            // not write them again, such as one of release 0.1.2, would append after a gap.
+            files.attempt(Operation::Truncate { file: File::Log, length: self.bytes }).await;
             return Err(error);
         }
-        self.bytes += self.buffer.len() as u64;
+
+        self.bytes += part.len() as u64;
         if let Some(replacement) = &mut self.replacement {
-            replacement.appended += self.buffer.len() as u64;
+            replacement.appended += part.len() as u64;
         }
         Ok(())
     }
@@ -302,6 +324,8 @@ fn warn_not_shortened(files: &mut Files<impl Host>, error: &io::Error) {
 
 /// The size of the parts in which a file is read or replaced. Each delays the writes after it.
 const PART_BYTES: usize = 1 << 20;
+/// A multiple of the size of a sector.
+const PAGE_BYTES: u64 = 4096;
 /// Smaller frames of an image share one operation.
 const MIN_WRITE_BYTES: usize = 1 << 15;
 /// The most writes that share one sync. It bounds the time until the first one is confirmed.

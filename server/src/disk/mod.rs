@@ -5,6 +5,7 @@
 
 mod files;
 mod folder;
+mod inherited;
 mod job;
 mod log;
 mod operation;

@@ -57,7 +57,8 @@ pub enum Operation {
     /// Reply with `length` [bytes](Reply::Bytes) from `offset` on, or fewer at the end of the file.
     /// This opens the file separately, and closes it again.
     Read { file: File, offset: u64, length: usize },
-    /// Write all `bytes` at `offset`, which is the end of the file.
+    /// Write all `bytes` at `offset`. That is the end of the file, unless the adapter has declared
+    /// [overwrites](super::Folder::with_overwrites).
     Write { file: File, offset: u64, bytes: Vec<u8> },
     /// Remove all but the first `length` bytes.
     Truncate { file: File, length: u64 },

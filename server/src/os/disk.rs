@@ -82,4 +82,8 @@ impl<F: FnMut(Done)> Host for Blocking<F> {
         }
         (self.on_done)(Done(outcome));
     }
+
+    fn can_overwrite(&self) -> bool {
+        true
+    }
 }

@@ -141,6 +141,61 @@ fn a_sync_covers_at_most_1024_writes_and_none_is_lost() {
 }
 
 #[test]
+fn a_large_append_is_synced_in_parts_that_end_at_sector_boundaries() {
+    let mut folder = Manual::open();
+    let writes = writes_within(30, 300_000, 1 << 30);
+    let mut jobs = writes.iter().cloned().map(Job::Write);
+    folder.perform(jobs.next(), |_| None);
+
+    let mut offsets = Vec::new();
+    let mut unsynced = 0;
+    folder.perform(jobs, |operation| {
+        if let Operation::Write { offset, bytes, .. } = operation {
+            offsets.push(*offset);
+            unsynced += bytes.len();
+            assert!(unsynced <= 4 << 20);
+        } else if *operation == Operation::Sync(File::Log) {
+            unsynced = 0;
+        }
+        None
+    });
+
+    assert_eq!(offsets[1..], [4 << 20, 8 << 20]);
+    assert_eq!(unsynced, 0);
+    assert!(stored_in(folder.root.path()) == applied(&writes));
+}
+
+#[test]
+fn a_start_writes_the_end_of_its_log_again_if_the_adapter_can_overwrite() {
+    let writes = writes_within(25, 300_000, 1 << 30);
+    let (last, earlier) = writes.split_last().expect("there are writes");
+    let valid: Vec<u8> = earlier.iter().flat_map(Write::encode).collect();
+    assert_eq!(valid.len() >> 20, 6);
+
+    for can_overwrite in [false, true] {
+        let root = tempdir().expect("a folder");
+        let path = root.path().to_owned();
+        fs::write(path.join("log"), [&valid[..], &[1, 2, 3]].concat()).expect("it is written");
+        let mut folder = Folder::new(path.clone());
+        let mut next_offset = valid.len() as u64;
+        if can_overwrite {
+            folder = folder.with_overwrites();
+            next_offset = 2 << 20;
+        }
+
+        let mut manual = Manual { folder, handles: Handles::new(path), root };
+        manual.perform([Job::Open, Job::Write(last.clone())], |operation| {
+            if let Operation::Write { offset, bytes, .. } = operation {
+                assert_eq!(*offset, next_offset);
+                next_offset += bytes.len() as u64;
+            }
+            None
+        });
+        assert!(stored_in(manual.root.path()) == applied(&writes));
+    }
+}
+
+#[test]
 fn a_log_is_complete_at_all_times_while_it_is_replaced_in_parts() {
     let (mut folder, writes) = (Manual::open(), writes(40, 300_000));
     let (mut expected, mut parts) = (Stored::new(), 0);

@@ -65,7 +65,7 @@ impl Served {
             assert!(result.is_ok(), "`Engine::new` has checked these fields");
         });
         let relay = Relay::new(Server::new(settings, random, clock, waker)?);
-        let folder = Folder::new(path.unwrap_or_default().into());
+        let folder = Folder::new(path.unwrap_or_default().into()).with_overwrites();
         let (inputs, outputs, for_guests) = Default::default();
         Ok(Self { relay, folder, mail, inputs, outputs, for_guests, started: None })
     }

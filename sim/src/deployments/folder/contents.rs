@@ -1,5 +1,6 @@
 //! The bytes of a file in the page cache, and what a power cut leaves of them.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::setup::Rng;
@@ -11,8 +12,16 @@ pub(super) struct Contents {
     synced: usize,
     /// The bytes before a truncation that is not durable. The system may have written all of them.
     before_truncation: Option<Vec<u8>>,
-    /// Bytes that a failed sync has not written. Linux does not try again.
-    unwritten: Range<usize>,
+    /// What failed syncs have not written, by sector. Linux does not try again.
+    gaps: BTreeMap<usize, Gap>,
+}
+
+/// Bytes of one sector that are in the cache, while the disk has zeros.
+#[derive(Clone, Debug)]
+struct Gap {
+    bytes: Range<usize>,
+    /// Whether a process has overwritten the sector since, so that the next sync writes it.
+    is_dirty: bool,
 }
 
 impl Contents {
@@ -26,9 +35,16 @@ impl Contents {
 
     pub(super) fn write(&mut self, offset: usize, bytes: &[u8]) {
         let end = offset + bytes.len();
-        self.bytes.resize(self.bytes.len().max(end), 0);
-        self.bytes[offset..end].copy_from_slice(bytes);
-        self.synced = self.synced.min(offset);
+        if offset == self.bytes.len() {
+            self.bytes.extend_from_slice(bytes);
+            return;
+        }
+
+        // A disk writes a sector completely or not at all, so equal bytes remain durable.
+        assert!(self.bytes.get(offset..end) == Some(bytes), "a write changes existing bytes");
+        for (_, gap) in self.gaps.range_mut(offset / SECTOR..end.div_ceil(SECTOR)) {
+            gap.is_dirty = true;
+        }
     }
 
     pub(super) fn truncate(&mut self, length: usize) {
@@ -37,15 +53,30 @@ impl Contents {
         }
         self.bytes.resize(length, 0);
         self.synced = self.synced.min(length);
-        self.unwritten = self.unwritten.start.min(length)..self.unwritten.end.min(length);
+        self.gaps.retain(|_, gap| {
+            gap.bytes.end = gap.bytes.end.min(length);
+            !gap.bytes.is_empty()
+        });
     }
 
     pub(super) fn sync(&mut self) {
         (self.synced, self.before_truncation) = (self.bytes.len(), None);
+        self.gaps.retain(|_, gap| !gap.is_dirty);
     }
 
     pub(super) fn fail_to_sync(&mut self) {
-        self.unwritten = self.synced..self.bytes.len();
+        for gap in self.gaps.values_mut() {
+            gap.is_dirty = false;
+        }
+
+        let mut start = self.synced;
+        while start < self.bytes.len() {
+            let sector = start / SECTOR;
+            let end = self.bytes.len().min((sector + 1) * SECTOR);
+            let gap = self.gaps.entry(sector).or_insert(Gap { bytes: start..end, is_dirty: false });
+            gap.bytes.end = end;
+            start = end;
+        }
     }
 
     /// Keeps a prefix of the bytes that are not durable. The file then ends, or continues with
@@ -54,7 +85,7 @@ impl Contents {
     /// A real disk can also lose a page before others that it has written. A server reports that as
     /// damage, so it is a separate fault.
     pub(super) fn power_cut(&mut self, rng: &mut Rng) {
-        let Self { mut bytes, synced, before_truncation, unwritten } = std::mem::take(self);
+        let Self { mut bytes, synced, before_truncation, gaps } = std::mem::take(self);
         let length = bytes.len();
         let torn = rng.between(synced as u64, length as u64) as usize;
         let kept = *rng.pick(&[synced, torn, torn, length]);
@@ -65,7 +96,13 @@ impl Contents {
             bytes.truncate(synced.max(kept - kept % SECTOR));
             bytes.resize(length, 0);
         }
-        bytes.iter_mut().take(unwritten.end).skip(unwritten.start).for_each(|byte| *byte = 0);
+        for gap in gaps.into_values() {
+            let is_written = gap.is_dirty && gap.bytes.end <= kept;
+            let end = gap.bytes.end.min(bytes.len());
+            if !is_written && let Some(lost) = bytes.get_mut(gap.bytes.start..end) {
+                lost.fill(0);
+            }
+        }
         *self = Self::durable(bytes);
     }
 

@@ -139,8 +139,14 @@ impl FileSystem {
         self.truncate(file, 0);
     }
 
-    /// A full disk takes the first bytes.
+    /// A full disk takes the first bytes. Overwriting needs no space.
     fn write(&mut self, file: File, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let contents = self.opened(file);
+        if offset < contents.bytes().len() as u64 {
+            contents.write(offset as usize, bytes);
+            return Ok(());
+        }
+
         let fitting = bytes.len().min(self.faults.free_bytes.map_or(usize::MAX, |it| it as usize));
         self.faults.free_bytes = self.faults.free_bytes.map(|free| free - fitting as u64);
         self.opened(file).write(offset as usize, &bytes[..fitting]);

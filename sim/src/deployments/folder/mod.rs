@@ -6,6 +6,7 @@ mod file_system;
 #[cfg(test)]
 mod tests;
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use hamok_server::disk::{self, DiskJob, Done, File, Operation};
@@ -23,6 +24,8 @@ pub(crate) struct Folder {
     /// The time at which the operation completes, or at which new jobs begin.
     due: Option<Duration>,
     is_hung: bool,
+    /// Whether the last operation was a sync that has failed.
+    has_failed_sync: bool,
     slowness: Duration,
     timing: Timing,
     rng: Rng,
@@ -40,12 +43,24 @@ impl Folder {
     pub(crate) fn new(seed: u64, timing: Timing) -> Self {
         let rng = Draws::new(seed, &[]).rng(Stream::DiskLatency, 0, 0);
         let (files, process, operation, due, is_hung, slowness) = Default::default();
-        Self { files, process, operation, due, is_hung, slowness, timing, rng }
+        Self {
+            files,
+            process,
+            operation,
+            due,
+            is_hung,
+            has_failed_sync: false,
+            slowness,
+            timing,
+            rng,
+        }
     }
 
     /// Adds a job. The first one after a process has ended belongs to a new process.
     pub(crate) fn submit(&mut self, now: Duration, job: DiskJob) {
-        self.process.get_or_insert_with(|| disk::Folder::new("data".into())).submit(job);
+        self.process
+            .get_or_insert_with(|| disk::Folder::new("data".into()).with_overwrites())
+            .submit(job);
         self.due.get_or_insert(now);
     }
 
@@ -61,7 +76,17 @@ impl Folder {
             let process = self.process.as_mut().expect("it has jobs");
             let completed = self.operation.take();
             if let Some(operation) = &completed {
-                process.complete(self.files.perform(operation));
+                // After an error of its disk, a file system may refuse further changes.
+                let is_refused = self.has_failed_sync
+                    && matches!(operation, Operation::Truncate { .. })
+                    && self.rng.chance(500_000);
+                let result = if is_refused {
+                    Err(ErrorKind::ReadOnlyFilesystem.into())
+                } else {
+                    self.files.perform(operation)
+                };
+                self.has_failed_sync = matches!(operation, Operation::Sync(_)) && result.is_err();
+                process.complete(result);
             }
             self.operation = process.next_operation();
             done.extend(std::iter::from_fn(|| process.next_done()));

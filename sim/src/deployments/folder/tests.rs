@@ -24,6 +24,8 @@ struct Machine {
     /// The number of the last start that became ready.
     starts: u32,
     recover: Option<GroupId>,
+    /// Whether the log is replaced after a few calls. That repairs it.
+    has_short_log: bool,
 }
 
 /// A server that runs, and its calls.
@@ -47,6 +49,7 @@ impl Machine {
             acknowledged: BTreeMap::new(),
             starts: 0,
             recover: None,
+            has_short_log: true,
         }
     }
 
@@ -69,7 +72,9 @@ impl Machine {
     fn start(&mut self) -> Process {
         let mut settings = Settings::new("a:1");
         (settings.has_disk, settings.recover) = (true, self.recover);
-        settings.configure(|config| config.max_log_entries = 9);
+        if self.has_short_log {
+            settings.configure(|config| config.max_log_entries = 9);
+        }
         let (nanos, random) = (Arc::clone(&self.nanos), [(); 32].map(|()| self.rng.raw() as u8));
         let clock = Arc::new(move || Duration::from_nanos(nanos.load(Relaxed)));
         let server = Server::new(settings, random, clock, Waker::noop().clone());
@@ -273,4 +278,151 @@ fn a_server_without_descriptors_appends_and_shortens_its_log_later() {
     };
     let starts = [entries_after(false, 1), entries_after(true, 30), entries_after(false, 100)];
     assert!(starts[0] == starts[1] && starts[1] < starts[2], "{starts:?}");
+}
+
+/// A step in a series of faults. Each but the power cut starts a process, and ends it.
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    Acknowledge,
+    FullDisk {
+        free: u64,
+    },
+    /// `sync` counts the syncs of the log in this process, from 1.
+    KillBefore {
+        sync: u32,
+    },
+    Fail {
+        sync: u32,
+    },
+    /// The process cannot react to the failure.
+    FailAndKill {
+        sync: u32,
+    },
+    PowerCut,
+}
+
+impl Machine {
+    /// Returns a machine with the same disk and page cache.
+    fn fork(&mut self) -> Self {
+        let mut fork = Self::new(self.rng.raw());
+        fork.folder.files = self.folder.files.clone();
+        fork.calls = self.calls;
+        fork.acknowledged = self.acknowledged.clone();
+        fork.starts = self.starts;
+        fork.has_short_log = self.has_short_log;
+        fork
+    }
+
+    fn perform(&mut self, step: Step) -> Result<(), Error> {
+        match step {
+            Step::Acknowledge => self.write(1)?,
+            Step::FullDisk { free } => {
+                self.folder.set_free_bytes(Some(free));
+                let process = self.start();
+                self.run_until_disk_error(process)?;
+                self.folder.set_free_bytes(None);
+            }
+            Step::KillBefore { sync } => drop(self.run_until_sync(sync)?),
+            Step::Fail { sync } => {
+                let process = self.run_until_sync(sync)?;
+                self.folder.set_failing_sync(true);
+                self.run_until_disk_error(process)?;
+            }
+            Step::FailAndKill { sync } => {
+                self.run_until_sync(sync)?;
+                self.folder.set_failing_sync(true);
+                self.folder.files.perform(&Operation::Sync(File::Log)).expect_err("it fails");
+            }
+            Step::PowerCut => self.folder.power_cut(),
+        }
+
+        self.folder.operation = None;
+        self.folder.kill();
+        Ok(())
+    }
+
+    fn run_until_sync(&mut self, number: u32) -> Result<Process, Error> {
+        let mut process = self.start();
+        let mut syncs = 0;
+        while syncs < number {
+            self.advance(&mut process)?;
+            if self.folder.operation == Some(Operation::Sync(File::Log)) {
+                syncs += 1;
+            }
+        }
+        Ok(process)
+    }
+
+    fn run_until_disk_error(&mut self, mut process: Process) -> Result<(), Error> {
+        loop {
+            match self.advance(&mut process) {
+                Err(Error::Disk(DiskError::File { .. })) => return Ok(()),
+                result => result?,
+            }
+        }
+    }
+
+    /// Returns a fork that has performed `next`. This machine has performed `before`.
+    fn after(&mut self, before: &[Step], next: &[Step]) -> Self {
+        let mut fork = self.fork();
+        for step in next {
+            if let Err(error) = fork.perform(*step) {
+                panic!("{before:?}, then {next:?}: {error}");
+            }
+        }
+        fork
+    }
+}
+
+/// Extends `series` to three steps in all ways. The power fails after each step, at once or after further writes.
+fn try_all_series(machine: &mut Machine, series: &mut Vec<Step>, steps: &[Step]) {
+    machine.after(series, &[Step::PowerCut, Step::Acknowledge]);
+    machine.after(series, &[Step::Acknowledge, Step::PowerCut, Step::Acknowledge]);
+    if series.len() == 3 {
+        return;
+    }
+
+    for step in steps {
+        let mut next = machine.after(series, &[*step]);
+        series.push(*step);
+        try_all_series(&mut next, series, steps);
+        series.pop();
+    }
+}
+
+fn machine_with_long_log() -> Machine {
+    let mut machine = Machine { has_short_log: false, ..Machine::new(1) };
+    machine.write(1).expect("it runs");
+    machine
+}
+
+#[test]
+fn no_series_of_three_faults_and_a_power_cut_costs_a_log() {
+    let mut steps = vec![Step::Acknowledge, Step::PowerCut];
+    for free in [20, 900] {
+        steps.push(Step::FullDisk { free });
+    }
+    // A start syncs the inherited records, the removal of a torn end, and then its own records.
+    for sync in 1..=4 {
+        steps.extend([Step::KillBefore { sync }, Step::Fail { sync }, Step::FailAndKill { sync }]);
+    }
+
+    try_all_series(&mut machine_with_long_log(), &mut Vec::new(), &steps);
+}
+
+#[test]
+fn a_failed_sync_of_inherited_records_leaves_no_gap_before_later_ones() {
+    let series = [Step::KillBefore { sync: 3 }, Step::Fail { sync: 1 }, Step::Acknowledge];
+    let mut machine = machine_with_long_log().after(&[], &series);
+    machine.after(&series, &[Step::PowerCut, Step::Acknowledge]);
+}
+
+#[test]
+fn a_failed_sync_of_inherited_records_leaves_no_gap_before_a_torn_end() {
+    let mut machine = machine_with_long_log();
+    for free in (0..2_000).step_by(10) {
+        let series =
+            [Step::FullDisk { free }, Step::Fail { sync: 1 }, Step::PowerCut, Step::Acknowledge];
+        machine.after(&[], &series);
+    }
 }
