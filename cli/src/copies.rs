@@ -195,8 +195,10 @@ fn finish(
         "\n{kept}{folder} contains the new group {group}. Next:\n  \
          1. If it replaces a group, stop those servers, and move `log` and `id` out of all other \
          folders.\n     Otherwise the old group can still accept writes.\n  \
-         2. Start the server that uses this folder.\n  \
-         3. Start the other servers with empty folders. Do not restore, recover or copy there."
+         2. Start the server that uses this folder, and wait until `hamok status` shows it as the leader.\n  \
+         3. Start the other servers with empty folders. Do not restore, recover or copy there.\n     \
+         Start one at a time, and wait until `hamok status` on the first server lists it as a voter.\n     \
+         Several empty servers can found a second group while the first server is unreachable."
     );
     console.result(
         text,

@@ -57,7 +57,7 @@ impl Running {
         overview: &Arc<Overview>,
         former: Option<Arc<Overview>>,
     ) -> Self {
-        let Claim { mut node, config, seeds, begun, .. } = claim;
+        let Claim { mut node, config, seeds, begun, has_begun_to_join, .. } = claim;
         node.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
         endpoint.context.own.leaderless_since = begun;
         // This server may have a new address.
@@ -65,6 +65,7 @@ impl Running {
         let [election_timeout, lock_timeout] = [config.election_timeout, config.lock_timeout]
             .map(|ticks| settings.tick.saturating_mul(ticks.get().try_into().unwrap_or(u32::MAX)));
         let mut watch = Watch::new(seeds, overview.clone(), election_timeout, begun);
+        watch.has_begun_to_join = has_begun_to_join;
         watch.lobby = settings.lobby.map(|_| Observer::new(election_timeout, lock_timeout, begun));
         let (vacancies, greets_absent) = (Vacancies::new(&config), config.remove_after.is_some());
         let clients = Clients::start(&mut node, &config, settings);
@@ -212,6 +213,8 @@ impl Running {
     fn on_event(&mut self, context: &mut Context, event: Event) -> Result<(), Error> {
         if let Event::GroupFounded { group } | Event::GroupJoined { group } = &event {
             context.own.profile.group = Some(*group);
+        } else if let Event::GroupExists { .. } = &event {
+            self.watch.begin_to_join(&self.runner);
         } else if let Event::LeaderChanged { leader, .. } = &event {
             if leader.is_some() || context.own.profile.has_leader {
                 self.overview.on_leader();

@@ -26,6 +26,8 @@ pub(crate) struct Claim {
     pub(crate) node: Node,
     pub(crate) config: Config,
     pub(crate) seeds: Seeds,
+    /// Whether an earlier process has begun to join a group with this data.
+    pub(crate) has_begun_to_join: bool,
     /// Whether its id has never been used.
     is_new: bool,
     /// Whether this is the first start of a folder that an operator has restored or recovered.
@@ -115,11 +117,13 @@ impl Claim {
         let config = folder.config(id.or(logged));
         let is_restored =
             stored.as_ref().is_some_and(|it| it.group().is_some() && it.life().number() == 0);
+        let mut has_begun_to_join = stored.as_ref().is_some_and(Stored::forbids_founding);
         let restart = if can_append { Node::resume } else { Node::restore };
         let node = match stored.map(|stored| restart(config.clone(), stored)) {
             Some(Ok(node)) => node,
             unusable => {
                 unusable.and_then(Result::err).map_or(Ok(()), |error| folder.set_aside(error))?;
+                has_begun_to_join = false;
                 Node::new(config.clone()).map_err(Error::Config)?
             }
         };
@@ -131,7 +135,17 @@ impl Claim {
         };
         let (is_new, begun) = (id.or(logged).is_none(), context.io.now);
         let stage = Stage::Waiting(begun);
-        Ok(Self { node, config, seeds, is_new, is_restored, had_conflict: false, begun, stage })
+        Ok(Self {
+            node,
+            config,
+            seeds,
+            has_begun_to_join,
+            is_new,
+            is_restored,
+            had_conflict: false,
+            begun,
+            stage,
+        })
     }
 
     /// Takes a seat and the address, unless another process has precedence. Returns the last survey once

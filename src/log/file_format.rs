@@ -75,12 +75,22 @@ pub(crate) struct HardState {
     pub(crate) automatic_return: AutomaticReturn,
 }
 
+impl HardState {
+    /// See [`Node::forbid_founding`](crate::Node::forbid_founding).
+    pub(crate) fn forbids_founding(&self) -> bool {
+        self.group.is_none() && self.automatic_return == AutomaticReturn::Active
+    }
+}
+
 /// Whether a removed node joins again by itself. Append-only, like [`Record`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum AutomaticReturn {
     #[default]
     No,
     /// The group removed this node because it did not respond.
+    ///
+    /// Without a group: the node has begun to join one, and founds none. Releases up to 0.1.2 ignore
+    /// the value until a removal overwrites it, so they can use such a file.
     Active,
     /// The application left while this node was joining. The node stays outside, whatever the
     /// reason for its removal.

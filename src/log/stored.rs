@@ -109,6 +109,12 @@ impl Stored {
         self.hard.group
     }
 
+    /// Returns whether the node has no group yet, and [must not found one](crate::Node::forbid_founding).
+    #[must_use]
+    pub fn forbids_founding(&self) -> bool {
+        self.hard.forbids_founding()
+    }
+
     /// Returns the latest term of the node.
     #[must_use]
     pub fn term(&self) -> Term {

@@ -17,6 +17,18 @@ impl Node {
         self.engine().raft.set_contacts(contacts, may_found);
     }
 
+    /// Prevents this node from founding a group with the peers that it discovers. It can still join any group.
+    ///
+    /// Call it when a group is known to exist, for example after
+    /// [`Event::GroupExists`](crate::Event::GroupExists). The node [stores](crate::Stored::forbids_founding) the
+    /// decision with its next write. It has no effect on a node that has a group, or that restarts with
+    /// [`Bootstrap::Found`](crate::Bootstrap::Found).
+    ///
+    /// Call [`idle_ticks`](Node::idle_ticks) again afterwards.
+    pub fn forbid_founding(&mut self) {
+        self.engine().raft.forbid_founding();
+    }
+
     /// Sets the members that are not expected to return once they stop responding, for example
     /// because they have no disk. The list is used while this node leads, and is not stored.
     ///

@@ -127,6 +127,9 @@ impl Builder {
     /// first, and start them with empty folders afterwards. **Changes that this server has not
     /// received are lost**; see [`hamok::Node::recover`].
     ///
+    /// Start each empty server once the server before it is a ready voter. Several empty servers can found a
+    /// second group while this one is unreachable.
+    ///
     /// The new group has another id, so this setting has no effect on later starts.
     ///
     /// Prefer `hamok recover` or [`Recovery`](crate::admin::Recovery). They choose the newest folder, check

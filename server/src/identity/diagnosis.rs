@@ -179,7 +179,7 @@ fn recovery(survivor: &Card) -> String {
         Some(group) => format!(
             "stop all servers and run `hamok recover` once with all surviving folders, or restart \
              one server that has data, such as {address}, with `recover(GroupId::new({:#018x}))`; \
-             then start the others with empty data folders",
+             then start the others with empty data folders, each once the server before it is a ready voter",
             group.get()
         ),
         None => format!(

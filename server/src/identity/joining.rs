@@ -2,7 +2,7 @@
 
 use hamok::{Problem, ProblemKind};
 
-use super::card::{Card, fingerprint};
+use super::card::{Card, Profile, fingerprint};
 use super::survey::Survey;
 
 /// Returns a member of the group to join, or `None` if no server has a group.
@@ -34,6 +34,38 @@ pub(crate) fn group_to_join<'a>(
         first.address,
     );
     Err(Problem::new(kind, text))
+}
+
+/// Whether the group of `member` is known to have stored its first entry. Before that, a crash of its founder
+/// ends the group, and the same servers must be able to found another one.
+pub(crate) fn is_established(member: &Card, survey: &Survey) -> bool {
+    let proves_it = |profile: &Profile| {
+        profile.has_leader
+            || profile.has_lost_majority
+            || profile.progress.is_some_and(|progress| progress.index > 0)
+    };
+    survey.cards().any(|card| card.is_in_group_of(member) && card.reports(proves_it))
+}
+
+/// Returns a problem if `member` may have reused an address that an outdated name still contains: it has neither
+/// seeds nor other members, and the right group may be at the silent targets of that name.
+pub(crate) fn doubt(me: &Card, member: &Card, survey: &Survey) -> Option<Problem> {
+    let is_alone = member.members.iter().all(|(id, _)| *id == member.id);
+    if !is_alone || !member.reports(|profile| profile.seeds.is_empty()) {
+        return None;
+    }
+
+    let name = survey.other_seeds(me).find(|seed| {
+        *seed != member.address
+            && survey.at(seed).any(|card| card.is_same_process(member))
+            && survey.targets.get(*seed).is_some_and(|targets| survey.count_at(seed) < *targets)
+    })?;
+    let text = format!(
+        "waiting for the other servers at {name}: {} runs alone and lists no seeds, so another \
+         deployment may have reused that address",
+        member.address
+    );
+    Some(Problem::new(ProblemKind::Waiting, text))
 }
 
 /// Returns the kind of problem if the seeds of a member contradict those of this server.

@@ -10,6 +10,8 @@ use super::card::Card;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) seeds: Vec<String>,
+    /// The number of targets to which each address was resolved.
+    pub(crate) targets: BTreeMap<String, usize>,
     /// The other processes that replied, and the addresses at which each did.
     pub(crate) replies: Vec<(Card, BTreeSet<String>)>,
     /// The duration of the handshake with each server that replied.

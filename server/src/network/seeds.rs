@@ -82,6 +82,7 @@ impl Round {
         while let Some(((address, _), result)) =
             take_ready(&mut self.lookups, |(_, query)| context.io.take_targets(query))
         {
+            self.survey.targets.insert(address.clone(), result.as_ref().map_or(0, Vec::len));
             match result {
                 // A load balancer has at most one address for each version of IP.
                 Ok(targets) => targets.iter().take(MAX_ADDRESSES).for_each(|target| {

@@ -31,6 +31,10 @@ pub(crate) struct Watch {
     listens_until: Duration,
     /// The time since which it has published the same founders.
     founders_since: Duration,
+    /// If so, this server takes no part in founding a group, however long that group is unreachable.
+    pub(crate) has_begun_to_join: bool,
+    /// When a survey first led to a [doubtful](joining::doubt) group.
+    doubts_since: Option<Duration>,
     /// Why seeds refuse this node. Each reason is logged once.
     refusals: BTreeMap<String, String>,
     pub(crate) lobby: Option<Observer>,
@@ -45,6 +49,8 @@ struct Plan {
     contacts: BTreeSet<NodeId>,
     founders: BTreeSet<NodeId>,
     may_found: bool,
+    /// Whether the contacts are those of an established group that this server joins.
+    joins: bool,
     problem: Option<Problem>,
 }
 
@@ -54,6 +60,8 @@ const MAX_DELAY: Duration = Duration::from_secs(1);
 const INTERVAL: Duration = Duration::from_secs(5);
 /// How long fewer than all servers look for the others, which may have a group, before they found one.
 const FOUNDING_DELAY: Duration = Duration::from_secs(3);
+/// How long a server looks for another group before it joins a doubtful one.
+const DOUBT_TIME: Duration = Duration::from_secs(15);
 /// It exceeds the time after which a link repeats a failed attempt to connect.
 const REDIAL_TIME: Duration = Duration::from_millis(250);
 
@@ -76,6 +84,8 @@ impl Watch {
             // or asks for votes within two election timeouts, and so connects to the former seeds.
             listens_until: now + election_timeout.saturating_mul(2) + REDIAL_TIME,
             founders_since: now,
+            has_begun_to_join: false,
+            doubts_since: None,
             refusals: BTreeMap::new(),
             lobby: None,
             verdict: Ok(None),
@@ -99,6 +109,12 @@ impl Watch {
     /// Ends the connections of the current survey.
     pub(crate) fn stop(&mut self) {
         self.round = None;
+    }
+
+    /// Records that the deployment has a group. The node stores that for later starts.
+    pub(crate) fn begin_to_join(&mut self, runner: &Runner) {
+        self.has_begun_to_join = true;
+        runner.node().forbid_founding();
     }
 
     fn needs_survey(&mut self, context: &mut Context, runner: &Runner) -> bool {
@@ -148,6 +164,9 @@ impl Watch {
             None => self.plan_without_group(context, &me, survey),
             Some(_) => Plan::default(),
         };
+        if plan.joins {
+            self.begin_to_join(runner);
+        }
         let contacts: Vec<NodeId> = plan.contacts.into_iter().filter(|id| *id != me.id).collect();
         if !me.has_group || !contacts.is_empty() {
             runner.node().set_contacts(&contacts, plan.may_found);
@@ -192,18 +211,27 @@ impl Watch {
         Plan { contacts, problem, ..Plan::default() }
     }
 
-    fn plan_without_group(&self, context: &mut Context, me: &Card, survey: &Survey) -> Plan {
+    fn plan_without_group(&mut self, context: &mut Context, me: &Card, survey: &Survey) -> Plan {
         let member = match self.lobby {
             Some(_) => lobby::group_to_join(me, survey).map(Some),
             None => joining::group_to_join(me, survey),
         };
         let plan = member.and_then(|member| {
             let Some(member) = member else { return self.plan_founding(context, me, survey) };
+            if self.seeds.max_servers.is_some_and(|most| most > 1)
+                && self.lobby.is_none()
+                && let Some(doubt) = joining::doubt(me, member, survey)
+                && context.io.now < *self.doubts_since.get_or_insert(context.io.now) + DOUBT_TIME
+            {
+                return Err(doubt);
+            }
+
             let mut contacts = learn(context, survey, |card| card.is_in_group_of(member));
             // The leader may not have replied in time.
             contacts.extend(member.members.iter().map(|(id, _)| *id));
             let problem = Some(diagnosis::of_applicant(me, member, survey));
-            Ok(Plan { contacts, problem, ..Plan::default() })
+            let joins = joining::is_established(member, survey);
+            Ok(Plan { contacts, joins, problem, ..Plan::default() })
         });
         plan.unwrap_or_else(|problem| {
             let cause = diagnosis::of_founder(me, survey, &context.own.claimants);
@@ -217,6 +245,12 @@ impl Watch {
         me: &Card,
         survey: &Survey,
     ) -> Result<Plan, Problem> {
+        if self.has_begun_to_join {
+            let text = "waiting for the group that this server has begun to join; start its servers, \
+                or if its data is lost, stop all servers and start them with empty data folders";
+            return Err(Problem::new(ProblemKind::Waiting, text));
+        }
+
         let (founders, now) =
             (founding::founders(me, survey, self.seeds.max_servers)?, context.io.now);
         if now < self.listens_until {
@@ -236,7 +270,7 @@ impl Watch {
             let text = format!("waiting for the founders to connect to {}", me.address);
             Problem::new(ProblemKind::Waiting, text)
         });
-        Ok(Plan { contacts, founders, may_found, problem: Some(problem) })
+        Ok(Plan { contacts, founders, may_found, joins: false, problem: Some(problem) })
     }
 
     fn log_refusals(&mut self, context: &mut Context, survey: &Survey) {

@@ -73,6 +73,10 @@ pub(super) struct Machine {
     /// Whether the operator has damaged its log. Any other damage stops its start.
     pub(super) is_damaged: bool,
     pub(super) dialect: Dialect,
+    /// Whether the operator keeps its server stopped.
+    pub(super) is_held: bool,
+    /// The address that replaces the seeds of the plan.
+    pub(super) only_seed: Option<String>,
 }
 
 const NAME: &str = "servers.test:7401";
@@ -152,6 +156,8 @@ impl<'a> Deployment<'a> {
             is_voter: true,
             has_bad_disk: false,
             is_damaged: false,
+            is_held: false,
+            only_seed: None,
             dialect: *self.rng.pick(&[Dialect::Current, self.plan.dialect]),
         });
         self.machines.len() - 1
@@ -161,7 +167,7 @@ impl<'a> Deployment<'a> {
     pub(super) fn supervise(&mut self, ppm: u32) {
         for n in 0..self.machines.len() {
             self.reap(n);
-            if self.machines[n].pid.is_none() && self.rng.chance(ppm) {
+            if self.machines[n].pid.is_none() && !self.machines[n].is_held && self.rng.chance(ppm) {
                 let spec = self.spec(n);
                 self.machines[n].pid = Some(self.world.launch(spec));
             }
@@ -215,6 +221,9 @@ impl<'a> Deployment<'a> {
             }
         });
         (spec.settings.recover, spec.settings.has_remote_store) = (self.lost_group, true);
+        if let Some(seed) = &machine.only_seed {
+            spec.settings.seeds = vec![seed.clone()];
+        }
         spec.settings.is_voter = machine.is_voter;
         spec.settings.rejoins_if_damaged = machine.is_damaged || self.world.checks.is_forked;
         spec.speed = self.rng.between(950, 1_050) as u32;

@@ -248,6 +248,53 @@ impl Deployment<'_> {
         self.machines[0].is_voter = true;
     }
 
+    /// Follows the drill of a recovery: starts each server once the one before it is a member. So there are
+    /// never two empty servers, which could found a group while the recovered one is unreachable.
+    pub(super) fn start_one_at_a_time(&mut self) {
+        for machine in &mut self.machines {
+            machine.is_held = true;
+        }
+
+        // A cached name may still lead to the address that a stranger has taken.
+        let avoids_name = self.plan.seeds == Seeds::Name && !self.strangers.is_empty();
+        let faults_end = self.world.now() + self.time(2_000, 20_000);
+        for n in 0..self.machines.len() {
+            self.world.note(format_args!("the operator: starts {}", self.machines[n].address));
+            self.machines[n].is_held = false;
+            if n > 0 && avoids_name {
+                self.machines[n].only_seed = Some(self.machines[0].address.clone());
+            }
+
+            while self.admission_obstacle(n).is_some() && self.world.now() < faults_end {
+                self.pass(Duration::from_millis(300), true);
+            }
+            if self.admission_obstacle(n).is_some() {
+                self.heal();
+                self.settle(Self::admission_obstacle);
+            }
+            self.machines[n].only_seed = None;
+        }
+    }
+
+    /// Returns why the operator still waits for a server that was started after a recovery.
+    fn admission_obstacle(&self, n: usize) -> Option<String> {
+        let machine = &self.machines[n];
+        if machine.is_held {
+            return None;
+        }
+        let Some(pid) = machine.pid.filter(|pid| self.world.has_node(*pid)) else {
+            return Some("has not started".into());
+        };
+
+        let status = self.world.status(pid);
+        let has_stored_group = if machine.is_voter {
+            status.configuration.is_voter(status.identity.peer)
+        } else {
+            status.durable.get() > 0
+        };
+        if status.ready && has_stored_group { None } else { Some("has not become a member".into()) }
+    }
+
     /// Kills at least half of the players of a lobby. The others recover it once they report the loss.
     pub(super) fn lose_players(&mut self) {
         let lost = self.machines.iter().filter(|it| it.is_voter).count().div_ceil(2);

@@ -167,6 +167,7 @@ impl Deployment<'_> {
         {
             self.recover_from_first();
             self.choose_faults();
+            self.start_one_at_a_time();
             self.suffer();
             self.check_recovery();
         } else if self.plan.seeds == Seeds::FirstThree || self.rng.chance(300_000) {

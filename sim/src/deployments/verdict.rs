@@ -39,7 +39,7 @@ impl Deployment<'_> {
         self.world.require(excuses_second_group || self.groups() <= 1, ONE_GROUP, text);
     }
 
-    fn settle(&mut self, find: fn(&Self, usize) -> Option<String>) {
+    pub(super) fn settle(&mut self, find: fn(&Self, usize) -> Option<String>) {
         let begun = self.world.now();
         while let Some((n, text)) = (0..self.machines.len()).find_map(|n| Some((n, find(self, n)?)))
         {

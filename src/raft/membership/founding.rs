@@ -13,7 +13,7 @@ use rand_chacha::rand_core::Rng;
 
 use super::discovery::{Discovery, Reply};
 use crate::interface::{DropReason, Event};
-use crate::log::{Founding, Payload};
+use crate::log::{AutomaticReturn, Founding, Payload};
 use crate::raft::state::{Core, Raft, Role};
 use crate::types::{Configuration, GroupId, Identity, Index, Peer, Term};
 use crate::wire::Message;
@@ -65,10 +65,18 @@ impl Raft {
         }
     }
 
+    /// See [`Node::forbid_founding`](crate::Node::forbid_founding).
+    pub(crate) fn forbid_founding(&mut self) {
+        if self.core.hard.group.is_none() && !self.core.hard.forbids_founding() {
+            self.core.hard.automatic_return = AutomaticReturn::Active;
+            self.core.outbox.save_hard_state();
+        }
+    }
+
     /// Founds a group if all peers are known to have none, and this node has the lowest id.
     fn found_if_complete(&mut self) {
         let me = self.core.me.peer;
-        if self.core.hard.group.is_some() {
+        if self.core.hard.group.is_some() || self.core.hard.forbids_founding() {
             return;
         }
         let Some(others) = self.core.discovery.as_ref().and_then(Discovery::founders) else {
@@ -117,6 +125,7 @@ impl Core {
         };
         let term = Term::new(1);
         self.hard.group = Some(group);
+        self.hard.automatic_return = AutomaticReturn::No;
         self.hard.term = term;
         self.log.append(term, Payload::Founding(Box::new(founding)));
         self.outbox.append(Index::ZERO, self.log.last().index, self.log.bytes());
@@ -132,6 +141,7 @@ impl Core {
     pub(crate) fn enter_group(&mut self, group: Option<GroupId>) {
         let Some(group) = group else { return };
         self.hard.group = Some(group);
+        self.hard.automatic_return = AutomaticReturn::No;
         self.outbox.save_hard_state();
         self.emit(Event::GroupJoined { group });
     }

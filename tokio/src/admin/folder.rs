@@ -19,7 +19,8 @@ use hamok_server::os::{create_folder, explain, inherit, open_lock, sync_folder, 
 pub struct NewGroup {
     /// The id of the new group.
     pub group: GroupId,
-    /// The folder of its first server. Start that one, and then the others with empty folders.
+    /// The folder of its first server. Start that one, and then the others with empty folders, each once the
+    /// server before it is a ready voter. Several empty servers can found a second group.
     pub folder: PathBuf,
     /// The new names of the former logs. No server reads them.
     pub retired: Vec<PathBuf>,

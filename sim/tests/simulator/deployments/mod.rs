@@ -7,6 +7,7 @@ mod links;
 mod lobbies;
 mod pauses;
 mod problems;
+mod recovery;
 mod seats;
 mod seeds;
 mod streams;
