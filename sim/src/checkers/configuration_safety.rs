@@ -269,10 +269,9 @@ mod tests {
         let mut log = LogConfigurations::default();
         assert_eq!(log.update(&image), Ok(()));
         // Without an earlier configuration, any version is too high.
-        let first = image.entries().iter().position(|entry| entry.configuration().is_some());
-        assert_eq!(first, Some(0));
-        let first = image.entries()[0].id();
-        let mut log = LogConfigurations { start: EntryId::ZERO, end: first, found: Vec::new() };
+        let last = image.entries().iter().rfind(|entry| entry.configuration().is_some());
+        let end = last.expect("the log has a configuration").id();
+        let mut log = LogConfigurations { start: EntryId::ZERO, end, found: Vec::new() };
         let text = log.update(&image).expect_err("there is no configuration");
         assert!(text.contains("the group has version 0"), "{text}");
     }

@@ -196,10 +196,16 @@ mod tests {
     /// The expected text and a change that causes it, with the load before the step as an argument.
     type ChangeFrom = (&'static str, fn(&mut RecordedStep, u64));
 
+    /// A step that appends a configuration, as the first commit does, is exempt from a limit.
+    fn is_ordinary_commit(step: &RecordedStep) -> bool {
+        step.commits_as_leader()
+            && step.before.configuration_index == step.after.configuration_index
+    }
+
     /// Returns a correct recording in which one step of a leader is changed.
     fn changed(change: impl Fn(&mut RecordedStep)) -> Recording {
         let mut recording = Recording::correct();
-        change(recording.find_step(RecordedStep::commits_as_leader));
+        change(recording.find_step(is_ordinary_commit));
         recording
     }
 
@@ -298,7 +304,7 @@ mod tests {
         for (words, change) in changes {
             assert_reports::<ResourceLimits>(&changed(|step| change(step, 50)), words);
             let alone = changed(|step| change(step, 0));
-            let mut steps = alone.steps().filter(|step| step.commits_as_leader());
+            let mut steps = alone.steps().filter(|step| is_ordinary_commit(step));
             let first = steps.next().expect("a leader commits");
             let (config, before) = (&first.nodes[&first.node].config, &first.before.load);
             assert_eq!(check_growth(config, before, &first.after.load), Ok(()));
@@ -320,7 +326,7 @@ mod tests {
             step.after.last.index = step.after.committed.next();
         });
         let first =
-            recording.steps().find(|step| step.commits_as_leader()).expect("a leader commits");
+            recording.steps().find(|step| is_ordinary_commit(step)).expect("a leader commits");
         let cluster = Cluster { nodes: &first.nodes };
         assert_eq!(ResourceLimits::default().on_step(&cluster, &first.as_step()), Ok(()));
     }
