@@ -25,7 +25,7 @@ impl Group {
 
     pub(super) fn new() -> Self {
         let mut state = ReplicatedState::new(0);
-        state.set_members(Index::new(1), Configuration::from_voters([Self::MEMBER]));
+        state.set_members(Index::new(1), Configuration::latest([Self::MEMBER]));
         let owner = Identity { peer: Self::MEMBER, life: Life::FIRST };
         state.applied(Index::new(1), Command::OpenSession { owner });
         Self { state, last: Index::new(1), changes: Vec::new() }

@@ -1,11 +1,20 @@
-//! Snapshots for unit tests.
+//! Snapshots and configurations for unit tests.
 
 use alloc::vec::Vec;
 
 use super::snapshot::{ChunkSum, Snapshot, SnapshotHead};
+use crate::config::Config;
 use crate::types::{
-    Bytes, Configuration, EntryId, GroupId, Incarnation, Index, NodeId, Peer, Term,
+    Bytes, Configuration, EntryId, GroupId, Incarnation, Index, NodeId, Peer, Term, Versions,
 };
+
+impl Configuration {
+    /// The voters of a group that has switched to the latest format version.
+    pub(crate) fn latest(voters: impl IntoIterator<Item = Peer>) -> Self {
+        let versions = Versions { format: Config::LATEST_VERSION, schema: 0 };
+        Self::from_voters(voters).with_versions(versions)
+    }
+}
 
 /// Creates a snapshot of `group` up to `last` with these chunks.
 pub(crate) fn snapshot(group: GroupId, last: EntryId, chunks: &[&[u8]]) -> Snapshot {
@@ -17,6 +26,7 @@ pub(crate) fn snapshot(group: GroupId, last: EntryId, chunks: &[&[u8]]) -> Snaps
         last,
         group,
         configuration_index: Index::new(1),
+        // Tests pin the bytes of this snapshot, so its version must stay the same.
         configuration: Configuration::from_voters([voter]),
         chunks: sum.chunks,
         bytes: sum.bytes,

@@ -12,7 +12,7 @@ use super::message::{
     AdminOutcome, AdminRefusal, AppendOutcome, Capabilities, Message, Proposal, ProposeOutcome,
     ProposeRefusal, Task,
 };
-use crate::config::{RemoteQueueLimits, SessionLimits};
+use crate::config::{Config, RemoteQueueLimits, SessionLimits};
 use crate::log::testing::snapshot;
 use crate::log::{Founding, LogSlice, OutgoingSnapshot, Payload, SnapshotId};
 use crate::types::{
@@ -23,6 +23,11 @@ use crate::types::{
 /// Mostly small numbers, which are plausible for a short log, and some very large ones.
 fn number() -> impl Strategy<Value = u64> {
     prop_oneof![8 => 0..12_u64, 1 => Just(Index::MAX.get()), 1 => 0..Index::MAX.get()]
+}
+
+/// Mostly the latest format version, but also older ones and the next one.
+fn format_version() -> impl Strategy<Value = u8> {
+    prop_oneof![2 => Just(Config::LATEST_VERSION), 1 => 1..=Config::LATEST_VERSION + 1]
 }
 
 fn term() -> impl Strategy<Value = Term> {
@@ -52,23 +57,26 @@ fn founding(nodes: u64) -> impl Strategy<Value = Payload> {
 
 /// Configurations with and without a change in progress, of the existing nodes and one more.
 fn members(nodes: u64) -> impl Strategy<Value = Payload> {
-    (1..=nodes, 0..4_u8, peer(nodes)).prop_map(|(voters, kind, stranger)| {
-        let peer = |id| Peer { id: NodeId::new(id), incarnation: Incarnation::new(id) };
-        let plain = Configuration::from_voters((1..=voters).map(peer));
-        let add = MemberChange::Add {
-            peer: stranger,
-            metadata: Bytes::default(),
-            voter: true,
-            replaces: None,
-        };
-        let changed = match kind {
-            0 => Ok(plain.clone()),
-            1 => plain.changed(&[MemberChange::Remove(NodeId::new(1))]),
-            2 => plain.changed(&[add]),
-            _ => plain.changed(&[add]).and_then(|with| with.promoted(&[stranger])),
-        };
-        Payload::Members(Box::new(changed.unwrap_or(plain)))
-    })
+    (1..=nodes, 0..4_u8, peer(nodes), format_version()).prop_map(
+        |(voters, kind, stranger, format)| {
+            let peer = |id| Peer { id: NodeId::new(id), incarnation: Incarnation::new(id) };
+            let versions = Versions { format, schema: 0 };
+            let plain = Configuration::from_voters((1..=voters).map(peer)).with_versions(versions);
+            let add = MemberChange::Add {
+                peer: stranger,
+                metadata: Bytes::default(),
+                voter: true,
+                replaces: None,
+            };
+            let changed = match kind {
+                0 => Ok(plain.clone()),
+                1 => plain.changed(&[MemberChange::Remove(NodeId::new(1))]),
+                2 => plain.changed(&[add]),
+                _ => plain.changed(&[add]).and_then(|with| with.promoted(&[stranger])),
+            };
+            Payload::Members(Box::new(changed.unwrap_or(plain)))
+        },
+    )
 }
 
 fn payload(nodes: u64) -> impl Strategy<Value = Payload> {
@@ -249,9 +257,8 @@ fn join_role() -> impl Strategy<Value = JoinRole> {
 }
 
 fn capabilities() -> impl Strategy<Value = Capabilities> {
-    (1..3_u8, 0..300_u32, any::<bool>()).prop_map(|(format, schema, low_priority)| Capabilities {
-        versions: Versions { format, schema },
-        low_priority,
+    (format_version(), 0..300_u32, any::<bool>()).prop_map(|(format, schema, low_priority)| {
+        Capabilities { versions: Versions { format, schema }, low_priority }
     })
 }
 
