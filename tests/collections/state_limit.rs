@@ -65,7 +65,10 @@ fn an_upgraded_group_has_no_limit_until_one_is_set() -> Result {
         }
         cluster.call(hamok::transfer_leadership(Some(2.into())))?;
         cluster.advance(LONG);
-        assert_eq!((cluster.node(1).status().version, limits(&cluster)), (Config::LATEST_VERSION, vec![None; 3]));
+        assert_eq!(
+            (cluster.node(1).status().version, limits(&cluster)),
+            (Config::LATEST_VERSION, vec![None; 3])
+        );
         cluster.call(set_state_limit(Some(LIMIT)))?;
         assert_eq!(limits(&cluster), [Some(LIMIT); 3]);
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::mem;
 use std::time::Duration;
 
 use super::context::Context;
@@ -59,17 +60,26 @@ impl Visits {
         incoming: &mut Incoming,
         progress: &dyn Fn() -> Progress,
     ) {
-        self.open.retain_mut(|visit| {
-            let result = visit.poll(context, incoming, progress);
-            result.unwrap_or_else(|error| {
-                report(&mut self.refused, context, &error, &visit.from);
-                false
-            })
-        });
+        for mut visit in mem::take(&mut self.open) {
+            match visit.poll(context, incoming, progress) {
+                Ok(true) => self.open.push(visit),
+                Ok(false) => self.open.retain(|older| !visit.supersedes(older)),
+                Err(error) => report(&mut self.refused, context, &error, &visit.from),
+            }
+        }
     }
 }
 
 impl Visit {
+    /// Whether the sender has given up an older connection, given that it uses this one. The first frames of the
+    /// older one may still arrive. They would replace the current stream, and deliver messages out of order.
+    fn supersedes(&self, older: &Self) -> bool {
+        let (Some(gate), Some(older_gate)) = (&self.gate, &older.gate) else { return false };
+        self.is_welcome
+            && older.is_welcome
+            && gate.hello.card.is_same_process(&older_gate.hello.card)
+    }
+
     /// Returns whether the visit continues.
     fn poll(
         &mut self,
@@ -145,6 +155,30 @@ fn report(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stream_that_starts_closes_the_older_connections_of_its_process() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let mut visits = Visits::default();
+        for (number, process) in [(0, 7), (1, 8), (2, 7), (3, 7)] {
+            let mut card = context.card();
+            card.profile.get_or_insert_default().process = process;
+            let hello = handshake::Hello { card, purpose: Purpose::Messages, features: STREAMS };
+            visits.accept(context, Connection::accepted(number), number.to_string());
+            let visit = visits.open.last_mut().expect("it was accepted");
+            visit.gate = Some(Gate::new(hello));
+            visit.is_welcome = true;
+        }
+
+        // The first frame of the stream 5, at position 0.
+        let mut start = vec![0, 0, 0, 36, 0, !0, !36, !0];
+        start.extend([5, !5, 0, !0].map(u64::to_be_bytes).concat());
+        context.io.on_received(Connection::accepted(2), &start);
+        visits.poll(context, &mut Incoming::default(), &Progress::default);
+
+        let open: Vec<&str> = visits.open.iter().map(|visit| visit.from.as_str()).collect();
+        assert_eq!(open, ["1", "3"]);
+    }
 
     #[test]
     fn a_visit_above_the_limit_closes_the_oldest_one() {
