@@ -125,7 +125,6 @@ fn the_json_fields_of_commands_on_groups_remain() -> Result {
 const METRICS: &str = "
     hamok_apply_lag_entries gauge
     hamok_call_seconds histogram outcome done
-    hamok_certificate_expiry_timestamp_seconds gauge
     hamok_client_calls_total counter
     hamok_client_denied_total counter
     hamok_client_follows gauge
