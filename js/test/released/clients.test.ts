@@ -133,7 +133,7 @@ async function makeCalls(
   assert.equal(texts.get('last'), text);
 
   await client.transaction({
-    conditions: [texts.conditions.has('last', text)],
+    conditions: [texts.conditions.has('last')],
     calls: [line.calls.push(text), line.calls.push('second'), jobs.calls.push(text)],
   });
   assert.deepEqual(await line.popMany(9), [text, 'second']);
