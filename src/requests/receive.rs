@@ -42,6 +42,8 @@ impl Requests {
         if let Some(answer) = answer_if_empty(&requested) {
             return self.reply(id, Outcome::Done { index: self.applied, answer });
         }
+
+        let waiting = (deadline, patience);
         let kind = match *requested {
             RequestKind::NodeRequest(request) => return self.on_node_request(id, request, state),
             RequestKind::Command { ref mut operation, id: command_id, bound } => {
@@ -52,27 +54,13 @@ impl Requests {
                 let Some(shapes) = self.guarded(|| state.compare_types(operation, types)) else {
                     return self.reply(id, Outcome::NotExecuted(NotExecuted::CodecPanicked));
                 };
-                return self.add_command(
-                    id,
-                    operation,
-                    command_id,
-                    shapes,
-                    bound,
-                    (deadline, patience),
-                );
+                return self.add_command(id, operation, command_id, shapes, bound, waiting);
             }
             RequestKind::Subscription { emitter, change, id: command_id } => {
                 let subscriber = self.me.peer;
                 let command = CollectionCommand::Emitter { subscriber, change };
                 let operation = &mut Operation::Collection { name: emitter, command };
-                return self.add_command(
-                    id,
-                    operation,
-                    command_id,
-                    Vec::new(),
-                    None,
-                    (deadline, patience),
-                );
+                return self.add_command(id, operation, command_id, Vec::new(), None, waiting);
             }
             RequestKind::Read(query) => PendingKind::Read(PendingRead::with_types(query, types)),
             RequestKind::Ready(query) => PendingKind::Read(PendingRead::new(query, true)),

@@ -73,8 +73,11 @@ impl Deployment<'_> {
         running.sort();
         let has_addresses =
             running.iter().all(|it| self.world.node(pid).address_of(it.0.id) == it.1);
-        let text = format_args!("process {} finds {found:?} of {running:?}", pid.0);
-        self.world.require(found == running && has_addresses, REPORTS, text);
+        self.world.require(
+            found == running && has_addresses,
+            REPORTS,
+            format_args!("process {} finds {found:?} of {running:?}", pid.0),
+        );
         let voters = self.world.voters(pid);
         let most = self.machines.iter().filter(|it| it.is_voter).count() + self.departures;
         self.world.require(voters <= most, READY, format_args!("{voters} voters have remained"));

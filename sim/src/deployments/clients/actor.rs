@@ -79,7 +79,7 @@ impl Actor {
         !self.book.borrow().is_over
     }
 
-    pub(super) fn require(&self, holds: bool, rule: Invariant, text: std::fmt::Arguments<'_>) {
+    pub(super) fn require(&self, holds: bool, rule: Invariant, text: impl std::fmt::Display) {
         if !holds {
             let violation = rule.violated(None, format!("{:?}: {text}", self.owner));
             self.book.borrow_mut().violation.get_or_insert(violation);

@@ -188,8 +188,11 @@ impl Attempts {
             let has_ended = actor.node.call(call).await == Ok(true);
             let owner = actor.book.borrow().users.owners.get(&index).copied();
             let is_own = user == Some(FORGER) || owner.is_none_or(|it| it == user);
-            let text = format_args!("it has ended the holding {index} of user {owner:?}");
-            actor.require(is_own || !has_ended, CONFINED, text);
+            actor.require(
+                is_own || !has_ended,
+                CONFINED,
+                format_args!("it has ended the holding {index} of user {owner:?}"),
+            );
         }
         .boxed_local()
     }
@@ -294,7 +297,7 @@ impl Attempts {
             };
             let result = actor.node.call(call).await;
             let failure = result.as_ref().err();
-            let text = format_args!("a call that needs {needs:?} has ended with {failure:?}");
+            let text = &format!("a call that needs {needs:?} has ended with {failure:?}");
             let is_stopped = matches!(failure, Some(Failure::NotExecuted(_) | Failure::Unknown(_)));
             actor.require(has_right || is_stopped, CONFINED, text);
             actor.require(has_room || is_stopped, LIMITED, text);

@@ -137,15 +137,20 @@ impl Fleet {
         let Some(Admission { user, permit, validity, end }) = &mut link.admission else { return };
         let now = server_time(users, world, link.server);
         let is_valid = now <= *end.get_or_insert(now + *validity) + Duration::from_secs(1);
-        let text = format_args!("client {} gets a frame after its rights have ended", link.client);
-        world.require(is_valid || frame.starts_with(b"\x82\x63Bye"), HIDDEN, text);
+        world.require(
+            is_valid || frame.starts_with(b"\x82\x63Bye"),
+            HIDDEN,
+            format_args!("client {} gets a frame after its rights have ended", link.client),
+        );
         // A call that was accepted under earlier rights still has its result.
         let has_results = find(frame, b"Reply").or(find(frame, b"Holdings")).is_some();
         let permit = if has_results { &users.first_permits[*user] } else { &*permit };
         for area in Area::ALL.into_iter().filter(|it| !permit.shows(*it)) {
-            let text =
-                format_args!("client {} gets {area:?}: {}", link.client, frame.escape_ascii());
-            world.require(find(frame, &area.marker()).is_none(), HIDDEN, text);
+            world.require(
+                find(frame, &area.marker()).is_none(),
+                HIDDEN,
+                format_args!("client {} gets {area:?}: {}", link.client, frame.escape_ascii()),
+            );
         }
     }
 
