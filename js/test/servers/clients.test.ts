@@ -326,11 +326,11 @@ scenario('a closed client leaves no result', [], async (world) => {
 
 scenario('large pops of a limited client lose no value', [], async (world) => {
   const { hamok, admit } = await serve(world);
-  const stored = hamok.createQueue({ queueId: 'letters', codec: cbor.string });
+  const stored = hamok.createQueue({ queueId: 'parcels', codec: cbor.string });
   const sizes = [10, 800_000, 800_000, 20, 800_000, 800_000, 800_000, 800_000];
   for (const size of sizes) await stored.push('x'.repeat(size));
   const client = await admit(Rights.user('ada').pop(stored));
-  const letters = client.createQueue<string>({ queueId: 'letters' });
+  const letters = client.createQueue<string>({ queueId: 'parcels' });
 
   await assert.rejects(letters.popMany(5), { code: 'TooLarge' });
   const popped = await Promise.all(sizes.map(async () => (await letters.pop())?.length));
