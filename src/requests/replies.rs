@@ -107,8 +107,10 @@ impl Requests {
 
         // The session of a client may not keep what this command pops, so only this request can return it. The
         // gateway cancels the request when the connection ends.
-        let is_bounded = pending.command().is_some_and(|command| command.bound.is_some());
-        if is_bounded && pending.kind.may_take_effect() {
+        if let Some(command) = pending.command()
+            && command.bound.is_some()
+            && !command.proposals.is_empty()
+        {
             pending.deadline = u64::MAX;
             if let Some(retry) = pending.retry {
                 self.set_retry(key, Some(retry));
