@@ -50,7 +50,7 @@ pub(crate) struct OperatorVisit {
     pub(crate) from: SocketAddr,
 }
 
-type Accepted = (TcpListener, TcpStream, SocketAddr);
+pub(crate) type Accepted = (TcpListener, TcpStream, SocketAddr);
 type Opened = (Box<dyn Duplex>, Access);
 
 struct Socket {

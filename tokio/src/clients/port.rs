@@ -5,9 +5,11 @@
 //! With many connections, the frames share those wakeups.
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -30,7 +32,7 @@ use super::movable::Movable;
 use super::socket::{self, Outgoing, Socket, Transport};
 use crate::error::StartError;
 use crate::inbox::Inbox;
-use crate::sockets::accept;
+use crate::sockets::{Accepted, accept};
 use crate::threads::NodeThread;
 use crate::tls::{self, Tls};
 
@@ -67,6 +69,8 @@ pub(crate) struct Port {
 
 struct Shared {
     inbox: Arc<Inbox>,
+    /// Completes with the next connection. It owns the listener, and is `None` once the port is closed.
+    acceptor: Mutex<Option<BoxFuture<'static, Accepted>>>,
     connections: Mutex<BTreeMap<u64, Connection>>,
     /// The runtime of the node, and its free places for connections.
     node: (Handle, Arc<Semaphore>),
@@ -142,9 +146,14 @@ impl Port {
             TcpListener::from_std(listener).map_err(failed)?
         };
         let node = (Handle::current(), Arc::new(Semaphore::new(MAX_BESIDE_NODE)));
-        let shared =
-            Arc::new(Shared { inbox: Arc::clone(inbox), connections: Mutex::default(), node, tls });
-        thread.runtime.spawn(Arc::clone(&shared).listen(listener));
+        let shared = Arc::new(Shared {
+            inbox: Arc::clone(inbox),
+            acceptor: Mutex::new(Some(accept(listener).boxed())),
+            connections: Mutex::default(),
+            node,
+            tls,
+        });
+        thread.runtime.spawn(Arc::clone(&shared).listen());
         let runtime = caller.unwrap_or(&thread.runtime).clone();
         Ok(Some(Self { shared, check, runtime, _thread: thread }))
     }
@@ -179,8 +188,10 @@ impl Port {
 }
 
 impl Drop for Port {
-    /// Ends the connections on the thread of the node, too.
     fn drop(&mut self) {
+        // The thread ends later, but the next node may start at this address at once.
+        *self.shared.acceptor() = None;
+        // This ends the connections on the thread of the node, too.
         self.shared.connections().clear();
     }
 }
@@ -197,10 +208,9 @@ impl Connection {
 }
 
 impl Shared {
-    async fn listen(self: Arc<Self>, mut listener: TcpListener) {
+    async fn listen(self: Arc<Self>) {
         for id in 0.. {
-            let stream;
-            (listener, stream, _) = accept(listener).await;
+            let Some(stream) = poll_fn(|context| self.poll_accept(context)).await else { return };
             let ((sender, frames), (on_trusted, trusted)) =
                 (unbounded_channel(), oneshot::channel());
             let (limit, on_trusted) = (MAX_HELLO_BYTES, Some(on_trusted));
@@ -210,6 +220,16 @@ impl Shared {
             let task = Arc::clone(&self).serve(id, stream, frames).boxed();
             tokio::spawn(Arc::clone(&self).place(task, trusted));
         }
+    }
+
+    /// Returns the next connection, or `None` once the port is closed.
+    fn poll_accept(&self, context: &mut Context<'_>) -> Poll<Option<TcpStream>> {
+        let mut acceptor = self.acceptor();
+        let Some(acceptor) = acceptor.as_mut() else { return Poll::Ready(None) };
+
+        let (listener, stream, _) = ready!(acceptor.poll_unpin(context));
+        *acceptor = accept(listener).boxed();
+        Poll::Ready(Some(stream))
     }
 
     /// Runs the task of a connection. Once it is `trusted`, it moves to the thread of the node if that has a free place.
@@ -264,6 +284,10 @@ impl Shared {
         self.inbox.push(Input::Client(input));
     }
 
+    fn acceptor(&self) -> MutexGuard<'_, Option<BoxFuture<'static, Accepted>>> {
+        self.acceptor.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, Connection>> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -278,6 +302,25 @@ impl fmt::Debug for ClientPort {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn the_address_is_free_at_once_even_if_the_thread_of_the_port_is_busy() {
+        // This socket does not listen. It keeps the system from giving the port to another test.
+        let reserved = tokio::net::TcpSocket::new_v4().expect("a socket can be created");
+        reserved.set_reuseaddr(true).expect("it has this option");
+        reserved.bind(([127, 0, 0, 1], 0).into()).expect("a port is free");
+        let address = reserved.local_addr().expect("it is bound").to_string();
+        let settings = Some(ClientPort::new(&address, "token"));
+        let port = Port::open(settings, &Arc::default(), None).await.expect("it opens");
+        let port = port.expect("it has settings");
+
+        let (_release, released) = std::sync::mpsc::channel::<()>();
+        port._thread.runtime.spawn(async move { released.recv() });
+        drop(port);
+
+        std::net::TcpListener::bind(&address).expect("the address is free");
+    }
 
     #[test]
     fn only_trusted_connections_move_to_the_node() {
