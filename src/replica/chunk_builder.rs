@@ -139,7 +139,7 @@ mod tests {
 
     fn state() -> ReplicatedState {
         let mut state = ReplicatedState::new(0);
-        state.set_members(Index::new(1), Configuration::from_voters([PEER]));
+        state.set_members(Index::new(1), Configuration::latest([PEER]));
         let owner = Identity { peer: PEER, life: Life::FIRST };
         state.applied(Index::new(1), Command::OpenSession { owner });
         state

@@ -189,7 +189,7 @@ mod tests {
     /// Returns a state that has applied these commands, from entry 2 on.
     fn store(commands: &[(&str, CollectionCommand)]) -> ReplicatedState {
         let mut state = ReplicatedState::new(0);
-        state.set_members(Index::new(1), Configuration::from_voters([PEER]));
+        state.set_members(Index::new(1), Configuration::latest([PEER]));
         let owner = Identity { peer: PEER, life: Life::FIRST };
         state.applied(Index::new(1), Command::OpenSession { owner });
         for (index, (name, command)) in (2..).zip(commands) {
@@ -251,7 +251,7 @@ mod tests {
     #[test]
     fn the_subscriptions_of_an_absent_member_count_as_removed() {
         let other = Peer { id: NodeId::new(2), incarnation: Incarnation::new(1) };
-        let both = Configuration::from_voters([PEER, other]);
+        let both = Configuration::latest([PEER, other]);
         let absent = both.without_silent(PEER).expect("n2 remains").leave_joint();
         let with = |members: &Configuration| {
             let mut state = store(&[("e", subscribe("tick", "m"))]);

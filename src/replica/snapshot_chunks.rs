@@ -458,7 +458,7 @@ mod tests {
 
     fn configuration(members: &BTreeMap<Peer, bool>) -> Configuration {
         let stays = Peer { id: NodeId::new(99), incarnation: Incarnation::new(1) };
-        let all = Configuration::from_voters(members.keys().copied().chain([stays]));
+        let all = Configuration::latest(members.keys().copied().chain([stays]));
         let silent = members.iter().filter(|(_, is_silent)| **is_silent);
         silent.fold(all, |configuration, (&peer, _)| {
             configuration.without_silent(peer).expect("one member stays").leave_joint()
@@ -468,7 +468,7 @@ mod tests {
     fn founded() -> ReplicatedState {
         let mut state = ReplicatedState::new(0);
         state.set_limits(LIMITS, RemoteQueueLimits { operations: 3, bytes: 60 });
-        state.set_members(Index::new(1), Configuration::from_voters(MEMBERS));
+        state.set_members(Index::new(1), Configuration::latest(MEMBERS));
         state
     }
 

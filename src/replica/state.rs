@@ -553,7 +553,7 @@ mod tests {
     #[test]
     fn a_process_loses_all_its_entries_although_it_continues_to_run() {
         let mut state = ReplicatedState::new(0);
-        state.set_members(Index::ZERO, Configuration::from_voters([owner(1).peer]));
+        state.set_members(Index::ZERO, Configuration::latest([owner(1).peer]));
         state.applied(Index::new(1), open(1));
         let write = |number: u64| {
             let entry = KeyValue::new(&number.to_be_bytes(), b"");
@@ -582,7 +582,7 @@ mod tests {
         let mut state = ReplicatedState::new(0);
         state.set_members(
             Index::ZERO,
-            Configuration::from_voters([1, 2, 3].map(|id| owner(id).peer)),
+            Configuration::latest([1, 2, 3].map(|id| owner(id).peer)),
         );
         state.applied(Index::new(1), open(1));
         let options = JobOptions { delay: 0, priority: 0, max_attempts: 2, ordering_key: None };
