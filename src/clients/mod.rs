@@ -9,6 +9,7 @@
 
 mod client;
 mod gateway;
+mod ids;
 mod limits;
 mod rights;
 

@@ -13,63 +13,63 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::outbox::Outbox;
+use super::pending::Pending;
 use super::request::{Class, Shapes, needs_lease};
+use crate::clients::ids::CallId;
 use crate::clients::limits::{MAX_PENDING_CALLS, ticks};
 use crate::commands::{Answer, AnswerData, RESULT_LIMITS_FROM_VERSION};
 use crate::interface::{CommandId, NotExecuted, Outcome, Request, Unknown};
-use crate::protocol::{Call, Lenient, Method, Moment, Terms};
+use crate::protocol::{Method, Moment, Terms};
 use crate::requests::answer_if_empty;
-use crate::types::{Index, List, RecentMap, RequestId, Sequence, SessionId, SortedSet};
+use crate::types::{Index, RecentMap, RequestId, Sequence, SessionId, SortedSet};
 
-/// The *key* of a call is its position among all calls, and its id in frames.
 #[derive(Debug)]
 pub(super) struct Calls {
-    pending: RecentMap<u64, Pending>,
-    last_key: u64,
+    pending: RecentMap<CallId, Pending>,
+    last_id: CallId,
     /// The commands without a number, in their order. It may contain ended ones.
-    unnumbered: VecDeque<u64>,
-    numbered: RecentMap<Sequence, u64>,
+    unnumbered: VecDeque<CallId>,
+    numbered: RecentMap<Sequence, CallId>,
     /// The numbered commands of which no copy is under way.
     held: SortedSet<Sequence>,
     /// The other calls that are not sent. They wait for all earlier commands.
-    others: SortedSet<u64>,
+    others: SortedSet<CallId>,
     /// Those that do not wait.
-    urgent: Vec<u64>,
+    urgent: Vec<CallId>,
+    /// How many calls other than commands are under way.
     sent_others: u64,
-    /// With the next number.
-    session: Option<(SessionId, Sequence)>,
+    session: Option<Session>,
     /// Whether the group has dropped the session.
     is_session_lost: bool,
     /// The numbered command that closes the session. Later ones wait for the next session.
-    closing: Option<u64>,
+    closing: Option<CallId>,
     /// The call that waits for the session or the lease that is being opened.
-    opening_for: Option<u64>,
+    opening_for: Option<CallId>,
     /// The end of the pause after a failed attempt.
     paused_until: Duration,
     next_deadline: Duration,
     shapes: Shapes,
 }
 
-#[derive(Debug)]
-struct Pending {
-    /// `None` for an opening.
-    id: Option<RequestId>,
-    call: Call,
-    class: Class,
-    bytes: u64,
-    deadline: Duration,
-    needs_lease: bool,
-    /// Whether a copy is under way on this connection.
-    is_sent: bool,
-    /// Whether an earlier copy has an unknown outcome.
-    may_have_run: bool,
+#[derive(Clone, Copy, Debug)]
+struct Session {
+    id: SessionId,
+    /// The number of the next command.
+    next: Sequence,
+}
+
+/// Whether the next command without a number may follow in this step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sending {
+    Continues,
+    Stops,
 }
 
 impl Calls {
     pub(super) fn new() -> Self {
         Self {
             pending: RecentMap::new(),
-            last_key: 0,
+            last_id: CallId::default(),
             unnumbered: VecDeque::new(),
             numbered: RecentMap::new(),
             held: SortedSet::new(),
@@ -98,30 +98,35 @@ impl Calls {
         }
     }
 
+    /// Adds a request of the program. One that needs no gateway gets its reply at once, with this index.
     pub(super) fn add(
         &mut self,
-        (id, request): (RequestId, Request),
+        request_id: RequestId,
+        request: Request,
         deadline: Duration,
         index: Index,
         outbox: &mut Outbox,
     ) {
         if let Some(cancelled) = request.cancelled() {
-            let found = self.pending.iter().find(|(_, it)| it.id == Some(cancelled));
-            if let Some((&key, _)) = found {
-                self.give_up(key, (NotExecuted::Cancelled, Unknown::Cancelled), outbox);
-            }
-            return outbox.reply(id, Outcome::Done { index, answer: Answer(AnswerData::Nothing) });
+            self.cancel(cancelled, outbox);
+            outbox.reply(request_id, done_at(index));
+            return;
         }
         if let Some(answer) = answer_if_empty(&request.kind) {
-            return outbox.reply(id, Outcome::Done { index, answer });
+            outbox.reply(request_id, Outcome::Done { index, answer });
+            return;
         }
-        let (bytes, needs_lease) = (request.demand().bytes, needs_lease(&request));
-        let Some((call, class)) = self.shapes.convert(self.last_key + 1, request) else {
-            return outbox.reply(id, Outcome::NotExecuted(NotExecuted::NotForClients));
+
+        let bytes = request.demand().bytes;
+        let needs_lease = needs_lease(&request);
+        let Some((call, class)) = self.shapes.convert(self.last_id.next(), request) else {
+            outbox.reply(request_id, Outcome::NotExecuted(NotExecuted::NotForClients));
+            return;
         };
+
         self.next_deadline = self.next_deadline.min(deadline);
         self.insert(Pending {
-            id: Some(id),
+            request: Some(request_id),
             call,
             class,
             bytes,
@@ -132,26 +137,6 @@ impl Calls {
         });
     }
 
-    fn insert(&mut self, pending: Pending) {
-        self.last_key += 1;
-        self.enqueue(self.last_key, pending.class);
-        self.pending.insert(self.last_key, pending);
-    }
-
-    fn enqueue(&mut self, key: u64, class: Class) {
-        match class {
-            Class::Command => self.unnumbered.push_back(key),
-            Class::Renewal | Class::Opening => self.urgent.push(key),
-            Class::InSession
-            | Class::Read
-            | Class::Follow
-            | Class::Subscription
-            | Class::Publish => {
-                self.others.insert(key);
-            }
-        }
-    }
-
     /// Sends everything that may be sent.
     pub(super) fn send(
         &mut self,
@@ -160,309 +145,397 @@ impl Calls {
         moment: &Moment,
         outbox: &mut Outbox,
     ) {
-        let has_lease = moment.lease.is_some();
+        debug_assert!(self.held.len() <= self.numbered.len(), "held commands are numbered");
+        let is_paused = now < self.paused_until;
+
+        // The reply to a copy that is under way may still be a result.
         if self.is_session_lost && self.held.len() == self.numbered.len() {
             self.leave_session(outbox);
         }
-        if self.paused_until <= now && !self.is_session_lost {
-            self.send_held(has_lease, outbox);
-            while self.held.is_empty() && self.send_next_command(terms, moment, outbox) {}
+
+        if !is_paused && !self.is_session_lost {
+            self.send_held(moment, outbox);
+            while self.held.is_empty() {
+                if self.send_next_command(terms, moment, outbox) == Sending::Stops {
+                    break;
+                }
+            }
         }
-        let first_command =
-            self.numbered.first_key().and_then(|first| self.numbered.get(&first).copied());
-        let first_command = first_command.or_else(|| self.first_unnumbered()).unwrap_or(u64::MAX);
-        while let Some(&key) = self.others.first().filter(|key| **key < first_command)
-            && self.sent_others < MAX_PENDING_CALLS
-            && self.has_owner(key, has_lease)
+
+        self.send_others(now, terms, moment, outbox);
+
+        if !is_paused {
+            for id in core::mem::take(&mut self.urgent) {
+                self.send_other(id, now, terms, outbox);
+            }
+        }
+    }
+
+    /// Handles a reply of the gateway, which is part of the update with this index.
+    pub(super) fn on_reply(
+        &mut self,
+        now: Duration,
+        index: Index,
+        id: CallId,
+        mut outcome: Outcome,
+        outbox: &mut Outbox,
+    ) {
+        let Some(pending) = self.pending.get_mut(&id) else { return };
+        if !pending.is_sent {
+            return;
+        }
+
+        let is_expired = outcome == Outcome::Unknown(Unknown::SessionExpired);
+        if self.closing == Some(id) && (is_expired || matches!(outcome, Outcome::Done { .. })) {
+            self.session = None;
+            self.finish(id, done_at(index), outbox);
+            return;
+        }
+
+        if pending.class == Class::Command && (is_expired || is_temporary(&outcome)) {
+            // Without the session, this copy has not run. One that had would have got its result.
+            pending.may_have_run |= !is_expired && matches!(outcome, Outcome::Unknown(_));
+            pending.is_sent = false;
+            self.held.insert(pending.sequence().expect("a sent command is numbered"));
+            self.is_session_lost |= is_expired;
+            self.paused_until = now + PAUSE;
+            return;
+        }
+
+        if pending.class == Class::Opening {
+            self.finish(id, outcome.clone(), outbox);
+            self.on_opened(now, outcome, outbox);
+            return;
+        }
+
+        // Only a subscription reports whether it has changed something.
+        if pending.class == Class::Follow
+            && let Outcome::Done { answer, .. } = &mut outcome
         {
-            self.others.pop_first();
-            self.send_other(key, now, terms, outbox);
+            answer.0 = AnswerData::Nothing;
         }
-        if self.paused_until <= now {
-            for key in core::mem::take(&mut self.urgent) {
-                self.send_other(key, now, terms, outbox);
+        self.finish(id, outcome, outbox);
+    }
+
+    /// Prepares the calls that were under way for the next connection.
+    pub(super) fn on_disconnected(&mut self, outbox: &mut Outbox) {
+        let mut sent = Vec::new();
+        for (&id, pending) in self.pending.iter() {
+            if pending.is_sent {
+                sent.push(id);
+            }
+        }
+
+        self.sent_others = 0;
+        for id in sent {
+            let pending = self.pending.get_mut(&id).expect("it was just listed");
+            pending.is_sent = false;
+            pending.may_have_run = pending.has_effect();
+            self.next_deadline = self.next_deadline.min(pending.deadline);
+
+            let class = pending.class;
+            if class == Class::Command {
+                self.held.insert(pending.sequence().expect("a sent command is numbered"));
+            } else if class == Class::Publish {
+                self.finish(id, Outcome::Unknown(Unknown::TimedOut), outbox);
+            } else {
+                self.enqueue(id, class);
+            }
+        }
+    }
+
+    /// Ends the calls whose deadlines have passed.
+    pub(super) fn end_late(&mut self, now: Duration, outbox: &mut Outbox) {
+        if now < self.next_deadline {
+            return;
+        }
+
+        self.next_deadline = Duration::MAX;
+        let mut late = Vec::new();
+        for (&id, pending) in self.pending.iter() {
+            if pending.outlasts_deadline() {
+                continue;
+            }
+            if pending.deadline <= now {
+                late.push(id);
+            } else {
+                self.next_deadline = self.next_deadline.min(pending.deadline);
+            }
+        }
+
+        for id in late {
+            self.give_up(id, NotExecuted::TimedOut, Unknown::TimedOut, outbox);
+        }
+    }
+
+    fn cancel(&mut self, request: RequestId, outbox: &mut Outbox) {
+        let found = self.pending.iter().find(|(_, pending)| pending.request == Some(request));
+        if let Some((&id, _)) = found {
+            self.give_up(id, NotExecuted::Cancelled, Unknown::Cancelled, outbox);
+        }
+    }
+
+    fn insert(&mut self, pending: Pending) {
+        self.last_id = self.last_id.next();
+        debug_assert_eq!(CallId(pending.call.id), self.last_id, "calls are numbered in order");
+        self.enqueue(self.last_id, pending.class);
+        self.pending.insert(self.last_id, pending);
+    }
+
+    fn enqueue(&mut self, id: CallId, class: Class) {
+        match class {
+            Class::Command => self.unnumbered.push_back(id),
+            Class::Renewal | Class::Opening => self.urgent.push(id),
+            Class::InSession
+            | Class::Read
+            | Class::Follow
+            | Class::Subscription
+            | Class::Publish => {
+                self.others.insert(id);
             }
         }
     }
 
     /// Sends the held commands up to the first gap in their numbers. The group would skip the later ones.
-    fn send_held(&mut self, has_lease: bool, outbox: &mut Outbox) {
+    fn send_held(&mut self, moment: &Moment, outbox: &mut Outbox) {
         let Some(first) = self.numbered.first_key() else { return };
+
         let mut next = first;
         while self.held.first() == Some(&next)
-            && let Some(&key) = self.numbered.get(&next)
-            && self.has_owner(key, has_lease)
+            && let Some(&id) = self.numbered.get(&next)
         {
+            if self.lacks_lease(id, moment) {
+                self.open(Method::OpenOwnLease, id);
+                return;
+            }
             self.held.pop_first();
-            self.send_command(key, next, first, outbox);
+            self.send_command(id, next, first, outbox);
             next = next.next();
         }
     }
 
-    /// Returns whether to continue with the next one.
-    fn send_next_command(&mut self, terms: &Terms, moment: &Moment, outbox: &mut Outbox) -> bool {
-        let Some(key) = self.first_unnumbered() else { return false };
-        if self.refuse_if_larger(key, terms.max_entry_bytes, outbox) {
-            return true;
+    /// Numbers and sends the first command without a number, or ends it.
+    fn send_next_command(
+        &mut self,
+        terms: &Terms,
+        moment: &Moment,
+        outbox: &mut Outbox,
+    ) -> Sending {
+        let Some(id) = self.first_unnumbered() else { return Sending::Stops };
+        if let Some(reason) = self.too_large(id, terms.max_entry_bytes) {
+            self.finish(id, Outcome::NotExecuted(reason), outbox);
+            return Sending::Continues;
         }
 
         if self.closing.is_some() {
-            return false;
+            return Sending::Stops;
         }
-        if self.pending.get(&key).is_some_and(Pending::closes_session) {
+        if self.pending.get(&id).is_some_and(Pending::closes_session) {
             if self.session.is_none() || moment.version < RESULT_LIMITS_FROM_VERSION {
-                let answer = Answer(AnswerData::Nothing);
-                self.finish(key, Outcome::Done { index: moment.index, answer }, outbox);
-                return true;
+                self.finish(id, done_at(moment.index), outbox);
+                return Sending::Continues;
             }
             // An earlier command may still need its kept result.
             if !self.numbered.is_empty() {
-                return false;
+                return Sending::Stops;
             }
-            self.closing = Some(key);
+            self.closing = Some(id);
         }
 
-        let Some((session, sequence)) = self.session else {
-            self.open(Method::OpenOwnSession, key);
-            return false;
+        let Some(session) = self.session else {
+            self.open(Method::OpenOwnSession, id);
+            return Sending::Stops;
         };
+        let sequence = session.next;
         let first = self.numbered.first_key().unwrap_or(sequence);
-        if sequence.get() - first.get() >= terms.window.min(MAX_PENDING_CALLS)
-            || !self.has_owner(key, moment.lease.is_some())
-        {
-            return false;
+        if sequence.get() - first.get() >= terms.window.min(MAX_PENDING_CALLS) {
+            return Sending::Stops;
         }
-        self.session = Some((session, sequence.next()));
+        if self.lacks_lease(id, moment) {
+            self.open(Method::OpenOwnLease, id);
+            return Sending::Stops;
+        }
+
+        self.session = Some(Session { next: sequence.next(), ..session });
         self.unnumbered.pop_front();
-        self.numbered.insert(sequence, key);
-        self.send_command(key, sequence, first, outbox);
-        true
+        self.numbered.insert(sequence, id);
+        self.send_command(id, sequence, first, outbox);
+        Sending::Continues
     }
 
     fn send_command(
         &mut self,
-        key: u64,
+        id: CallId,
         sequence: Sequence,
         answered_below: Sequence,
         outbox: &mut Outbox,
     ) {
-        let (Some(pending), Some((session, _))) = (self.pending.get_mut(&key), self.session) else {
-            return;
-        };
-        pending.call.session = Some(CommandId { session, sequence, answered_below });
+        let Some(session) = self.session else { return };
+        let pending = self.pending.get_mut(&id).expect("numbered commands are pending");
+        debug_assert!(!pending.is_sent, "one copy of a command is under way at a time");
+
+        pending.call.session = Some(CommandId { session: session.id, sequence, answered_below });
         pending.is_sent = true;
         outbox.call(&pending.call);
     }
 
-    fn send_other(&mut self, key: u64, now: Duration, terms: &Terms, outbox: &mut Outbox) {
-        if !self.refuse_if_larger(key, terms.max_read_bytes, outbox)
-            && let Some(pending) = self.pending.get_mut(&key)
-        {
-            let left =
-                ticks(pending.deadline.saturating_sub(now), Duration::from_nanos(terms.tick_nanos));
-            pending.call.timeout = pending.id.map(|_| left);
-            pending.is_sent = true;
-            self.sent_others += 1;
-            outbox.call(&pending.call);
-        }
-    }
-
-    /// A frame that no gateway accepts would end each connection.
-    fn refuse_if_larger(&mut self, key: u64, limit: u64, outbox: &mut Outbox) -> bool {
-        let Some(bytes) = self.pending.get(&key).map(|it| it.bytes).filter(|it| *it > limit) else {
-            return false;
+    /// Sends the other calls that no pending command precedes.
+    fn send_others(&mut self, now: Duration, terms: &Terms, moment: &Moment, outbox: &mut Outbox) {
+        let first_command = match self.numbered.first_key() {
+            Some(sequence) => self.numbered.get(&sequence).copied(),
+            None => self.first_unnumbered(),
         };
-        self.finish(key, Outcome::NotExecuted(NotExecuted::TooLarge { bytes, limit }), outbox);
-        true
-    }
 
-    fn first_unnumbered(&mut self) -> Option<u64> {
-        while self.pending.get(self.unnumbered.front()?).is_none() {
-            self.unnumbered.pop_front();
-        }
-        self.unnumbered.front().copied()
-    }
-
-    /// Returns whether a call has the lease that it needs. Otherwise opens one.
-    fn has_owner(&mut self, key: u64, has_lease: bool) -> bool {
-        let has_owner = has_lease || self.pending.get(&key).is_none_or(|it| !it.needs_lease);
-        if !has_owner {
-            self.open(Method::OpenOwnLease, key);
-        }
-        has_owner
-    }
-
-    fn open(&mut self, method: Method, for_call: u64) {
-        if self.opening_for.is_none() {
-            self.opening_for = Some(for_call);
-            let (id, shapes, method) = (self.last_key + 1, List::new(), Lenient(Some(method)));
-            self.insert(Pending {
-                id: None,
-                call: Call { id, session: None, timeout: None, shapes, method },
-                class: Class::Opening,
-                bytes: 0,
-                deadline: Duration::MAX,
-                needs_lease: false,
-                is_sent: false,
-                may_have_run: false,
-            });
-        }
-    }
-
-    /// Continues in a new session with the commands of which no copy may have run.
-    fn leave_session(&mut self, outbox: &mut Outbox) {
-        let mut keys: Vec<u64> = self.numbered.iter().map(|(_, key)| *key).collect();
-        keys.sort_unstable();
-        (self.numbered, self.held) = (RecentMap::new(), SortedSet::new());
-        (self.session, self.is_session_lost) = (None, false);
-        for &key in &keys {
-            let pending = self.pending.get_mut(&key).expect("numbered commands are pending");
-            pending.call.session = None;
-            if pending.may_have_run {
-                self.finish(key, Outcome::Unknown(Unknown::SessionExpired), outbox);
+        while self.sent_others < MAX_PENDING_CALLS
+            && let Some(&id) = self.others.first()
+            && first_command.is_none_or(|command| id < command)
+        {
+            if self.lacks_lease(id, moment) {
+                self.open(Method::OpenOwnLease, id);
+                return;
             }
+            self.others.pop_first();
+            self.send_other(id, now, terms, outbox);
         }
-        keys.into_iter().rev().for_each(|key| self.unnumbered.push_front(key));
     }
 
-    pub(super) fn on_reply(
-        &mut self,
-        now: Duration,
-        index: Index,
-        key: u64,
-        mut outcome: Outcome,
-        outbox: &mut Outbox,
-    ) {
-        let Some(pending) = self.pending.get_mut(&key).filter(|it| it.is_sent) else { return };
-        let (class, is_temporary) = (pending.class, is_temporary(&outcome));
-        let is_expired = outcome == Outcome::Unknown(Unknown::SessionExpired);
-        if self.closing == Some(key) && (is_expired || matches!(outcome, Outcome::Done { .. })) {
-            self.session = None;
-            let answer = Answer(AnswerData::Nothing);
-            return self.finish(key, Outcome::Done { index, answer }, outbox);
-        }
-        if class == Class::Command && (is_temporary || is_expired) {
-            // Without the session, this copy has not run. One that had would have got its result.
-            pending.may_have_run |= !is_expired && matches!(outcome, Outcome::Unknown(_));
-            pending.is_sent = false;
-            self.held.extend(pending.call.session.map(|it| it.sequence));
-            self.is_session_lost |= is_expired;
-            self.paused_until = now + PAUSE;
+    fn send_other(&mut self, id: CallId, now: Duration, terms: &Terms, outbox: &mut Outbox) {
+        if let Some(reason) = self.too_large(id, terms.max_read_bytes) {
+            self.finish(id, Outcome::NotExecuted(reason), outbox);
             return;
         }
-        if class == Class::Opening {
-            self.finish(key, outcome.clone(), outbox);
-            return self.on_opened(now, outcome, outbox);
+        // An urgent call stays listed when it ends.
+        let Some(pending) = self.pending.get_mut(&id) else { return };
+
+        // An opening has no deadline, and gets the default timeout of the group.
+        if pending.request.is_some() {
+            let time_left = pending.deadline.saturating_sub(now);
+            pending.call.timeout = Some(ticks(time_left, Duration::from_nanos(terms.tick_nanos)));
         }
-        if let (Class::Follow, Outcome::Done { answer, .. }) = (class, &mut outcome) {
-            answer.0 = AnswerData::Nothing;
+        pending.is_sent = true;
+        self.sent_others += 1;
+        outbox.call(&pending.call);
+    }
+
+    /// Returns the failure of a call above the limit. A frame that no gateway accepts would end each connection.
+    fn too_large(&self, id: CallId, limit: u64) -> Option<NotExecuted> {
+        let bytes = self.pending.get(&id)?.bytes;
+        (bytes > limit).then_some(NotExecuted::TooLarge { bytes, limit })
+    }
+
+    /// Returns the first pending command without a number, and forgets the ended ones before it.
+    fn first_unnumbered(&mut self) -> Option<CallId> {
+        while let Some(&id) = self.unnumbered.front() {
+            if self.pending.get(&id).is_some() {
+                return Some(id);
+            }
+            self.unnumbered.pop_front();
         }
-        self.finish(key, outcome, outbox);
+        None
+    }
+
+    fn lacks_lease(&self, id: CallId, moment: &Moment) -> bool {
+        moment.lease.is_none() && self.pending.get(&id).is_some_and(|pending| pending.needs_lease)
+    }
+
+    /// Opens the session or the lease that a call needs, unless an opening is pending.
+    fn open(&mut self, method: Method, for_call: CallId) {
+        if self.opening_for.is_none() {
+            self.opening_for = Some(for_call);
+            self.insert(Pending::opening(self.last_id.next(), method));
+        }
     }
 
     fn on_opened(&mut self, now: Duration, outcome: Outcome, outbox: &mut Outbox) {
         let waiting = self.opening_for.take();
         match outcome {
-            Outcome::Done { answer: Answer(AnswerData::Session(session)), .. } => {
-                self.session.get_or_insert((session, Sequence::new(1)));
+            Outcome::Done { answer: Answer(AnswerData::Session(id)), .. } => {
+                self.session.get_or_insert(Session { id, next: Sequence::new(1) });
             }
             // The update names the lease.
             Outcome::Done { .. } => {}
             Outcome::Unknown(_) => self.paused_until = now + PAUSE,
             _ if is_temporary(&outcome) => self.paused_until = now + PAUSE,
+            // The call that has waited for the opening fails with it.
             Outcome::Refused { .. } | Outcome::NotExecuted(_) | Outcome::Partial { .. } => {
-                let Some(key) = waiting else { return };
-                let may_have_run = self.pending.get(&key).is_some_and(|it| it.may_have_run);
-                self.finish(
-                    key,
-                    if may_have_run { Outcome::Unknown(Unknown::TimedOut) } else { outcome },
-                    outbox,
-                );
+                let Some(id) = waiting else { return };
+                let may_have_run =
+                    self.pending.get(&id).is_some_and(|pending| pending.may_have_run);
+                let outcome =
+                    if may_have_run { Outcome::Unknown(Unknown::TimedOut) } else { outcome };
+                self.finish(id, outcome, outbox);
             }
         }
     }
 
-    pub(super) fn on_disconnected(&mut self, outbox: &mut Outbox) {
-        let sent = self.pending.iter().filter(|(_, it)| it.is_sent).map(|(key, _)| *key);
-        self.sent_others = 0;
-        for key in sent.collect::<Vec<_>>() {
-            let pending = self.pending.get_mut(&key).expect("it was just listed");
-            (pending.is_sent, pending.may_have_run) = (false, pending.has_effect());
-            self.next_deadline = self.next_deadline.min(pending.deadline);
-            match (pending.class, pending.call.session) {
-                (Class::Command, id) => self.held.extend(id.map(|it| it.sequence)),
-                (Class::Publish, _) => {
-                    self.finish(key, Outcome::Unknown(Unknown::TimedOut), outbox)
-                }
-                (class, _) => self.enqueue(key, class),
+    /// Continues in a new session with the commands of which no copy may have run.
+    fn leave_session(&mut self, outbox: &mut Outbox) {
+        let mut commands: Vec<CallId> = self.numbered.iter().map(|(_, id)| *id).collect();
+        commands.sort_unstable();
+
+        self.numbered = RecentMap::new();
+        self.held = SortedSet::new();
+        self.session = None;
+        self.is_session_lost = false;
+
+        for &id in &commands {
+            let pending = self.pending.get_mut(&id).expect("numbered commands are pending");
+            pending.call.session = None;
+            if pending.may_have_run {
+                self.finish(id, Outcome::Unknown(Unknown::SessionExpired), outbox);
             }
+        }
+        for id in commands.into_iter().rev() {
+            self.unnumbered.push_front(id);
         }
     }
 
-    pub(super) fn end_late(&mut self, now: Duration, outbox: &mut Outbox) {
-        if now < self.next_deadline {
-            return;
-        }
-        self.next_deadline = Duration::MAX;
-        let mut late = Vec::new();
-        // The gateway reports who has received an event in time. Contents take as long as they take.
-        let waits = |it: &Pending| {
-            it.is_sent && matches!(it.class, Class::Publish | Class::Follow | Class::Subscription)
-        };
-        for (key, pending) in self.pending.iter().filter(|(_, it)| !waits(it)) {
-            if pending.deadline <= now {
-                late.push(*key);
-            } else {
-                self.next_deadline = self.next_deadline.min(pending.deadline);
-            }
-        }
-        for key in late {
-            self.give_up(key, (NotExecuted::TimedOut, Unknown::TimedOut), outbox);
-        }
-    }
-
+    /// Ends a call without a reply of the gateway. Its outcome is `unknown` if it may take effect.
     fn give_up(
         &mut self,
-        key: u64,
-        (without_effect, unknown): (NotExecuted, Unknown),
+        id: CallId,
+        without_effect: NotExecuted,
+        unknown: Unknown,
         outbox: &mut Outbox,
     ) {
-        let may_run = self
-            .pending
-            .get(&key)
-            .is_some_and(|it| it.may_have_run || it.is_sent && it.has_effect());
-        let outcome =
-            if may_run { Outcome::Unknown(unknown) } else { Outcome::NotExecuted(without_effect) };
-        self.finish(key, outcome, outbox);
+        let outcome = if self.pending.get(&id).is_some_and(Pending::may_take_effect) {
+            Outcome::Unknown(unknown)
+        } else {
+            Outcome::NotExecuted(without_effect)
+        };
+        self.finish(id, outcome, outbox);
     }
 
-    fn finish(&mut self, key: u64, mut outcome: Outcome, outbox: &mut Outbox) {
-        let Some(pending) = self.pending.remove(&key) else { return };
-        self.closing.take_if(|closing| *closing == key);
-        if pending.class != Class::Command {
-            self.others.remove(&key);
-            self.sent_others -= u64::from(pending.is_sent);
-        } else if let Some(id) = pending.call.session {
-            self.numbered.remove(&id.sequence);
-            self.held.remove(&id.sequence);
+    /// Removes a call, and replies to its request.
+    fn finish(&mut self, id: CallId, mut outcome: Outcome, outbox: &mut Outbox) {
+        let Some(pending) = self.pending.remove(&id) else { return };
+        if self.closing == Some(id) {
+            self.closing = None;
         }
+
+        if pending.class != Class::Command {
+            self.others.remove(&id);
+            if pending.is_sent {
+                self.sent_others -= 1;
+            }
+        } else if let Some(sequence) = pending.sequence() {
+            self.numbered.remove(&sequence);
+            self.held.remove(&sequence);
+        }
+
+        // That the last copy has not run proves nothing about an earlier one.
         if pending.may_have_run && matches!(outcome, Outcome::NotExecuted(_)) {
             outcome = Outcome::Unknown(Unknown::TimedOut);
         }
-        if let Some(id) = pending.id {
-            outbox.reply(id, outcome);
+        if let Some(request) = pending.request {
+            outbox.reply(request, outcome);
         }
     }
 }
 
-impl Pending {
-    fn closes_session(&self) -> bool {
-        matches!(self.call.method.0, Some(Method::CloseOwnSession))
-    }
-
-    fn has_effect(&self) -> bool {
-        matches!(self.class, Class::Command | Class::InSession | Class::Publish)
-    }
+/// Returns the outcome of a successful call without a result.
+fn done_at(index: Index) -> Outcome {
+    Outcome::Done { index, answer: Answer(AnswerData::Nothing) }
 }
 
 /// Returns whether another attempt of a command may succeed.

@@ -13,6 +13,7 @@ use alloc::collections::VecDeque;
 use core::time::Duration;
 
 use super::outbox::Outbox;
+use crate::clients::ids::PingId;
 use crate::clients::limits::{duration, ticks};
 use crate::protocol::{Moment, ToGateway};
 use crate::types::{Index, Ticks};
@@ -22,14 +23,27 @@ pub(super) struct Certainty {
     pub(super) until: Duration,
     /// As the last pong has reported it.
     pub(super) lease_time: Option<Ticks>,
-    /// The number of the last ping that has renewed the lease.
-    pub(super) renewed: u64,
-    /// When that ping was sent, and the committed time of its pong.
-    clock: Option<(Duration, Ticks)>,
-    /// The unanswered pings, with the times at which they were sent.
-    pings: VecDeque<(u64, Duration)>,
-    last_ping: u64,
-    next_ping: Duration,
+    /// The last ping that has renewed the lease.
+    pub(super) renewed: PingId,
+    clock: Option<ClockReading>,
+    unanswered: VecDeque<SentPing>,
+    last_ping: PingId,
+    next_ping_at: Duration,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SentPing {
+    id: PingId,
+    sent_at: Duration,
+}
+
+/// Relates the clock of the client to that of the group, as of the last renewal.
+#[derive(Clone, Copy, Debug)]
+struct ClockReading {
+    /// When its ping was sent.
+    sent_at: Duration,
+    /// The committed time of its pong.
+    group_time: Ticks,
 }
 
 impl Certainty {
@@ -40,59 +54,68 @@ impl Certainty {
         interval: Duration,
         outbox: &mut Outbox,
     ) -> Duration {
-        if self.next_ping <= now {
-            (self.last_ping, self.next_ping) = (self.last_ping + 1, now + interval);
-            self.pings.push_back((self.last_ping, now));
-            outbox.send(&ToGateway::Ping(self.last_ping));
+        if self.next_ping_at <= now {
+            self.last_ping = self.last_ping.next();
+            self.next_ping_at = now + interval;
+            self.unanswered.push_back(SentPing { id: self.last_ping, sent_at: now });
+            outbox.send(&ToGateway::Ping(self.last_ping.0));
         }
-        self.next_ping
+        self.next_ping_at
     }
 
-    /// Makes the next ping due, and returns its number.
-    pub(super) fn ping_at_once(&mut self) -> u64 {
-        self.next_ping = Duration::ZERO;
-        self.last_ping + 1
+    /// Makes the next ping due, and returns its id.
+    pub(super) fn ping_at_once(&mut self) -> PingId {
+        self.next_ping_at = Duration::ZERO;
+        self.last_ping.next()
     }
 
     pub(super) fn unanswered_since(&self) -> Option<Duration> {
-        self.pings.front().map(|(_, sent)| *sent)
+        self.unanswered.front().map(|ping| ping.sent_at)
     }
 
+    /// Handles a pong. `renewed` has the lease that its ping has renewed, and the time of that lease.
     pub(super) fn on_pong(
         &mut self,
-        number: u64,
+        id: PingId,
         renewed: Option<(Index, Ticks)>,
         moment: &Moment,
         tick: Duration,
     ) {
-        let sent = self.pings.iter().find(|(ping, _)| *ping == number).map(|(_, sent)| *sent);
-        self.pings.retain(|(ping, _)| *ping > number);
-        if let (Some(sent), Some((lease, time))) = (sent, renewed)
+        // A gateway answers only the newest ping that it has, so the earlier ones get no pong.
+        let ping = self.unanswered.iter().find(|ping| ping.id == id).copied();
+        self.unanswered.retain(|ping| ping.id > id);
+
+        if let Some(SentPing { sent_at, .. }) = ping
+            && let Some((lease, time)) = renewed
             && moment.lease == Some(lease)
         {
+            debug_assert!(id > self.renewed, "unanswered pings are later than answered ones");
             let certain = Ticks::new(time.get().saturating_mul(7) / 13);
-            self.until = sent + duration(certain, tick);
-            (self.lease_time, self.renewed, self.clock) =
-                (Some(time), number, Some((sent, moment.time)));
+            self.until = sent_at + duration(certain, tick);
+            self.lease_time = Some(time);
+            self.renewed = id;
+            self.clock = Some(ClockReading { sent_at, group_time: moment.time });
         }
     }
 
     /// Returns the time of the group, for the deadlines of jobs. An update may have been delayed, so it also
     /// counts the time since the last renewal was asked for.
     pub(super) fn group_time(&self, now: Duration, moment: &Moment, tick: Duration) -> Ticks {
-        let Some((sent, time)) = self.clock else { return moment.time };
-        let passed = ticks(now.saturating_sub(sent), tick);
-        Ticks::new(time.get().saturating_add(passed.get())).max(moment.time)
+        let Some(clock) = self.clock else { return moment.time };
+        let passed = ticks(now.saturating_sub(clock.sent_at), tick);
+        Ticks::new(clock.group_time.get().saturating_add(passed.get())).max(moment.time)
     }
 
     pub(super) fn forget_pings(&mut self) {
-        self.pings.clear();
+        self.unanswered.clear();
         self.ping_at_once();
     }
 
     /// Ends the certainty, since the lease has changed or the clock has missed time.
     pub(super) fn reset(&mut self) {
-        (self.until, self.lease_time, self.clock) = (Duration::ZERO, None, None);
+        self.until = Duration::ZERO;
+        self.lease_time = None;
+        self.clock = None;
         self.forget_pings();
     }
 }

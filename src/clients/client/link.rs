@@ -6,6 +6,7 @@
 use core::time::Duration;
 
 use super::io::ClientOutput;
+use crate::clients::ids::ConnectionId;
 use crate::protocol::Goodbye;
 use crate::types::{Digest, Element};
 
@@ -18,7 +19,8 @@ pub(super) struct Link {
     pub(super) progress: Duration,
     /// Whether a server of another group was found since the client was last ready.
     pub(super) has_found_other_group: bool,
-    connection: u64,
+    /// That of the latest attempt.
+    connection: ConnectionId,
     address: usize,
     addresses: usize,
     /// The attempts since the client was last ready.
@@ -44,7 +46,7 @@ impl Link {
             deadline: Duration::ZERO,
             progress: Duration::ZERO,
             has_found_other_group: false,
-            connection: 0,
+            connection: ConnectionId::default(),
             address: 0,
             addresses: addresses.max(1),
             failures: 0,
@@ -55,43 +57,63 @@ impl Link {
         link
     }
 
-    pub(super) fn is_current(&self, connection: u64) -> bool {
+    pub(super) fn is_current(&self, connection: ConnectionId) -> bool {
         connection == self.connection && self.stage != Stage::Waiting
     }
 
     pub(super) fn connect_if_due(&mut self, now: Duration) -> Option<ClientOutput> {
-        (self.stage == Stage::Waiting && self.deadline <= now).then(|| {
-            self.connection += 1;
-            self.enter(Stage::Connecting, now);
-            ClientOutput::Connect { connection: self.connection, address: self.address }
-        })
+        if self.stage != Stage::Waiting || now < self.deadline {
+            return None;
+        }
+
+        self.connection = self.connection.next();
+        self.enter(Stage::Connecting, now);
+        Some(ClientOutput::Connect { connection: self.connection.0, address: self.address })
     }
 
+    /// Begins a stage of an attempt, or restarts the time for the present one.
     pub(super) fn enter(&mut self, stage: Stage, now: Duration) {
         if stage == Stage::Open {
-            (self.failures, self.late_updates, self.has_found_other_group) = (0, 0, false);
+            self.failures = 0;
+            self.late_updates = 0;
+            self.has_found_other_group = false;
         }
+
         // If all members are overloaded, short attempts would only add to that.
-        let factor = 1 + self.rounds().min(3);
+        let for_overload = 1 + self.rounds().min(3);
         // On a slow link, one large value may take longer.
         let for_update = if stage == Stage::Resuming { 1 << self.late_updates.min(3) } else { 1 };
-        let patience = PATIENCE * factor.max(for_update);
-        (self.stage, self.progress, self.deadline) = (stage, now, now + patience);
+
+        self.stage = stage;
+        self.progress = now;
+        self.deadline = now + PATIENCE * for_overload.max(for_update);
     }
 
+    /// Chooses the address and the time of the next attempt.
     pub(super) fn on_closed(&mut self, now: Duration, reason: Goodbye, has_lease: bool) {
+        debug_assert_ne!(self.stage, Stage::Waiting, "only an attempt or a connection can end");
+
         // The clients of a failed member spread over all others.
-        let others = if self.stage == Stage::Open { self.addresses - 1 } else { 1 };
-        self.address = (self.address + 1 + self.draw_below(others)) % self.addresses;
+        let choices = if self.stage == Stage::Open { self.addresses - 1 } else { 1 };
+        let skipped = self.draw_below(choices);
+        self.address = (self.address + 1 + skipped) % self.addresses;
+
         if self.stage == Stage::Resuming && reason == Goodbye::TimedOut {
             self.late_updates = self.late_updates.saturating_add(1);
         }
         self.has_found_other_group |= reason == Goodbye::WrongGroup;
+
         let longest = if has_lease { LONGEST_WAIT_WITH_LEASE } else { LONGEST_WAIT };
-        let limit = (FIRST_WAIT * (1 << self.rounds().min(7))).min(longest);
-        let wait = limit / 1000 * u32::try_from(1 + self.draw_below(1000)).expect("it is small");
-        (self.stage, self.deadline) = (Stage::Waiting, now + wait);
+        self.stage = Stage::Waiting;
+        self.deadline = now + self.draw_wait(longest);
         self.failures = self.failures.saturating_add(1);
+    }
+
+    /// Returns a random wait, whose limit doubles with each round.
+    fn draw_wait(&mut self, longest: Duration) -> Duration {
+        let limit = (FIRST_WAIT * (1 << self.rounds().min(7))).min(longest);
+        let thousandths = u32::try_from(1 + self.draw_below(1000)).expect("it is small");
+        limit / 1000 * thousandths
     }
 
     /// Returns how often all addresses have failed.

@@ -6,10 +6,12 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::mem::take;
 
 use super::io::ClientOutput;
 use super::lease::Certainty;
 use super::outbox::Outbox;
+use crate::clients::ids::PingId;
 use crate::collections::jobs::held::{self as jobs, HeldClaim};
 use crate::collections::lease::state as lease;
 use crate::collections::lock::state::{self as lock, HeldRequest, Holder};
@@ -17,10 +19,10 @@ use crate::commands::{
     Change, ChangeKind, CollectionKind, EntryChange, Expiry, LeaseChange, LeaseCommand, LockChange,
     QueueChange,
 };
-use crate::interface::{Event, Follow};
+use crate::interface::{Emission, Event, Follow};
 use crate::node::Followed;
 use crate::protocol::{Held, ToClient};
-use crate::tables::{CollectionMut, Collections, Directory, Edit};
+use crate::tables::{CollectionMut, CollectionRef, Collections, Directory, Edit};
 use crate::types::{Identity, Index, KeyValue, Name, Shape, SortedMap, SortedSet};
 
 #[derive(Debug)]
@@ -30,26 +32,52 @@ pub(super) struct Mirror {
     /// Of the followed locks, by their requests.
     holders: SortedMap<Name, SortedMap<Index, Holder>>,
     holdings: SortedMap<Name, Held>,
-    /// The claims that have jobs, each with the ping after whose pong they show them. Without that wait, a delayed
-    /// update would start an attempt that has expired.
-    served: SortedMap<(Name, Index), Option<u64>>,
+    /// The claims that have jobs.
+    served: SortedMap<Claim, Visibility>,
     /// The locks and job queues that must be written anew.
     changed: SortedSet<Name>,
-    /// The collection whose contents are arriving.
-    loading: Option<(Name, Option<Shape>)>,
+    loading: Option<Loading>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Claim {
+    queue: Name,
+    index: Index,
+}
+
+/// Whether the program sees the jobs of a claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Visibility {
+    /// Without the wait for this pong, a delayed update would start an attempt that has expired.
+    AfterPong(PingId),
+    Shown,
+}
+
+/// The collection whose contents are arriving.
+#[derive(Clone, Debug)]
+struct Loading {
+    name: Name,
+    shape: Option<Shape>,
+}
+
+/// The collection that an edit changes or creates.
+#[derive(Clone, Copy)]
+struct Target<'a> {
+    name: &'a Name,
+    kind: CollectionKind,
+    shape: Option<&'a Shape>,
 }
 
 impl Mirror {
     pub(super) fn new(hash_seed: u64) -> Self {
-        let (followed, holders, holdings, served, changed, loading) = Default::default();
         Self {
             collections: Collections::new(hash_seed),
-            followed,
-            holders,
-            holdings,
-            served,
-            changed,
-            loading,
+            followed: Arc::default(),
+            holders: SortedMap::new(),
+            holdings: SortedMap::new(),
+            served: SortedMap::new(),
+            changed: SortedSet::new(),
+            loading: None,
         }
     }
 
@@ -60,9 +88,9 @@ impl Mirror {
     pub(super) fn follows(&self) -> Vec<Follow> {
         let mut follows = Vec::new();
         for (name, prefixes) in &self.followed.prefixes {
-            follows.extend(
-                prefixes.iter().map(|it| Follow { name: name.clone(), prefix: it.clone() }),
-            );
+            for prefix in prefixes {
+                follows.push(Follow { name: name.clone(), prefix: prefix.clone() });
+            }
         }
         follows
     }
@@ -71,17 +99,22 @@ impl Mirror {
         !self.holdings.is_empty()
     }
 
-    /// Returns the lock requests that are granted, and the claims that show their jobs.
-    pub(super) fn granted(&self) -> impl Iterator<Item = Index> {
-        let requests =
-            self.holdings.values().flat_map(requests).filter(|it| it.granted_at.is_some());
-        let claims =
-            self.served.iter().filter(|(_, ping)| ping.is_none()).map(|((_, claim), _)| *claim);
-        requests.map(|it| it.request).chain(claims)
+    /// Reports the lock requests that are granted, and the claims that show their jobs.
+    pub(super) fn report_grants(&self, outbox: &mut Outbox) {
+        for held in self.holdings.values() {
+            report_granted_requests(held, outbox);
+        }
+        for (claim, visibility) in &self.served {
+            if *visibility == Visibility::Shown {
+                outbox.outputs.push(ClientOutput::Granted(claim.index));
+            }
+        }
     }
 
     pub(super) fn forget_holdings(&mut self) {
-        self.changed.extend(core::mem::take(&mut self.holdings).into_iter().map(|(name, _)| name));
+        for (name, _) in take(&mut self.holdings) {
+            self.changed.insert(name);
+        }
     }
 
     /// Applies a part of the update for this index.
@@ -91,45 +124,29 @@ impl Mirror {
                 self.change(&change);
                 outbox.event(Event::Changed(change));
             }
-            ToClient::Renewed(version, name, key) => {
-                let found =
-                    self.collections.get(&name).filter(|it| it.kind() == CollectionKind::Map);
-                if let Some(entry) = found.and_then(|map| map.entry(&key)).cloned() {
-                    self.edit(&name, (CollectionKind::Map, None), version, |map| {
-                        drop(map.write(entry, Expiry::Never))
-                    });
-                }
+            ToClient::Renewed(version, name, key) => self.renew(&name, &key, version),
+            ToClient::Contents(follow, shape) => {
+                outbox.event(Event::Restored { index, collection: follow.name.as_str().into() });
+                self.begin_contents(follow, shape);
             }
-            ToClient::Contents(Follow { name, prefix }, shape) => {
-                self.remove_keys(&name, &prefix);
-                let prefixes = Arc::make_mut(&mut self.followed)
-                    .prefixes
-                    .get_or_insert_with(name.clone(), Vec::new);
-                prefixes.extend((!prefixes.contains(&prefix)).then_some(prefix));
-                outbox.event(Event::Restored { index, collection: name.as_str().into() });
-                self.loading = Some((name, shape));
-            }
-            ToClient::Item(index, kind) => {
-                if let Some((name, shape)) = self.loading.clone() {
-                    self.change(&Change { index, name, kind, shape });
+            ToClient::Item(version, kind) => {
+                if let Some(Loading { name, shape }) = self.loading.clone() {
+                    self.change(&Change { index: version, name, kind, shape });
                 }
             }
             ToClient::Unfollowed(follow) => self.unfollow(follow),
             ToClient::Emitted(emission) => {
-                // The gateway compares only the beginning of the name.
-                let mut events =
-                    self.followed.prefixes.get(&emission.emitter).into_iter().flatten();
-                if events.any(|event| event.is_empty() || *event == emission.event) {
+                if self.follows_event(&emission) {
                     outbox.event(Event::Emitted(emission));
                 }
             }
-            ToClient::Holdings(name, held) => {
-                let granted = held.iter().flat_map(requests).filter(|it| it.granted_at.is_some());
-                outbox.outputs.extend(granted.map(|it| ClientOutput::Granted(it.request)));
-                match held {
-                    Some(held) => drop(self.holdings.insert(name.clone(), held)),
-                    None => drop(self.holdings.remove(&name)),
-                }
+            ToClient::Holdings(name, Some(held)) => {
+                report_granted_requests(&held, outbox);
+                self.holdings.insert(name.clone(), held);
+                self.changed.insert(name);
+            }
+            ToClient::Holdings(name, None) => {
+                self.holdings.remove(&name);
                 self.changed.insert(name);
             }
             ToClient::Welcome(_)
@@ -147,35 +164,73 @@ impl Mirror {
         certainty: &mut Certainty,
         outbox: &mut Outbox,
     ) {
-        for ((name, claim), ping) in self.served.iter_mut() {
-            if ping.take_if(|ping| *ping <= certainty.renewed).is_some() {
-                self.changed.insert(name.clone());
-                outbox.outputs.push(ClientOutput::Granted(*claim));
+        for (claim, visibility) in self.served.iter_mut() {
+            if let Visibility::AfterPong(ping) = *visibility
+                && ping <= certainty.renewed
+            {
+                *visibility = Visibility::Shown;
+                self.changed.insert(claim.queue.clone());
+                outbox.outputs.push(ClientOutput::Granted(claim.index));
             }
         }
+
         if !self.changed.is_empty() {
             Arc::make_mut(&mut self.followed).owned = self.holdings.values().map(kind_of).collect();
         }
         let me = Identity::of_client(lease.unwrap_or(Index::ZERO));
         while let Some(name) = self.changed.pop_first() {
-            let held = self.holdings.get(&name).cloned();
-            if matches!(
-                self.collections.get(&name).map(|it| it.kind()),
-                Some(CollectionKind::Lock | CollectionKind::Jobs)
-            ) {
-                self.collections.drop_collection(&name);
-            }
-            self.write_lock(&name, me, held.as_ref().map_or(&[], requests));
-            let (shape, claims) = if let Some(Held::Claims(shape, claims)) = held {
-                (shape, claims)
-            } else {
-                Default::default()
-            };
-            self.write_claims(&name, me, shape, &claims, certainty);
+            self.write_anew(&name, me, certainty);
         }
+
         self.loading = None;
         let mut budget = u64::MAX;
         self.collections.free_discarded(&mut budget);
+    }
+
+    /// Gives an entry a new version. Only members count its time.
+    fn renew(&mut self, name: &Name, key: &[u8], version: Index) {
+        let Some(entry) = self.map(name).and_then(|map| map.entry(key)).cloned() else { return };
+        self.edit(Target::map(name), version, |map| {
+            map.write(entry, Expiry::Never);
+        });
+    }
+
+    /// Removes what the client has of a follow, whose items arrive next.
+    fn begin_contents(&mut self, Follow { name, prefix }: Follow, shape: Option<Shape>) {
+        if prefix.is_empty() {
+            self.remove_collection(&name);
+        } else {
+            self.remove_entries(&name, &|key| key.starts_with(&prefix));
+        }
+
+        let followed = Arc::make_mut(&mut self.followed);
+        let prefixes = followed.prefixes.get_or_insert_with(name.clone(), Vec::new);
+        if !prefixes.contains(&prefix) {
+            prefixes.push(prefix);
+        }
+        self.loading = Some(Loading { name, shape });
+    }
+
+    /// The gateway compares only the beginning of the name of an event.
+    fn follows_event(&self, emission: &Emission) -> bool {
+        let Some(events) = self.followed.prefixes.get(&emission.emitter) else { return false };
+        events.iter().any(|event| event.is_empty() || *event == emission.event)
+    }
+
+    /// Replaces a lock or a job queue.
+    fn write_anew(&mut self, name: &Name, me: Identity, certainty: &mut Certainty) {
+        let kind = self.collections.get(name).map(CollectionRef::kind);
+        if matches!(kind, Some(CollectionKind::Lock | CollectionKind::Jobs)) {
+            self.collections.drop_collection(name);
+        }
+
+        let held = self.holdings.get(name).cloned();
+        self.write_lock(name, me, held.as_ref().map_or(&[], requests));
+        if let Some(Held::Claims(shape, claims)) = &held {
+            self.write_claims(name, me, shape.as_ref(), claims, certainty);
+        } else {
+            self.served.retain(|claim, _| claim.queue != *name);
+        }
     }
 
     /// Writes the known holders, and then the waiting requests of this client.
@@ -186,17 +241,23 @@ impl Mirror {
                 holders.insert(request, Holder { request, owner: me, value, granted_at });
             }
         }
+
         // With the real number of permits, a waiting request would be among the first, and so hold the lock.
         let permits = u32::try_from(holders.len()).unwrap_or(u32::MAX);
-        let holding = holders.values().map(|it| (it.request, it.owner, &it.value, it.granted_at));
-        let waiting = own
-            .iter()
-            .filter(|it| it.granted_at.is_none())
-            .map(|it| (it.request, me, &it.value, it.request));
-        for (request, owner, value, version) in holding.chain(waiting) {
-            self.edit(name, (CollectionKind::Lock, None), version, |it| {
-                lock::append(it, request, owner, value, permits)
+        let target = Target { name, kind: CollectionKind::Lock, shape: None };
+        let mut append = |request, owner, value, version| {
+            self.edit(target, version, |requests| {
+                lock::append(requests, request, owner, value, permits)
             });
+        };
+
+        for holder in holders.values() {
+            append(holder.request, holder.owner, &holder.value, holder.granted_at);
+        }
+        for waiting in own {
+            if waiting.granted_at.is_none() {
+                append(waiting.request, me, &waiting.value, waiting.request);
+            }
         }
     }
 
@@ -204,68 +265,52 @@ impl Mirror {
         &mut self,
         name: &Name,
         me: Identity,
-        shape: Option<Shape>,
+        shape: Option<&Shape>,
         claims: &[HeldClaim],
         certainty: &mut Certainty,
     ) {
-        self.served
-            .retain(|(of, claim), _| of != name || claims.iter().any(|it| it.claim.0 == *claim));
+        let is_held = |index: Index| claims.iter().any(|held| held.claim.0 == index);
+        self.served.retain(|claim, _| claim.queue != *name || is_held(claim.index));
+
+        let target = Target { name, kind: CollectionKind::Jobs, shape };
         for HeldClaim { claim, jobs } in claims {
-            let is_shown = !jobs.is_empty()
-                && self
-                    .served
-                    .get_or_insert_with((name.clone(), claim.0), || Some(certainty.ping_at_once()))
-                    .is_none();
-            let shown = if is_shown { &jobs[..] } else { &[] };
-            self.edit(name, (CollectionKind::Jobs, shape.as_ref()), claim.0, |it| {
-                jobs::store(it, me, *claim, shown)
-            });
+            let mut shown = &jobs[..];
+            if !jobs.is_empty() {
+                let key = Claim { queue: name.clone(), index: claim.0 };
+                let after_next_pong = || Visibility::AfterPong(certainty.ping_at_once());
+                let visibility = *self.served.get_or_insert_with(key, after_next_pong);
+                if visibility != Visibility::Shown {
+                    shown = &[];
+                }
+            }
+            self.edit(target, claim.0, |queue| jobs::store(queue, me, *claim, shown));
         }
     }
 
     fn change(&mut self, change: &Change) {
-        let (name, index, of) =
-            (&change.name, change.index, (change.kind(), change.shape.as_ref()));
-        let write = |it: &mut CollectionMut<'_>, entry: &KeyValue| {
-            drop(it.write(entry.clone(), Expiry::Never))
-        };
+        let name = &change.name;
+        let index = change.index;
+        let target = Target { name, kind: change.kind(), shape: change.shape.as_ref() };
+
         match &change.kind {
             ChangeKind::Map(change) | ChangeKind::Record(change) => {
-                self.edit(name, of, index, |it| match change {
-                    EntryChange::Insert(entry) | EntryChange::Update { new: entry, .. } => {
-                        write(it, entry)
-                    }
-                    EntryChange::Remove(entry) => drop(it.remove(entry.key())),
-                    EntryChange::Clear => drop(it.clear()),
-                })
+                self.edit(target, index, |entries| change_entries(entries, change));
             }
-            ChangeKind::Expired(entry) => {
-                self.edit(name, of, index, |it| drop(it.remove(entry.key())))
-            }
-            ChangeKind::Queue(change) => self.edit(name, of, index, |it| match change {
-                QueueChange::Add { value } => it.push(value.clone()),
-                QueueChange::Remove { .. } => drop(it.pop()),
-                QueueChange::Clear => drop(it.clear()),
-                QueueChange::NotEmpty | QueueChange::Empty => {}
+            ChangeKind::Expired(entry) => self.edit(target, index, |map| {
+                map.remove(entry.key());
             }),
+            ChangeKind::Queue(change) => {
+                self.edit(target, index, |queue| change_queue(queue, change))
+            }
             ChangeKind::Lease(LeaseChange::Opened { lease, value }) => {
                 let open = LeaseCommand::Open { value: value.clone(), time: 0, mark: lease.mark };
-                self.edit(name, of, lease.opened_at, |it| drop(lease::apply(it, &open)));
+                self.edit(target, lease.opened_at, |leases| drop(lease::apply(leases, &open)));
             }
             ChangeKind::Lease(LeaseChange::Ended { lease, .. }) => {
-                self.edit(name, of, index, |it| lease::remove(it, *lease))
+                self.edit(target, index, |leases| lease::remove(leases, *lease));
             }
-            ChangeKind::Lock(change) => {
-                let holders = self.holders.get_or_insert_with(name.clone(), SortedMap::new);
-                match change.clone() {
-                    LockChange::Acquired { request, owner, value } => {
-                        holders.insert(request, Holder { request, owner, value, granted_at: index })
-                    }
-                    LockChange::Released { request, .. } => holders.remove(&request),
-                };
-                self.changed.insert(name.clone());
-            }
-            ChangeKind::Dropped(_) => self.remove_keys(name, &[]),
+            ChangeKind::Lock(change) => self.change_holders(name, change.clone(), index),
+            ChangeKind::Dropped(_) => self.remove_collection(name),
             ChangeKind::Emitter(_)
             | ChangeKind::RemoteMap { .. }
             | ChangeKind::RemoteFailed { .. }
@@ -274,67 +319,129 @@ impl Mirror {
         }
     }
 
-    fn unfollow(&mut self, Follow { name, prefix }: Follow) {
-        let all = &mut Arc::make_mut(&mut self.followed).prefixes;
-        let mut others = all.remove(&name).unwrap_or_default();
-        others.retain(|it| *it != prefix);
-        if others.is_empty() {
-            return self.remove_keys(&name, &[]);
+    fn change_holders(&mut self, name: &Name, change: LockChange, index: Index) {
+        let holders = self.holders.get_or_insert_with(name.clone(), SortedMap::new);
+        match change {
+            LockChange::Acquired { request, owner, value } => {
+                holders.insert(request, Holder { request, owner, value, granted_at: index });
+            }
+            LockChange::Released { request, .. } => {
+                holders.remove(&request);
+            }
         }
-        all.insert(name.clone(), others.clone());
-        self.remove_entries(&name, &|key| !others.iter().any(|it| key.starts_with(it)));
+        self.changed.insert(name.clone());
     }
 
-    /// Removes the entries with a prefix. Without one, it removes the collection.
-    fn remove_keys(&mut self, name: &Name, prefix: &[u8]) {
-        if prefix.is_empty() {
-            self.collections.drop_collection(name);
-            self.holders.remove(name);
-            self.changed.insert(name.clone());
+    /// Removes what no other follow covers.
+    fn unfollow(&mut self, Follow { name, prefix }: Follow) {
+        let followed = Arc::make_mut(&mut self.followed);
+        let mut others = followed.prefixes.remove(&name).unwrap_or_default();
+        others.retain(|other| *other != prefix);
+
+        if others.is_empty() {
+            self.remove_collection(&name);
         } else {
-            self.remove_entries(name, &|key| key.starts_with(prefix));
+            followed.prefixes.insert(name.clone(), others.clone());
+            self.remove_entries(&name, &|key| !others.iter().any(|other| key.starts_with(other)));
         }
+    }
+
+    fn remove_collection(&mut self, name: &Name) {
+        self.collections.drop_collection(name);
+        self.holders.remove(name);
+        // What the client owns in it is written again.
+        self.changed.insert(name.clone());
     }
 
     fn remove_entries(&mut self, name: &Name, is_removed: &dyn Fn(&[u8]) -> bool) {
-        let Some(map) = self.collections.get(name).filter(|it| it.kind() == CollectionKind::Map)
-        else {
-            return;
-        };
+        let Some(map) = self.map(name) else { return };
         let removed: Vec<KeyValue> =
-            map.entries().filter(|it| is_removed(it.key())).cloned().collect();
-        self.edit(name, (CollectionKind::Map, None), Index::ZERO, |map| {
-            removed.iter().for_each(|entry| drop(map.remove(entry.key())));
+            map.entries().filter(|entry| is_removed(entry.key())).cloned().collect();
+
+        self.edit(Target::map(name), Index::ZERO, |map| {
+            for entry in &removed {
+                map.remove(entry.key());
+            }
         });
+    }
+
+    fn map(&self, name: &Name) -> Option<CollectionRef<'_>> {
+        self.collections.get(name).filter(|collection| collection.kind() == CollectionKind::Map)
     }
 
     fn edit(
         &mut self,
-        name: &Name,
-        (kind, shape): (CollectionKind, Option<&Shape>),
+        target: Target<'_>,
         version: Index,
         edit: impl FnOnce(&mut CollectionMut<'_>),
     ) {
         // The group drops some empty collections without an event.
-        let has_other_shape =
-            |stored: Option<&Shape>| stored.zip(shape).is_some_and(|(one, other)| one != other);
-        if self
-            .collections
-            .get(name)
-            .is_some_and(|it| it.kind() != kind || has_other_shape(it.shape()))
-        {
-            self.collections.drop_collection(name);
+        if self.collections.get(target.name).is_some_and(|stored| target.differs_from(stored)) {
+            self.collections.drop_collection(target.name);
         }
+
         let context =
             Edit { index: version, time: 0, ended: &SortedSet::new(), changes: &mut Vec::new() };
-        let edited = self.collections.edit(name, kind, context, |collection| {
-            shape.map(|shape| collection.accepts(shape));
-            if kind == CollectionKind::Map && !collection.as_ref().has_index() {
+        let edited = self.collections.edit(target.name, target.kind, context, |collection| {
+            if let Some(shape) = target.shape {
+                // A collection without a shape stores this one.
+                collection.accepts(shape);
+            }
+            if target.kind == CollectionKind::Map && !collection.as_ref().has_index() {
                 collection.extend_index(1);
             }
             edit(collection);
         });
         edited.expect("it has this kind");
+    }
+}
+
+impl<'a> Target<'a> {
+    fn map(name: &'a Name) -> Self {
+        Self { name, kind: CollectionKind::Map, shape: None }
+    }
+
+    fn differs_from(self, stored: CollectionRef<'_>) -> bool {
+        let has_other_shape = match (stored.shape(), self.shape) {
+            (Some(stored), Some(own)) => stored != own,
+            (None, _) | (_, None) => false,
+        };
+        stored.kind() != self.kind || has_other_shape
+    }
+}
+
+fn change_entries(entries: &mut CollectionMut<'_>, change: &EntryChange) {
+    match change {
+        EntryChange::Insert(entry) | EntryChange::Update { new: entry, .. } => {
+            entries.write(entry.clone(), Expiry::Never);
+        }
+        EntryChange::Remove(entry) => {
+            entries.remove(entry.key());
+        }
+        EntryChange::Clear => {
+            entries.clear();
+        }
+    }
+}
+
+fn change_queue(queue: &mut CollectionMut<'_>, change: &QueueChange) {
+    match change {
+        QueueChange::Add { value } => queue.push(value.clone()),
+        QueueChange::Remove { .. } => {
+            queue.pop();
+        }
+        QueueChange::Clear => {
+            queue.clear();
+        }
+        QueueChange::NotEmpty | QueueChange::Empty => {}
+    }
+}
+
+fn report_granted_requests(held: &Held, outbox: &mut Outbox) {
+    for request in requests(held) {
+        if request.granted_at.is_some() {
+            outbox.outputs.push(ClientOutput::Granted(request.request));
+        }
     }
 }
 

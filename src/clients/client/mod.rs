@@ -9,9 +9,11 @@ mod lease;
 mod link;
 mod mirror;
 mod outbox;
+mod pending;
 mod request;
 mod view;
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -21,10 +23,11 @@ use self::lease::Certainty;
 use self::link::{Link, Stage};
 use self::mirror::Mirror;
 use self::outbox::Outbox;
+use super::ids::{CallId, ConnectionId, PingId};
 use super::limits::{PINGS, duration};
-use crate::interface::{Event, Outcome, Unknown};
+use crate::interface::{Event, Outcome, Request, Unknown};
 use crate::protocol::{Goodbye, Items, Moment, Terms, ToClient, ToGateway, VERSION};
-use crate::types::Ticks;
+use crate::types::{RequestId, Ticks};
 
 /// Uses a group through the [`Gateway`](super::Gateway) of one member at a time.
 ///
@@ -76,32 +79,10 @@ impl Client {
         inputs: impl IntoIterator<Item = ClientInput>,
         outputs: &mut Vec<ClientOutput>,
     ) -> Duration {
-        inputs.into_iter().for_each(|input| self.accept(now, input));
-        let is_waiting_for_pong = self.link.stage == Stage::Open && self.update.is_empty();
-        if is_waiting_for_pong {
-            self.link.deadline = self
-                .certainty
-                .unanswered_since()
-                .map_or(Duration::MAX, |it| it.max(self.link.progress) + self.ping_interval());
+        for input in inputs {
+            self.accept(now, input);
         }
-        if self.link.deadline <= now && self.link.stage != Stage::Waiting {
-            self.disconnect(now, Goodbye::TimedOut);
-        }
-        self.outbox.outputs.extend(self.link.connect_if_due(now));
-        self.calls.end_late(now, &mut self.outbox);
-        let mut next = self.link.deadline;
-        if let Stage::Resuming | Stage::Open = self.link.stage {
-            let interval = self.ping_interval();
-            next = next.min(self.certainty.ping_if_due(now, interval, &mut self.outbox));
-        }
-        if let (Stage::Open, Some(terms)) = (self.link.stage, &self.terms) {
-            self.calls.send(now, terms, &self.moment, &mut self.outbox);
-        }
-        self.report_locks(now);
-        self.outbox.end_frame();
-        outputs.append(&mut self.outbox.outputs);
-        let uncertain_at = if self.is_confirmed { self.certainty.until } else { Duration::MAX };
-        next.min(uncertain_at).min(self.calls.next_timer(now))
+        self.advance(now, outputs)
     }
 
     /// Returns the length of a tick and the default timeout of the group, once a member has accepted the client.
@@ -128,33 +109,88 @@ impl Client {
 
     fn accept(&mut self, now: Duration, input: ClientInput) {
         match input {
-            ClientInput::Opened(number, token) if self.link.is_current(number) => {
-                if self.link.stage == Stage::Connecting {
-                    self.link.enter(Stage::Greeting, now);
-                    self.outbox.send(&ToGateway::Hello { versions: [VERSION].into(), token });
-                }
-            }
-            ClientInput::Received(number, frame) if self.link.is_current(number) => {
-                if let Err(reason) = self.receive(now, &frame) {
-                    self.disconnect(now, reason);
-                }
-            }
-            ClientInput::Closed(number, text) if self.link.is_current(number) => {
-                self.disconnect(now, Goodbye::Transport(text));
-            }
-            ClientInput::Opened(..) | ClientInput::Received(..) | ClientInput::Closed(..) => {}
-            ClientInput::Request(id, request) => {
-                let default = self.timing().map_or(DEFAULT_TIMEOUT, |(_, timeout)| timeout);
-                let deadline = now + duration(request.timeout().unwrap_or(default), self.tick());
-                self.calls.add((id, request), deadline, self.moment.index, &mut self.outbox);
-            }
+            ClientInput::Opened(id, token) => self.on_opened(now, ConnectionId(id), token),
+            ClientInput::Received(id, frame) => self.on_received(now, ConnectionId(id), &frame),
+            ClientInput::Closed(id, text) => self.on_closed(now, ConnectionId(id), text),
+            ClientInput::Request(id, request) => self.on_request(now, id, request),
             ClientInput::Resumed => self.certainty.reset(),
         }
     }
 
+    /// Does what is due after the inputs of a step. Returns the time of the next step.
+    fn advance(&mut self, now: Duration, outputs: &mut Vec<ClientOutput>) -> Duration {
+        // While an update is arriving, each of its frames sets the deadline instead.
+        if self.link.stage == Stage::Open && self.update.is_empty() {
+            self.link.deadline = self.pong_deadline();
+        }
+        if self.link.deadline <= now && self.link.stage != Stage::Waiting {
+            self.disconnect(now, Goodbye::TimedOut);
+        }
+        if let Some(connect) = self.link.connect_if_due(now) {
+            self.outbox.outputs.push(connect);
+        }
+        self.calls.end_late(now, &mut self.outbox);
+
+        let mut next_step = self.link.deadline;
+        if matches!(self.link.stage, Stage::Resuming | Stage::Open) {
+            let interval = self.ping_interval();
+            let next_ping = self.certainty.ping_if_due(now, interval, &mut self.outbox);
+            next_step = next_step.min(next_ping);
+        }
+        if self.link.stage == Stage::Open {
+            let terms = self.terms.as_ref().expect("an open connection has terms");
+            self.calls.send(now, terms, &self.moment, &mut self.outbox);
+        }
+
+        self.report_locks(now);
+        self.outbox.end_frame();
+        outputs.append(&mut self.outbox.outputs);
+
+        if self.is_confirmed {
+            next_step = next_step.min(self.certainty.until);
+        }
+        next_step.min(self.calls.next_timer(now))
+    }
+
+    fn pong_deadline(&self) -> Duration {
+        match self.certainty.unanswered_since() {
+            Some(sent_at) => sent_at.max(self.link.progress) + self.ping_interval(),
+            None => Duration::MAX,
+        }
+    }
+
+    fn on_opened(&mut self, now: Duration, id: ConnectionId, token: String) {
+        if self.link.is_current(id) && self.link.stage == Stage::Connecting {
+            self.link.enter(Stage::Greeting, now);
+            self.outbox.send(&ToGateway::Hello { versions: [VERSION].into(), token });
+        }
+    }
+
+    fn on_received(&mut self, now: Duration, id: ConnectionId, frame: &[u8]) {
+        if !self.link.is_current(id) {
+            return;
+        }
+        if let Err(reason) = self.receive(now, frame) {
+            self.disconnect(now, reason);
+        }
+    }
+
+    fn on_closed(&mut self, now: Duration, id: ConnectionId, text: String) {
+        if self.link.is_current(id) {
+            self.disconnect(now, Goodbye::Transport(text));
+        }
+    }
+
+    fn on_request(&mut self, now: Duration, id: RequestId, request: Request) {
+        let default = self.terms.as_ref().map_or(DEFAULT_TIMEOUT, |terms| terms.request_timeout);
+        let deadline = now + duration(request.timeout().unwrap_or(default), self.tick());
+        self.calls.add(id, request, deadline, self.moment.index, &mut self.outbox);
+    }
+
     fn receive(&mut self, now: Duration, frame: &[u8]) -> Result<(), Goodbye> {
-        // A long update may delay a pong. An update that fits into one frame is no excuse.
-        let (mut items, continues) = (Items::new(frame), !self.update.is_empty());
+        let continues_update = !self.update.is_empty();
+
+        let mut items = Items::new(frame);
         while let Some(message) = items.message().map_err(|_| Goodbye::Malformed)? {
             match (self.link.stage, message) {
                 (_, ToClient::Bye(reason)) => return Err(reason),
@@ -168,7 +204,9 @@ impl Client {
                 }
             }
         }
-        if continues || !self.update.is_empty() {
+
+        // A long update may delay a pong. An update that fits into one frame is no excuse.
+        if continues_update || !self.update.is_empty() {
             self.link.enter(self.link.stage, now);
         }
         Ok(())
@@ -182,6 +220,7 @@ impl Client {
         if terms.version != VERSION {
             return Err(Goodbye::Incompatible);
         }
+
         self.terms = Some(terms);
         self.link.enter(Stage::Resuming, now);
         let Moment { index, lease, .. } = self.moment;
@@ -194,28 +233,34 @@ impl Client {
         if moment.index < self.moment.index {
             return Err(Goodbye::Malformed);
         }
-        let (is_first, tick) = (self.link.stage == Stage::Resuming, self.tick());
+
+        let is_first = self.link.stage == Stage::Resuming;
         let has_other_lease = moment.lease != self.moment.lease;
         if has_other_lease {
             self.certainty.reset();
         }
+        // In both cases, the gateway sends all holdings again.
         if is_first || has_other_lease {
             self.mirror.forget_holdings();
         }
         self.moment = moment;
+
+        let tick = self.tick();
         let mut replies = Vec::with_capacity(self.update.len().min(MOST_SPARE_MESSAGES));
         for message in self.update.drain(..) {
             if let ToClient::Reply(id, outcome) = message {
-                replies
-                    .push((id, outcome.0.unwrap_or(Outcome::Unknown(Unknown::ResultUnavailable))));
-            } else if let ToClient::Pong(number, renewed) = message {
-                self.certainty.on_pong(number, renewed, &self.moment, tick);
+                // A later release may send an outcome that this one cannot decode.
+                let outcome = outcome.0.unwrap_or(Outcome::Unknown(Unknown::ResultUnavailable));
+                replies.push((CallId(id), outcome));
+            } else if let ToClient::Pong(id, renewed) = message {
+                self.certainty.on_pong(PingId(id), renewed, &self.moment, tick);
             } else {
                 self.mirror.apply(message, self.moment.index, &mut self.outbox);
             }
         }
         self.update.shrink_to(MOST_SPARE_MESSAGES);
         self.mirror.complete(self.moment.lease, &mut self.certainty, &mut self.outbox);
+
         if is_first {
             self.link.enter(Stage::Open, now);
             self.outbox.outputs.push(ClientOutput::Ready);
@@ -234,15 +279,18 @@ impl Client {
         self.calls.on_disconnected(&mut self.outbox);
     }
 
+    /// Emits an event if the program can use its locks again, or must stop using them.
     fn report_locks(&mut self, now: Duration) {
         let owns = self.mirror.owns_something();
         let is_confirmed = owns && now < self.certainty.until;
-        if core::mem::replace(&mut self.is_confirmed, is_confirmed) == is_confirmed {
+        if self.is_confirmed == is_confirmed {
             return;
         }
+
+        self.is_confirmed = is_confirmed;
         if is_confirmed {
             self.outbox.event(Event::LocksConfirmed);
-            self.outbox.outputs.extend(self.mirror.granted().map(ClientOutput::Granted));
+            self.mirror.report_grants(&mut self.outbox);
         } else if owns {
             self.outbox.event(Event::LocksUncertain);
         }

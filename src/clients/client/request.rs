@@ -1,5 +1,6 @@
 //! Converts the request of a handle to a call of the protocol.
 
+use crate::clients::ids::CallId;
 use crate::commands::{
     CollectionCommand, CollectionKind, LockCommand, Operation, SubscriptionChange,
 };
@@ -8,6 +9,8 @@ use crate::protocol::{Call, Lenient, Method};
 use crate::types::{HandleTypes, List, Name, Shape, SortedMap};
 
 /// The shapes of the handles that were used. To describe a type takes longer than to send a call.
+///
+/// The key is the address of the function that describes the types.
 #[derive(Debug, Default)]
 pub(super) struct Shapes(SortedMap<usize, Option<Shape>>);
 
@@ -32,16 +35,16 @@ pub(super) enum Class {
 
 impl Shapes {
     /// Returns the call and its class, or `None` if only a member can make the request.
-    pub(super) fn convert(&mut self, id: u64, request: Request) -> Option<(Call, Class)> {
-        let (mut session, mut name) = (None, None);
+    pub(super) fn convert(&mut self, id: CallId, request: Request) -> Option<(Call, Class)> {
+        let mut session = None;
         let (method, class) = match *request.kind {
-            RequestKind::Command { operation, id, .. } => {
-                session = id;
-                (command(operation)?, id.map_or(Class::Command, |_| Class::InSession))
+            RequestKind::Command { operation, id: command_id, .. } => {
+                session = command_id;
+                let class = if session.is_some() { Class::InSession } else { Class::Command };
+                (command(operation)?, class)
             }
             RequestKind::Read(query) | RequestKind::Ready(query) => {
-                name = query.collection().cloned();
-                let class = query.renews().map_or(Class::Read, |_| Class::Renewal);
+                let class = if query.renews().is_some() { Class::Renewal } else { Class::Read };
                 (Method::Read(query), class)
             }
             RequestKind::RemoteRead(read) => (Method::RemoteRead(read), Class::Read),
@@ -54,58 +57,81 @@ impl Shapes {
             }
             RequestKind::NodeRequest(_) | RequestKind::AdminRequest(_) => return None,
         };
-        if let Method::Command(collection, _) = &method {
-            name = Some(collection.clone());
-        }
-        let shapes = match request.types {
-            ExpectedTypes::OfHandle(types) => name
-                .zip(types)
-                .and_then(|it| self.describe(it))
-                .map_or_else(List::new, |it| [it].into()),
-            ExpectedTypes::OfCollections(types) => {
-                let mut shapes = List::new();
-                for shape in types.handles.into_iter().filter_map(|it| self.describe(it)) {
-                    shapes.extend((!shapes.contains(&shape)).then_some(shape));
-                }
-                shapes
-            }
-            ExpectedTypes::Stated(shapes) => shapes.iter().cloned().collect(),
-        };
-        Some((Call { id, session, timeout: None, shapes, method: Lenient(Some(method)) }, class))
+
+        let shapes = self.shapes_of(&method, request.types);
+        let method = Lenient(Some(method));
+        Some((Call { id: id.0, session, timeout: None, shapes, method }, class))
     }
 
-    fn describe(&mut self, (name, types): (Name, HandleTypes)) -> Option<(Name, Shape)> {
-        Some((name, self.0.get_or_insert_with(types.shape as usize, types.shape).clone()?))
+    /// Returns the shapes that a call states, by the names of their collections.
+    fn shapes_of(&mut self, method: &Method, types: ExpectedTypes) -> List<(Name, Shape)> {
+        let mut shapes = List::new();
+        match types {
+            ExpectedTypes::OfHandle(types) => {
+                if let Some(name) = collection_of(method)
+                    && let Some(types) = types
+                    && let Some(shape) = self.describe(types)
+                {
+                    shapes.push((name.clone(), shape));
+                }
+            }
+            ExpectedTypes::OfCollections(collections) => {
+                for (name, types) in collections.handles {
+                    let Some(shape) = self.describe(types) else { continue };
+                    let named = (name, shape);
+                    if !shapes.contains(&named) {
+                        shapes.push(named);
+                    }
+                }
+            }
+            ExpectedTypes::Stated(stated) => shapes.extend(stated.iter().cloned()),
+        }
+        shapes
+    }
+
+    fn describe(&mut self, types: HandleTypes) -> Option<Shape> {
+        self.0.get_or_insert_with(types.shape as usize, types.shape).clone()
     }
 }
 
 /// Returns whether a request creates something that belongs to its process.
 pub(super) fn needs_lease(request: &Request) -> bool {
-    let needs_lease = |command: &CollectionCommand| {
-        !matches!(command, CollectionCommand::Lock { command: LockCommand::Release { .. }, .. })
-            && command.lacks_owner()
-    };
     let RequestKind::Command { operation, .. } = &*request.kind else { return false };
     if let Operation::Transaction(transaction) = operation {
-        return transaction.commands.iter().any(|(_, command)| needs_lease(command));
+        return transaction.commands.iter().any(|(_, command)| creates_owned(command));
     }
-    matches!(operation, Operation::Collection { command, .. } if needs_lease(command))
+    matches!(operation, Operation::Collection { command, .. } if creates_owned(command))
+}
+
+fn creates_owned(command: &CollectionCommand) -> bool {
+    let releases =
+        matches!(command, CollectionCommand::Lock { command: LockCommand::Release { .. }, .. });
+    !releases && command.lacks_owner()
+}
+
+/// Returns the collection that the handle of a command or a read names.
+fn collection_of(method: &Method) -> Option<&Name> {
+    if let Method::Command(name, _) = method {
+        Some(name)
+    } else if let Method::Read(query) = method {
+        query.collection()
+    } else {
+        None
+    }
 }
 
 fn command(operation: Operation) -> Option<Method> {
-    Some(match operation {
-        Operation::Collection { name, command } => Method::Command(name, command),
-        Operation::Transaction(transaction) => Method::Transaction(transaction),
-        Operation::Submit(payload) => Method::Submit(payload),
-        Operation::Process { command, .. } => Method::Process(command),
-        Operation::OpenSession => Method::OpenSession,
-        Operation::CloseClientSession => Method::CloseOwnSession,
+    match operation {
+        Operation::Collection { name, command } => Some(Method::Command(name, command)),
+        Operation::Transaction(transaction) => Some(Method::Transaction(transaction)),
+        Operation::Submit(payload) => Some(Method::Submit(payload)),
+        Operation::Process { command, .. } => Some(Method::Process(command)),
+        Operation::OpenSession => Some(Method::OpenSession),
+        Operation::CloseClientSession => Some(Method::CloseOwnSession),
         Operation::SetLimit(_)
         | Operation::OpenClientSession(_)
-        | Operation::OpenClientLease(..) => {
-            return None;
-        }
-    })
+        | Operation::OpenClientLease(..) => None,
+    }
 }
 
 /// A client has no subscriptions in the group. It follows the events that its member receives.
@@ -115,9 +141,6 @@ fn subscription(name: Name, change: SubscriptionChange) -> Option<Method> {
         SubscriptionChange::Unsubscribe { event } => (event, false),
         SubscriptionChange::UpdateMetadata { .. } | SubscriptionChange::Clear => return None,
     };
-    Some(Method::Follow {
-        follow: Follow { name, prefix },
-        kind: CollectionKind::Emitter,
-        is_wanted,
-    })
+    let follow = Follow { name, prefix };
+    Some(Method::Follow { follow, kind: CollectionKind::Emitter, is_wanted })
 }

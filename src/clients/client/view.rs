@@ -15,25 +15,21 @@ impl Client {
     ///
     /// Without a connection, the data is readable and outdated. [`Status::ready`] is then false.
     pub fn view(&self, now: Duration) -> NodeView {
-        let confirmed_for = ticks(self.certainty.until.saturating_sub(now), self.tick());
-        NodeView::of_client(
-            self.mirror.data(),
-            self.status(now),
-            ticks(now, self.tick()),
-            confirmed_for,
-        )
+        let tick = self.tick();
+        let confirmed_for = ticks(self.certainty.until.saturating_sub(now), tick);
+        NodeView::of_client(self.mirror.data(), self.status(now), ticks(now, tick), confirmed_for)
     }
 
     fn status(&self, now: Duration) -> Status {
-        let (moment, ready) = (&self.moment, self.link.stage == Stage::Open);
-        let text =
-            "a server belongs to another group than this client; restart the client to use it";
+        let moment = &self.moment;
+        let ready = self.link.stage == Stage::Open;
+
         Status {
             identity: Identity::of_client(moment.lease.unwrap_or(Index::ZERO)),
             group: self.terms.as_ref().map(|terms| terms.group),
             role: Role::Follower,
             term: Term::ZERO,
-            leader: moment.leader.filter(|_| ready),
+            leader: if ready { moment.leader } else { None },
             fence: None,
             configuration: Arc::default(),
             configuration_index: Index::ZERO,
@@ -54,10 +50,13 @@ impl Client {
             idle_ticks: Ticks::FOREVER,
             load: Load { pending_requests: self.calls.len(), ..Load::default() },
             counters: Counters::default(),
-            problem: self
-                .link
-                .has_found_other_group
-                .then(|| Problem::new(ProblemKind::WrongGroup, text)),
+            problem: self.problem(),
         }
+    }
+
+    fn problem(&self) -> Option<Problem> {
+        let text =
+            "a server belongs to another group than this client; restart the client to use it";
+        self.link.has_found_other_group.then(|| Problem::new(ProblemKind::WrongGroup, text))
     }
 }

@@ -1,0 +1,67 @@
+//! One call of a client that has no outcome yet.
+
+use core::time::Duration;
+
+use super::request::Class;
+use crate::clients::ids::CallId;
+use crate::protocol::{Call, Lenient, Method};
+use crate::types::{List, RequestId, Sequence};
+
+#[derive(Debug)]
+pub(super) struct Pending {
+    /// The request of the program. `None` for an opening.
+    pub(super) request: Option<RequestId>,
+    pub(super) call: Call,
+    pub(super) class: Class,
+    pub(super) bytes: u64,
+    pub(super) deadline: Duration,
+    pub(super) needs_lease: bool,
+    /// Whether a copy is under way on this connection.
+    pub(super) is_sent: bool,
+    /// Whether an earlier copy has an unknown outcome.
+    pub(super) may_have_run: bool,
+}
+
+impl Pending {
+    /// Returns the call that opens the session or the lease of the client.
+    pub(super) fn opening(id: CallId, method: Method) -> Self {
+        let method = Lenient(Some(method));
+        Self {
+            request: None,
+            call: Call { id: id.0, session: None, timeout: None, shapes: List::new(), method },
+            class: Class::Opening,
+            bytes: 0,
+            deadline: Duration::MAX,
+            needs_lease: false,
+            is_sent: false,
+            may_have_run: false,
+        }
+    }
+
+    /// Returns its number in the session of the client, if it has one.
+    pub(super) fn sequence(&self) -> Option<Sequence> {
+        match self.call.session {
+            Some(command) if self.class == Class::Command => Some(command.sequence),
+            Some(_) | None => None,
+        }
+    }
+
+    pub(super) fn closes_session(&self) -> bool {
+        matches!(self.call.method.0, Some(Method::CloseOwnSession))
+    }
+
+    pub(super) fn has_effect(&self) -> bool {
+        matches!(self.class, Class::Command | Class::InSession | Class::Publish)
+    }
+
+    /// Returns whether a copy may have taken effect, or may still do so.
+    pub(super) fn may_take_effect(&self) -> bool {
+        self.may_have_run || (self.is_sent && self.has_effect())
+    }
+
+    /// Returns whether it waits for its reply even after its deadline.
+    pub(super) fn outlasts_deadline(&self) -> bool {
+        // The gateway reports who has received an event in time. Contents take as long as they take.
+        self.is_sent && matches!(self.class, Class::Publish | Class::Follow | Class::Subscription)
+    }
+}
