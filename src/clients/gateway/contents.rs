@@ -9,6 +9,7 @@ use crate::commands::{ChangeKind, CollectionKind, KeyRange, LockChange};
 use crate::interface::Follow;
 use crate::protocol::{ToClient, Wire};
 use crate::tables::{CollectionRef, Cursor, Directory, IndexedRange, Slot};
+use crate::types::Bytes;
 
 #[derive(Debug)]
 pub(super) struct Contents {
@@ -38,34 +39,27 @@ impl Contents {
 
     /// Writes the next messages. Returns the work that is not in their size.
     pub(super) fn write_some(&mut self, frame: &mut Vec<u8>) -> usize {
-        let (found, prefix) = (self.directory.get(&self.follow.name), &self.follow.prefix);
+        let found = self.directory.get(&self.follow.name);
+        let prefix = &self.follow.prefix;
+
         self.next = match (self.next, found) {
             (Next::Start, _) => {
                 let shape = found.and_then(CollectionRef::shape).cloned();
                 ToClient::Contents(self.follow.clone(), shape).put(frame);
-                found.map_or(Next::End, |found| begin(found, prefix, frame))
+                match found {
+                    Some(collection) => begin(collection, prefix, frame),
+                    None => Next::End,
+                }
             }
-            (Next::Slot(cursor), Some(found)) => {
-                found.slot_at(cursor).map_or(Next::End, |(_, slot, next)| {
-                    if slot.key.starts_with(prefix) {
-                        write(found.kind(), &slot, frame);
-                    }
-                    Next::Slot(next)
-                })
-            }
-            (Next::Rank(rank), Some(map)) => {
-                let entry = IndexedRange::new(found, &KeyRange::with_prefix(prefix)).nth(rank);
-                entry.and_then(|entry| map.get(entry.key())).map_or(Next::End, |slot| {
-                    write(CollectionKind::Map, &slot, frame);
-                    Next::Rank(rank + 1)
-                })
-            }
+            (Next::Slot(cursor), Some(collection)) => write_slot(collection, cursor, prefix, frame),
+            (Next::Rank(rank), Some(map)) => write_rank(map, rank, prefix, frame),
             (Next::End, _) | (_, None) => Next::End,
         };
         SLOT_WORK
     }
 }
 
+/// Returns where the items of a collection begin. The few holders of a lock are written at once.
 fn begin(found: CollectionRef<'_>, prefix: &[u8], frame: &mut Vec<u8>) -> Next {
     match found.kind() {
         CollectionKind::Map if !prefix.is_empty() && found.has_complete_index() => Next::Rank(0),
@@ -76,11 +70,8 @@ fn begin(found: CollectionRef<'_>, prefix: &[u8], frame: &mut Vec<u8>) -> Next {
         }
         CollectionKind::Lock => {
             for Holder { request, owner, value, granted_at } in lock::holders(found) {
-                ToClient::Item(
-                    granted_at,
-                    ChangeKind::Lock(LockChange::Acquired { request, owner, value }),
-                )
-                .put(frame);
+                let change = ChangeKind::Lock(LockChange::Acquired { request, owner, value });
+                ToClient::Item(granted_at, change).put(frame);
             }
             Next::End
         }
@@ -89,6 +80,28 @@ fn begin(found: CollectionRef<'_>, prefix: &[u8], frame: &mut Vec<u8>) -> Next {
         | CollectionKind::Jobs
         | CollectionKind::Schedule => Next::End,
     }
+}
+
+/// Writes the item at a cursor, if its key has the prefix.
+fn write_slot(
+    collection: CollectionRef<'_>,
+    cursor: Cursor,
+    prefix: &[u8],
+    frame: &mut Vec<u8>,
+) -> Next {
+    let Some((_, slot, next)) = collection.slot_at(cursor) else { return Next::End };
+    if slot.key.starts_with(prefix) {
+        write(collection.kind(), &slot, frame);
+    }
+    Next::Slot(next)
+}
+
+/// Writes the entry that has this rank among those with the prefix.
+fn write_rank(map: CollectionRef<'_>, rank: usize, prefix: &Bytes, frame: &mut Vec<u8>) -> Next {
+    let entry = IndexedRange::new(Some(map), &KeyRange::with_prefix(prefix)).nth(rank);
+    let Some(slot) = entry.and_then(|entry| map.get(entry.key())) else { return Next::End };
+    write(CollectionKind::Map, &slot, frame);
+    Next::Rank(rank + 1)
 }
 
 fn write(kind: CollectionKind, slot: &Slot, frame: &mut Vec<u8>) {

@@ -1,11 +1,12 @@
-//! The calls of one connection that wait in the gateway.
+//! The calls and frames of a connection that wait in the gateway.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
+use crate::clients::ids::{CallId, ConnectionId};
 use crate::commands::Query;
 use crate::interface::Request;
-use crate::types::Shape;
+use crate::types::{Bytes, Shape};
 
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
@@ -19,17 +20,24 @@ pub(super) struct Inbox {
 
 #[derive(Debug)]
 pub(super) struct WaitingCall {
-    pub(super) id: u64,
+    pub(super) id: CallId,
     pub(super) request: Request,
     pub(super) arrived_at: Duration,
 }
 
 #[derive(Debug)]
 pub(super) struct Read {
-    pub(super) id: u64,
+    pub(super) id: CallId,
     pub(super) query: Query,
     /// The types that the client has stated.
     pub(super) shape: Option<Shape>,
+}
+
+/// The frame of a limited client. It waits until the gateway can read the node, which its checks need.
+#[derive(Debug)]
+pub(super) struct UncheckedFrame {
+    pub(super) connection: ConnectionId,
+    pub(super) frame: Bytes,
 }
 
 impl Inbox {

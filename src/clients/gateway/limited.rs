@@ -1,14 +1,15 @@
-//! What a gateway checks for a limited client: its calls, its follows and its lease.
+//! What a gateway checks for a limited client: its calls, and the contents that it follows.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Gateway;
-use super::connection::{Connection, Gaps};
+use super::connection::Connection;
 use super::reads::ENTRY_WORK;
 use super::users::{DEBT_TO_RESUME, User};
+use crate::clients::ids::ConnectionId;
 use crate::clients::limits::USER_WINDOW;
-use crate::clients::rights::{Rights, with_prefix};
+use crate::clients::rights::{LimitedRights, with_prefix};
 use crate::commands::{
     CLIENT_LEASES, CollectionCommand, CollectionKind, MapQuery, Query, RecordQuery, RemoteQuery,
 };
@@ -16,157 +17,148 @@ use crate::interface::{CommandId, Denial, Follow, NotExecuted, Outcome, RemoteRe
 use crate::node::Serving;
 use crate::protocol::{Call, Method};
 use crate::tables::CollectionRef;
-use crate::types::{Identity, Index, List};
+use crate::types::{Bytes, List, Name, Shape};
+
+/// The size of the contents of a follow.
+#[derive(Default)]
+struct ContentsSize {
+    bytes: u64,
+    items: u64,
+}
 
 impl Gateway {
     /// Checks a call, and completes it from the rights. Returns its outcome if it does not go to the node.
     pub(super) fn screen(
         &mut self,
-        now: Duration,
-        id: u64,
+        id: ConnectionId,
+        rights: &LimitedRights,
         call: &mut Call,
         node: &Serving<'_>,
     ) -> Option<Outcome> {
-        let connection = self.connections.get_mut(&id)?;
-        let rights = connection.rights.as_deref()?;
-        call.timeout = call.timeout.map(|it| it.min(self.request_timeout));
-        let is_command = matches!(
-            call.method.0,
-            Some(
-                Method::Command(..)
-                    | Method::Transaction(_)
-                    | Method::Process(_)
-                    | Method::CloseOwnSession
-            )
-        );
-        let command = call.session.filter(|_| is_command);
+        let now = self.now;
+        let connection = self.connections.get_mut(&id).expect("it has sent the call");
+        let user = self.users.get(&rights.user);
+        call.timeout = call.timeout.map(|timeout| timeout.min(self.request_timeout));
+
+        let command = command_id(call);
         if let Some(command) = command {
             if !node.state.is_session_of(command.session, &rights.user) {
                 return Some(Outcome::Unknown(Unknown::SessionExpired));
             }
             // A command that has filled its own quota would otherwise be denied when it is repeated.
             if let Some(stored) = node.state.outcome_of(command) {
-                let user = self.users.get(&rights.user);
-                if user.check_debt(now, DEBT_TO_RESUME).is_err() {
-                    return Some(Outcome::NotExecuted(NotExecuted::Busy));
-                }
-                if let Outcome::Done { answer, .. } = &stored {
-                    user.count(now, 0, answer.size());
-                }
-                return Some(stored);
+                return Some(repeat_outcome(now, stored, user));
             }
         }
-        let user = self.users.get(&rights.user);
-        let checked = check(now, call, (connection, rights, user), node);
-        let is_blocked =
-            connection.gaps.blocks(command) || connection.inbox.len() >= MAX_WAITING_CALLS;
-        match checked {
-            Ok(items) if !is_blocked => {
+
+        let checked = check(now, call, connection, rights, user, node);
+        let mut is_blocked = connection.inbox.len() >= MAX_WAITING_CALLS;
+        if let Some(command) = command {
+            connection.gaps.on_command(command);
+            is_blocked |= connection.gaps.blocks(command);
+        }
+
+        let reason = match checked {
+            Ok(_) if is_blocked => NotExecuted::Busy,
+            Ok(items) => {
                 user.count(now, items, 0);
                 connection.opens_lease |= call.method.0 == Some(Method::OpenOwnLease);
-                None
+                return None;
             }
-            result => {
-                connection.gaps.add(command);
-                self.status.denied += u64::from(result.is_err());
-                Some(Outcome::NotExecuted(result.err().unwrap_or(NotExecuted::Busy)))
+            Err(reason) => {
+                self.status.denied += 1;
+                reason
             }
+        };
+        if let Some(command) = command {
+            connection.gaps.add(command);
         }
+        Some(Outcome::NotExecuted(reason))
     }
 
     /// Checks the follow of a limited client before it gets the contents, and counts their size.
     pub(super) fn check_contents(
         &mut self,
-        (now, debt): (Duration, Duration),
-        rights: &Rights,
+        rights: &LimitedRights,
         Follow { name, prefix }: &Follow,
+        max_debt: Duration,
         node: &Serving<'_>,
     ) -> Result<(), NotExecuted> {
-        let limit = rights.limits.map_or(u64::MAX, |it| it.waiting_bytes.into());
         let found = node.state.collection(name.as_str());
-        let mut kinds = rights.readable(name, prefix);
-        let kind =
-            kinds.find(|kind| found.is_none_or(|it| it.kind() == *kind)).ok_or(Denial::NoRight)?;
+        let kind = rights
+            .readable(name, prefix)
+            .find(|kind| found.is_none_or(|collection| collection.kind() == *kind))
+            .ok_or(Denial::NoRight)?;
+
         let user = self.users.get(&rights.user);
-        user.check_debt(now, debt)?;
-        let (mut bytes, mut len) = (0, 0);
-        if kind == CollectionKind::Map && !prefix.is_empty() {
-            let mut entries = with_prefix(found, prefix)?;
-            while let Some(entry) = entries.next().filter(|_| bytes <= limit) {
-                (bytes, len) = (bytes + entry.len_u64() + ITEM_BYTES, len + 1);
-            }
-        } else if let Some(found) = found.filter(|_| kind != CollectionKind::Jobs) {
-            (bytes, len) = (found.bytes() + found.len() * ITEM_BYTES, found.len());
+        user.check_debt(self.now, max_debt)?;
+
+        // Contents that are too large count up to the limit, since they were measured that far.
+        let limit = u64::from(rights.limits.waiting_bytes);
+        let ContentsSize { bytes, items } = measure_contents(found, kind, prefix, limit)?;
+        user.count(self.now, 0, bytes.min(limit) + items.min(limit / ITEM_BYTES) * ENTRY_WORK);
+
+        if bytes > limit {
+            return Err(NotExecuted::TooLarge { bytes, limit });
         }
-        user.count(now, 0, bytes.min(limit) + len.min(limit / ITEM_BYTES) * ENTRY_WORK);
-        if bytes > limit { Err(NotExecuted::TooLarge { bytes, limit }) } else { Ok(()) }
+        Ok(())
     }
 }
 
-/// Returns whether a limited client can continue with the lease that it has named.
-pub(super) fn keeps_lease(rights: &Rights, lease: Index, node: &Serving<'_>) -> bool {
-    node.state.is_lease_of(lease, &rights.user)
-        && rights.check(node, None).permits_holdings(Identity::of_client(lease))
+/// Returns the place of a call in its session, if it is a command that can be permitted.
+fn command_id(call: &Call) -> Option<CommandId> {
+    let is_command = matches!(
+        call.method.0,
+        Some(
+            Method::Command(..)
+                | Method::Transaction(_)
+                | Method::Process(_)
+                | Method::CloseOwnSession
+        )
+    );
+    if is_command { call.session } else { None }
+}
+
+/// Returns the outcome for a command that has run before, and counts its size.
+fn repeat_outcome(now: Duration, stored: Outcome, user: &mut User) -> Outcome {
+    if user.check_debt(now, DEBT_TO_RESUME).is_err() {
+        return Outcome::NotExecuted(NotExecuted::Busy);
+    }
+
+    if let Outcome::Done { answer, .. } = &stored {
+        user.count(now, 0, answer.size());
+    }
+    stored
 }
 
 /// Returns the number of items that a permitted call counts for.
 fn check(
     now: Duration,
     call: &mut Call,
-    (connection, rights, user): (&Connection, &Rights, &mut User),
+    connection: &Connection,
+    rights: &LimitedRights,
+    user: &mut User,
     node: &Serving<'_>,
 ) -> Result<u64, NotExecuted> {
     let method = call.method.0.as_mut().ok_or(NotExecuted::NotForClients)?;
-    let (count, limit) = (items(method).max(1), user.burst());
-    if count > limit {
-        return Err(NotExecuted::TooManyItems { count, limit });
-    }
-    let (bytes, limit) = (size(method), rights.limits.map_or(0, |it| it.call_bytes.into()));
-    if bytes > limit {
-        return Err(NotExecuted::TooLarge { bytes, limit });
-    }
-    if call
-        .session
-        .is_some_and(|it| it.sequence.get().saturating_sub(it.answered_below.get()) >= USER_WINDOW)
-    {
-        return Err(Denial::TooMany.into());
-    }
-    if *method == Method::CloseOwnSession {
-        // A client that has just used up its burst can still end properly.
-        user.check_debt(now, DEBT_TO_RESUME)?;
-    } else {
-        user.has_items(now, count)?;
-    }
+    let count = check_limits(now, method, call.session, rights, user)?;
+
+    // The check runs the codecs of the program.
     let checked = node.requests.guarded(|| {
         let mut check = rights.check(node, connection.lease);
         check.method(method)?;
-        Ok::<Vec<_>, Denial>(check.shapes().map(|(name, shape)| (name.clone(), shape)).collect())
+        Ok::<_, Denial>(check.shapes())
     });
-    let shapes = checked.ok_or(NotExecuted::CodecPanicked)??;
-    // The first command would otherwise give a collection the client's types for good.
-    if call
-        .shapes
-        .iter()
-        .any(|(name, stated)| shapes.iter().any(|it| it.0 == *name && it.1 != *stated))
-    {
-        return Err(Denial::WrongType.into());
-    }
-    if let Method::Read(query) = method {
-        call.shapes = call
-            .shapes
-            .iter()
-            .filter(|it| query.collection() == Some(&it.0))
-            .take(1)
-            .cloned()
-            .collect();
-    } else {
-        call.shapes = List::from_iter(shapes);
-    }
-    let leases = node.state.collection(CLIENT_LEASES.as_str()).map_or(0, CollectionRef::len);
-    // With a further lease, a connection would have its `AtMost` again.
-    let has_lease = connection.lease.is_some() || connection.opens_lease;
-    if *method == Method::OpenOwnLease && (has_lease || leases >= MAX_LIMITED_LEASES) {
-        return Err(Denial::TooMany.into());
+    let Some(verdict) = checked else { return Err(NotExecuted::CodecPanicked) };
+    call.shapes = shapes_to_state(method, &call.shapes, verdict?)?;
+
+    if *method == Method::OpenOwnLease {
+        let leases = node.state.collection(CLIENT_LEASES.as_str()).map_or(0, CollectionRef::len);
+        // With a further lease, a connection would have its `AtMost` again.
+        let has_lease = connection.lease.is_some() || connection.opens_lease;
+        if has_lease || leases >= MAX_LIMITED_LEASES {
+            return Err(Denial::TooMany.into());
+        }
     }
     if matches!(method, Method::OpenOwnSession | Method::OpenOwnLease) {
         user.open(now)?;
@@ -174,16 +166,97 @@ fn check(
     Ok(count)
 }
 
+/// Checks the size of a call, its place in the window, and the rate of its user. Returns its number of items.
+fn check_limits(
+    now: Duration,
+    method: &Method,
+    command: Option<CommandId>,
+    rights: &LimitedRights,
+    user: &User,
+) -> Result<u64, NotExecuted> {
+    let count = items(method).max(1);
+    if count > user.burst() {
+        return Err(NotExecuted::TooManyItems { count, limit: user.burst() });
+    }
+
+    let bytes = size(method);
+    let limit = u64::from(rights.limits.call_bytes);
+    if bytes > limit {
+        return Err(NotExecuted::TooLarge { bytes, limit });
+    }
+
+    if let Some(command) = command
+        && command.sequence.get().saturating_sub(command.answered_below.get()) >= USER_WINDOW
+    {
+        return Err(Denial::TooMany.into());
+    }
+
+    if *method == Method::CloseOwnSession {
+        // A client that has just used up its burst can still end properly.
+        user.check_debt(now, DEBT_TO_RESUME)?;
+    } else {
+        user.has_items(now, count)?;
+    }
+    Ok(count)
+}
+
+/// Returns the shapes that the node gets with a call. The client has `stated` some, and its rights have `required` some.
+fn shapes_to_state(
+    method: &Method,
+    stated: &[(Name, Shape)],
+    required: Vec<(Name, Shape)>,
+) -> Result<List<(Name, Shape)>, Denial> {
+    // The first command would otherwise give a collection the client's types for good.
+    for (name, shape) in stated {
+        for (required_name, required_shape) in &required {
+            if required_name == name && required_shape != shape {
+                return Err(Denial::WrongType);
+            }
+        }
+    }
+
+    if let Method::Read(query) = method {
+        let of_query = stated.iter().find(|(name, _)| query.collection() == Some(name));
+        return Ok(of_query.into_iter().cloned().collect());
+    }
+    Ok(List::from_iter(required))
+}
+
+/// Measures the contents of a follow. For a prefix, it stops once they exceed `limit`.
+fn measure_contents(
+    found: Option<CollectionRef<'_>>,
+    kind: CollectionKind,
+    prefix: &Bytes,
+    limit: u64,
+) -> Result<ContentsSize, Denial> {
+    let mut size = ContentsSize::default();
+    if kind == CollectionKind::Map && !prefix.is_empty() {
+        for entry in with_prefix(found, prefix)? {
+            if size.bytes > limit {
+                break;
+            }
+            size.bytes += entry.len_u64() + ITEM_BYTES;
+            size.items += 1;
+        }
+    } else if kind != CollectionKind::Jobs
+        && let Some(collection) = found
+    {
+        size.items = collection.len();
+        size.bytes = collection.bytes() + size.items * ITEM_BYTES;
+    }
+    Ok(size)
+}
+
 /// Returns the number of keys and values in a call, if it can be permitted.
 fn items(method: &Method) -> u64 {
-    // The jobs of a claim are limited by its right.
-    let of_command =
-        |it: &CollectionCommand| if let CollectionCommand::Jobs(_) = it { 1 } else { it.steps() };
     if let Method::Command(_, command) = method {
-        of_command(command)
+        items_of_command(command)
     } else if let Method::Transaction(transaction) = method {
-        let commands = transaction.commands.iter().map(|(_, it)| of_command(it));
-        commands.fold(transaction.conditions.len() as u64, u64::saturating_add)
+        let mut items = transaction.conditions.len() as u64;
+        for (_, command) in transaction.commands.iter() {
+            items = items.saturating_add(items_of_command(command));
+        }
+        items
     } else if let Method::Read(Query::Map { query: MapQuery::Get(keys), .. })
     | Method::Read(Query::Record { query: RecordQuery::Get(keys), .. })
     | Method::RemoteRead(RemoteRead { query: Some(RemoteQuery::Get(keys)), .. }) = method
@@ -194,6 +267,11 @@ fn items(method: &Method) -> u64 {
     }
 }
 
+fn items_of_command(command: &CollectionCommand) -> u64 {
+    // The jobs of a claim are limited by its right.
+    if matches!(command, CollectionCommand::Jobs(_)) { 1 } else { command.steps() }
+}
+
 /// Returns the size of the names, keys and values in a call, if it can be permitted.
 fn size(method: &Method) -> u64 {
     match method {
@@ -201,7 +279,9 @@ fn size(method: &Method) -> u64 {
         Method::Transaction(transaction) => transaction.size(),
         Method::Read(query) => query.size(),
         Method::RemoteRead(read) => read.size(),
-        Method::Publish(it) => it.emitter.len_u64() + it.event.len_u64() + it.payload.len_u64(),
+        Method::Publish(publish) => {
+            publish.emitter.len_u64() + publish.event.len_u64() + publish.payload.len_u64()
+        }
         Method::Follow { follow, .. } => follow.prefix.len_u64(),
         Method::Submit(_)
         | Method::Process(_)
@@ -209,21 +289,6 @@ fn size(method: &Method) -> u64 {
         | Method::OpenOwnSession
         | Method::CloseOwnSession
         | Method::OpenOwnLease => 0,
-    }
-}
-
-impl Gaps {
-    /// Returns whether the group would skip this command, since an earlier one was not passed on. Its client could
-    /// then not know that it has not run.
-    fn blocks(&mut self, command: Option<CommandId>) -> bool {
-        let Some(CommandId { session, sequence, answered_below }) = command else { return false };
-        let window = answered_below.get()..answered_below.get() + USER_WINDOW;
-        self.0.retain(|it| it.0 == session && it.1 != sequence && window.contains(&it.1.get()));
-        self.0.iter().any(|it| it.1 < sequence)
-    }
-
-    fn add(&mut self, command: Option<CommandId>) {
-        self.0.extend(command.map(|it| (it.session, it.sequence)));
     }
 }
 

@@ -1,21 +1,34 @@
 //! The state machine that serves clients beside the node of a member.
 //!
-//! `receive.rs` handles the frames of clients, `calls.rs` makes their requests, `routes.rs` finds the
-//! followers of a change, and `updates.rs` decides what a connection gets, and when. `limited.rs` and `users.rs`
-//! restrict limited clients. `reads.rs`, `pops.rs` and `results.rs` keep results within the memory that `room.rs` counts.
+//! - A connection: `admission.rs` checks its token, `access.rs` has what it may do, and `sweep.rs` has its timeouts.
+//! - From clients: `receive.rs` handles their frames, and `calls.rs` and `pings.rs` make their requests.
+//! - To clients: `changes.rs` and `follows.rs` provide the data, and `updates.rs` decides when it is sent.
+//! - `limited.rs` and `users.rs` restrict limited clients.
+//! - `reads.rs`, `pops.rs` and `results.rs` keep results within the memory that `room.rs` counts.
 
+mod access;
+mod admission;
 mod calls;
+mod changes;
 mod connection;
 mod contents;
+mod follows;
+mod gaps;
 mod inbox;
 mod limited;
+mod pings;
 mod pops;
+mod queue;
 mod reads;
 mod receive;
 mod requests;
 mod results;
 mod room;
 mod routes;
+#[cfg(debug_assertions)]
+mod sums;
+mod sweep;
+mod tokens;
 mod updates;
 mod users;
 
@@ -26,14 +39,17 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use self::connection::{Connection, Stage, Turn};
+use self::connection::Connection;
+use self::inbox::UncheckedFrame;
 use self::requests::Requests;
 use self::routes::Routes;
+use self::tokens::TokenChecks;
 use self::users::Users;
-use super::limits::ticks;
+use super::ids::ConnectionId;
+use super::limits::{duration, ticks};
 use super::rights::Rights;
 use crate::config::Config;
-use crate::interface::{Input, Membership};
+use crate::interface::{Event, Input, Output};
 use crate::node::Node;
 use crate::protocol::{Goodbye, ToClient, Wire};
 use crate::requests::FIRST_CLIENT_REQUEST;
@@ -53,26 +69,21 @@ pub struct Gateway {
     tick: Duration,
     request_timeout: Ticks,
     max_entry_bytes: u64,
-    connections: SortedMap<u64, Box<Connection>>,
-    /// The connections that are not admitted, by their age.
-    anonymous: SortedSet<(Duration, u64)>,
-    /// The tokens that wait for their check, and the number of checks in progress.
-    tokens: (VecDeque<(u64, String)>, usize),
+    connections: SortedMap<ConnectionId, Box<Connection>>,
+    /// The connections that are not admitted, by the time at which they were opened.
+    anonymous: SortedSet<(Duration, ConnectionId)>,
+    tokens: TokenChecks,
     /// The connections by their leases.
-    owners: SortedMap<Index, u64>,
+    owners: SortedMap<Index, ConnectionId>,
     users: Users,
-    /// The frames of limited clients, whose checks need the node.
-    unchecked: Vec<(u64, Bytes)>,
-    /// The users that were disconnected while a check of a token may have been in progress, and when.
-    revoked: VecDeque<(String, Duration)>,
+    unchecked: Vec<UncheckedFrame>,
     /// The time of the last input or flush.
     now: Duration,
     routes: Routes,
     requests: Requests,
     /// The connections that get a frame at once.
-    due: VecDeque<u64>,
-    /// Those that only have changes, and when they get them.
-    batch: (Vec<u64>, Duration),
+    due: VecDeque<ConnectionId>,
+    batch: Batch,
     next_sweep: Duration,
     /// Whether the node has halted or was removed.
     is_unavailable: bool,
@@ -80,9 +91,17 @@ pub struct Gateway {
     version: u8,
     outputs: Vec<GatewayOutput>,
     status: GatewayStatus,
+    /// For encoding messages and frames.
     buffer: Vec<u8>,
     /// The shapes of the last call, whose memory the next one can mostly share.
     shapes: Arc<[(Name, Shape)]>,
+}
+
+/// The connections that only have changes. They get their updates together.
+#[derive(Debug, Default)]
+struct Batch {
+    connections: Vec<ConnectionId>,
+    due_at: Duration,
 }
 
 /// The limits of a [`Gateway`].
@@ -172,9 +191,9 @@ impl Gateway {
     /// contents again.
     pub fn new(mut settings: GatewaySettings, config: &Config, tick: Duration) -> Self {
         // A shorter lease would end during an election.
-        let shortest =
-            super::limits::duration(config.election_timeout, tick).saturating_mul(SHORTEST_LEASE);
+        let shortest = duration(config.election_timeout, tick).saturating_mul(SHORTEST_LEASE);
         settings.lease_time = settings.lease_time.min(LONGEST_LEASE).max(shortest);
+
         Self {
             settings,
             tick,
@@ -182,16 +201,15 @@ impl Gateway {
             max_entry_bytes: config.max_entry_bytes,
             connections: SortedMap::new(),
             anonymous: SortedSet::new(),
-            tokens: Default::default(),
+            tokens: TokenChecks::default(),
             owners: SortedMap::new(),
             users: Users::default(),
             unchecked: Vec::new(),
-            revoked: VecDeque::new(),
             now: Duration::ZERO,
             routes: Routes::default(),
             requests: Requests::new(),
             due: VecDeque::new(),
-            batch: Default::default(),
+            batch: Batch::default(),
             next_sweep: Duration::ZERO,
             is_unavailable: false,
             version: 0,
@@ -206,33 +224,41 @@ impl Gateway {
     pub fn accept(&mut self, now: Duration, input: GatewayInput) {
         self.now = now;
         match input {
-            GatewayInput::Opened(id) => self.on_opened(now, id),
-            GatewayInput::Received(id, frame) => match self.connections.get(&id) {
-                Some(it) if it.rights.is_some() => self.unchecked.push((id, frame)),
-                _ => self.receive(id, &frame, None),
-            },
-            GatewayInput::Sent(id) => self.on_sent(id),
-            GatewayInput::Closed(id) => drop(self.remove(id)),
-            GatewayInput::Authenticated(id, rights) => self.on_authenticated(id, rights),
-            GatewayInput::Disconnect(user) => {
-                self.close_where(Goodbye::Expired, &|it| {
-                    it.user.as_ref().is_some_and(|it| *it.0 == *user.as_bytes())
-                });
-                self.revoked.retain(|(_, at)| now < *at + 2 * GREETING_TIME);
-                self.revoked.push_back((user, now));
+            GatewayInput::Opened(id) => self.on_opened(ConnectionId(id)),
+            GatewayInput::Received(id, frame) => self.on_received(ConnectionId(id), frame),
+            GatewayInput::Sent(id) => self.on_sent(ConnectionId(id)),
+            GatewayInput::Closed(id) => self.remove(ConnectionId(id)),
+            GatewayInput::Authenticated(id, rights) => {
+                self.on_authenticated(ConnectionId(id), rights)
             }
+            GatewayInput::Disconnect(user) => self.disconnect_user(user),
         }
     }
 
     /// Adds the requests of clients to the inputs of the next step of the node.
     pub fn requests(&mut self, node: &mut Node, add: &mut dyn FnMut(Input)) {
         let serving = node.serving();
-        for (id, frame) in core::mem::take(&mut self.unchecked) {
-            self.receive(id, &frame, Some(&serving));
+        for UncheckedFrame { connection, frame } in core::mem::take(&mut self.unchecked) {
+            self.receive(connection, &frame, Some(&serving));
         }
         self.make_requests(&serving, add);
-        let (requests, bytes) = self.requests.usage();
-        node.reserve_for_clients(requests, bytes);
+
+        let load = self.requests.load();
+        node.reserve_for_clients(load.requests, load.bytes);
+    }
+
+    /// Takes an output of the node. Returns it unless it is a reply to one of the gateway's requests.
+    pub fn observe(&mut self, output: Output) -> Option<Output> {
+        if let Output::Event(Event::Emitted(emission)) = &output {
+            self.route_emission(emission);
+        }
+
+        let Output::Reply(reply) = output else { return Some(output) };
+        let Some(purpose) = self.requests.finish(reply.id) else {
+            return Some(Output::Reply(reply));
+        };
+        self.on_answered(purpose, reply.outcome);
+        None
     }
 
     /// Adds the outputs after a step of the node. Returns the time of the next call without inputs.
@@ -245,24 +271,20 @@ impl Gateway {
         self.now = now;
         self.route_changes(node);
         if self.next_sweep <= now {
-            self.sweep(now, node);
+            self.sweep(node);
         }
         self.check_tokens();
+
         let serving = node.serving();
+        self.version = serving.state.members().version();
         self.serve_reads(&serving);
-        self.send_updates(now, &serving);
+        self.report_renewals(&serving);
+        self.send_updates(&serving);
         outputs.append(&mut self.outputs);
-        if !self.due.is_empty() || self.requests.has_work() || !self.unchecked.is_empty() {
-            return now;
-        }
-        let sweep =
-            if self.connections.is_empty() && self.users.is_empty() && self.requests.usage().0 == 0
-            {
-                Duration::MAX
-            } else {
-                self.next_sweep
-            };
-        if self.batch.0.is_empty() { sweep } else { sweep.min(self.batch.1) }
+
+        #[cfg(debug_assertions)]
+        self.assert_sums();
+        self.next_flush()
     }
 
     /// Returns whether a request with this id may be that of a gateway.
@@ -278,92 +300,97 @@ impl Gateway {
 
     /// Returns the load and the counts.
     pub fn status(&self) -> GatewayStatus {
-        let (clients, leases) = (self.connections.len() as u64, self.owners.len() as u64);
-        GatewayStatus { clients, leases, follows: self.routes.len(), ..self.status }
+        GatewayStatus {
+            clients: self.connections.len() as u64,
+            leases: self.owners.len() as u64,
+            follows: self.routes.len(),
+            ..self.status
+        }
+    }
+
+    fn next_flush(&self) -> Duration {
+        if !self.due.is_empty() || self.requests.has_work() || !self.unchecked.is_empty() {
+            return self.now;
+        }
+
+        let is_idle = self.connections.is_empty()
+            && self.users.is_empty()
+            && self.requests.pending.is_empty();
+        let next_sweep = if is_idle { Duration::MAX } else { self.next_sweep };
+        if self.batch.connections.is_empty() {
+            next_sweep
+        } else {
+            next_sweep.min(self.batch.due_at)
+        }
     }
 
     fn lease_ticks(&self) -> Ticks {
         ticks(self.settings.lease_time, self.tick)
     }
 
-    /// Closes the connections that are silent, or that this node cannot serve.
-    fn sweep(&mut self, now: Duration, node: &Node) {
-        self.next_sweep = now + SWEEP_INTERVAL;
-        let status = node.status();
-        self.is_unavailable = status.halted
-            || matches!(status.membership, Membership::Removed | Membership::OutOfService);
-        if self.is_unavailable {
-            self.close_where(Goodbye::Unavailable, &|_| true);
+    fn close_where(&mut self, reason: Goodbye, must_close: &dyn Fn(&Connection) -> bool) {
+        let mut closing = Vec::new();
+        for (&id, connection) in &self.connections {
+            if must_close(connection) {
+                closing.push(id);
+            }
         }
-        self.find_abandoned_calls();
-        for (_, connection) in self.connections.iter_mut() {
-            connection.pop_estimate /= 2;
-        }
-        for turns in &mut self.requests.turns {
-            // A waiting pop may have timed out.
-            turns.pool.has_changed = true;
-            debug_assert!(!self.connections.is_empty() || turns.pool.is_empty());
-        }
-        self.close_where(Goodbye::Expired, &|it| {
-            it.user.as_ref().is_some_and(|(_, end)| *end <= now)
-        });
-        self.users.sweep(now);
-        self.tokens.0.retain(|(id, _)| self.connections.contains_key(id));
-        let limit = self.settings.lease_time;
-        // A browser delays the timers of a hidden page, but not its frames. An update makes it ping.
-        let silent = self
-            .connections
-            .iter()
-            .filter(|(_, it)| it.stage == Stage::Open && it.sealed_at + limit / 4 < now);
-        for id in silent.map(|(id, _)| *id).collect::<Vec<_>>() {
-            self.wake(id, Turn::WithBatch);
-        }
-        self.close_where(Goodbye::TooSlow, &|it| {
-            // Contents keep an old version of their collection in memory.
-            let since = it
-                .writing_since
-                .map(|since| if it.rights.is_some() { it.sealed_at } else { since });
-            since.is_some_and(|since| since + limit < now)
-        });
-        self.close_where(Goodbye::TimedOut, &|it| {
-            it.heard_at + if it.stage < Stage::Welcomed { GREETING_TIME } else { limit } < now
-        });
-    }
 
-    fn close_where(&mut self, reason: Goodbye, is_closed: &dyn Fn(&Connection) -> bool) {
-        let closed = self.connections.iter().filter(|(_, it)| is_closed(it)).map(|(id, _)| *id);
-        for id in closed.collect::<Vec<_>>() {
+        for id in closing {
             self.close(id, reason.clone());
         }
     }
 
-    fn close(&mut self, id: u64, reason: Goodbye) {
-        if self.remove(id).is_none() {
+    /// Ends a connection, and sends the reason to its client.
+    fn close(&mut self, id: ConnectionId, reason: Goodbye) {
+        if !self.connections.contains_key(&id) {
             return;
         }
-        self.status.too_slow += u64::from(reason == Goodbye::TooSlow);
-        self.status.denied += u64::from(matches!(reason, Goodbye::Denied(_)));
+        self.remove(id);
+
+        if reason == Goodbye::TooSlow {
+            self.status.too_slow += 1;
+        } else if matches!(reason, Goodbye::Denied(_)) {
+            self.status.denied += 1;
+        }
+
         let frame = self.encode(&ToClient::Bye(reason.clone()));
-        self.outputs.push(GatewayOutput::Send(id, frame));
-        self.outputs.push(GatewayOutput::Close(id, reason));
+        self.outputs.push(GatewayOutput::Send(id.0, frame));
+        self.outputs.push(GatewayOutput::Close(id.0, reason));
     }
 
-    /// The lists of waiting connections may keep its number.
-    fn remove(&mut self, id: u64) -> Option<Box<Connection>> {
-        let mut connection = self.connections.remove(&id)?;
+    /// Forgets a connection. The lists of waiting connections may keep its number.
+    fn remove(&mut self, id: ConnectionId) {
+        let Some(mut connection) = self.connections.remove(&id) else { return };
+
         let pool = self.requests.pool_of(&connection);
         connection.room.on_closed(pool);
-        self.anonymous.remove(&(connection.heard_at, id));
-        connection.follows.iter().for_each(|follow| self.routes.remove(follow, id));
-        self.replace_lease(id, connection.lease, None);
-        connection.rights.iter().for_each(|it| self.users.leave(&it.user));
         self.status.waiting_bytes -= connection.queue.share();
-        Some(connection)
+
+        self.anonymous.remove(&(connection.heard_at, id));
+        for follow in &connection.follows {
+            self.routes.remove(follow, id);
+        }
+        self.replace_lease(id, connection.lease, None);
+        if let Some(rights) = connection.access.limited() {
+            self.users.leave(&rights.user);
+        }
     }
 
-    fn replace_lease(&mut self, id: u64, old: Option<Index>, new: Option<Index>) {
+    fn set_lease(&mut self, id: ConnectionId, lease: Option<Index>) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        let old = core::mem::replace(&mut connection.lease, lease);
+        // The client forgets them, too.
+        connection.holdings.clear();
+        self.replace_lease(id, old, lease);
+    }
+
+    /// Updates `owners` for a connection whose lease has changed.
+    fn replace_lease(&mut self, id: ConnectionId, old: Option<Index>, new: Option<Index>) {
         // The client may have a later connection to this gateway.
-        if let Some(old) = old.filter(|old| self.owners.get(old) == Some(&id)) {
+        if let Some(old) = old
+            && self.owners.get(&old) == Some(&id)
+        {
             self.owners.remove(&old);
         }
         if let Some(new) = new {
@@ -377,11 +404,6 @@ impl Gateway {
         Bytes::copy_from(&self.buffer)
     }
 }
-
-const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The time for a client to present its token, and for the program to check it.
-const GREETING_TIME: Duration = Duration::from_secs(5);
 
 /// In election timeouts.
 const SHORTEST_LEASE: u32 = 5;

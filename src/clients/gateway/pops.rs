@@ -6,8 +6,10 @@
 //! reserves more.
 
 use super::Gateway;
+use super::access::Tier;
 use super::connection::Connection;
 use super::room::{MODEST_RESULT, Reserved};
+use crate::clients::ids::ConnectionId;
 use crate::clients::limits::{USER_WINDOW, duration};
 use crate::commands::{Operation, PopBound, RESULT_LIMITS_FROM_VERSION};
 use crate::interface::{Outcome, RequestKind, Unknown};
@@ -26,9 +28,9 @@ pub(super) enum Reservation {
 
 impl Gateway {
     /// Reserves room for the next call of a connection, which pops, and writes the bound into it.
-    pub(super) fn reserve_for_pop(&mut self, id: u64, node: &Serving<'_>) -> Reservation {
+    pub(super) fn reserve_for_pop(&mut self, id: ConnectionId, node: &Serving<'_>) -> Reservation {
         let connection = self.connections.get_mut(&id).expect("it has a call");
-        let is_limited = connection.rights.is_some();
+        let tier = connection.access.tier();
         let limit = connection.max_result_bytes(self.settings.max_waiting_bytes);
         let pool = self.requests.pool_of(connection);
         let Connection { inbox, room, pop_estimate, .. } = &mut **connection;
@@ -57,7 +59,7 @@ impl Gateway {
         // A client repeats skipped commands only in its own session. The other results of a transaction have no
         // bound, so a limited client gets one such result at a time.
         let needs_all = !node.state.is_client_session(command.session)
-            || is_limited && matches!(operation, Operation::Transaction(_));
+            || (tier == Tier::Limited && matches!(operation, Operation::Transaction(_)));
         let bytes = if needs_all { limit } else { *pop_estimate };
         if !fits(bytes) {
             return Reservation::NoRoom;
@@ -68,11 +70,13 @@ impl Gateway {
             let narrow = |bytes: u64| u32::try_from(bytes).expect("a result fits into a frame");
             *bound = Some(PopBound { room: narrow(bytes), limit: narrow(limit) });
         }
-        Reservation::Made(Reserved { bytes, is_first: command.sequence == command.answered_below })
+
+        let is_first = command.sequence == command.answered_below;
+        Reservation::Made(Reserved { bytes, is_first })
     }
 
     /// Ends the reservation of a pop that the node has answered.
-    pub(super) fn release_pop(&mut self, id: u64, reserved: Reserved, outcome: &Outcome) {
+    pub(super) fn release_pop(&mut self, id: ConnectionId, reserved: Reserved, outcome: &Outcome) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let pool = self.requests.pool_of(connection);
         connection.room.release(reserved.bytes, pool);

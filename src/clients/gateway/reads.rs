@@ -10,14 +10,16 @@ use alloc::boxed::Box;
 use core::mem::replace;
 
 use super::Gateway;
+use super::access::Tier;
 use super::inbox::Read;
+use crate::clients::ids::{CallId, ConnectionId};
 use crate::commands::{Query, Refusal};
 use crate::interface::{ExpectedTypes, Outcome, Request, RequestKind};
 use crate::node::Serving;
 
 impl Read {
     /// Takes the query out of a request that returns values. The rest of the request confirms the read.
-    pub(super) fn take_from(id: u64, request: &mut Request) -> Option<Box<Self>> {
+    pub(super) fn take_from(id: CallId, request: &mut Request) -> Option<Box<Self>> {
         let RequestKind::Read(query) = &mut *request.kind else { return None };
         if !query.returns_values() {
             return None;
@@ -44,10 +46,12 @@ impl Read {
 }
 
 impl Gateway {
-    pub(super) fn on_read_confirmed(&mut self, id: u64, read: Read) {
+    pub(super) fn on_read_confirmed(&mut self, id: ConnectionId, read: Read) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         connection.inbox.bytes += read.query.size();
         connection.inbox.reads.push_back(read);
+
+        // With earlier reads, it already waits for its turn or for room.
         if connection.inbox.reads.len() == 1 {
             self.requests.turns_of(connection).readers.push_back(id);
         }
@@ -55,10 +59,10 @@ impl Gateway {
 
     /// Answers one read of each connection in turn. Trusted and limited clients have separate budgets.
     pub(super) fn serve_reads(&mut self, node: &Serving<'_>) {
-        for class in 0..self.requests.turns.len() {
+        for tier in Tier::ALL {
             let mut work = 0;
             while work < STEP_BUDGET
-                && let Some(id) = self.requests.turns[class].readers.pop_front()
+                && let Some(id) = self.requests.turns_mut(tier).readers.pop_front()
             {
                 work += self.serve_read(id, node);
             }
@@ -66,7 +70,7 @@ impl Gateway {
     }
 
     /// Answers the next read of a connection, or lets it wait for room. Returns the work in bytes.
-    fn serve_read(&mut self, id: u64, node: &Serving<'_>) -> u64 {
+    fn serve_read(&mut self, id: ConnectionId, node: &Serving<'_>) -> u64 {
         let Some(connection) = self.connections.get_mut(&id) else { return 0 };
         let Some(read) = connection.inbox.reads.pop_front() else { return 0 };
         let turns = self.requests.turns_of(connection);

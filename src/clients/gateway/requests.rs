@@ -7,9 +7,11 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
+use super::access::Tier;
 use super::connection::Connection;
 use super::inbox::{Read, WaitingCall};
 use super::room::{Pool, Reserved};
+use crate::clients::ids::{CallId, ConnectionId, PingId};
 use crate::interface::{Demand, Input, Request, RequestKind, WaitsFor};
 use crate::requests::FIRST_CLIENT_REQUEST;
 use crate::types::{Index, RecentMap, RequestId};
@@ -18,37 +20,63 @@ use crate::types::{Index, RecentMap, RequestId};
 pub(super) struct Requests {
     pub(super) pending: RecentMap<RequestId, Purpose>,
     next_id: u64,
-    /// Those of trusted clients, and those of limited ones.
-    pub(super) turns: [Turns; 2],
+    trusted: Turns,
+    limited: Turns,
     /// The calls of closed connections that may wait for a long time.
     pub(super) abandoned: Vec<RequestId>,
+    /// The number of pending renewals.
     pub(super) renewals: u64,
     /// The connections with a lease and a ping that waits.
-    pub(super) renewers: VecDeque<u64>,
-    /// The connections that wait for the next shared read, with their pings. Without one, they are resuming.
-    pub(super) readers: Vec<(u64, Option<u64>)>,
+    pub(super) renewers: VecDeque<ConnectionId>,
+    /// The connections that wait for the next shared read.
+    pub(super) readers: Vec<Reader>,
+    /// Whether a shared read is pending.
     pub(super) is_reading: bool,
-    /// The renewals that the group has confirmed in this step: the connection, the ping and the lease.
-    pub(super) renewed: Vec<(u64, u64, Index)>,
+    /// The renewals that the group has confirmed in this step.
+    pub(super) renewed: Vec<Renewal>,
 }
 
+/// The calls of one [`Tier`].
 #[derive(Debug, Default)]
 pub(super) struct Turns {
-    /// The number and the size of the pending calls, by what they wait for.
-    calls: [(u64, u64); 3],
+    pub(super) loads: Loads,
     /// The connections with calls that wait.
-    pub(super) callers: VecDeque<u64>,
+    pub(super) callers: VecDeque<ConnectionId>,
     /// The connections with confirmed reads that wait.
-    pub(super) readers: VecDeque<u64>,
+    pub(super) readers: VecDeque<ConnectionId>,
     pub(super) pool: Pool,
+}
+
+/// The pending calls, by what they wait for.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Loads {
+    group: Load,
+    external_store: Load,
+    subscribers: Load,
+}
+
+/// A number of pending requests, and their size.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Load {
+    pub(super) requests: u64,
+    pub(super) bytes: u64,
 }
 
 #[derive(Debug)]
 pub(super) enum Purpose {
-    Call { connection: u64, id: u64, demand: Demand, kind: CallKind, is_limited: bool },
+    Call(PendingCall),
     Cancellation,
-    Renewal { connection: u64, ping: u64, lease: Index },
-    SharedRead(Vec<(u64, Option<u64>)>),
+    Renewal(Renewal),
+    SharedRead(Vec<Reader>),
+}
+
+#[derive(Debug)]
+pub(super) struct PendingCall {
+    pub(super) connection: ConnectionId,
+    pub(super) id: CallId,
+    pub(super) demand: Demand,
+    pub(super) kind: CallKind,
+    pub(super) tier: Tier,
 }
 
 /// What the gateway has to do when the node answers a call.
@@ -60,40 +88,70 @@ pub(super) enum CallKind {
     Read(Box<Read>),
 }
 
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Renewal {
+    pub(super) connection: ConnectionId,
+    pub(super) ping: PingId,
+    pub(super) lease: Index,
+}
+
+/// A connection that waits for a linearizable read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reader {
+    pub(super) connection: ConnectionId,
+    /// The ping that the read answers. Without one, the connection is resuming.
+    pub(super) ping: Option<PingId>,
+}
+
 impl Requests {
     pub(super) fn new() -> Self {
-        let (turns, renewals, renewers, readers, is_reading, renewed) = Default::default();
-        let (pending, next_id, abandoned) = (RecentMap::new(), FIRST_CLIENT_REQUEST, Vec::new());
         Self {
-            pending,
-            next_id,
-            turns,
-            abandoned,
-            renewals,
-            renewers,
-            readers,
-            is_reading,
-            renewed,
+            pending: RecentMap::new(),
+            next_id: FIRST_CLIENT_REQUEST,
+            trusted: Turns::default(),
+            limited: Turns::default(),
+            abandoned: Vec::new(),
+            renewals: 0,
+            renewers: VecDeque::new(),
+            readers: Vec::new(),
+            is_reading: false,
+            renewed: Vec::new(),
         }
     }
 
-    /// Returns the number and the size of the pending requests.
-    pub(super) fn usage(&self) -> (u64, u64) {
-        let bytes: u64 = self.turns.iter().flat_map(|it| it.calls).map(|(_, bytes)| bytes).sum();
-        (self.pending.len() as u64, bytes + RENEWAL_BYTES * self.renewals)
+    /// Returns what the pending requests take of the limits of the node.
+    pub(super) fn load(&self) -> Load {
+        let call_bytes = self.trusted.loads.bytes() + self.limited.loads.bytes();
+        Load {
+            requests: self.pending.len() as u64,
+            bytes: call_bytes + RENEWAL_BYTES * self.renewals,
+        }
     }
 
     pub(super) fn has_work(&self) -> bool {
-        self.may_call(false)
-            || self.may_call(true)
+        self.has_work_for(Tier::Trusted)
+            || self.has_work_for(Tier::Limited)
             || self.may_renew()
             || self.may_read()
             || !self.abandoned.is_empty()
-            || self.turns.iter().any(|turns| !turns.readers.is_empty() || turns.pool.has_work())
+    }
+
+    pub(super) fn turns(&self, tier: Tier) -> &Turns {
+        match tier {
+            Tier::Trusted => &self.trusted,
+            Tier::Limited => &self.limited,
+        }
+    }
+
+    pub(super) fn turns_mut(&mut self, tier: Tier) -> &mut Turns {
+        match tier {
+            Tier::Trusted => &mut self.trusted,
+            Tier::Limited => &mut self.limited,
+        }
     }
 
     pub(super) fn turns_of(&mut self, connection: &Connection) -> &mut Turns {
-        &mut self.turns[usize::from(connection.rights.is_some())]
+        self.turns_mut(connection.access.tier())
     }
 
     pub(super) fn pool_of(&mut self, connection: &Connection) -> &mut Pool {
@@ -102,15 +160,23 @@ impl Requests {
 
     /// Gives the connections that wait for room another turn, if they may have room now.
     pub(super) fn resume_waiting(&mut self) {
-        for Turns { callers, readers, pool, .. } in &mut self.turns {
-            if core::mem::take(&mut pool.has_changed) {
+        for tier in Tier::ALL {
+            let Turns { callers, readers, pool, .. } = self.turns_mut(tier);
+            if pool.has_changed {
+                pool.has_changed = false;
                 callers.extend(pool.poppers.drain(..));
                 readers.extend(pool.readers.drain(..));
             }
         }
     }
 
-    pub(super) fn enqueue(&mut self, id: u64, connection: &mut Connection, call: WaitingCall) {
+    /// Lets a call wait for the turn of its connection.
+    pub(super) fn enqueue(
+        &mut self,
+        id: ConnectionId,
+        connection: &mut Connection,
+        call: WaitingCall,
+    ) {
         let turns = self.turns_of(connection);
         let inbox = &mut connection.inbox;
         inbox.bytes += call.request.demand().bytes;
@@ -127,19 +193,17 @@ impl Requests {
         }
     }
 
-    pub(super) fn take_turn(&mut self, id: u64, is_limited: bool) {
-        self.turns[usize::from(is_limited)].callers.push_back(id);
-    }
-
-    pub(super) fn synchronize(&mut self, id: u64, ping: Option<u64>) {
-        self.readers.push((id, ping));
+    /// Lets a connection wait for the next shared read.
+    pub(super) fn synchronize(&mut self, connection: ConnectionId, ping: Option<PingId>) {
+        self.readers.push(Reader { connection, ping });
     }
 
     /// Lets the ping of a connection wait for its turn, unless an earlier one is not answered yet.
-    pub(super) fn on_ping(&mut self, id: u64, connection: &mut Connection) {
+    pub(super) fn on_ping(&mut self, id: ConnectionId, connection: &mut Connection) {
         if connection.is_renewing || connection.ping.is_none() {
             return;
         }
+
         connection.is_renewing = true;
         match connection.lease {
             Some(_) => self.renewers.push_back(id),
@@ -147,20 +211,17 @@ impl Requests {
         }
     }
 
-    pub(super) fn may_call(&self, is_limited: bool) -> bool {
-        !self.turns[usize::from(is_limited)].callers.is_empty() && self.has_room(None, is_limited)
+    pub(super) fn may_call(&self, tier: Tier) -> bool {
+        !self.turns(tier).callers.is_empty() && self.has_room(Some(WaitsFor::Group), tier)
     }
 
-    /// Limited clients have their own room, which is half as large.
-    pub(super) fn has_room(&self, waits_for: Option<WaitsFor>, is_limited: bool) -> bool {
-        let party = waits_for.unwrap_or(WaitsFor::Group) as usize;
-        let (calls, bytes) = self.turns[usize::from(is_limited)].calls[party];
-        calls < MAX_CALLS >> u8::from(is_limited) && bytes < MAX_CALL_BYTES >> u8::from(is_limited)
-    }
-
-    pub(super) fn calls_like(&mut self, demand: &Demand, is_limited: bool) -> &mut (u64, u64) {
-        &mut self.turns[usize::from(is_limited)].calls
-            [demand.waits_for.unwrap_or(WaitsFor::Group) as usize]
+    pub(super) fn has_room(&self, waits_for: Option<WaitsFor>, tier: Tier) -> bool {
+        let load = self.turns(tier).loads.of(waits_for);
+        let limit = match tier {
+            Tier::Trusted => MAX_TRUSTED_LOAD,
+            Tier::Limited => MAX_LIMITED_LOAD,
+        };
+        load.requests < limit.requests && load.bytes < limit.bytes
     }
 
     pub(super) fn may_renew(&self) -> bool {
@@ -171,17 +232,79 @@ impl Requests {
         !self.readers.is_empty() && !self.is_reading
     }
 
+    /// Counts a request as pending, and returns the input for the node.
     pub(super) fn make(&mut self, request: Request, purpose: Purpose) -> Input {
+        match &purpose {
+            Purpose::Call(call) => self.turns_mut(call.tier).loads.add(&call.demand),
+            Purpose::Cancellation => {}
+            Purpose::Renewal(_) => self.renewals += 1,
+            Purpose::SharedRead(_) => {
+                debug_assert!(!self.is_reading, "one shared read is pending at a time");
+                self.is_reading = true;
+            }
+        }
+
         let id = RequestId::new(self.next_id);
         self.next_id += 1;
         self.pending.insert(id, purpose);
         Input::Request(id, request)
     }
+
+    /// Ends a request that the node has answered. Returns `None` if the gateway has not made it.
+    pub(super) fn finish(&mut self, id: RequestId) -> Option<Purpose> {
+        let purpose = self.pending.remove(&id)?;
+        match &purpose {
+            Purpose::Call(call) => self.turns_mut(call.tier).loads.remove(&call.demand),
+            Purpose::Cancellation => {}
+            Purpose::Renewal(_) => self.renewals -= 1,
+            Purpose::SharedRead(_) => self.is_reading = false,
+        }
+        Some(purpose)
+    }
+
+    fn has_work_for(&self, tier: Tier) -> bool {
+        let turns = self.turns(tier);
+        self.may_call(tier) || !turns.readers.is_empty() || turns.pool.has_work()
+    }
 }
 
-/// The most pending calls that wait for the same party, and their size.
-const MAX_CALLS: u64 = 1024;
-const MAX_CALL_BYTES: u64 = 8 << 20;
+impl Loads {
+    pub(super) fn add(&mut self, demand: &Demand) {
+        let load = self.of_mut(demand.waits_for);
+        load.requests += 1;
+        load.bytes += demand.bytes;
+    }
+
+    fn remove(&mut self, demand: &Demand) {
+        let load = self.of_mut(demand.waits_for);
+        load.requests -= 1;
+        load.bytes -= demand.bytes;
+    }
+
+    fn bytes(&self) -> u64 {
+        self.group.bytes + self.external_store.bytes + self.subscribers.bytes
+    }
+
+    fn of(&self, waits_for: Option<WaitsFor>) -> Load {
+        match waits_for {
+            None | Some(WaitsFor::Group) => self.group,
+            Some(WaitsFor::ExternalStore) => self.external_store,
+            Some(WaitsFor::Subscribers) => self.subscribers,
+        }
+    }
+
+    fn of_mut(&mut self, waits_for: Option<WaitsFor>) -> &mut Load {
+        match waits_for {
+            None | Some(WaitsFor::Group) => &mut self.group,
+            Some(WaitsFor::ExternalStore) => &mut self.external_store,
+            Some(WaitsFor::Subscribers) => &mut self.subscribers,
+        }
+    }
+}
+
+/// The most pending calls that wait for the same party.
+const MAX_TRUSTED_LOAD: Load = Load { requests: 1024, bytes: 8 << 20 };
+const MAX_LIMITED_LOAD: Load = Load { requests: 512, bytes: 4 << 20 };
 
 const MAX_RENEWALS: u64 = 512;
 

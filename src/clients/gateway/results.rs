@@ -2,11 +2,13 @@
 
 use super::Gateway;
 use super::users::DEBT_TO_RESUME;
+use crate::clients::ids::ConnectionId;
 use crate::clients::limits::MAX_FRAME_BYTES;
 use crate::interface::{NotExecuted, Outcome, Unknown};
 
 impl Gateway {
-    pub(super) fn admit_read_result(&mut self, id: u64, outcome: Outcome) -> Outcome {
+    /// Handles the result of a call without an effect, which may still fail.
+    pub(super) fn admit_read_result(&mut self, id: ConnectionId, outcome: Outcome) -> Outcome {
         let Outcome::Done { answer, .. } = &outcome else { return outcome };
         let Some(connection) = self.connections.get_mut(&id) else { return outcome };
         let bytes = answer.size();
@@ -18,7 +20,7 @@ impl Gateway {
         }
 
         // Reads that arrive together all pass the check of the rate before the first result is counted.
-        if let Some(rights) = &connection.rights {
+        if let Some(rights) = connection.access.limited() {
             let user = self.users.get(&rights.user);
             match user.check_debt(self.now, DEBT_TO_RESUME) {
                 Ok(()) => user.count(self.now, 0, bytes),
@@ -41,11 +43,15 @@ impl Gateway {
     }
 
     /// Handles the result of a call that has taken effect. Old values may be dropped, but popped ones are sent.
-    pub(super) fn admit_command_result(&mut self, id: u64, mut outcome: Outcome) -> Outcome {
+    pub(super) fn admit_command_result(
+        &mut self,
+        id: ConnectionId,
+        mut outcome: Outcome,
+    ) -> Outcome {
         let Outcome::Done { answer, .. } = &mut outcome else { return outcome };
         let Some(connection) = self.connections.get_mut(&id) else { return outcome };
         let mut bytes = answer.size();
-        if let Some(rights) = &connection.rights {
+        if let Some(rights) = connection.access.limited() {
             self.users.get(&rights.user).count(self.now, 0, bytes);
         }
 

@@ -5,15 +5,17 @@
 
 use alloc::vec::Vec;
 
+use crate::clients::ids::ConnectionId;
+
 /// The results of all trusted clients, or of all limited ones.
 #[derive(Debug, Default)]
 pub(super) struct Pool {
     /// The sum of [`Room::used`] for its connections.
     used: u64,
     /// The connections whose next call is a pop that waits for room.
-    pub(super) poppers: Vec<u64>,
+    pub(super) poppers: Vec<ConnectionId>,
     /// The connections whose next read waits for room.
-    pub(super) readers: Vec<u64>,
+    pub(super) readers: Vec<ConnectionId>,
     /// Whether those connections should try again.
     pub(super) has_changed: bool,
 }
@@ -49,8 +51,8 @@ impl Pool {
         self.has_changed && !(self.poppers.is_empty() && self.readers.is_empty())
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.used == 0
+    pub(super) fn used(&self) -> u64 {
+        self.used
     }
 
     fn free(&mut self, bytes: u64) {

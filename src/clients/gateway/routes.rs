@@ -2,35 +2,57 @@
 
 use alloc::vec::Vec;
 
+use crate::clients::ids::ConnectionId;
 use crate::interface::Follow;
 use crate::types::{Bytes, Name, SortedMap, SortedSet};
 
 #[derive(Debug, Default)]
 pub(super) struct Routes {
-    /// By collection, by the length of the prefix, and by the prefix. There are few different lengths.
-    followers: SortedMap<Name, SortedMap<usize, SortedMap<Bytes, SortedSet<u64>>>>,
+    /// By collection, and by the length of the prefix. There are few different lengths.
+    followers: SortedMap<Name, SortedMap<usize, ByPrefix>>,
     len: u64,
     /// Counts the changes that have followers.
     pub(super) routed: u64,
 }
+
+type ByPrefix = SortedMap<Bytes, SortedSet<ConnectionId>>;
 
 impl Routes {
     pub(super) fn len(&self) -> u64 {
         self.len
     }
 
-    pub(super) fn add(&mut self, Follow { name, prefix }: &Follow, id: u64) {
-        let lengths = self.followers.get_or_insert_with(name.clone(), SortedMap::new);
-        let prefixes = lengths.get_or_insert_with(prefix.len(), SortedMap::new);
-        self.len +=
-            u64::from(prefixes.get_or_insert_with(prefix.clone(), SortedSet::new).insert(id));
+    /// Counts what [`len`](Self::len) must return.
+    #[cfg(debug_assertions)]
+    pub(super) fn count(&self) -> u64 {
+        let mut count = 0;
+        for lengths in self.followers.values() {
+            for prefixes in lengths.values() {
+                for followers in prefixes.values() {
+                    count += followers.len() as u64;
+                }
+            }
+        }
+        count
     }
 
-    pub(super) fn remove(&mut self, Follow { name, prefix }: &Follow, id: u64) {
+    pub(super) fn add(&mut self, Follow { name, prefix }: &Follow, id: ConnectionId) {
+        let lengths = self.followers.get_or_insert_with(name.clone(), SortedMap::new);
+        let prefixes = lengths.get_or_insert_with(prefix.len(), SortedMap::new);
+        let followers = prefixes.get_or_insert_with(prefix.clone(), SortedSet::new);
+        if followers.insert(id) {
+            self.len += 1;
+        }
+    }
+
+    pub(super) fn remove(&mut self, Follow { name, prefix }: &Follow, id: ConnectionId) {
         let Some(lengths) = self.followers.get_mut(name) else { return };
         let Some(prefixes) = lengths.get_mut(&prefix.len()) else { return };
         let Some(followers) = prefixes.get_mut(prefix) else { return };
-        self.len -= u64::from(followers.remove(&id));
+        if followers.remove(&id) {
+            self.len -= 1;
+        }
+
         if followers.is_empty() {
             prefixes.remove(prefix);
         }
@@ -41,17 +63,24 @@ impl Routes {
     }
 
     /// Returns the followers of a key, or else all of the collection. One may occur several times.
-    pub(super) fn find(&self, name: &Name, key: Option<&[u8]>) -> Vec<u64> {
+    pub(super) fn find(&self, name: &Name, key: Option<&[u8]>) -> Vec<ConnectionId> {
         let mut found = Vec::new();
-        for (length, prefixes) in self.followers.get(name).into_iter().flatten() {
+        let Some(lengths) = self.followers.get(name) else { return found };
+
+        for (&length, prefixes) in lengths {
             match key {
-                Some(key) => found.extend(
-                    key.get(..*length)
-                        .and_then(|it| prefixes.get(it))
-                        .into_iter()
-                        .flat_map(SortedSet::iter),
-                ),
-                None => found.extend(prefixes.values().flat_map(SortedSet::iter)),
+                Some(key) => {
+                    if let Some(prefix) = key.get(..length)
+                        && let Some(followers) = prefixes.get(prefix)
+                    {
+                        found.extend(followers.iter());
+                    }
+                }
+                None => {
+                    for followers in prefixes.values() {
+                        found.extend(followers.iter());
+                    }
+                }
             }
         }
         found

@@ -10,7 +10,7 @@ use crate::types::{Bytes, SortedMap};
 pub(super) struct Users {
     by_name: SortedMap<Bytes, User>,
     /// The number of their connections.
-    pub(super) connections: usize,
+    connections: usize,
 }
 
 #[derive(Debug, Default)]
@@ -27,9 +27,21 @@ pub(super) struct User {
 
 /// A token bucket, stored as the time at which it is full again.
 #[derive(Debug, Default)]
-struct Rate(Duration);
+struct Rate {
+    full_at: Duration,
+}
 
 impl Users {
+    pub(super) fn connections(&self) -> usize {
+        self.connections
+    }
+
+    #[cfg(debug_assertions)]
+    pub(super) fn connections_by_user(&self) -> impl Iterator<Item = (&Bytes, u32)> {
+        self.by_name.iter().map(|(name, user)| (name, user.connections))
+    }
+
+    /// Counts a new connection of a user, whose limits replace the former ones.
     pub(super) fn admit(
         &mut self,
         now: Duration,
@@ -38,12 +50,15 @@ impl Users {
     ) -> Result<(), Denial> {
         let user = self.by_name.get_or_insert_with(name.clone(), User::default);
         user.limits = limits;
+
         if user.connections >= limits.connections {
             return Err(Denial::TooMany);
         }
         user.check_debt(now, DEBT_TO_RESUME)?;
         user.open(now)?;
-        (user.connections, self.connections) = (user.connections + 1, self.connections + 1);
+
+        user.connections += 1;
+        self.connections += 1;
         Ok(())
     }
 
@@ -62,13 +77,12 @@ impl Users {
 
     /// Forgets the users that have their whole allowance again, and no connection.
     pub(super) fn sweep(&mut self, now: Duration) {
-        self.by_name.retain(|_, it| {
-            it.connections > 0 || it.items.0.max(it.messages.0).max(it.openings.0) > now
-        });
+        self.by_name.retain(|_, user| user.connections > 0 || !user.has_whole_allowance(now));
     }
 }
 
 impl User {
+    /// Counts a new connection, session or lease.
     pub(super) fn open(&mut self, now: Duration) -> Result<(), Denial> {
         let burst = SECOND * self.limits.connections * 3;
         self.openings.take(now, SECOND, burst)
@@ -80,39 +94,51 @@ impl User {
     }
 
     pub(super) fn has_items(&self, now: Duration, items: u64) -> Result<(), Denial> {
-        Rate(self.items.0).take(now, self.cost(items), BURST)
+        self.items.check(now, self.cost(items), BURST)
     }
 
     /// Fails if it takes more than this time until the user has its whole allowance again.
     pub(super) fn check_debt(&self, now: Duration, most: Duration) -> Result<(), Denial> {
-        if self.items.0 > now + most { Err(Denial::TooFast) } else { Ok(()) }
+        if self.items.full_at > now + most { Err(Denial::TooFast) } else { Ok(()) }
     }
 
     /// Counts work, even beyond the allowance. Later calls are denied until it is paid for.
     pub(super) fn count(&mut self, now: Duration, items: u64, bytes: u64) {
         let cost = self.cost(items) + self.cost(bytes) / ITEM_BYTES;
-        self.items.0 = self.items.0.max(now).saturating_add(cost);
+        self.items.full_at = self.items.full_at.max(now).saturating_add(cost);
     }
 
     pub(super) fn receive(&mut self, now: Duration, messages: u64) -> Result<(), Denial> {
         self.messages.take(now, self.cost(messages) / MESSAGES_PER_ITEM, BURST)
     }
 
+    fn has_whole_allowance(&self, now: Duration) -> bool {
+        self.items.is_full(now) && self.messages.is_full(now) && self.openings.is_full(now)
+    }
+
+    /// Returns the time in which the allowance grows by this many items.
     fn cost(&self, items: u64) -> Duration {
-        Duration::from_nanos(
-            items.saturating_mul(1_000_000_000) / u64::from(self.limits.rate.max(1)),
-        )
+        let per_second = u64::from(self.limits.rate.max(1));
+        Duration::from_nanos(items.saturating_mul(1_000_000_000) / per_second)
     }
 }
 
 impl Rate {
-    fn take(&mut self, now: Duration, cost: Duration, burst: Duration) -> Result<(), Denial> {
-        let full_at = self.0.max(now) + cost;
+    fn is_full(&self, now: Duration) -> bool {
+        self.full_at <= now
+    }
+
+    fn check(&self, now: Duration, cost: Duration, burst: Duration) -> Result<(), Denial> {
         // A full bucket lets one frame pass, however low the rate.
-        if full_at > now + burst && self.0 > now {
+        if !self.is_full(now) && self.full_at + cost > now + burst {
             return Err(Denial::TooFast);
         }
-        self.0 = full_at;
+        Ok(())
+    }
+
+    fn take(&mut self, now: Duration, cost: Duration, burst: Duration) -> Result<(), Denial> {
+        self.check(now, cost, burst)?;
+        self.full_at = self.full_at.max(now) + cost;
         Ok(())
     }
 }

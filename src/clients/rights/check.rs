@@ -10,9 +10,9 @@ use crate::commands::CollectionKind::{self, Emitter, Jobs, Lock, Map, Queue, Rec
 use crate::commands::{
     CLIENT_LEASES, CollectionCommand, ConditionKind, Expiry, JobClaim, JobsCommand, KeyRange,
     LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand, Query, QueueCommand,
-    RecordQuery, RemoteQuery,
+    RecordQuery, RemoteQuery, TransactionCommand,
 };
-use crate::interface::{Denial, RemoteRead};
+use crate::interface::{Denial, Publish, RemoteRead};
 use crate::node::Serving;
 use crate::protocol::Method;
 use crate::tables::{CollectionRef, IndexedRange};
@@ -26,8 +26,14 @@ pub(crate) struct Check<'a> {
     node: &'a Serving<'a>,
     /// The owner of what the client owns, while it has a lease.
     owner: Option<Identity>,
-    /// The rights that the commands of the call use, each with the number of items that they add.
-    used: Vec<(&'a Grant, u64)>,
+    /// The grants that the commands of the call use.
+    used: Vec<Usage<'a>>,
+}
+
+struct Usage<'a> {
+    grant: &'a Grant,
+    /// The number of items that the commands add under it.
+    added: u64,
 }
 
 impl<'a> Check<'a> {
@@ -39,10 +45,7 @@ impl<'a> Check<'a> {
     pub(crate) fn method(&mut self, method: &mut Method) -> Verdict {
         match method {
             Method::Command(name, command) => self.command(name, command),
-            Method::Transaction(transaction) => {
-                transaction.conditions.iter().try_for_each(|it| self.condition(it))?;
-                transaction.commands.iter_mut().try_for_each(|(name, it)| self.command(name, it))
-            }
+            Method::Transaction(transaction) => self.transaction(transaction),
             Method::Read(query) => self.query(query),
             Method::RemoteRead(RemoteRead { map, query, .. }) => match query {
                 None | Some(RemoteQuery::Get(_) | RemoteQuery::Len) => {
@@ -53,16 +56,11 @@ impl<'a> Check<'a> {
                     Err(Denial::NoRight)
                 }
             },
-            Method::Publish(it) => {
-                let grant = self.grant(&it.emitter, Emitter, &[], |it| *it == Right::Publish)?;
-                typed(
-                    core::str::from_utf8(&it.event).is_ok() && (grant.types.is_value)(&it.payload),
-                )
-            }
+            Method::Publish(publish) => self.publish(publish),
             Method::Follow { follow, kind, is_wanted: true } => {
                 self.reads(&follow.name, *kind, &follow.prefix)
             }
-            Method::OpenOwnLease => permitted(self.grants.iter().any(|it| it.right.owns())),
+            Method::OpenOwnLease => permitted(self.grants.iter().any(|grant| grant.right.owns())),
             Method::Follow { is_wanted: false, .. }
             | Method::Process(_)
             | Method::OpenOwnSession
@@ -72,43 +70,72 @@ impl<'a> Check<'a> {
     }
 
     /// Returns the shapes that the checked commands must state.
-    pub(crate) fn shapes(&self) -> impl Iterator<Item = (&Name, Shape)> {
-        self.used.iter().filter_map(|(grant, _)| {
-            let stored = self.node.state.shape(&grant.name);
+    pub(crate) fn shapes(&self) -> Vec<(Name, Shape)> {
+        let mut shapes = Vec::new();
+        for Usage { grant, .. } in &self.used {
             let types = HandleTypes::new(grant.types.shape);
-            let shape = match stored {
-                Some(stored) => types.unless(stored).unwrap_or_else(|| stored.clone()),
-                None => (types.shape)()?,
+            let shape = match self.node.state.shape(&grant.name) {
+                Some(stored) => Some(types.unless(stored).unwrap_or_else(|| stored.clone())),
+                None => (types.shape)(),
             };
-            Some((&grant.name, shape))
-        })
+            if let Some(shape) = shape {
+                shapes.push((grant.name.clone(), shape));
+            }
+        }
+        shapes
     }
 
     /// Returns whether the rights permit everything that the client owns.
     pub(crate) fn permits_holdings(&self, owner: Identity) -> bool {
-        // A lease owns itself.
-        let mut holdings =
-            self.node.state.owned_by(owner.into()).filter(|(name, _)| **name != CLIENT_LEASES);
-        holdings.all(|(name, found)| {
-            found
-                .owned_by(owner.into())
-                .all(|entry| self.grant(name, found.kind(), entry.key(), Right::owns).is_ok())
-        })
+        for (name, collection) in self.node.state.owned_by(owner.into()) {
+            // A lease owns itself.
+            if *name == CLIENT_LEASES {
+                continue;
+            }
+            for entry in collection.owned_by(owner.into()) {
+                if self.grant(name, collection.kind(), entry.key(), Right::owns).is_err() {
+                    return false;
+                }
+            }
+        }
+        true
+    }
+
+    fn transaction(&mut self, transaction: &mut TransactionCommand) -> Verdict {
+        for condition in transaction.conditions.iter() {
+            self.condition(condition)?;
+        }
+        for (name, command) in transaction.commands.iter_mut() {
+            self.command(name, command)?;
+        }
+        Ok(())
+    }
+
+    fn publish(&self, publish: &Publish) -> Verdict {
+        let grant = self.grant(&publish.emitter, Emitter, &[], |right| *right == Right::Publish)?;
+        typed(core::str::from_utf8(&publish.event).is_ok())?;
+        typed((grant.types.is_value)(&publish.payload))
     }
 
     fn command(&mut self, name: &Name, command: &mut CollectionCommand) -> Verdict {
         use CollectionCommand as Command;
+
         match command {
             Command::Map(command) => self.map(name, command, None),
             Command::ExpiringMap { expiry, command } => self.map(name, command, Some(*expiry)),
             Command::Prefix(PrefixCommand::Delete { prefix, .. }) => self.removal(name, prefix),
             Command::Queue(QueueCommand::Push(values)) => {
-                let grant = self.grant(name, Queue, &[], |it| matches!(it, Right::Push(_)))?;
-                values.iter().try_for_each(|it| typed((grant.types.is_value)(it)))?;
+                let grant =
+                    self.grant(name, Queue, &[], |right| matches!(right, Right::Push(_)))?;
+                for value in values.iter() {
+                    typed((grant.types.is_value)(value))?;
+                }
                 self.add(grant, values.len() as u64, self.len_of(name))
             }
             Command::Queue(QueueCommand::Pop(_)) => {
-                self.add(self.grant(name, Queue, &[], |it| *it == Right::Pop)?, 0, 0)
+                let grant = self.grant(name, Queue, &[], |right| *right == Right::Pop)?;
+                self.record(grant);
+                Ok(())
             }
             Command::Lock { command, .. } => self.lock(name, command),
             Command::Jobs(command) => self.jobs(name, command),
@@ -129,26 +156,38 @@ impl<'a> Check<'a> {
     }
 
     fn map(&mut self, name: &Name, command: &MapCommand, expiry: Option<Expiry>) -> Verdict {
-        let writes = |it: &Right| matches!(it, Right::Write(own) if expires_like(expiry, *own));
+        let writes =
+            |right: &Right| matches!(right, Right::Write(own) if expires_like(expiry, *own));
+
         match command {
-            // Without a key, it would still create the map.
             MapCommand::Set(entries) | MapCommand::Insert(entries) => {
+                // Without a key, it would still create the map.
                 permitted(!entries.is_empty())?;
-                entries.iter().try_for_each(|entry| self.write(name, entry, writes))
+                for entry in entries.iter() {
+                    self.write(name, entry, writes)?;
+                }
+                Ok(())
             }
             MapCommand::UpdateIf { entry, .. } | MapCommand::UpdateIfVersion { entry, .. } => {
                 self.write(name, entry, writes)
             }
             MapCommand::Remove(keys) | MapCommand::Delete(keys) => {
                 permitted(!keys.is_empty())?;
-                keys.iter().try_for_each(|key| self.removal(name, key))
+                for key in keys.iter() {
+                    self.removal(name, key)?;
+                }
+                Ok(())
             }
             MapCommand::RemoveIf(entry) => self.removal(name, entry.key()),
-            MapCommand::Renew(key) => self.add(self.grant(name, Map, key, writes)?, 0, 0),
+            MapCommand::Renew(key) => {
+                let grant = self.grant(name, Map, key, writes)?;
+                self.record(grant);
+                Ok(())
+            }
             MapCommand::Add { key, .. } | MapCommand::AddCbor { key, .. } => {
                 let is_cbor = matches!(command, MapCommand::AddCbor { .. });
-                let grant =
-                    self.grant(name, Map, key, |it| *it == Right::Add { expiry, is_cbor })?;
+                let needed = Right::Add { expiry, is_cbor };
+                let grant = self.grant(name, Map, key, |right| *right == needed)?;
                 self.add_key(grant, key)
             }
             MapCommand::Clear => Err(Denial::NoRight),
@@ -162,27 +201,30 @@ impl<'a> Check<'a> {
     }
 
     fn removal(&mut self, name: &Name, prefix: &[u8]) -> Verdict {
-        self.add(self.grant(name, Map, prefix, |it| matches!(it, Right::Write(_)))?, 0, 0)
+        let grant = self.grant(name, Map, prefix, |right| matches!(right, Right::Write(_)))?;
+        self.record(grant);
+        Ok(())
     }
 
     fn lock(&mut self, name: &Name, command: &mut LockCommand) -> Verdict {
-        let grant = self.grant(name, Lock, &[], |it| matches!(it, Right::Lock(_)))?;
-        // The group releases only the requests of their owner.
-        let (LockCommand::Acquire { value, permits, .. }, &Right::Lock(own)) =
-            (command, &grant.right)
-        else {
-            return Ok(());
-        };
-        *permits = own;
-        typed((grant.types.is_value)(value))?;
-        self.add(grant, 1, self.owned_in(name))
+        let grant = self.grant(name, Lock, &[], |right| matches!(right, Right::Lock(_)))?;
+        let Right::Lock(own_permits) = grant.right else { unreachable!("it was selected as such") };
+
+        match command {
+            LockCommand::Acquire { value, permits, .. } => {
+                *permits = own_permits;
+                typed((grant.types.is_value)(value))?;
+                self.add(grant, 1, self.owned_in(name))
+            }
+            // The group releases only the requests of their owner.
+            LockCommand::Release { .. } => Ok(()),
+        }
     }
 
     fn jobs(&mut self, name: &Name, command: &mut JobsCommand) -> Verdict {
-        let works = self.grant(name, Jobs, &[], |it| *it == Right::Work);
         match command {
             JobsCommand::Push { value, options } => {
-                let grant = self.grant(name, Jobs, &[], |it| matches!(it, Right::Push(_)))?;
+                let grant = self.grant(name, Jobs, &[], |right| matches!(right, Right::Push(_)))?;
                 if let Right::Push(Some(own)) = &grant.right {
                     options.clone_from(own);
                 }
@@ -190,51 +232,64 @@ impl<'a> Check<'a> {
                 self.add(grant, 1, self.len_of(name))
             }
             JobsCommand::Claim { limit, .. } => {
-                *limit = works?.at_most.min(*limit);
-                self.add(works?, 1, self.owned_in(name))
+                let grant = self.grant_to_work(name)?;
+                *limit = grant.at_most.min(*limit);
+                self.add(grant, 1, self.owned_in(name))
             }
-            JobsCommand::Release(claim) => self.attempt(works?, *claim),
+            JobsCommand::Release(claim) => self.attempt(name, *claim),
             JobsCommand::Complete(receipt)
             | JobsCommand::Retry { receipt, .. }
-            | JobsCommand::Extend { receipt, .. } => self.attempt(works?, receipt.claim),
+            | JobsCommand::Extend { receipt, .. } => self.attempt(name, receipt.claim),
             JobsCommand::Remove(_) | JobsCommand::RetryFailed(_) => Err(Denial::NoRight),
         }
     }
 
     /// Receipts can be guessed, and the group does not compare their owner. A claim that has ended never returns.
-    fn attempt(&mut self, grant: &'a Grant, claim: JobClaim) -> Verdict {
-        let owner = self.collection(&grant.name).and_then(|jobs| owner_of(jobs, claim));
-        permitted(claim.0 <= self.node.applied && (owner.is_none() || owner == self.owner))?;
-        self.add(grant, 0, 0)
+    fn attempt(&mut self, name: &Name, claim: JobClaim) -> Verdict {
+        let grant = self.grant_to_work(name)?;
+        let owner = self.collection(name).and_then(|jobs| owner_of(jobs, claim));
+        let is_applied = claim.0 <= self.node.applied;
+        permitted(is_applied && (owner.is_none() || owner == self.owner))?;
+
+        self.record(grant);
+        Ok(())
     }
 
+    /// A condition is a read. Only one about a lock or a claim is also permitted by the right to have those.
     fn condition(&self, NamedCondition { name, kind, condition }: &NamedCondition) -> Verdict {
-        let (key, right): (&[u8], fn(&Right) -> bool) = match condition {
+        let reads_or_has = |is_right: fn(&Right) -> bool| {
+            let has_right = self.grant(name, *kind, &[], is_right).is_ok();
+            if has_right { Ok(()) } else { self.reads(name, *kind, &[]) }
+        };
+
+        match condition {
             ConditionKind::Contains(entry) | ConditionKind::ContainsEither { entry, .. } => {
-                (entry.key(), |_| false)
+                self.reads(name, *kind, entry.key())
             }
             ConditionKind::Lacks(key)
             | ConditionKind::HasKey(key)
-            | ConditionKind::Within { key, .. } => (key, |_| false),
-            ConditionKind::Exists(_) | ConditionKind::HasContents => (&[], |_| false),
-            ConditionKind::Held(_) => (&[], |it| matches!(it, Right::Lock(_))),
-            ConditionKind::Claimed(_) => (&[], |it| *it == Right::Work),
-        };
-        self.reads(name, *kind, key).or_else(|_| self.grant(name, *kind, key, right).map(drop))
+            | ConditionKind::Within { key, .. } => self.reads(name, *kind, key),
+            ConditionKind::Exists(_) | ConditionKind::HasContents => self.reads(name, *kind, &[]),
+            ConditionKind::Held(_) => reads_or_has(|right| matches!(right, Right::Lock(_))),
+            ConditionKind::Claimed(_) => reads_or_has(|right| *right == Right::Work),
+        }
     }
 
     fn query(&self, query: &Query) -> Verdict {
         match query {
             Query::Nothing => Ok(()),
-            Query::Usable { name, kind } => {
-                permitted(self.grants.iter().any(|it| it.name == *name && it.kind == *kind))
-            }
+            Query::Usable { name, kind } => permitted(
+                self.grants.iter().any(|grant| grant.name == *name && grant.kind == *kind),
+            ),
             Query::Map { name, query: MapQuery::Get(keys) } => {
                 permitted(!keys.is_empty())?;
-                keys.iter().try_for_each(|key| self.reads(name, Map, key))
+                for key in keys.iter() {
+                    self.reads(name, Map, key)?;
+                }
+                Ok(())
             }
-            Query::Map { name, query: MapQuery::Range(it) } => {
-                self.reads(name, Map, it.range.common_prefix())
+            Query::Map { name, query: MapQuery::Range(query) } => {
+                self.reads(name, Map, query.range.common_prefix())
             }
             Query::Map { name, query: MapQuery::Len } => self.reads(name, Map, &[]),
             Query::Record { name, query: RecordQuery::Get(_) } => self.reads(name, Record, &[]),
@@ -246,9 +301,10 @@ impl<'a> Check<'a> {
     }
 
     fn reads(&self, name: &Name, kind: CollectionKind, prefix: &[u8]) -> Verdict {
-        permitted(self.grants.iter().any(|it| it.kind == kind && it.reads(name, prefix)))
+        permitted(self.grants.iter().any(|grant| grant.kind == kind && grant.reads(name, prefix)))
     }
 
+    /// Returns the first grant that covers a key and has a suitable right.
     fn grant(
         &self,
         name: &Name,
@@ -256,32 +312,54 @@ impl<'a> Check<'a> {
         key: &[u8],
         is_right: impl Fn(&Right) -> bool,
     ) -> Result<&'a Grant, Denial> {
-        let covers =
-            |it: &&Grant| it.name == *name && it.kind == kind && key.starts_with(&it.prefix);
-        self.grants.iter().filter(covers).find(|it| is_right(&it.right)).ok_or(Denial::NoRight)
+        self.grants
+            .iter()
+            .find(|grant| grant.covers(name, kind, key) && is_right(&grant.right))
+            .ok_or(Denial::NoRight)
     }
 
+    fn grant_to_work(&self, name: &Name) -> Result<&'a Grant, Denial> {
+        self.grant(name, Jobs, &[], |right| *right == Right::Work)
+    }
+
+    /// Checks the type of a key that the call writes, and counts the key if it is new.
     fn add_key(&mut self, grant: &'a Grant, key: &[u8]) -> Verdict {
         typed((grant.types.is_key)(key))?;
+
         let map = self.collection(&grant.name);
-        if grant.at_most == u64::MAX || map.is_some_and(|it| it.entry(key).is_some()) {
-            return self.add(grant, 0, 0);
+        let is_unlimited = grant.at_most == u64::MAX;
+        if is_unlimited || map.is_some_and(|map| map.entry(key).is_some()) {
+            self.record(grant);
+            return Ok(());
         }
-        let len = match grant.prefix.is_empty() {
-            true => self.len_of(&grant.name),
-            false => with_prefix(map, &grant.prefix)?.len() as u64,
+
+        let existing = if grant.prefix.is_empty() {
+            self.len_of(&grant.name)
+        } else {
+            with_prefix(map, &grant.prefix)?.len() as u64
         };
-        self.add(grant, 1, len)
+        self.add(grant, 1, existing)
     }
 
-    /// Counts `new` items of the call against a right, under which `existing` ones are applied.
+    /// Counts `new` items of the call against a grant, under which `existing` ones are applied.
     fn add(&mut self, grant: &'a Grant, new: u64, existing: u64) -> Verdict {
-        let position = self.used.iter().position(|(used, _)| core::ptr::eq(*used, grant));
-        let position = position.unwrap_or(self.used.len());
-        self.used.extend((position == self.used.len()).then_some((grant, 0)));
-        self.used[position].1 += new;
-        let has_room = new == 0 || existing + self.used[position].1 <= grant.at_most;
-        has_room.then_some(()).ok_or(Denial::Full { limit: grant.at_most })
+        let usage = self.record(grant);
+        usage.added += new;
+
+        if new > 0 && existing + usage.added > grant.at_most {
+            return Err(Denial::Full { limit: grant.at_most });
+        }
+        Ok(())
+    }
+
+    /// Records that the call uses a grant, so that it states the shape of that grant.
+    fn record(&mut self, grant: &'a Grant) -> &mut Usage<'a> {
+        if let Some(position) = self.used.iter().position(|usage| core::ptr::eq(usage.grant, grant))
+        {
+            return &mut self.used[position];
+        }
+        self.used.push(Usage { grant, added: 0 });
+        self.used.last_mut().expect("it was just added")
     }
 
     fn collection(&self, name: &Name) -> Option<CollectionRef<'a>> {
@@ -289,12 +367,14 @@ impl<'a> Check<'a> {
     }
 
     fn len_of(&self, name: &Name) -> u64 {
-        self.collection(name).map_or(0, |it| len(it, self.node.state.members()))
+        self.collection(name).map_or(0, |collection| len(collection, self.node.state.members()))
     }
 
+    /// Returns the number of lock requests or claims that the client has in a collection.
     fn owned_in(&self, name: &Name) -> u64 {
-        let found = self.collection(name).zip(self.owner);
-        found.map_or(0, |(found, owner)| found.owned_by(owner.into()).count() as u64)
+        let Some(collection) = self.collection(name) else { return 0 };
+        let Some(owner) = self.owner else { return 0 };
+        collection.owned_by(owner.into()).count() as u64
     }
 }
 
@@ -303,7 +383,7 @@ pub(crate) fn with_prefix<'a>(
     map: Option<CollectionRef<'a>>,
     prefix: &Bytes,
 ) -> Result<IndexedRange<'a>, Denial> {
-    let map = map.filter(|it| it.has_complete_index()).ok_or(Denial::NoIndex)?;
+    let map = map.filter(|map| map.has_complete_index()).ok_or(Denial::NoIndex)?;
     Ok(IndexedRange::new(Some(map), &KeyRange::with_prefix(prefix)))
 }
 
@@ -318,9 +398,9 @@ fn expires_like(command: Option<Expiry>, right: Option<Expiry>) -> bool {
 }
 
 fn permitted(is_permitted: bool) -> Verdict {
-    is_permitted.then_some(()).ok_or(Denial::NoRight)
+    if is_permitted { Ok(()) } else { Err(Denial::NoRight) }
 }
 
 fn typed(has_type: bool) -> Verdict {
-    has_type.then_some(()).ok_or(Denial::WrongType)
+    if has_type { Ok(()) } else { Err(Denial::WrongType) }
 }

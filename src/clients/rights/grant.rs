@@ -1,6 +1,7 @@
 //! One right, and what its handle determines.
 
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 
 use crate::collections::{Codec, Collection, Jobs, Map, MapPrefix, Purpose, Queue};
@@ -68,6 +69,11 @@ impl Grant {
         Self { name, kind: of.kind(), prefix: of.followed_keys(), right, types, at_most: at_most.0 }
     }
 
+    /// Returns whether it is about this key of a collection, whatever it permits.
+    pub(super) fn covers(&self, name: &Name, kind: CollectionKind, key: &[u8]) -> bool {
+        self.name == *name && self.kind == kind && key.starts_with(&self.prefix)
+    }
+
     /// Returns whether it permits to read all keys with this prefix.
     pub(super) fn reads(&self, name: &Name, prefix: &[u8]) -> bool {
         matches!(self.right, Right::Read | Right::Write(_) | Right::Add { .. })
@@ -84,6 +90,7 @@ impl Right {
 }
 
 impl Types {
+    /// Accepts no key and no value.
     pub(super) fn none() -> Self {
         Self { shape: || None, is_key: Arc::new(|_| false), is_value: Arc::new(|_| false) }
     }
@@ -102,7 +109,7 @@ impl Types {
     pub(super) fn of_map<K, V, C: Codec<K> + Codec<V>>(types: HandleTypes) -> Self {
         Self {
             shape: types.shape,
-            is_key: Arc::new(|it| is_key::<K, C>(it)),
+            is_key: Arc::new(|bytes| is_key::<K, C>(bytes)),
             ..Self::of_value::<V, C>()
         }
     }
@@ -116,10 +123,14 @@ impl fmt::Debug for Types {
 
 /// Another encoding of a key would be a second entry, which no program can remove by its key.
 fn is_key<K, C: Codec<K>>(bytes: &[u8]) -> bool {
-    let mut again = alloc::vec::Vec::new();
-    C::is_safe_to_decode(bytes)
-        && C::decode(bytes).is_ok_and(|key| C::encode_for(Purpose::Find, &key, &mut again).is_ok())
-        && again == bytes
+    if !C::is_safe_to_decode(bytes) {
+        return false;
+    }
+    let Ok(key) = C::decode(bytes) else { return false };
+
+    let mut again = Vec::new();
+    let encoded = C::encode_for(Purpose::Find, &key, &mut again);
+    encoded.is_ok() && again == bytes
 }
 
 impl<K, V, C> Keys<K, V, C> for Map<K, V, C> {

@@ -2,21 +2,22 @@
 
 mod check;
 mod grant;
+mod limited;
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
-pub(super) use self::check::{Check, with_prefix};
+pub(super) use self::check::with_prefix;
 use self::grant::{Accepts, Grant, Right, Types};
 pub use self::grant::{AtMost, Keys, Pushable};
-use super::limits::{FRAME_BYTES, MAX_FRAME_BYTES, MAX_PREFIX_BYTES};
+pub(super) use self::limited::LimitedRights;
+pub use self::limited::UserLimits;
+use super::limits::MAX_FRAME_BYTES;
 use crate::collections::{
     Codec, Collection, CounterCodec, Emitter, EncodeAs, EncodeError, Jobs, Lock, Map, Purpose,
     Queue, TupleCodec, types_of_map,
 };
-use crate::commands::CollectionKind;
-use crate::node::Serving;
-use crate::types::{Bytes, Identity, Index, Name};
+use crate::types::Bytes;
 
 /// What a client may do. The program of a member returns it for a token.
 ///
@@ -44,45 +45,22 @@ use crate::types::{Bytes, Identity, Index, Name};
 pub struct Rights {
     pub(super) user: Bytes,
     pub(super) validity: Duration,
-    /// `None` if the client is trusted.
-    pub(super) limits: Option<UserLimits>,
+    pub(super) trust: Trust,
     grants: Vec<Grant>,
 }
 
-/// The limits of a user on one member. They count all connections of the user, and outlast them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct UserLimits {
-    /// The most connections. The user can open one connection, session or lease per second, after three times
-    /// this number. Default: 16.
-    pub connections: u32,
-    /// The most follows of each connection. Default: 64.
-    pub follows: u32,
-    /// The calls per second, where each key or value of a call counts, and each 64 KiB of results and contents.
-    /// Twice as many can come at once. Default: 100.
-    pub rate: u32,
-    /// The size of the names, keys and values in one call. Default: 16 KiB.
-    pub call_bytes: u32,
-    /// The size of the contents of a follow. A connection also ends when more bytes wait for it. Default: 4 MiB.
-    pub waiting_bytes: u32,
-}
-
-impl Default for UserLimits {
-    fn default() -> Self {
-        Self {
-            connections: 16,
-            follows: 64,
-            rate: 100,
-            call_bytes: 16 << 10,
-            waiting_bytes: 4 << 20,
-        }
-    }
+/// It has no default, so only [`Rights::trusted`] creates a trusted client.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Trust {
+    /// The client may do what its grants permit.
+    Limited(UserLimits),
+    Trusted,
 }
 
 impl Rights {
     /// Returns the rights of a client that can read and change all data. It cannot change the group.
     pub fn trusted(user: &str) -> Self {
-        Self { limits: None, ..Self::user(user) }
+        Self { trust: Trust::Trusted, ..Self::user(user) }
     }
 
     /// Returns the rights of a limited client, which permit nothing yet.
@@ -90,8 +68,12 @@ impl Rights {
     /// The name is the unit of trust: its clients share their limits, and can use each other's sessions and locks.
     /// So limit the number of names that somebody can get.
     pub fn user(user: &str) -> Self {
-        let (user, limits) = (user.as_bytes().into(), Some(UserLimits::default()));
-        Self { user, validity: Duration::MAX, limits, grants: Vec::new() }
+        Self {
+            user: user.as_bytes().into(),
+            validity: Duration::MAX,
+            trust: Trust::Limited(UserLimits::default()),
+            grants: Vec::new(),
+        }
     }
 
     /// Permits follows, reads and conditions on a collection, or on a prefix of a map.
@@ -108,12 +90,8 @@ impl Rights {
         at_most: AtMost,
     ) -> Self {
         let right = Right::Write(keys.map().expiry);
-        self.with(Grant::new(
-            keys,
-            right,
-            Types::of_map::<K, V, C>(types_of_map::<K, V, C>()),
-            at_most,
-        ))
+        let types = Types::of_map::<K, V, C>(types_of_map::<K, V, C>());
+        self.with(Grant::new(keys, right, types, at_most))
     }
 
     /// Like [`write`](Rights::write), for one key.
@@ -126,8 +104,10 @@ impl Rights {
         key: impl EncodeAs<K, C>,
     ) -> Result<Self, EncodeError> {
         // With this codec, no other key begins with these bytes.
-        let (mut rights, mut prefix) = (self.write(map, AtMost(u64::MAX)), Vec::new());
+        let mut prefix = Vec::new();
         key.encode_as(&mut prefix, Purpose::Find)?;
+
+        let mut rights = self.write(map, AtMost(u64::MAX));
         rights.grants.last_mut().expect("it was just added").prefix = prefix.into();
         Ok(rights)
     }
@@ -139,12 +119,8 @@ impl Rights {
         at_most: AtMost,
     ) -> Self {
         let right = Right::Add { expiry: keys.map().expiry, is_cbor: C::IS_CBOR };
-        self.with(Grant::new(
-            keys,
-            right,
-            Types::of_map::<K, i64, C>(types_of_map::<K, i64, C>()),
-            at_most,
-        ))
+        let types = Types::of_map::<K, i64, C>(types_of_map::<K, i64, C>());
+        self.with(Grant::new(keys, right, types, at_most))
     }
 
     /// Permits to push to a queue or a job queue, while it has `at_most` values or jobs.
@@ -182,45 +158,36 @@ impl Rights {
 
     /// Changes the limits of a limited client. The latest connection of a user determines them.
     pub fn configure(mut self, configure: impl FnOnce(&mut UserLimits)) -> Self {
-        self.limits.as_mut().map(configure);
+        match &mut self.trust {
+            Trust::Limited(limits) => configure(limits),
+            Trust::Trusted => {}
+        }
         self
     }
 
     /// Returns the size of the largest frame that the client may send. An adapter should not buffer a larger one.
     #[must_use]
     pub fn max_frame_bytes(&self) -> usize {
-        self.limits.map_or(MAX_FRAME_BYTES, |UserLimits { call_bytes, follows, .. }| {
-            let calls = FRAME_BYTES as u64 + 4 * u64::from(call_bytes);
-            let bytes = calls.max(2 * MAX_PREFIX_BYTES as u64 * u64::from(follows));
-            // Adapters recognize a trusted client by the full size.
-            usize::try_from(bytes).unwrap_or(usize::MAX).min(MAX_FRAME_BYTES - 1)
-        })
+        match self.trust {
+            Trust::Limited(limits) => limits.max_frame_bytes(),
+            Trust::Trusted => MAX_FRAME_BYTES,
+        }
     }
 
     /// Replaces the encoded prefix and the type checks of the latest right, for types that only exist at run time.
     #[doc(hidden)]
     pub fn with_types(mut self, prefix: Bytes, is_key: Accepts, is_value: Accepts) -> Self {
         if let Some(grant) = self.grants.last_mut() {
-            (grant.prefix, grant.types.is_key, grant.types.is_value) = (prefix, is_key, is_value);
+            grant.prefix = prefix;
+            grant.types.is_key = is_key;
+            grant.types.is_value = is_value;
         }
         self
     }
 
-    /// Returns the kinds of collections with this name whose keys with this prefix the user can read.
-    pub(super) fn readable(
-        &self,
-        name: &Name,
-        prefix: &[u8],
-    ) -> impl Iterator<Item = CollectionKind> {
-        self.grants.iter().filter(move |it| it.reads(name, prefix)).map(|it| it.kind)
-    }
-
-    pub(super) fn reads_some(&self, name: &Name, kind: CollectionKind) -> bool {
-        self.grants.iter().any(|it| it.kind == kind && it.reads(name, &it.prefix))
-    }
-
-    pub(super) fn check<'a>(&'a self, node: &'a Serving<'a>, lease: Option<Index>) -> Check<'a> {
-        Check::new(&self.grants, node, lease.map(Identity::of_client))
+    /// Returns what the connection of a limited client stores.
+    pub(super) fn into_limited(self, limits: UserLimits) -> LimitedRights {
+        LimitedRights::new(self.user, limits, self.grants)
     }
 
     fn with(mut self, grant: Grant) -> Self {

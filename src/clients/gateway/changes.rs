@@ -1,0 +1,86 @@
+//! Passes the changes and events of the node to their followers.
+//!
+//! Each change is encoded once, and its followers queue a reference to it.
+
+use alloc::vec::Vec;
+
+use super::Gateway;
+use super::connection::{Stage, Turn};
+use crate::commands::CollectionKind;
+use crate::interface::Emission;
+use crate::node::Node;
+use crate::protocol::{Goodbye, ToClient, Wire};
+use crate::types::{Bytes, Name};
+
+impl Gateway {
+    /// Routes what the node has applied since the last call.
+    pub(super) fn route_changes(&mut self, node: &mut Node) {
+        let (has_gap, unread) = node.history_mut().take_unread();
+        if has_gap {
+            // The snapshot may also cover commands, whose replies would then claim that they have not run.
+            self.close_where(Goodbye::Unavailable, &|connection| connection.stage == Stage::Open);
+        }
+        if self.routes.len() == 0 && self.owners.is_empty() {
+            return;
+        }
+
+        let history = &*node.history_mut();
+        for item in history.last(unread) {
+            let (key, message) = history.read(item);
+            if message.is_empty() {
+                // The collection has changed without events, for example by an import.
+                self.reload_followers(&item.name);
+            } else {
+                self.route(&item.name, item.kind, key, &|out| out.extend_from_slice(message));
+            }
+
+            if let Some(lease) = item.granted_to
+                && let Some(&owner) = self.owners.get(&lease)
+            {
+                self.wake(owner, Turn::AtOnce);
+            }
+        }
+    }
+
+    pub(super) fn route_emission(&mut self, emission: &Emission) {
+        let write = |out: &mut Vec<u8>| ToClient::Emitted(emission.clone()).put(out);
+        self.route(&emission.emitter, CollectionKind::Emitter, Some(&emission.event), &write);
+    }
+
+    /// Queues a message for the followers of a key. It is only written if there are any.
+    fn route(
+        &mut self,
+        name: &Name,
+        kind: CollectionKind,
+        key: Option<&[u8]>,
+        write: &dyn Fn(&mut Vec<u8>),
+    ) {
+        let followers = self.routes.find(name, key);
+        if followers.is_empty() {
+            return;
+        }
+
+        self.routes.routed += 1;
+        let number = self.routes.routed;
+        self.buffer.clear();
+        write(&mut self.buffer);
+        let encoded = Bytes::copy_from(&self.buffer);
+
+        for &id in &followers {
+            self.add(id, Turn::WithBatch, |connection| {
+                // A connection with overlapping follows is listed several times.
+                let is_new = connection.last_routed != number;
+                connection.last_routed = number;
+                if is_new && connection.access.sees(name, kind) {
+                    connection.queue.push(encoded.clone(), followers.len());
+                }
+            });
+        }
+    }
+
+    fn reload_followers(&mut self, name: &Name) {
+        for id in self.routes.find(name, None) {
+            self.add(id, Turn::WithBatch, |connection| connection.reload(name));
+        }
+    }
+}

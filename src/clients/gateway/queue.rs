@@ -1,0 +1,144 @@
+//! What waits to be sent on a connection, and how it is cut into frames.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use super::contents::Contents;
+use crate::clients::limits::FRAME_BYTES;
+use crate::protocol::{ToClient, Wire};
+use crate::types::Bytes;
+
+#[derive(Debug, Default)]
+pub(super) struct Queue {
+    /// The rest of the update that is being sent, and then the changes for the next one.
+    pieces: VecDeque<Piece>,
+    /// How many pieces belong to the update that is being sent.
+    sealed: usize,
+    /// The replies and pongs for the next update.
+    replies: Vec<u8>,
+    /// The size of the encoded pieces.
+    bytes: u64,
+    /// The memory of those, if that of a change is divided among its followers.
+    share: u64,
+}
+
+#[derive(Debug)]
+enum Piece {
+    Encoded { messages: Bytes, share: u64 },
+    Contents(Box<Contents>),
+}
+
+pub(super) struct NextFrame {
+    /// `None` if nothing is sealed, or if the work has found nothing to send yet.
+    pub(super) frame: Option<Bytes>,
+    /// In bytes.
+    pub(super) work: usize,
+}
+
+impl Queue {
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes + self.replies.len() as u64
+    }
+
+    pub(super) fn share(&self) -> u64 {
+        self.share + self.replies.len() as u64
+    }
+
+    pub(super) fn is_sending(&self) -> bool {
+        self.sealed > 0
+    }
+
+    /// Adds messages that this number of connections gets.
+    pub(super) fn push(&mut self, messages: Bytes, receivers: usize) {
+        let share = (size_of::<Piece>() + messages.len() / receivers) as u64;
+        self.bytes += messages.len_u64();
+        self.share += share;
+        self.pieces.push_back(Piece::Encoded { messages, share });
+    }
+
+    pub(super) fn push_contents(&mut self, contents: Contents) {
+        self.pieces.push_back(Piece::Contents(Box::new(contents)));
+    }
+
+    /// Adds a message that follows all changes and contents of the next update.
+    pub(super) fn reply(&mut self, message: &ToClient) {
+        if self.replies.len() >= FRAME_BYTES {
+            // A frame must not grow without limit. The client orders the parts of an update itself.
+            self.push_replies();
+        }
+        message.put(&mut self.replies);
+    }
+
+    /// Completes an update with this message.
+    pub(super) fn seal(&mut self, last: &ToClient) {
+        debug_assert!(!self.is_sending(), "one update is sent at a time");
+        self.reply(last);
+        self.push_replies();
+        self.sealed = self.pieces.len();
+    }
+
+    /// Returns the next frame of the sealed update. It is assembled in `buffer`.
+    pub(super) fn next_frame(&mut self, buffer: &mut Vec<u8>) -> NextFrame {
+        buffer.clear();
+        let mut work = 0;
+
+        while self.is_sending() && buffer.len() + work < FRAME_BYTES {
+            match self.pieces.front_mut().expect("sealed pieces exist") {
+                Piece::Contents(contents) => {
+                    work += contents.write_some(buffer);
+                    if contents.is_complete() {
+                        self.pop();
+                    }
+                }
+                // A large change is sent as a separate frame, so that its followers share the memory.
+                Piece::Encoded { messages, .. } if messages.len() >= FRAME_BYTES => {
+                    if !buffer.is_empty() {
+                        break;
+                    }
+                    return NextFrame { frame: self.pop(), work };
+                }
+                // A single piece needs no copy.
+                Piece::Encoded { messages, .. } if self.sealed == 1 && buffer.is_empty() => {
+                    work += messages.len();
+                    return NextFrame { frame: self.pop(), work };
+                }
+                Piece::Encoded { messages, .. } => {
+                    buffer.extend_from_slice(messages);
+                    self.pop();
+                }
+            }
+        }
+
+        let frame = if buffer.is_empty() { None } else { Some(Bytes::copy_from(buffer)) };
+        NextFrame { frame, work: work + buffer.len() }
+    }
+
+    fn push_replies(&mut self) {
+        let replies = core::mem::take(&mut self.replies);
+        self.push(replies.into(), 1);
+    }
+
+    /// Removes the first sealed piece. Returns its messages if it is encoded.
+    fn pop(&mut self) -> Option<Bytes> {
+        self.sealed -= 1;
+        let piece = self.pieces.pop_front().expect("sealed pieces exist");
+
+        let messages = match piece {
+            Piece::Encoded { messages, share } => {
+                self.bytes -= messages.len_u64();
+                self.share -= share;
+                Some(messages)
+            }
+            Piece::Contents(_) => None,
+        };
+
+        if self.pieces.is_empty() {
+            debug_assert!(self.bytes == 0 && self.share == 0, "only pieces are counted");
+            self.pieces.shrink_to(SPARE_PIECES);
+        }
+        messages
+    }
+}
+
+const SPARE_PIECES: usize = 16;
