@@ -114,39 +114,28 @@
 //! - It needs `std`. Devices without it use the core.
 
 pub mod address;
-mod clients;
 pub mod disk;
 mod error;
-mod finding;
-#[doc(hidden)]
-pub mod guest;
-mod handle;
 pub mod health;
-mod identity;
-mod io;
+mod hosted;
 mod lobby;
-mod members;
-mod network;
+mod machine;
 #[cfg(feature = "os")]
 #[clippy::msrv = "1.89"]
 pub mod os;
-mod overview;
-mod problems;
-mod running;
-mod server;
 mod settings;
-mod start;
-mod storage;
 
 pub use bytes::Bytes;
 pub use hamok;
 pub use hamok_app::{AppNode, Pending, Platform};
 
 pub use crate::error::Error;
-pub use crate::handle::Handle;
-pub use crate::io::{Access, Cause, Command, Connection, Input, Level, Lookup, Output};
+#[doc(hidden)]
+pub use crate::hosted::guest;
+pub use crate::hosted::handle::Handle;
+pub use crate::hosted::server::Server;
 pub use crate::lobby::{Invitation, InvitationError, RecoverError};
-pub use crate::members::MemberReport;
-pub use crate::network::FOR_OPERATORS;
-pub use crate::server::Server;
+pub use crate::machine::io::{Access, Cause, Command, Connection, Input, Level, Lookup, Output};
+pub use crate::machine::members::MemberReport;
+pub use crate::machine::network::FOR_OPERATORS;
 pub use crate::settings::Settings;

@@ -1,16 +1,14 @@
 //! Lobbies: groups that one player founds under a random name, and that others join with an invitation.
 //!
-//! These files only decide. `network/watch.rs` passes the surveys, and `server.rs` carries out a recovery.
+//! `machine/lobby.rs` decides which group a player joins, and who recovers a lobby.
 
 mod error;
 mod invitation;
-mod observer;
 
 use hamok::{Config, Incarnation, Stored, Ticks};
 
 pub use self::error::RecoverError;
 pub use self::invitation::{Invitation, InvitationError};
-pub(crate) use self::observer::{Observer, Recovery, Verdict, group_to_join, rank_of_log};
 
 /// The lobby of a server.
 #[derive(Clone, Copy, Debug)]

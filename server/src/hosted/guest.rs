@@ -1,0 +1,216 @@
+//! Members that run elsewhere, and use the connections of a server: the pages of the npm package's relay.
+//!
+//! Only that package uses this module, so any version may change it.
+//!
+//! Released servers expect one node per address. So each guest has its own listener and endpoint, and
+//! appears as a server without a disk. Envelopes between a server and its guests use no connection, since
+//! many networks drop the packets that a machine sends to its own public address.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::time::Duration;
+
+use hamok::{Envelope, NodeId, Peer, Ticks};
+use hamok_app::Platform;
+
+use crate::hosted::overview::Stop;
+use crate::hosted::server::Server;
+use crate::machine::identity::card::{Profile, Progress};
+use crate::machine::identity::own::Own;
+use crate::machine::io::{Input, Output};
+use crate::machine::network::{Context, Endpoint};
+
+/// A server and its guests, which the adapter numbers.
+pub struct Relay {
+    /// Make its steps with [`Relay::step`].
+    pub server: Server,
+    /// Whether to emit [`GuestOutput::Copy`].
+    pub copies_envelopes: bool,
+    guests: BTreeMap<u64, Guest>,
+    /// What the node of the server receives without a connection.
+    arrived: Vec<hamok::Input>,
+    outputs: Vec<GuestOutput>,
+    /// When the members were last checked.
+    checked_at: Option<Duration>,
+}
+
+/// What the adapter of a relay must do in addition to that of a server.
+#[derive(Debug)]
+pub enum GuestOutput {
+    /// Carry out an output for the connections of a guest.
+    Network(u64, Output),
+    /// Pass an envelope to a guest.
+    Deliver(u64, Envelope),
+    /// The node of the server has sent this envelope.
+    Copy(Envelope),
+}
+
+struct Guest {
+    endpoint: Endpoint,
+    progress: Progress,
+    inputs: Vec<Input>,
+    /// The envelopes for nodes in other processes.
+    outgoing: Vec<Envelope>,
+}
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+impl Relay {
+    /// Returns a relay without guests.
+    #[must_use]
+    pub fn new(server: Server) -> Self {
+        let (guests, arrived, outputs, checked_at) = Default::default();
+        Self { server, copies_envelopes: false, guests, arrived, outputs, checked_at }
+    }
+
+    /// Adds a guest, which the other servers reach at this address.
+    pub fn open(&mut self, number: u64, peer: Peer, address: String) {
+        let host = &mut self.server.endpoint.context;
+        let random = [(); 32].map(|()| host.io.random().to_le_bytes()[0]);
+        let mut context = Context::new(address, host.cluster.clone(), random);
+        let profile = Profile {
+            // It is the same on each relay, so a guest that moves is not taken for a copy.
+            process: peer.incarnation.get(),
+            pid: host.own.profile.pid,
+            is_running: true,
+            data: Some(peer.incarnation),
+            starts: 1,
+            // So the guest never counts as a founder.
+            group: host.own.profile.group,
+            ..Profile::default()
+        };
+        context.own = Own::new(peer.id, profile);
+        host.addresses.learn(&context.card());
+        host.bypass.local.insert(peer.id);
+        let (endpoint, (progress, inputs, outgoing)) = (Endpoint::new(context), Default::default());
+        self.guests.insert(number, Guest { endpoint, progress, inputs, outgoing });
+        self.checked_at = None;
+    }
+
+    /// Removes a guest. The adapter closes its connections.
+    pub fn close(&mut self, number: u64) {
+        if let Some(guest) = self.guests.remove(&number) {
+            self.server.endpoint.context.bypass.local.remove(&guest.id());
+        }
+    }
+
+    /// Records the last entry that a guest has applied, and whether it is ready.
+    pub fn set_progress(&mut self, number: u64, index: u64, is_ready: bool) {
+        self.guests.entry(number).and_modify(|it| it.progress = Progress { index, is_ready });
+    }
+
+    /// Adds an input about the connections of a guest.
+    pub fn push(&mut self, number: u64, input: Input) {
+        self.guests.entry(number).and_modify(|guest| guest.inputs.push(input));
+    }
+
+    /// Adds an input for the node of the server.
+    pub fn push_to_node(&mut self, input: hamok::Input) {
+        self.arrived.push(input);
+    }
+
+    /// Sends an envelope of a guest. The adapter has checked its sender.
+    pub fn forward(&mut self, number: u64, envelope: Envelope) {
+        if envelope.to() == self.server.endpoint.context.own.id {
+            self.arrived.push(hamok::Input::Receive(envelope));
+        } else if let Some(receiver) = self.number_of(envelope.to()) {
+            self.outputs.push(GuestOutput::Deliver(receiver, envelope));
+        } else if let Some(guest) = self.guests.get_mut(&number) {
+            guest.outgoing.push(envelope);
+        }
+    }
+
+    /// Stops a server whose node has left its group, and moves its log aside.
+    pub fn stop_after_leaving(&mut self) {
+        self.server.overview.state().request = Some(Stop::Left);
+    }
+
+    /// Makes a [step](Server::step) of the server and of each guest.
+    pub fn step(
+        &mut self,
+        inputs: &mut Vec<Input>,
+        outputs: &mut Vec<Output>,
+        for_guests: &mut Vec<GuestOutput>,
+    ) -> Duration {
+        if let Some(running) = self.server.running.as_mut().filter(|_| !self.arrived.is_empty()) {
+            running.runner.tick();
+            self.arrived.drain(..).for_each(|input| running.runner.push(input));
+        }
+        let needs_copies = self.copies_envelopes || !self.guests.is_empty();
+        self.server.endpoint.context.bypass.copies = needs_copies.then(Vec::new);
+        let mut wait = self.server.step(inputs, outputs);
+        for envelope in self.server.endpoint.context.bypass.copies.take().into_iter().flatten() {
+            self.outputs.extend(self.copies_envelopes.then(|| GuestOutput::Copy(envelope.clone())));
+            let receiver = self.number_of(envelope.to());
+            self.outputs.extend(receiver.map(|number| GuestOutput::Deliver(number, envelope)));
+        }
+        let now = self.server.overview.now();
+        let servers = self.check_members(now);
+        for (number, guest) in &mut self.guests {
+            let host = &mut self.server.endpoint.context;
+            wait = wait.min(guest.step(*number, now, host, &servers, &mut self.outputs));
+        }
+        for_guests.append(&mut self.outputs);
+        wait
+    }
+
+    fn number_of(&self, id: NodeId) -> Option<u64> {
+        self.guests.iter().find(|(_, guest)| guest.id() == id).map(|(number, _)| *number)
+    }
+
+    /// Keeps surveys away from the guests of all relays, which are many. Returns the other servers if it
+    /// is time for guests to connect: a guest publishes no address, so each learns it from a connection.
+    fn check_members(&mut self, now: Duration) -> Vec<NodeId> {
+        let is_due = self.checked_at.is_none_or(|at| now >= at + CHECK_INTERVAL);
+        let Some(runner) = self.server.runner().filter(|_| is_due) else { return Vec::new() };
+        let members = runner.node().status().configuration;
+        let Context { own, addresses, bypass, .. } = &mut self.server.endpoint.context;
+        let mut servers = Vec::new();
+        bypass.unsurveyed.clear();
+        for (peer, member) in members.members().filter(|(peer, _)| peer.id != own.id) {
+            if str::from_utf8(&member.metadata).is_ok() {
+                servers.push(peer.id);
+            } else {
+                bypass.unsurveyed.extend(addresses.get(peer.id).map(str::to_owned));
+            }
+        }
+        // A server may have the port that a guest had before.
+        for address in servers.iter().filter_map(|id| addresses.get(*id)) {
+            bypass.unsurveyed.remove(address);
+        }
+        self.checked_at = Some(now);
+        servers
+    }
+}
+
+impl Guest {
+    fn id(&self) -> NodeId {
+        self.endpoint.context.own.id
+    }
+
+    /// Advances the connections, with the addresses of the server. Returns the time until the next step.
+    fn step(
+        &mut self,
+        number: u64,
+        now: Duration,
+        host: &mut Context,
+        servers: &[NodeId],
+        outputs: &mut Vec<GuestOutput>,
+    ) -> Duration {
+        let Self { endpoint, progress, inputs, outgoing } = self;
+        mem::swap(&mut endpoint.context.addresses, &mut host.addresses);
+        endpoint.context.own.profile.has_leader = host.own.profile.has_leader;
+        endpoint.context.io.begin_step(now);
+        inputs.drain(..).for_each(|input| drop(endpoint.take_input(input)));
+        endpoint.greet(&|| *progress);
+        endpoint.receive(&mut |envelope| outputs.push(GuestOutput::Deliver(number, envelope)));
+        servers.iter().for_each(|id| endpoint.connect(*id));
+        outgoing.drain(..).for_each(|envelope| endpoint.send(&envelope, Ticks::ZERO));
+        endpoint.flush();
+        let Context { io, addresses, .. } = &mut endpoint.context;
+        mem::swap(addresses, &mut host.addresses);
+        let wait = io.end_step(CHECK_INTERVAL);
+        outputs.extend(io.outputs.drain(..).map(|output| GuestOutput::Network(number, output)));
+        wait
+    }
+}

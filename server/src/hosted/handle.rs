@@ -1,0 +1,156 @@
+//! The application's handle of a running server.
+
+use std::fmt;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_channel::oneshot;
+use hamok::{Failure, NodeId, Role, Status, leave, sync, transfer_leadership};
+use hamok_app::AppNode;
+
+use crate::error::Error;
+use crate::hosted::overview::{Overview, Stop};
+use crate::lobby::{Invitation, RecoverError};
+
+/// A running server, as its application uses it. It dereferences to [`AppNode`].
+///
+/// Cloning is cheap. The server stops when the last clone and the last guard are dropped. The futures
+/// complete only while the server makes steps, so the thread that makes them must not block on one.
+#[derive(Clone)]
+pub struct Handle {
+    pub(crate) app: AppNode,
+    pub(crate) overview: Arc<Overview>,
+    pub(crate) shutdown_timeout: Duration,
+    /// It contains only the address of this server.
+    pub(crate) invitation: Option<Invitation>,
+}
+
+impl Handle {
+    /// Returns the address of this server or of a member, if it is known.
+    #[must_use]
+    pub fn address_of(&self, id: NodeId) -> Option<String> {
+        self.overview.state().addresses.get(&id).cloned()
+    }
+
+    /// Returns an invitation with the addresses of this server and the current members. Returns `None` if
+    /// the server is not in a [lobby](hamok::manual::lobbies).
+    #[must_use]
+    pub fn invitation(&self) -> Option<Invitation> {
+        let mut invitation = self.invitation.clone()?;
+        for address in self.overview.state().addresses.values() {
+            if !invitation.addresses.contains(address) {
+                invitation.addresses.push(address.clone());
+            }
+        }
+        Some(invitation)
+    }
+
+    /// Continues a [lobby](hamok::manual::lobbies#after-a-lost-majority) that has lost its majority. Call it
+    /// on each survivor, when the players have decided to continue without the others.
+    ///
+    /// The survivor with the most recent log founds a new group. The others wait for it, discard their data
+    /// and join. **Acknowledged changes may be lost, and survivors that do not reach each other continue as
+    /// separate groups.**
+    ///
+    /// All handles, guards and streams of the former node then end. This method returns the handle of the new
+    /// node, and the server also emits it with [`Started`](crate::Output::Started). Await
+    /// [`ready`](AppNode::ready) before you use its data. If the future is dropped while the former node still
+    /// runs, nothing changes. If it is dropped later, the next call returns the new handle.
+    ///
+    /// # Errors
+    /// See [`RecoverError`]. The node continues, unless it has stopped.
+    pub async fn recover(&self) -> Result<Self, RecoverError> {
+        self.invitation.as_ref().ok_or(RecoverError::NoLobby)?;
+        let (Status { group, leader, .. }, (sender, result)) = (self.status(), oneshot::channel());
+        match &mut *self.overview.state() {
+            state if state.successor.is_some() || state.ending.is_some() => drop(sender),
+            _ if group.is_none() => return Err(RecoverError::NoData),
+            _ if leader.is_some() => return Err(RecoverError::HasMajority),
+            state => {
+                state.recoveries.retain(|call| !call.is_canceled());
+                state.recoveries.push(sender);
+            }
+        }
+        let _replaced = result.await.ok().transpose()?;
+        let successor = self.overview.state().successor.take();
+        let (app, overview) = successor.ok_or(RecoverError::Stopped)?;
+        Ok(Self { app, overview, ..self.clone() })
+    }
+
+    /// Returns whether a [recovery](Handle::recover) has ended this handle.
+    #[must_use]
+    pub fn is_replaced(&self) -> bool {
+        self.overview.state().is_replaced
+    }
+
+    /// Waits until the server has stopped, or a [recovery](Handle::recover) has ended this handle.
+    ///
+    /// # Errors
+    /// If it stopped because of a failure, such as a full disk.
+    pub async fn stopped(&self) -> Result<(), Error> {
+        loop {
+            let ended = self.overview.ended.listen();
+            if let Some(result) = self.overview.state().ending.clone() {
+                return result;
+            }
+            ended.await;
+        }
+    }
+
+    /// Stops the server. It remains a member, and can be started again.
+    ///
+    /// The process first [winds down](AppNode::wind_down). A leader then transfers its leadership, so that
+    /// the group continues without an election timeout. Pending calls fail.
+    ///
+    /// # Errors
+    /// If the server had already stopped because of a failure, or the disk does not respond for five seconds.
+    pub async fn shutdown(&self) -> Result<(), Error> {
+        let _wound_down = self.wind_down(self.shutdown_timeout).await;
+        if self.status().role == Role::Leader {
+            // Without another voter that has caught up, the group needs an election later.
+            let _ = self.call(transfer_leadership(None)).await;
+        }
+        self.stop(Stop::Requested).await
+    }
+
+    /// Removes the server from the group and stops it. The process first [winds down](AppNode::wind_down).
+    ///
+    /// # Errors
+    /// If it could not be removed, for example because the remaining voters have no majority. It then
+    /// continues to run.
+    pub async fn leave(&self) -> Result<(), Failure> {
+        // Only a member can release something, so that comes first, unless the node cannot leave.
+        let Status { configuration, identity, .. } = self.status();
+        let has_successor = configuration.voters().any(|voter| voter != identity.peer);
+        let _wound_down = if has_successor && self.call(sync()).await.is_ok() {
+            Some(self.wind_down(self.shutdown_timeout).await)
+        } else {
+            None
+        };
+        self.call(leave()).await?;
+        // A failure no longer matters to the group.
+        let _ = self.stop(Stop::Left).await;
+        Ok(())
+    }
+
+    async fn stop(&self, reason: Stop) -> Result<(), Error> {
+        self.overview.state().request.get_or_insert(reason);
+        self.overview.waker.wake_by_ref();
+        self.stopped().await
+    }
+}
+
+impl Deref for Handle {
+    type Target = AppNode;
+
+    fn deref(&self) -> &AppNode {
+        &self.app
+    }
+}
+
+impl fmt::Debug for Handle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Handle").field("app", &self.app).finish_non_exhaustive()
+    }
+}

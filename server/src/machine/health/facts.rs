@@ -1,0 +1,115 @@
+//! What the rules of this folder read, and what they return.
+
+use std::time::Duration;
+
+use hamok::{Problem, ProblemKind, Status};
+
+use crate::machine::network::Context;
+use crate::settings::Settings;
+
+/// The state of a running server at one moment.
+pub(crate) struct Facts {
+    /// With the problem that the last survey has found.
+    pub(super) status: Status,
+    pub(super) now: Duration,
+    pub(super) address: String,
+    pub(super) max_snapshot_bytes: u64,
+    /// The number of servers that the seeds lead to.
+    pub(super) expected_servers: usize,
+    pub(super) is_lobby: bool,
+    serves_operators: bool,
+    pub(super) election_timeout: Duration,
+}
+
+/// One occurrence of a problem.
+pub(super) struct Case {
+    pub(super) problem: Problem,
+    /// Distinguishes the cases of one kind.
+    pub(super) subject: String,
+    /// For how long it is known to have lasted.
+    pub(super) age: Duration,
+}
+
+impl Facts {
+    pub(crate) fn new(
+        status: Status,
+        context: &Context,
+        settings: &Settings,
+        node: &hamok_app::Settings,
+    ) -> Self {
+        let ticks = u32::try_from(node.config.election_timeout.get()).unwrap_or(u32::MAX);
+        // `max_servers` includes the additional server of a rolling update.
+        let behind_names = settings.max_servers.map(|most| most.saturating_sub(1));
+        Self {
+            status,
+            now: context.io.now,
+            address: context.address.clone(),
+            max_snapshot_bytes: node.config.max_snapshot_bytes,
+            expected_servers: behind_names.unwrap_or(0).max(settings.seeds.len()),
+            is_lobby: settings.lobby.is_some(),
+            serves_operators: settings.serves_operators && settings.lobby.is_none(),
+            election_timeout: node.tick.saturating_mul(ticks),
+        }
+    }
+
+    /// Returns the first text if the command `hamok` can administer this server, and else the second one.
+    pub(super) fn advice(&self, with_command: &str, without: &str) -> String {
+        if self.serves_operators { with_command } else { without }.replace("ADDRESS", &self.address)
+    }
+}
+
+impl Case {
+    pub(super) fn new(kind: ProblemKind, text: String) -> Self {
+        let problem = Problem::new(kind, text);
+        Self { problem, subject: String::new(), age: Duration::ZERO }
+    }
+
+    pub(super) fn about(self, subject: impl Into<String>) -> Self {
+        Self { subject: subject.into(), ..self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Cluster, Queue, Ticks, take_snapshot};
+
+    use super::*;
+    use crate::machine::health::state;
+
+    /// Returns whether a server that accepts snapshots of this size reports `state_too_large`.
+    fn is_too_large(cluster: &Cluster, max_snapshot_bytes: u64) -> bool {
+        let facts = Facts {
+            status: cluster.node(1).status(),
+            now: Duration::ZERO,
+            address: String::new(),
+            max_snapshot_bytes,
+            expected_servers: 1,
+            is_lobby: false,
+            serves_operators: false,
+            election_timeout: Duration::ZERO,
+        };
+        state::cases(&facts, &[]).any(|it| it.problem.kind() == ProblemKind::StateTooLarge)
+    }
+
+    #[test]
+    fn a_state_is_too_large_exactly_if_its_snapshot_is() -> Result<(), Box<dyn std::error::Error>> {
+        const VALUES: Queue<Vec<u8>> = Queue::new("values");
+
+        for (count, bytes) in [(3, 10_001), (301, 1), (77, 333)] {
+            let mut cluster = Cluster::with_config(1, |it| it.trailing_log_bytes = 0)?;
+            for _ in 0..2 {
+                cluster.call(VALUES.push_all(vec![vec![0; bytes]; count]))?;
+                assert!(is_too_large(&cluster, (count * bytes) as u64), "before its snapshot");
+                cluster.call(take_snapshot())?;
+                cluster.advance(Ticks::new(1));
+                let size = cluster.node(1).stored().snapshot().ok_or("no snapshot")?.bytes();
+                assert!(is_too_large(&cluster, size - 1) && !is_too_large(&cluster, size));
+                cluster.call(VALUES.clear())?;
+                cluster.call(take_snapshot())?;
+                cluster.advance(Ticks::new(1));
+                assert!(!is_too_large(&cluster, size / 2), "after its data is removed");
+            }
+        }
+        Ok(())
+    }
+}

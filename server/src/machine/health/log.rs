@@ -1,0 +1,101 @@
+//! When a case is logged. `problems.rs` decides that for the problem in the status of the node.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use hamok::{ProblemKind, Severity};
+
+use super::facts::Case;
+use crate::machine::io::{Level, Output};
+
+#[derive(Debug, Default)]
+pub(super) struct Log {
+    /// When each current case was first found.
+    since: BTreeMap<Key, Duration>,
+    /// When each case was last logged.
+    logged: BTreeMap<Key, Duration>,
+}
+
+/// The name of a kind, and the subject of a case.
+type Key = (&'static str, String);
+
+const REPETITION: Duration = Duration::from_secs(60);
+
+impl Log {
+    /// Returns a line for each case that has lasted long enough, and then every minute. A notice appears once.
+    pub(super) fn lines(
+        &mut self,
+        cases: Vec<Case>,
+        now: Duration,
+        election_timeout: Duration,
+    ) -> Vec<Output> {
+        let key = |case: &Case| (case.problem.kind().name(), case.subject.clone());
+        let since = |case: &Case| self.since.get(&key(case)).copied().unwrap_or(now);
+        self.since = cases.iter().map(|case| (key(case), since(case))).collect();
+        self.logged.retain(|key, at| now - *at < REPETITION || self.since.contains_key(key));
+        let line = |case: Case| {
+            let (kind, key) = (case.problem.kind(), key(&case));
+            let age = case.age.max(now - self.since[&key]);
+            let (patience, is_notice) = (patience(kind), kind.severity() == Severity::Notice);
+            // The patience limits the lines about a case that comes and goes.
+            let has_returned = |at: &Duration| patience > 0 && now - *at > age;
+            let is_due = |at: &Duration| has_returned(at) || !is_notice && now - *at >= REPETITION;
+            let has_lasted = age >= election_timeout.saturating_mul(patience);
+            (has_lasted && self.logged.get(&key).is_none_or(is_due)).then(|| {
+                self.logged.insert(key, now);
+                Output::Problem(if is_notice { Level::Info } else { Level::Warn }, case.problem)
+            })
+        };
+        cases.into_iter().filter_map(line).collect()
+    }
+}
+
+/// Returns for how many election timeouts a problem must last until it is logged. Elections and restarts
+/// take less.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the list of kinds is open")]
+fn patience(kind: ProblemKind) -> u32 {
+    match kind {
+        ProblemKind::NoLeader | ProblemKind::NoStateLimit => 8,
+        ProblemKind::MemberMissing | ProblemKind::ServerNotJoined | ProblemKind::TooFewServers => {
+            40
+        }
+        // A new server first receives all data.
+        ProblemKind::MemberNotReady | ProblemKind::MembersChanging => 120,
+        _ => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the seconds in which a problem is logged.
+    fn logged(kind: ProblemKind, applies: impl Fn(u64) -> bool) -> Vec<u64> {
+        let mut log = Log::default();
+        let is_logged = |second: &u64| {
+            let cases = Vec::from_iter(applies(*second).then(|| Case::new(kind, String::new())));
+            !log.lines(cases, Duration::from_secs(*second), Duration::from_millis(500)).is_empty()
+        };
+        (0..200).filter(is_logged).collect()
+    }
+
+    #[test]
+    fn each_kind_is_logged_within_a_minute_and_then_every_minute() {
+        for kind in ProblemKind::ALL {
+            let lines = logged(*kind, |_| true);
+            let count = if kind.severity() == Severity::Notice { 1 } else { 3 };
+            let expected: Vec<u64> = (0..count).map(|it| lines[0] + 60 * it).collect();
+            assert!(
+                lines[0] <= 60 && lines[..lines.len().min(3)] == expected,
+                "{kind:?}: {lines:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_problem_that_comes_and_goes_does_not_fill_the_log() {
+        assert_eq!(logged(ProblemKind::DiskSlow, |second| second % 2 == 0), [0, 60, 120, 180]);
+        assert_eq!(logged(ProblemKind::NoLeader, |second| second % 4 != 0), [0; 0]);
+        assert_eq!(logged(ProblemKind::NoLeader, |second| second < 20 && second != 9), [4, 14]);
+    }
+}

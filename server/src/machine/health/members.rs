@@ -1,0 +1,166 @@
+//! The problems of the leader and the members.
+
+use std::time::Duration;
+
+use hamok::{Configuration, MemberRole, Membership, Peer, ProblemKind};
+
+use super::facts::{Case, Facts};
+use crate::machine::identity::survey::Reason;
+use crate::machine::members::MemberReport;
+use crate::machine::network::Context;
+
+/// What is known about a member that does not reply.
+#[derive(PartialEq, Eq)]
+enum Absence {
+    /// Nothing answers at its address, and it has not connected to any server.
+    Silent,
+    /// A process answers at its address, with this result. For example, its certificate has expired.
+    Answers(String),
+    /// It has recently replied or connected to a server.
+    Unclear,
+}
+
+/// Returns by how many the working voters exceed a majority. Each item shows whether a voter works.
+pub fn spare_voters(voters: impl Iterator<Item = bool>) -> i64 {
+    let (all, working) =
+        voters.fold((0, 0), |(all, working), it| (all + 1, working + i64::from(it)));
+    working - (all / 2 + 1)
+}
+
+/// Returns whether the voters are changing, or a learner is about to become one.
+#[must_use]
+pub fn is_changing(members: &Configuration) -> bool {
+    let is_promoted = |role| matches!(role, MemberRole::Learner { promote: true, .. });
+    members.is_joint() || members.members().any(|(_, it)| is_promoted(it.role))
+}
+
+pub(super) fn cases(facts: &Facts, members: &[MemberReport], context: &Context) -> Vec<Case> {
+    let status = &facts.status;
+    if status.leader.is_none() {
+        // The problem of any other node explains more.
+        let is_member = matches!(status.membership, Membership::Voter | Membership::Learner);
+        let applies = is_member || status.problem.is_none();
+        return Vec::from_iter(applies.then(|| no_leader(facts, members, context)));
+    }
+    let bypass = &context.bypass;
+    let is_surveyed = |member: &&MemberReport| {
+        !bypass.local.contains(&member.peer.id)
+            && member.address.as_ref().is_none_or(|it| !bypass.unsurveyed.contains(it))
+    };
+    let case = |member: &MemberReport| match member.missing_for {
+        Some(time) => missing(facts, (member, time), members, context),
+        None => {
+            let text =
+                format!("{} answers, but is not ready; check its log and its disk", name(member));
+            Case::new(ProblemKind::MemberNotReady, text).about(member.peer.id.to_string())
+        }
+    };
+    let changing = is_changing(&status.configuration).then(|| {
+        let text = "the voters are changing; if this lasts, check the servers that are not ready";
+        Case::new(ProblemKind::MembersChanging, text.into())
+    });
+    members.iter().filter(|it| !it.is_ready).filter(is_surveyed).map(case).chain(changing).collect()
+}
+
+fn no_leader(facts: &Facts, members: &[MemberReport], context: &Context) -> Case {
+    let configuration = &facts.status.configuration;
+    let voters = || members.iter().filter(|it| configuration.is_voter(it.peer));
+    let absent = || voters().filter_map(|it| Some((it, it.missing_for?)));
+    let (all, present) = (voters().count(), voters().count() - absent().count());
+    let spare = spare(configuration, members, |it| it.missing_for.is_none());
+    let answering = absent().find_map(|(member, _)| match absence(member, context) {
+        Absence::Answers(reason) => Some(answers(member, &reason)),
+        Absence::Silent | Absence::Unclear => None,
+    });
+    let mut names: Vec<String> = absent().map(|(member, time)| name_with(member, time)).collect();
+    names.sort();
+    let recovery = "stop all servers and use `hamok recover` or `hamok restore`";
+    let advice = match answering {
+        _ if spare >= 0 || names.is_empty() => {
+            "check their logs, their disks and the network".into()
+        }
+        Some(advice) => format!("missing: {}; {advice}", names.join(", ")),
+        None => format!(
+            "missing: {}; start them, or if their data is lost for good, {}",
+            names.join(", "),
+            facts.advice(recovery, "recover the group")
+        ),
+    };
+    let age = facts.now.saturating_sub(context.own.leaderless_since);
+    let text = format!(
+        "no leader for {} s: {present} of {all} voters answer, and {} are needed; {advice}{}",
+        age.as_secs(),
+        present as i64 - spare,
+        facts.advice("; see `hamok status ADDRESS`", ""),
+    );
+    Case::new(ProblemKind::NoLeader, text)
+}
+
+fn missing(
+    facts: &Facts,
+    (member, age): (&MemberReport, Duration),
+    members: &[MemberReport],
+    context: &Context,
+) -> Case {
+    let spare = spare(&facts.status.configuration, members, |it| it.is_ready);
+    let absence = absence(member, context);
+    // The command refuses an address that several members have.
+    let is_shared = members.iter().any(|it| it.peer != member.peer && it.address == member.address);
+    let target = if is_shared { member.peer.id.to_string() } else { name(member) };
+    let advice = match &absence {
+        Absence::Answers(reason) => answers(member, reason),
+        Absence::Silent if spare >= 0 => format!(
+            "start it, or if it will never return, remove it{}",
+            facts.advice(&format!(" with `hamok members ADDRESS remove {target}`"), "")
+        ),
+        Absence::Silent | Absence::Unclear => "start it, or check the network to it".into(),
+    };
+    let text = format!(
+        "no server has the seat of {}, and {} more voters may fail; {advice}",
+        name_with(member, age),
+        spare.max(0)
+    );
+    // Other advice is logged at once.
+    let subject = format!("{} {}", member.peer.id, absence == Absence::Silent);
+    Case { age, ..Case::new(ProblemKind::MemberMissing, text).about(subject) }
+}
+
+fn absence(member: &MemberReport, context: &Context) -> Absence {
+    let (own, survey) = (&context.own, &context.own.survey);
+    if !own.missing_since.contains_key(&member.peer) {
+        return Absence::Unclear;
+    }
+    let Some(address) = &member.address else { return Absence::Silent };
+    let has_connected = own.visitors(context.io.now).any(|card| card.address == *address)
+        || survey.cards().any(|card| card.reports(|it| it.contacts.contains(address)));
+    match survey.failures.get(address) {
+        _ if survey.count_at(address) > 0 => Absence::Answers("it has other data".into()),
+        Some((Reason::Incompatible | Reason::OtherCluster, text)) => Absence::Answers(text.clone()),
+        _ if has_connected => Absence::Unclear,
+        Some((Reason::Closed | Reason::Unreachable, _)) | None => Absence::Silent,
+    }
+}
+
+fn answers(member: &MemberReport, reason: &str) -> String {
+    format!(
+        "a process answers at {}, but not as that member ({reason}); check its log",
+        name(member)
+    )
+}
+
+fn spare(
+    voters: &Configuration,
+    members: &[MemberReport],
+    works: fn(&MemberReport) -> bool,
+) -> i64 {
+    let works = |peer: Peer| members.iter().any(|it| it.peer == peer && works(it));
+    spare_voters(voters.old_voters().map(works)).min(spare_voters(voters.new_voters().map(works)))
+}
+
+fn name(member: &MemberReport) -> String {
+    member.address.clone().unwrap_or_else(|| member.peer.id.to_string())
+}
+
+fn name_with(member: &MemberReport, missing_for: Duration) -> String {
+    format!("{} (for {} s)", name(member), missing_for.as_secs())
+}

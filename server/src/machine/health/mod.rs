@@ -1,0 +1,126 @@
+//! The rules for [the problems](crate::health) of a server and its group.
+
+mod facts;
+mod log;
+mod measured;
+mod members;
+mod outsiders;
+mod state;
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use hamok::ProblemKind;
+
+use self::facts::Case;
+pub(crate) use self::facts::Facts;
+use self::log::Log;
+use self::measured::Measured;
+pub use self::measured::{Certificate, CertificateRole, DiskSpace};
+pub use self::members::{is_changing, spare_voters};
+pub use self::state::highest_state_limit;
+use crate::machine::finding::Finding;
+use crate::machine::identity::card::Condition;
+use crate::machine::io::Output;
+use crate::machine::members::MemberReport;
+use crate::machine::network::Context;
+
+/// Applies the rules of this folder.
+#[derive(Debug, Default)]
+pub(crate) struct Checks {
+    pub(crate) measured: Measured,
+    due: Duration,
+    log: Log,
+}
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The most problems in a handshake, whose size is limited.
+const MAX_SENT: usize = 8;
+
+impl Checks {
+    pub(crate) fn is_due(&self, now: Duration) -> bool {
+        self.due <= now
+    }
+
+    /// Returns what the server reports about itself to others.
+    pub(crate) fn condition(&self, facts: &Facts, clients: Option<u64>) -> Condition {
+        let findings = sorted(self.own_findings(facts).collect()).take(MAX_SENT).collect();
+        Condition { max_snapshot_bytes: facts.max_snapshot_bytes, findings, clients }
+    }
+
+    pub(crate) fn findings(
+        &self,
+        facts: &Facts,
+        members: &[MemberReport],
+        context: &Context,
+    ) -> Vec<Finding> {
+        let of_group = of_group(facts, members, context);
+        let others = members.iter().filter(|it| it.peer != facts.status.identity.peer);
+        let all =
+            self.own_findings(facts).chain(of_group.map(|it| Finding::new(&it.problem, None)));
+        sorted(all.chain(others.flat_map(|it| it.findings.iter().cloned())).collect()).collect()
+    }
+
+    /// Returns the lines for the log that are due.
+    pub(crate) fn lines(
+        &mut self,
+        facts: &Facts,
+        members: &[MemberReport],
+        context: &Context,
+    ) -> Vec<Output> {
+        let cases = self.measured.cases(facts).chain(of_group(facts, members, context));
+        self.due = facts.now + INTERVAL;
+        self.log.lines(cases.collect(), facts.now, facts.election_timeout)
+    }
+
+    fn own_findings(&self, facts: &Facts) -> impl Iterator<Item = Finding> {
+        let measured = self.measured.cases(facts).map(|case| case.problem);
+        let all = facts.status.problem.clone().into_iter().chain(measured);
+        all.map(|problem| Finding::new(&problem, Some(&facts.address)))
+    }
+}
+
+/// Returns the cases that each member finds by itself.
+fn of_group(
+    facts: &Facts,
+    members: &[MemberReport],
+    context: &Context,
+) -> impl Iterator<Item = Case> {
+    let cases = members::cases(facts, members, context).into_iter();
+    cases.chain(outsiders::cases(facts, context)).chain(state::cases(facts, members))
+}
+
+fn sorted(mut findings: Vec<Finding>) -> impl Iterator<Item = Finding> {
+    // Waiting is a result of most other problems.
+    findings.sort_by_key(|it| (Reverse(it.severity), it.is(ProblemKind::Waiting)));
+    findings.into_iter()
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Bootstrap, Cluster, Config};
+
+    use super::*;
+    use crate::settings::Settings;
+
+    #[test]
+    fn only_the_gravest_problems_are_sent_above_the_limit() {
+        let context = Context::new("a".into(), "hamok".into(), [0; 32]);
+        let config = Config::latest(1.into(), 1.into(), Bootstrap::Found);
+        let status = Cluster::new(1).expect("it is valid").node(1).status();
+        let for_app = hamok_app::Settings::new(config, INTERVAL);
+        let facts = Facts::new(status, &context, &Settings::new("a"), &for_app);
+        let certificate = |now| Certificate::new(CertificateRole::Own, "CN=a".into(), (0, 90), now);
+        for (count, expected) in
+            [(MAX_SENT - 1, MAX_SENT - 1), (MAX_SENT, MAX_SENT), (MAX_SENT + 1, MAX_SENT)]
+        {
+            let mut checks = Checks::default();
+            // All expire soon, and the last one has expired.
+            checks.measured.certificates.0 = vec![certificate(89); count - 1];
+            checks.measured.certificates.0.push(certificate(91));
+            let sent = checks.condition(&facts, None).findings;
+            assert_eq!((sent.len(), checks.own_findings(&facts).count()), (expected, count));
+            assert!(sent[0].is(ProblemKind::CertificateExpired), "{sent:?}");
+        }
+    }
+}

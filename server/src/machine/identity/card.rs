@@ -1,0 +1,210 @@
+//! How a server describes itself in a handshake.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use hamok::{GroupId, Incarnation, NodeId, Peer};
+use serde::{Deserialize, Serialize};
+
+use crate::machine::finding::Finding;
+
+/// The description of a server. Its encoding is fixed, since all versions exchange it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Card {
+    /// Its seat.
+    pub(crate) id: NodeId,
+    /// The address at which it accepts connections.
+    pub(crate) address: String,
+    pub(crate) has_group: bool,
+    /// The addresses of the members of its group.
+    pub(crate) members: Vec<(NodeId, String)>,
+    /// Follows at the end of the frame. Servers of the first release send none.
+    #[serde(skip)]
+    pub(crate) profile: Option<Profile>,
+}
+
+/// The process, data and group of a server. Further fields must follow at the end of the frame.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Profile {
+    /// A random number for each start.
+    pub(crate) process: u64,
+    /// The id of the process in its operating system, for messages.
+    pub(crate) pid: u32,
+    /// False while it checks whether another process has its seat or address.
+    pub(crate) is_running: bool,
+    pub(crate) data: Option<Incarnation>,
+    /// How often its data was started before.
+    pub(crate) starts: u32,
+    /// Whether its data contains its current address.
+    pub(crate) is_at_stored_address: bool,
+    pub(crate) has_disk: bool,
+    pub(crate) group: Option<GroupId>,
+    pub(crate) has_leader: bool,
+    pub(crate) has_lost_majority: bool,
+    /// The [`fingerprint`]s of its seeds.
+    pub(crate) seeds: BTreeSet<u64>,
+    /// The servers with which it would found a group.
+    pub(crate) founders: BTreeSet<NodeId>,
+    /// The addresses of servers that have recently connected, and may not be members.
+    pub(crate) contacts: Vec<String>,
+    /// Whether other members have a disk.
+    pub(crate) disks: Vec<(NodeId, bool)>,
+    /// In a reply: another process that runs in the seat of the receiver.
+    pub(crate) rival: Option<String>,
+    /// In a reply. Follows at the end of the frame.
+    #[serde(skip)]
+    pub(crate) progress: Option<Progress>,
+    /// Only in a lobby: the term and the index of its last entry when it started, or when its leader last
+    /// changed. Follows after the progress.
+    #[serde(skip)]
+    pub(crate) last_entry: Option<(u64, u64)>,
+    /// In a reply. Follows after the last entry. Releases up to 0.1.1 send none.
+    #[serde(skip)]
+    pub(crate) condition: Option<Condition>,
+}
+
+/// How far a server follows its group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    /// The last entry that is durable and applied.
+    pub(crate) index: u64,
+    pub(crate) is_ready: bool,
+}
+
+/// What a server has found out about itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Condition {
+    pub(crate) max_snapshot_bytes: u64,
+    pub(crate) findings: Vec<Finding>,
+    /// `None` if it has no port for clients.
+    pub(crate) clients: Option<u64>,
+}
+
+impl Card {
+    /// Whether it has the seat and the data of a member.
+    pub(crate) fn is_of(&self, peer: Peer) -> bool {
+        let has_data = |it: &Profile| it.data == Some(peer.incarnation);
+        self.id == peer.id && self.profile.as_ref().map_or(self.has_group, has_data)
+    }
+
+    pub(crate) fn process(&self) -> Option<u64> {
+        self.profile.as_ref().map(|profile| profile.process)
+    }
+
+    pub(crate) fn is_same_process(&self, other: &Self) -> bool {
+        self.process() == other.process()
+            && (self.profile.is_some() || (self.id, &self.address) == (other.id, &other.address))
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        self.profile.as_ref().is_none_or(|profile| profile.is_running)
+    }
+
+    /// Whether it has a profile for which `holds` is true.
+    pub(crate) fn reports(&self, holds: impl FnOnce(&Profile) -> bool) -> bool {
+        self.profile.as_ref().is_some_and(holds)
+    }
+
+    pub(crate) fn has_member(&self, id: NodeId) -> bool {
+        self.members.iter().any(|(member, _)| *member == id)
+    }
+
+    /// Whether both have a group, and not the same one.
+    pub(crate) fn is_foreign_to(&self, other: &Self) -> bool {
+        if !self.has_group || !other.has_group {
+            return false;
+        }
+        if let (Some(ours), Some(theirs)) = (&self.profile, &other.profile) {
+            return ours.group != theirs.group;
+        }
+        // The first release does not name its group, and derives ids from addresses. So two groups
+        // have one id in common if one has reused an address of the other.
+        let common = self.members.iter().filter(|(id, _)| other.has_member(*id)).count();
+        let is_listed = |card: &Self| card.has_member(card.id);
+        let most = self.members.len().max(other.members.len());
+        is_listed(self) && is_listed(other) && common < most.min(2)
+    }
+
+    pub(crate) fn is_in_group_of(&self, other: &Self) -> bool {
+        self.has_group && other.has_group && !self.is_foreign_to(other)
+    }
+
+    pub(crate) fn condition(&self) -> Option<&Condition> {
+        self.profile.as_ref()?.condition.as_ref()
+    }
+
+    pub(crate) fn is_in_lobby(&self) -> bool {
+        self.reports(|it| it.last_entry.is_some())
+    }
+
+    /// Whether both list the same seeds, and are therefore meant to be in one group. For a lobby, its random
+    /// cluster name shows that.
+    pub(crate) fn has_seeds_of(&self, other: &Self) -> bool {
+        self.is_in_lobby() && other.is_in_lobby()
+            || self.reports(|ours| {
+                !ours.seeds.is_empty() && other.reports(|it| it.seeds == ours.seeds)
+            })
+    }
+
+    /// Whether it has the seeds of `other`, or is in a group that knows two of them. Seeds change over time,
+    /// but one common address may have been reused.
+    pub(crate) fn is_deployed_with(&self, other: &Self) -> bool {
+        let knows = |seed: &&u64| {
+            self.reports(|it| it.seeds.contains(seed))
+                || self.members.iter().any(|(_, address)| fingerprint(address) == **seed)
+        };
+        self.has_seeds_of(other)
+            || self.has_group && other.reports(|it| it.seeds.iter().filter(knows).count() >= 2)
+    }
+
+    /// Returns the name of its group, for messages.
+    pub(crate) fn group_name(&self) -> String {
+        match self.profile.as_ref().and_then(|profile| profile.group) {
+            Some(group) => format!("group {group}"),
+            None => format!("the group of {}", self.address),
+        }
+    }
+}
+
+impl fmt::Display for Card {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.profile {
+            Some(profile) => write!(f, "process {} at {}", profile.pid, self.address),
+            None => write!(f, "the process at {}", self.address),
+        }
+    }
+}
+
+/// Returns a short form of an address: its FNV-1a hash with 64 bits.
+pub(crate) fn fingerprint(address: &str) -> u64 {
+    address.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Servers compare them, and programs list them as ids, so they must never change.
+    #[test]
+    fn fingerprints_are_stable() {
+        assert_eq!(fingerprint("127.0.0.1:7401"), 13_008_077_879_441_217_524);
+    }
+
+    #[test]
+    fn groups_without_a_name_are_compared_by_their_members() {
+        let card = |id, members: &[u64]| Card {
+            id: NodeId::new(id),
+            address: String::new(),
+            has_group: true,
+            members: members.iter().map(|id| (NodeId::new(*id), String::new())).collect(),
+            profile: None,
+        };
+        let me = card(1, &[1, 2, 3]);
+        assert!(card(2, &[1, 2, 4]).is_in_group_of(&me));
+        assert!(card(4, &[]).is_in_group_of(&me), "it has not received the log yet");
+        assert!(card(3, &[3]).is_foreign_to(&me));
+        assert!(card(3, &[3, 8, 9]).is_foreign_to(&me));
+    }
+}

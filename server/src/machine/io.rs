@@ -1,0 +1,199 @@
+//! What passes between a [`Server`](crate::Server) and its adapter.
+
+use std::{fmt, io};
+
+use bytes::Bytes;
+use hamok::clients::{GatewayInput, GatewayOutput};
+use hamok::{Event, Problem, RemoteCall, RemoteCallId, RemoteResult};
+
+use crate::disk::{DiskJob, Done};
+use crate::error::Error;
+use crate::hosted::handle::Handle;
+use crate::machine::members::MemberReport;
+
+/// What has happened outside of a server. Inputs for connections that it has closed are ignored.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Input {
+    /// The result of [`Output::Resolve`]: the targets in the order in which to try them.
+    Resolved(Lookup, Result<Vec<String>, Cause>),
+    /// Another process has opened a connection. The text names its origin in log lines. The server closes
+    /// the connection unless it is [`Opened`](Input::Opened) soon.
+    Accepted(Connection, String),
+    /// A connection that was accepted or [requested](Output::Connect) can carry bytes. With TLS, this
+    /// follows its handshake.
+    Opened(Connection, Access),
+    /// The next bytes of a connection. Pass at most 256 KiB for each connection and step.
+    Received(Connection, Bytes),
+    /// The system has taken this number of further bytes from [`Output::Send`]. It can wait for the next
+    /// step, unless the connection was full before.
+    Sent(Connection, usize),
+    /// A connection has ended, or could not be opened. The adapter forgets it.
+    Closed(Connection, Cause),
+    /// The result of [`Output::Disk`].
+    Disk(Done),
+    /// The result of [`Output::Remote`].
+    Remote(RemoteCallId, RemoteResult),
+    /// The machine may have slept for a time that the clock does not include. Pass it before other inputs.
+    Slept,
+    /// A request of the program.
+    Command(Command),
+    /// An input for the gateway of a server that [serves clients](crate::Settings::clients).
+    Client(GatewayInput),
+}
+
+/// What the adapter must do for a server, or may show. Ignore the variants that a later version adds.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Output {
+    /// Look up an address, and pass [`Input::Resolved`]. A transport without names returns the address.
+    Resolve(Lookup, String),
+    /// Open an ordered stream of bytes, and pass [`Input::Opened`] or [`Input::Closed`].
+    Connect {
+        /// The id of the new connection.
+        connection: Connection,
+        /// The address that was looked up. A certificate must be valid for it.
+        address: String,
+        /// The result of the lookup to which to connect.
+        target: String,
+    },
+    /// Write these bytes after the earlier ones, and pass [`Input::Sent`].
+    Send(Connection, Bytes),
+    /// Write what the system takes without waiting. Then close the connection, or stop opening it.
+    Close(Connection),
+    /// An operator has connected, and has sent this request. The server forgets the connection, so the
+    /// adapter serves or closes it.
+    Operator(Connection, Bytes),
+    /// Pass this job to `os::Disk`, or to a [`Folder`](crate::disk::Folder).
+    Disk(DiskJob),
+    /// Perform a call on the external store, and pass [`Input::Remote`].
+    Remote(RemoteCall),
+    /// An event of the node. The streams of the application have received it.
+    Event(Event),
+    /// A line for the log.
+    Notice(Level, String),
+    /// A line for the log about a [problem](crate::health). It is repeated about once a minute, or more often.
+    Problem(Level, Problem),
+    /// A message was dropped, because its receiver is slow. The node repeats what is needed.
+    MessageDropped,
+    /// The result of [`Command::Survey`].
+    Surveyed(Vec<MemberReport>),
+    /// The node runs. The server stops when the application has dropped all clones of the handle. After a
+    /// [recovery](Handle::recover), it is emitted again with the new node.
+    Started(Handle),
+    /// The server has closed its connections and its folder, or could not start. Stop listening.
+    Stopped(Result<(), Error>),
+    /// An output of the gateway of a server that [serves clients](crate::Settings::clients).
+    Client(GatewayOutput),
+}
+
+/// A request of the program that runs a server. The application uses its [`Handle`] instead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Command {
+    /// Asks all members for their state. A running server replies with one [`Output::Surveyed`] each.
+    Survey,
+    /// Stops the server at once. Its locks remain until their timeout, unlike after [`Handle::shutdown`].
+    Stop,
+}
+
+/// Identifies a connection of one server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Connection(pub(crate) u64);
+
+impl Connection {
+    /// Returns the id for an accepted connection. The adapter counts those, and never reuses a number.
+    #[must_use]
+    pub const fn accepted(number: u64) -> Self {
+        Self(number << 1 | 1)
+    }
+
+    /// Returns the connection whose [number](Connection::get) this is.
+    #[must_use]
+    pub const fn new(number: u64) -> Self {
+        Self(number)
+    }
+
+    /// Returns a number that no other connection of the server has. It is odd for accepted ones.
+    #[must_use]
+    pub const fn get(self) -> u64 {
+        self.0
+    }
+}
+
+/// Identifies the lookup of an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Lookup(pub(crate) u64);
+
+impl Lookup {
+    /// Returns the lookup whose [number](Lookup::get) this is.
+    #[must_use]
+    pub const fn new(number: u64) -> Self {
+        Self(number)
+    }
+
+    /// Returns a number that no other lookup of the server has.
+    #[must_use]
+    pub const fn get(self) -> u64 {
+        self.0
+    }
+
+    /// Returns whether it searches for the servers at a seed. An adapter may use a registry for that.
+    #[must_use]
+    pub const fn is_for_seed(self) -> bool {
+        self.0 & 1 == 1
+    }
+}
+
+/// What the transport has found out about the other side of a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Access {
+    /// It may be a member. This is the access on a transport that authenticates nobody.
+    Member,
+    /// It has the certificate of an operator, so it must not act as a member.
+    Operator,
+}
+
+/// Why a connection or a lookup has failed, with a text for the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Cause {
+    /// The host replies that no process listens at the target. The process has certainly ended.
+    Refused(String),
+    /// The sides do not accept each other, for example because of their certificates.
+    Incompatible(String),
+    /// Any other failure, and the regular end of a connection.
+    Unreachable(String),
+}
+
+impl From<io::Error> for Cause {
+    fn from(error: io::Error) -> Self {
+        let is_refused = error.kind() == io::ErrorKind::ConnectionRefused;
+        if is_refused {
+            Self::Refused(error.to_string())
+        } else {
+            Self::Unreachable(error.to_string())
+        }
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::Refused(text) | Self::Incompatible(text) | Self::Unreachable(text)) = self;
+        f.write_str(text)
+    }
+}
+
+/// How important a line for the log is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Level {
+    /// It only helps to find a fault.
+    Debug,
+    /// A healthy group causes it, too.
+    Info,
+    /// It may need attention.
+    Warn,
+    /// It needs attention.
+    Error,
+}

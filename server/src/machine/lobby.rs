@@ -1,0 +1,188 @@
+//! What the surveys of a lobby show: which group to join, what to report, and who recovers.
+
+use std::time::Duration;
+
+use hamok::{Peer, Problem, ProblemKind, Status};
+
+use crate::lobby::RecoverError;
+use crate::machine::identity::card::Card;
+use crate::machine::identity::diagnosis;
+use crate::machine::identity::survey::{Reason, Survey};
+
+/// Follows the surveys of a member of a lobby.
+#[derive(Debug)]
+pub(crate) struct Observer {
+    election_timeout: Duration,
+    lock_timeout: Duration,
+    /// When this server last had a leader, or a majority replied.
+    pub(crate) had_majority_at: Duration,
+    /// Whether it had the most recent log in the survey before.
+    was_first: bool,
+    /// Whether the node has had a leader since its start.
+    had_leader: bool,
+    /// Whether the player has returned to a lobby that was recovered without it. Its node then sends nothing,
+    /// so that a majority of such players does not revive the former group.
+    pub(crate) is_superseded: bool,
+}
+
+/// How a survivor continues.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Recovery {
+    /// It founds a new group with its data.
+    Found,
+    /// It discards its data, and joins the group that another one has founded.
+    Join,
+}
+
+/// What a call of `recover` does after a survey. With `Ok(None)`, it waits for the next one.
+pub(crate) type Verdict = Result<Option<Recovery>, RecoverError>;
+
+impl Observer {
+    pub(crate) fn new(election_timeout: Duration, lock_timeout: Duration, now: Duration) -> Self {
+        let (was_first, had_leader, is_superseded) = Default::default();
+        Self {
+            election_timeout,
+            lock_timeout,
+            had_majority_at: now,
+            was_first,
+            had_leader,
+            is_superseded,
+        }
+    }
+
+    pub(crate) fn on_leader(&mut self) {
+        (self.had_leader, self.is_superseded) = (true, false);
+    }
+
+    /// Returns the problem of a server that has a group, and how it would recover.
+    pub(crate) fn on_survey(
+        &mut self,
+        (me, status): (&Card, &Status),
+        survey: &Survey,
+        now: Duration,
+    ) -> (Option<Problem>, Verdict) {
+        // A voter that has recovered keeps its incarnation, but votes in the new group.
+        let group = survey.cards().filter(|card| !card.is_foreign_to(me)).chain([me]);
+        let is_present = |peer| group.clone().any(|card| card.is_of(peer));
+        let voters = &status.configuration;
+        let successor = survey.cards().find(|card| card.is_foreign_to(me) && has_leader(card));
+        let is_led = status.leader.is_some() || diagnosis::has_leader(me, survey);
+        self.is_superseded = successor.is_some() && !is_led && !self.had_leader;
+        if is_led || !self.is_superseded && !voters.is_empty() && voters.is_quorum(is_present) {
+            (self.had_majority_at, self.was_first) = (now, false);
+            let problem = successor.map(second_group).or_else(|| self.slow_network(status, survey));
+            let problem = problem.or_else(|| diagnosis::delay(me, status, survey));
+            return (problem, Err(RecoverError::HasMajority));
+        }
+        if let Some(Card { address, .. }) = successor {
+            let text = format!(
+                "the lobby has continued without this player, as a new group at {address}; call \
+                 `recover` to discard this player's data and join it"
+            );
+            return (Some(Problem::new(ProblemKind::MajorityLost, text)), Ok(Some(Recovery::Join)));
+        }
+        // A recovered log outranks the one that it was made from, also before its group has a leader.
+        let first = survey.cards().filter(|card| rank(card) > rank(me)).max_by_key(|it| rank(it));
+        // One survey may miss a survivor, which closes its connections when it recovers.
+        let was_first = std::mem::replace(&mut self.was_first, first.is_none());
+        let verdict = match first {
+            None if status.last.index.get() == 0 => Err(RecoverError::NoData),
+            None => Ok(was_first.then_some(Recovery::Found)),
+            Some(_) => Ok(None),
+        };
+        let missing = voters.voters().filter(|peer| !is_present(*peer));
+        (Some(self.no_majority(me, missing, first, now)), verdict)
+    }
+
+    fn no_majority(
+        &self,
+        me: &Card,
+        missing: impl Iterator<Item = Peer>,
+        first: Option<&Card>,
+        now: Duration,
+    ) -> Problem {
+        let missing = diagnosis::addresses(me, missing);
+        if now - self.had_majority_at < self.lock_timeout {
+            let text = format!("waiting for a majority of the players: no reply from {missing}");
+            return Problem::new(ProblemKind::Waiting, text);
+        }
+        let text = format!(
+            "the lobby has lost its majority: no reply from {missing}; wait for them, or call `recover` \
+             on each remaining player to continue with the data of {}",
+            first.unwrap_or(me).address
+        );
+        Problem::new(ProblemKind::MajorityLost, text)
+    }
+
+    /// The core only reports a round trip at which elections fail.
+    fn slow_network(&self, status: &Status, survey: &Survey) -> Option<Problem> {
+        let own = |peer| (peer == status.identity.peer).then_some(Duration::ZERO);
+        let round_trip = |peer: Peer| own(peer).or(survey.round_trips.get(&peer.id).copied());
+        let voters = &status.configuration;
+        let suffices =
+            |limit: &Duration| voters.is_quorum(|it| round_trip(it).is_some_and(|it| it <= *limit));
+        let time = voters.voters().filter_map(round_trip).filter(suffices).min()?;
+        (time > self.election_timeout / 2).then(|| {
+            // Rounded, since a changed text is logged again.
+            let text = format!(
+                "a round trip to a majority of the players takes about {} ms, which exceeds half the \
+                 election timeout of {} ms; raise `election_timeout` on all players",
+                time.as_millis().next_multiple_of(50),
+                self.election_timeout.as_millis()
+            );
+            Problem::new(ProblemKind::SlowNetwork, text)
+        })
+    }
+}
+
+/// Returns a member of the group that a player without one joins. It never founds one.
+///
+/// It waits for a leader, since a group without one may be replaced by a recovery.
+pub(crate) fn group_to_join<'a>(me: &Card, survey: &'a Survey) -> Result<&'a Card, Problem> {
+    let led = survey.cards().filter(|card| has_leader(card));
+    led.max_by_key(|card| card.members.len()).ok_or_else(|| {
+        let seeds: Vec<&str> = survey.other_seeds(me).collect();
+        let is_foreign = |seed: &&str| survey.reason(seed) == Some(Reason::OtherCluster);
+        let (kind, text) = if survey.cards().any(|card| card.reports(|it| it.has_lost_majority)) {
+            let text =
+                "the lobby has lost its majority; this player joins once the others call `recover`";
+            (ProblemKind::MajorityLost, text.to_owned())
+        } else if survey.cards().any(|card| card.has_group) {
+            (ProblemKind::Waiting, "waiting for the lobby to elect a leader".to_owned())
+        } else if !seeds.is_empty() && seeds.iter().all(is_foreign) {
+            let text =
+                "only other lobbies run at the addresses of the invitation; ask for a new one";
+            (ProblemKind::WrongGroup, text.to_owned())
+        } else {
+            let text = format!(
+                "waiting for a player of the lobby at {}; if it has ended, host a new one",
+                survey.seeds.join(", ")
+            );
+            (ProblemKind::Waiting, text)
+        };
+        Problem::new(kind, text)
+    })
+}
+
+/// Returns the term and the index of the last entry. Raft §5.4.1: the log with the highest contains the
+/// committed entries of all others.
+pub(crate) fn rank_of_log(status: &Status) -> (u64, u64) {
+    (status.last.term.get(), status.last.index.get())
+}
+
+fn rank(card: &Card) -> impl Ord {
+    (card.has_group, card.profile.as_ref().and_then(|it| it.last_entry), card.id)
+}
+
+fn has_leader(card: &Card) -> bool {
+    card.has_group && card.reports(|it| it.has_leader)
+}
+
+fn second_group(other: &Card) -> Problem {
+    let text = format!(
+        "the lobby has split: {} continues it as a separate group, which was recovered while the two \
+         could not reach each other; to unite them, start the players of one group without their data",
+        other.address
+    );
+    Problem::new(ProblemKind::SecondGroup, text)
+}

@@ -1,0 +1,59 @@
+//! The state of each member, as one server finds it.
+
+use std::time::Duration;
+
+use hamok::{Configuration, Peer};
+
+use crate::machine::finding::Finding;
+use crate::machine::identity::card::Card;
+use crate::machine::identity::own::Own;
+
+/// What a server has found out about a member of its group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MemberReport {
+    /// The member.
+    pub peer: Peer,
+    /// Its last known address.
+    pub address: Option<String>,
+    /// For how long no server with its data has replied. `None` if it replies.
+    pub missing_for: Option<Duration>,
+    /// Whether it replies, has a leader, has caught up since its start, and has a working disk.
+    pub is_ready: bool,
+    /// The last entry that it has stored and applied. Servers of version 0.1.0 do not report it.
+    pub index: Option<u64>,
+    /// The largest state that it accepts from a leader. Servers up to version 0.1.1 do not report it.
+    pub max_snapshot_bytes: Option<u64>,
+    /// The number of its clients. `None` if it serves none, or does not reply.
+    pub clients: Option<u64>,
+    /// The problems that it reports about itself.
+    pub(crate) findings: Vec<Finding>,
+}
+
+/// Combines the card of this server with the replies of the others.
+pub(crate) fn reports<'a>(
+    (me, own): (&'a Card, &Own),
+    members: &Configuration,
+    replies: impl Iterator<Item = &'a Card> + Clone,
+    now: Duration,
+) -> Vec<MemberReport> {
+    let report = |peer: Peer| {
+        let mut cards = [me].into_iter().chain(replies.clone());
+        let card = cards.find(|card| card.is_of(peer) && !card.is_foreign_to(me));
+        let progress = card.and_then(|card| card.profile.as_ref()?.progress);
+        let condition = card.and_then(Card::condition);
+        let since = own.missing_since.get(&peer).copied().unwrap_or(now);
+        let known = me.members.iter().find(|(id, _)| *id == peer.id).map(|(_, address)| address);
+        MemberReport {
+            peer,
+            address: card.map(|card| &card.address).or(known).cloned(),
+            missing_for: card.is_none().then(|| now - since),
+            is_ready: card.is_some() && progress.is_none_or(|it| it.is_ready),
+            index: progress.map(|it| it.index),
+            max_snapshot_bytes: condition.map(|it| it.max_snapshot_bytes),
+            clients: condition.and_then(|it| it.clients),
+            findings: condition.map_or_else(Vec::new, |it| it.findings.clone()),
+        }
+    };
+    members.peers().map(report).collect()
+}

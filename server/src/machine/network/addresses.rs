@@ -1,0 +1,153 @@
+//! Where the other nodes are.
+
+use std::collections::BTreeMap;
+
+use hamok::{Configuration, NodeId};
+
+use crate::address::MAX_ADDRESS_BYTES;
+use crate::machine::identity::card::Card;
+
+/// The addresses of nodes, from handshakes and from the group's configuration.
+#[derive(Debug, Default)]
+pub(crate) struct Addresses {
+    known: BTreeMap<NodeId, String>,
+    /// The members, and the addresses that they have published in the latest configuration.
+    members: BTreeMap<NodeId, Option<String>>,
+    /// The process that was last accepted in each seat.
+    processes: BTreeMap<NodeId, Option<u64>>,
+    /// Whether each node has a disk.
+    disks: BTreeMap<NodeId, bool>,
+    /// Whether the members or an address may have changed since they were last published.
+    pub(crate) has_changed: bool,
+}
+
+/// The most addresses that are kept of nodes that are not members.
+const MAX_STRANGERS: usize = 256;
+
+impl Addresses {
+    pub(crate) fn get(&self, id: NodeId) -> Option<&str> {
+        self.known.get(&id).map(String::as_str)
+    }
+
+    /// Accepts a process in its seat, and records what it reports about other members.
+    pub(crate) fn learn(&mut self, card: &Card) {
+        self.set(card.id, card.address.clone());
+        self.processes.insert(card.id, card.process());
+        card.members.iter().for_each(|(id, address)| self.add(*id, address.clone()));
+        let Some(profile) = &card.profile else { return };
+        self.disks.insert(card.id, profile.has_disk);
+        for (id, has_disk) in profile.disks.iter().filter(|(id, _)| self.known.contains_key(id)) {
+            self.disks.entry(*id).or_insert(*has_disk);
+        }
+    }
+
+    /// Returns the address at which another process may run in the seat of this one.
+    pub(super) fn other_holder(&self, card: &Card) -> Option<String> {
+        let is_other = self.processes.get(&card.id).is_some_and(|it| *it != card.process());
+        self.known.get(&card.id).filter(|address| is_other || **address != card.address).cloned()
+    }
+
+    pub(crate) fn has_disk(&self, id: NodeId) -> Option<bool> {
+        self.disks.get(&id).copied()
+    }
+
+    /// Whether another member has the address of this one.
+    pub(crate) fn is_displaced(&self, id: NodeId) -> bool {
+        self.members().any(|(other, address)| other != id && Some(address) == self.get(id))
+    }
+
+    /// Records the address that a node has sent itself. It is newer than any other.
+    fn set(&mut self, id: NodeId, address: String) {
+        self.has_changed = true;
+        self.known.insert(id, address);
+        if self.known.len() > self.members.len() + MAX_STRANGERS {
+            let is_kept = |other: &NodeId| *other == id || self.members.contains_key(other);
+            self.known.retain(|id, _| is_kept(id));
+            self.processes.retain(|id, _| is_kept(id));
+            self.disks.retain(|id, _| is_kept(id));
+        }
+    }
+
+    /// Records the address of a node that another node has sent, unless there is one.
+    fn add(&mut self, id: NodeId, address: String) {
+        if !self.known.contains_key(&id) {
+            self.set(id, address);
+        }
+    }
+
+    /// Records the addresses that members have published since the last call. Those that were
+    /// published before may be older than what a handshake contained.
+    pub(crate) fn members_changed(&mut self, configuration: &Configuration) {
+        let members: BTreeMap<NodeId, Option<String>> = configuration
+            .members()
+            .map(|(peer, member)| (peer.id, address(&member.metadata)))
+            .collect();
+        for (id, address) in &members {
+            if let Some(address) = address
+                && self.members.get(id).and_then(Option::as_ref) != Some(address)
+            {
+                self.known.insert(*id, address.clone());
+            }
+        }
+        (self.members, self.has_changed) = (members, true);
+    }
+
+    /// Returns the members whose addresses are known.
+    pub(crate) fn members(&self) -> impl Iterator<Item = (NodeId, &str)> {
+        self.members.keys().filter_map(|id| Some((*id, self.get(*id)?)))
+    }
+}
+
+/// Returns the address in the metadata of a member.
+fn address(metadata: &[u8]) -> Option<String> {
+    let is_valid = (1..=MAX_ADDRESS_BYTES).contains(&metadata.len());
+    let address = std::str::from_utf8(metadata).ok().filter(|_| is_valid)?;
+    Some(address.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::{Bootstrap, Config, Incarnation, Input, Node, Ticks};
+
+    use super::*;
+
+    /// Returns the configuration of a group of one, with this metadata.
+    fn configuration(metadata: &str) -> std::sync::Arc<Configuration> {
+        let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
+        config.metadata = metadata.as_bytes().into();
+        let mut node = Node::new(config).expect("a valid configuration");
+        let _ = node.step(Input::Tick(Ticks::new(1)));
+        node.status().configuration
+    }
+
+    #[test]
+    fn the_latest_source_of_an_address_is_used() {
+        let member = NodeId::new(1);
+        let mut addresses = Addresses::default();
+        addresses.members_changed(&configuration("old:1"));
+        assert_eq!(addresses.get(member), Some("old:1"));
+        // The node has restarted. The group does not know its new address yet.
+        addresses.set(member, "new:1".to_owned());
+        addresses.members_changed(&configuration("old:1"));
+        addresses.add(member, "old:1".to_owned());
+        assert_eq!(addresses.get(member), Some("new:1"));
+        addresses.members_changed(&configuration("newer:1"));
+        assert_eq!(addresses.get(member), Some("newer:1"));
+    }
+
+    #[test]
+    fn members_without_a_published_address_are_known_from_handshakes() {
+        let member = NodeId::new(1);
+        let mut addresses = Addresses::default();
+        addresses.members_changed(&configuration(""));
+        assert_eq!(addresses.members().count(), 0);
+        addresses.set(member, "a:1".to_owned());
+        assert_eq!(addresses.members().collect::<Vec<_>>(), [(member, "a:1")]);
+        // Strangers are limited, and members are kept.
+        for stranger in 2..2000 {
+            addresses.set(NodeId::new(stranger), "b:1".to_owned());
+        }
+        assert_eq!(addresses.get(member), Some("a:1"));
+        assert!(addresses.known.len() <= MAX_STRANGERS + 1);
+    }
+}

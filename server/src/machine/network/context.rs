@@ -1,0 +1,82 @@
+//! The state that all connections of an endpoint use.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use hamok::{Envelope, NodeId};
+
+use super::addresses::Addresses;
+use super::routes::Routes;
+use super::sockets::Io;
+use crate::machine::identity::card::{Card, Profile, Progress};
+use crate::machine::identity::own::Own;
+
+/// What the state machines of the network share.
+pub(crate) struct Context {
+    pub(crate) io: Io,
+    pub(crate) own: Own,
+    /// The address at which other servers reach this one.
+    pub(crate) address: String,
+    pub(crate) cluster: String,
+    pub(crate) addresses: Addresses,
+    pub(crate) bypass: Bypass,
+    pub(super) routes: Routes,
+    /// Requests the next survey early.
+    pub(crate) has_news: bool,
+    /// The number of completed handshakes of other servers. After each, failed links try again early.
+    pub(super) arrivals: u64,
+    /// When a connection without a stream was last opened, so that an outage may have ended.
+    pub(super) reconnected_at: Duration,
+}
+
+/// What a server with [guests](crate::guest) does not use connections for. It is empty otherwise.
+#[derive(Default)]
+pub(crate) struct Bypass {
+    /// The nodes that get their envelopes from the copies.
+    pub(crate) local: BTreeSet<NodeId>,
+    /// Receives a copy of each envelope that is sent.
+    pub(crate) copies: Option<Vec<Envelope>>,
+    /// The addresses that regular surveys omit.
+    pub(crate) unsurveyed: BTreeSet<String>,
+}
+
+impl Context {
+    pub(crate) fn new(address: String, cluster: String, random: [u8; 32]) -> Self {
+        Self {
+            io: Io::new(random),
+            own: Own::new(NodeId::new(0), Profile::default()),
+            address,
+            cluster,
+            addresses: Addresses::default(),
+            bypass: Bypass::default(),
+            routes: Routes::default(),
+            has_news: false,
+            arrivals: 0,
+            reconnected_at: Duration::ZERO,
+        }
+    }
+
+    /// Returns how this server describes itself.
+    pub(crate) fn card(&self) -> Card {
+        let Self { addresses, own, .. } = self;
+        let members = addresses.members().map(|(id, address)| (id, address.to_owned())).collect();
+        let disks = addresses.members().filter_map(|(id, _)| Some((id, addresses.has_disk(id)?)));
+        let contacts = own.visitors(self.io.now).map(|card| card.address.clone()).collect();
+        let profile = Profile { contacts, disks: disks.collect(), ..own.profile.clone() };
+        let (address, has_group) = (self.address.clone(), profile.group.is_some());
+        Card { id: own.id, address, has_group, members, profile: Some(profile) }
+    }
+
+    /// Returns how this server describes itself in a reply.
+    pub(crate) fn card_with(&self, progress: Progress) -> Card {
+        let mut card = self.card();
+        if let Some(profile) = &mut card.profile {
+            (profile.progress, profile.condition) = (Some(progress), self.own.condition.clone());
+        }
+        card
+    }
+
+    pub(super) fn address_of(&self, id: NodeId) -> String {
+        self.addresses.get(id).unwrap_or_default().to_owned()
+    }
+}

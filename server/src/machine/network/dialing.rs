@@ -1,0 +1,252 @@
+//! Opens connections: to one target, to any target of an address, and repeatedly to a node.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use hamok::NodeId;
+
+use super::backoff::Backoff;
+use super::context::Context;
+use super::handshake::{self, HandshakeError, Purpose};
+use super::routes::Route;
+use super::sockets::{Query, Socket, timed_out};
+use crate::machine::identity::card::Card;
+use crate::machine::io::Cause;
+
+/// A connection to one target, until the other server has replied to the handshake.
+pub(super) struct Attempt {
+    socket: Socket,
+    pub(super) target: String,
+    purpose: Purpose,
+    deadline: Duration,
+    /// When the first frame was sent.
+    introduced_at: Option<Duration>,
+}
+
+/// A connection whose handshake is complete.
+pub(crate) struct Greeted {
+    pub(super) socket: Socket,
+    pub(super) card: Card,
+    /// The features of the transport that the other side supports.
+    pub(super) features: u64,
+    /// The duration of the handshake.
+    pub(super) round_trip: Duration,
+}
+
+/// Tries the targets of an address in order. Each attempt begins when the one before has failed or is slow.
+pub(super) struct Dial {
+    pub(super) address: String,
+    purpose: Purpose,
+    /// The node that must reply.
+    expected: Option<NodeId>,
+    lookup: Option<Query>,
+    targets: VecDeque<String>,
+    delay: Duration,
+    next_at: Duration,
+    attempts: Vec<Attempt>,
+    /// The failure that explains most.
+    error: Option<HandshakeError>,
+    deadline: Duration,
+}
+
+/// Dials a node several times per second, until it succeeds.
+///
+/// The dials overlap, since the system repeats a lost first packet only after a second or more. They do
+/// not wait for the name server.
+pub(super) struct Redial {
+    id: NodeId,
+    dials: Vec<Dial>,
+    next_at: Duration,
+    /// When the last dial began, and the number of arrivals before it.
+    last: (Duration, u64),
+    backoff: Backoff,
+    lookup: Option<(String, Query)>,
+    /// The address of the last lookup, and when that began.
+    looked_up: Option<(String, Duration)>,
+}
+
+pub(super) type Dialed = Result<Greeted, HandshakeError>;
+
+/// The time for a dial that begins with a lookup.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time for each of the overlapping dials of a [`Redial`].
+const REDIAL_TIMEOUT: Duration = Duration::from_secs(3);
+/// The time between its lookups, and the longest one after a server has refused a dial.
+const REDIAL_PAUSE: Duration = Duration::from_secs(1);
+/// Two servers that refuse each other must not wake each other without a pause.
+const MIN_DELAY: Duration = Duration::from_millis(20);
+
+impl Attempt {
+    pub(super) fn new(
+        context: &mut Context,
+        (address, target): (&str, String),
+        purpose: Purpose,
+        deadline: Duration,
+    ) -> Self {
+        let socket = context.io.connect(address, &target);
+        Self { socket, target, purpose, deadline, introduced_at: None }
+    }
+
+    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
+        self.try_poll(context).transpose()
+    }
+
+    fn try_poll(&mut self, context: &mut Context) -> Result<Option<Greeted>, HandshakeError> {
+        let socket = &self.socket;
+        if self.introduced_at.is_none() && context.io.access(socket).is_some() {
+            handshake::introduce(context, socket, self.purpose);
+            self.introduced_at = Some(context.io.now);
+        }
+        if let Some(begun) = self.introduced_at
+            && let Some(frame) = context.io.take_frame(socket)?
+        {
+            let (card, features) = handshake::read_welcome(context, &frame, self.purpose)?;
+            let round_trip = context.io.now - begun;
+            return Ok(Some(Greeted { socket: socket.clone(), card, features, round_trip }));
+        }
+        context.io.check(socket)?;
+        if context.io.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(None) }
+    }
+}
+
+impl Dial {
+    /// Only checks which process replies at an address.
+    pub(super) fn probe(context: &mut Context, address: &str, limit: Duration) -> Self {
+        let lookup = Some(context.io.resolve(address, false));
+        Self { lookup, ..Self::new(address.to_owned(), None, context.io.now + limit) }
+    }
+
+    fn new(address: String, expected: Option<NodeId>, deadline: Duration) -> Self {
+        Self {
+            address,
+            purpose: if expected.is_some() { Purpose::Messages } else { Purpose::Probe },
+            expected,
+            lookup: None,
+            targets: VecDeque::new(),
+            delay: Duration::ZERO,
+            next_at: Duration::ZERO,
+            attempts: Vec::new(),
+            error: None,
+            deadline,
+        }
+    }
+
+    fn follow(&mut self, route: Route) {
+        (self.lookup, self.delay, self.targets) =
+            (None, route.attempt_delay(), route.targets.into());
+    }
+
+    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
+        if let Some(query) = &self.lookup {
+            match context.io.take_targets(query) {
+                Some(Ok(targets)) => {
+                    self.follow(context.routes.on_resolved(&self.address, targets))
+                }
+                Some(Err(cause)) => return Some(Err(cause.into())),
+                None => return context.io.is_due(self.deadline).then(|| Err(timed_out().into())),
+            }
+        }
+        while let Some((attempt, result)) = take_ready(&mut self.attempts, |it| it.poll(context)) {
+            match result.and_then(|greeted| self.accept(context, &attempt.target, greeted)) {
+                Ok(greeted) => return Some(Ok(greeted)),
+                Err(error) => self.on_failure(error),
+            }
+        }
+        while !self.targets.is_empty() && context.io.is_due(self.next_at) {
+            let target = (self.address.as_str(), self.targets.pop_front()?);
+            self.attempts.push(Attempt::new(context, target, self.purpose, self.deadline));
+            self.next_at = context.io.now + self.delay;
+        }
+        let none = || Cause::Unreachable("the name has no address".into()).into();
+        self.attempts.is_empty().then(|| Err(self.error.take().unwrap_or_else(none)))
+    }
+
+    fn accept(&self, context: &mut Context, target: &str, greeted: Greeted) -> Dialed {
+        let Some(expected) = self.expected else { return Ok(greeted) };
+        if greeted.card.id != expected {
+            return Err(HandshakeError::OtherNode { expected, found: greeted.card.id });
+        }
+        context.routes.on_connected(&self.address, target, greeted.round_trip);
+        Ok(greeted)
+    }
+
+    fn on_failure(&mut self, error: HandshakeError) {
+        // The reply of a server explains most, then that of its host.
+        let rank = |error: &HandshakeError| (error.is_refusal(), error.is_from_ended_process());
+        self.error = self.error.take().into_iter().chain([error]).max_by_key(rank);
+        self.next_at = Duration::ZERO;
+    }
+}
+
+impl Redial {
+    /// Begins with the targets that are known.
+    pub(super) fn new(context: &Context, id: NodeId) -> Self {
+        let (now, backoff) = (context.io.now, Backoff::new(REDIAL_PAUSE));
+        let last = (now, context.arrivals);
+        Self { id, dials: Vec::new(), next_at: now, last, backoff, lookup: None, looked_up: None }
+    }
+
+    /// Begins with a lookup, so that a new connection follows a name that has changed.
+    pub(super) fn with_lookup(context: &mut Context, id: NodeId) -> Self {
+        let (address, now) = (context.address_of(id), context.io.now);
+        let next_at = now + context.routes.known(&address).attempt_delay();
+        let lookup = Some(context.io.resolve(&address, false));
+        let dials = vec![Dial { lookup, ..Dial::new(address, Some(id), now + CONNECT_TIMEOUT) }];
+        Self { dials, next_at, ..Self::new(context, id) }
+    }
+
+    /// Returns the result of each dial. The others continue after a failure.
+    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
+        self.poll_lookup(context);
+        if let Some((_, result)) = take_ready(&mut self.dials, |dial| dial.poll(context)) {
+            if let Err(error) = &result {
+                let retry = context.io.now + self.backoff.next(&mut context.io);
+                self.next_at = if error.is_refusal() { retry } else { retry.min(self.next_at) };
+            }
+            return Some(result);
+        }
+        if self.dials.is_empty() && self.last.1 != context.arrivals {
+            self.next_at = self.next_at.min(self.last.0 + MIN_DELAY);
+        }
+        if !context.io.is_due(self.next_at) {
+            return None;
+        }
+        let (address, now) = (context.address_of(self.id), context.io.now);
+        let route = context.routes.known(&address);
+        (self.next_at, self.last) = (now + route.attempt_delay(), (now, context.arrivals));
+        let pause = if self.lookup.is_some() { CONNECT_TIMEOUT } else { REDIAL_PAUSE };
+        if self.looked_up.as_ref().is_none_or(|(last, at)| *last != address || now >= *at + pause) {
+            self.lookup = Some((address.clone(), context.io.resolve(&address, false)));
+            self.looked_up = Some((address.clone(), now));
+        }
+        if !route.targets.is_empty() {
+            let mut dial = Dial::new(address, Some(self.id), now + REDIAL_TIMEOUT);
+            dial.follow(route);
+            self.dials.push(dial);
+        }
+        self.poll(context)
+    }
+
+    fn poll_lookup(&mut self, context: &mut Context) {
+        let Some((address, query)) = &self.lookup else { return };
+        let Some(result) = context.io.take_targets(query) else { return };
+        // After a failure, the earlier result remains.
+        if let Ok(targets) = result {
+            if context.routes.known(address).targets.is_empty() && !targets.is_empty() {
+                self.next_at = Duration::ZERO;
+            }
+            context.routes.on_resolved(address, targets);
+        }
+        self.lookup = None;
+    }
+}
+
+/// Removes the first item for which `poll` has a result.
+pub(super) fn take_ready<T, R>(
+    items: &mut Vec<T>,
+    mut poll: impl FnMut(&mut T) -> Option<R>,
+) -> Option<(T, R)> {
+    let mut all = items.iter_mut().enumerate();
+    let (position, result) = all.find_map(|(position, item)| Some((position, poll(item)?)))?;
+    Some((items.remove(position), result))
+}

@@ -1,0 +1,137 @@
+//! All connections of one node: handshakes, the gate and links. It has no node itself.
+
+use std::collections::BTreeMap;
+
+use hamok::{Envelope, NodeId, Ticks};
+
+use super::context::Context;
+use super::incoming::Incoming;
+use super::outgoing::Link;
+use super::visits::Visits;
+use crate::machine::identity::card::Progress;
+use crate::machine::io::Input;
+
+/// Each step begins with [`Io::begin_step`](super::Io::begin_step), passes the inputs, calls
+/// [`greet`](Self::greet), [`receive`](Self::receive), [`send`](Self::send) and [`flush`](Self::flush), and
+/// ends with [`Io::end_step`](super::Io::end_step).
+pub(crate) struct Endpoint {
+    pub(crate) context: Context,
+    visits: Visits,
+    incoming: Incoming,
+    links: BTreeMap<NodeId, Link>,
+    pub(crate) observer: Option<Observer>,
+}
+
+/// Sees each envelope, and whether it is sent or received.
+type Observer = Box<dyn FnMut(&Envelope, bool) + Send>;
+
+impl Endpoint {
+    pub(crate) fn new(context: Context) -> Self {
+        let (visits, incoming) = Default::default();
+        Self { context, visits, incoming, links: BTreeMap::new(), observer: None }
+    }
+
+    /// Stores an input about the network. Returns any other input.
+    pub(crate) fn take_input(&mut self, input: Input) -> Option<Input> {
+        let io = &mut self.context.io;
+        match input {
+            Input::Resolved(lookup, targets) => io.on_resolved(lookup, targets),
+            Input::Accepted(id, from) => self.visits.accept(&mut self.context, id, from),
+            Input::Opened(id, access) => io.on_opened(id, access),
+            Input::Received(id, bytes) => io.on_received(id, &bytes),
+            Input::Sent(id, count) => io.on_sent(id, count),
+            Input::Closed(id, cause) => io.on_closed(id, cause),
+            Input::Disk(_)
+            | Input::Remote(..)
+            | Input::Slept
+            | Input::Command(_)
+            | Input::Client(_) => {
+                return Some(input);
+            }
+        }
+        None
+    }
+
+    /// Whether [`greet`](Self::greet) may send the card of this server.
+    pub(crate) fn has_visitors(&self) -> bool {
+        self.visits.needs_reply()
+    }
+
+    /// Replies to the handshakes of other servers.
+    pub(crate) fn greet(&mut self, progress: &dyn Fn() -> Progress) {
+        self.visits.poll(&mut self.context, &mut self.incoming, progress);
+    }
+
+    /// Passes the messages that have arrived to `deliver`.
+    pub(crate) fn receive(&mut self, deliver: &mut dyn FnMut(Envelope)) {
+        self.incoming.poll(&mut self.context, &mut |envelope| {
+            self.observer.iter_mut().for_each(|observe| observe(&envelope, false));
+            deliver(envelope);
+        });
+    }
+
+    /// Queues an envelope that the node has sent after this uptime. It is dropped if its receiver is slow
+    /// or has no known address. The node repeats what is still needed.
+    pub(crate) fn send(&mut self, envelope: &Envelope, uptime: Ticks) {
+        self.context.bypass.copies.iter_mut().for_each(|copies| copies.push(envelope.clone()));
+        self.observer.iter_mut().for_each(|observe| observe(envelope, true));
+        self.connect(envelope.to());
+        if let Some(link) = self.links.get_mut(&envelope.to()) {
+            link.queue.add(&mut self.context.io, envelope, uptime);
+        }
+    }
+
+    /// Opens a connection to a node, if its address is known and there is none yet.
+    pub(crate) fn connect(&mut self, id: NodeId) {
+        let Context { own, addresses, address, io, bypass, .. } = &self.context;
+        // This server may have the former address of another one.
+        if !self.links.contains_key(&id)
+            && id != own.id
+            && !bypass.local.contains(&id)
+            && addresses.get(id).is_some_and(|other| other != address)
+        {
+            self.links.insert(id, Link::new(id, io.now));
+        }
+    }
+
+    /// Writes the queued messages. Returns the nodes whose processes were found to have ended.
+    pub(crate) fn flush(&mut self) -> Vec<NodeId> {
+        self.hold_displaced();
+        let mut ended = Vec::new();
+        self.links.retain(|id, link| {
+            !self.context.bypass.local.contains(id) && link.poll(&mut self.context, &mut ended)
+        });
+        ended
+    }
+
+    /// Keeps refused links from dialing an address that another link uses, as when a server has replaced a
+    /// member. A server without streams would close the connection of that link at each handshake.
+    fn hold_displaced(&mut self) {
+        if !self.links.values().any(Link::is_refused) {
+            return;
+        }
+        let Context { addresses, io, .. } = &self.context;
+        let used = self.links.iter().filter(|(_, link)| link.is_in_use(io.now));
+        let used: Vec<_> = used.map(|(id, _)| addresses.get(*id)).collect();
+        for (id, link) in &mut self.links {
+            if link.is_refused() && used.contains(&addresses.get(*id)) {
+                link.hold(io.now);
+            }
+        }
+    }
+
+    /// Returns the arguments for [`hamok::Node::report_backlog`].
+    pub(crate) fn backlogs(&self) -> impl Iterator<Item = (NodeId, Ticks)> {
+        self.links.iter().filter_map(|(id, link)| Some((*id, link.backlog_since()?)))
+    }
+
+    /// Whether no message waits or is on its way.
+    pub(crate) fn is_drained(&self) -> bool {
+        self.links.values().all(|link| link.is_drained(&self.context.io))
+    }
+
+    /// Ends all connections.
+    pub(crate) fn close(&mut self) {
+        (self.visits, self.incoming, self.links) = Default::default();
+    }
+}

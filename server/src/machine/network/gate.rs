@@ -1,0 +1,86 @@
+//! Decides whether a process that connects may send messages for its seat.
+//!
+//! The core takes any later run of a member for a restart, and ends the earlier one and its locks. So
+//! the messages of a new process only reach the core if the former process no longer replies.
+
+use std::time::Duration;
+
+use super::context::Context;
+use super::dialing::Dial;
+use super::handshake::{HandshakeError, Hello, Purpose};
+use crate::machine::identity::claims::{competes, has_seat_of};
+
+/// A server that has introduced itself, and waits for the reply.
+pub(super) struct Gate {
+    pub(super) hello: Hello,
+    /// Asks the former process of the seat.
+    probe: Option<Dial>,
+}
+
+pub(super) type Verdict = Result<(), HandshakeError>;
+
+/// The time in which the former process of a seat must reply to keep it.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+impl Gate {
+    pub(super) fn new(hello: Hello) -> Self {
+        Self { hello, probe: None }
+    }
+
+    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Verdict> {
+        let Some(probe) = &mut self.probe else {
+            return self.check_identity(context).or_else(|| self.check_seat(context, None));
+        };
+        if let Ok(other) = probe.poll(context)?.map(|greeted| greeted.card)
+            && other.is_running()
+            && has_seat_of(&other, &self.hello.card)
+            && !other.is_same_process(&self.hello.card)
+            && !other.is_foreign_to(&context.card())
+        {
+            return Some(Err(HandshakeError::SeatTaken { by: other.to_string() }));
+        }
+        // Another process may have taken the seat during the probe.
+        let silent = self.probe.take().map(|probe| probe.address);
+        self.check_seat(context, silent)
+    }
+
+    /// Returns the verdict, unless it depends on the former process of the seat.
+    fn check_identity(&self, context: &mut Context) -> Option<Verdict> {
+        let (me, Hello { card: visitor, purpose, .. }) = (context.card(), &self.hello);
+        if visitor.is_foreign_to(&me) {
+            // The deployment may have two groups. Surveys then reach the other one, and report it.
+            if me.reports(|it| !it.seeds.is_empty()) {
+                context.has_news |= context.own.record_visit(visitor, context.io.now);
+            }
+            return Some(Err(HandshakeError::OtherGroup));
+        }
+        // In the first release, a node that searches for its group may not have its final id.
+        let is_anonymous = visitor.profile.is_none() && *purpose == Purpose::Search;
+        if *purpose == Purpose::Probe || is_anonymous || visitor.is_same_process(&me) {
+            return Some(Ok(()));
+        }
+        if competes(&me, visitor) {
+            context.own.record_claim(visitor);
+        }
+        context.has_news |= context.own.record_visit(visitor, context.io.now) && !me.has_group;
+        // Two processes that are starting compare their cards.
+        let is_taken = me.is_running() || *purpose == Purpose::Messages;
+        let refusal = || Err(HandshakeError::SeatTaken { by: me.to_string() });
+        (visitor.id == me.id).then(|| if is_taken { refusal() } else { Ok(()) })
+    }
+
+    /// Accepts the visitor, or asks the process that may run in its seat. None has replied at `silent`.
+    fn check_seat(&mut self, context: &mut Context, silent: Option<String>) -> Option<Verdict> {
+        let Hello { card: visitor, purpose, .. } = &self.hello;
+        let holder = context.addresses.other_holder(visitor);
+        if let Some(holder) = holder.filter(|it| Some(it) != silent.as_ref()) {
+            self.probe = Some(Dial::probe(context, &holder, PROBE_TIMEOUT));
+            return self.poll(context);
+        }
+        let is_member = visitor.is_running() && visitor.is_in_group_of(&context.card());
+        if *purpose == Purpose::Messages || is_member {
+            context.addresses.learn(visitor);
+        }
+        Some(Ok(()))
+    }
+}

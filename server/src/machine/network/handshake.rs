@@ -1,0 +1,340 @@
+//! The first frame in each direction. It identifies both nodes and their cluster.
+//!
+//! Each frame ends with the features of the transport, an [`Extension`] and the progress of the server.
+//! Its last entry in a lobby, and its condition, may follow. Servers of the first release send none of them, and ignore them.
+
+use std::fmt;
+
+use hamok::NodeId;
+use serde::{Deserialize, Serialize};
+
+use super::context::Context;
+use super::link::FEATURES;
+use super::sockets::{Socket, TooLong, write_frame};
+use crate::address::MAX_ADDRESS_BYTES;
+use crate::machine::identity::card::{Card, Profile, Progress};
+use crate::machine::identity::survey::Reason;
+use crate::machine::io::Cause;
+
+/// The version of the handshake and of the frames after it.
+const VERSION: u8 = 1;
+/// The first bytes of each handshake, in all versions. The version follows.
+const MAGIC: &[u8] = b"hamok";
+/// The first bytes of the handshake of an operator. Its purpose is in the place of the version, since servers
+/// of the first release reply to an unknown version, but not to an unknown purpose.
+pub const FOR_OPERATORS: &[u8] = b"hamok\x81";
+
+/// What the node that opened the connection sends.
+#[derive(Debug, Serialize, Deserialize)]
+struct Introduction {
+    cluster: String,
+    id: NodeId,
+    /// The address at which it accepts connections.
+    address: String,
+    purpose: Purpose,
+}
+
+/// An introduction that names this cluster.
+pub(super) struct Hello {
+    pub(super) card: Card,
+    pub(super) purpose: Purpose,
+    /// The features of the transport that the other side supports.
+    pub(super) features: u64,
+}
+
+/// Why a node opens a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Purpose {
+    /// To send messages. The connection replaces an earlier one.
+    Messages,
+    /// Only for the handshake.
+    Search,
+    /// Only to check which process replies. It is sent as `Search`, and causes no further probe.
+    #[serde(skip)]
+    Probe,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Extension {
+    profile: Option<Profile>,
+    is_probe: bool,
+}
+
+/// What the other node replies.
+type Welcome = Card;
+
+/// Why a node refuses a connection.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Refusal {
+    /// It belongs to another cluster.
+    OtherCluster { expected: String, found: String },
+}
+
+#[derive(Debug)]
+pub(super) enum HandshakeError {
+    /// The connection or its TLS failed.
+    Io(Cause),
+    /// The other side does not speak this protocol.
+    NotHamok,
+    /// Its first bytes are not the length of a handshake.
+    TooLong,
+    OtherVersion {
+        found: u8,
+    },
+    /// The address belongs to another node than before.
+    OtherNode {
+        expected: NodeId,
+        found: NodeId,
+    },
+    /// The other side belongs to another group.
+    OtherGroup,
+    /// Another process runs in the seat of the node that opened the connection.
+    SeatTaken {
+        by: String,
+    },
+    Refused(Refusal),
+    /// The other side acts as a node, with the certificate of an operator.
+    Operator,
+}
+
+/// Introduces this node to the one that accepted the connection.
+pub(super) fn introduce(context: &mut Context, socket: &Socket, purpose: Purpose) {
+    let (Card { id, address, profile, .. }, is_probe) = (context.card(), purpose == Purpose::Probe);
+    let purpose = if is_probe { Purpose::Search } else { purpose };
+    let introduction = Introduction { cluster: context.cluster.clone(), id, address, purpose };
+    send(context, socket, &introduction, Extension { profile, is_probe });
+}
+
+/// Reads the reply to an introduction. Returns the card and the features of the other side.
+pub(super) fn read_welcome(
+    context: &Context,
+    frame: &[u8],
+    purpose: Purpose,
+) -> Result<(Card, u64), HandshakeError> {
+    let (reply, features, extension) = decode::<Result<Welcome, Refusal>>(frame)?;
+    let mut welcome =
+        Card { profile: extension.profile, ..reply.map_err(HandshakeError::Refused)? };
+    if welcome.address.len() > MAX_ADDRESS_BYTES {
+        return Err(HandshakeError::NotHamok);
+    }
+    welcome.members.retain(|(_, address)| address.len() <= MAX_ADDRESS_BYTES);
+    if purpose == Purpose::Messages {
+        if welcome.is_foreign_to(&context.card()) {
+            return Err(HandshakeError::OtherGroup);
+        }
+        if let Some(by) = welcome.profile.as_mut().and_then(|profile| profile.rival.take()) {
+            return Err(HandshakeError::SeatTaken { by });
+        }
+    }
+    Ok((welcome, features))
+}
+
+/// Reads the first frame of a connection, and refuses other versions and clusters.
+pub(super) fn read_hello(
+    context: &mut Context,
+    socket: &Socket,
+    frame: &[u8],
+) -> Result<Hello, HandshakeError> {
+    let decoded = decode::<Introduction>(frame);
+    if let Err(HandshakeError::OtherVersion { .. }) = decoded {
+        // The start of each handshake contains the version.
+        send(context, socket, &(), Extension::default());
+    }
+    let (Introduction { cluster, id, address, purpose }, features, extension) = decoded?;
+    if address.len() > MAX_ADDRESS_BYTES {
+        return Err(HandshakeError::NotHamok);
+    }
+    if cluster != context.cluster {
+        let refusal = Refusal::OtherCluster { expected: context.cluster.clone(), found: cluster };
+        send(context, socket, &Err::<Welcome, _>(&refusal), Extension::default());
+        return Err(HandshakeError::Refused(refusal));
+    }
+    let Extension { profile, is_probe } = extension;
+    let has_group = profile.as_ref().is_some_and(|profile| profile.group.is_some());
+    let card = Card { id, address, has_group, members: Vec::new(), profile };
+    Ok(Hello { card, purpose: if is_probe { Purpose::Probe } else { purpose }, features })
+}
+
+/// Replies with the card of this server. A server that the gate refuses finds the reason there.
+pub(super) fn welcome(
+    context: &mut Context,
+    socket: &Socket,
+    progress: Progress,
+    refusal: Option<&HandshakeError>,
+) {
+    let mut card = context.card_with(progress);
+    let mut profile = card.profile.take();
+    if let (Some(HandshakeError::SeatTaken { by }), Some(profile)) = (refusal, &mut profile) {
+        profile.rival = Some(by.clone());
+    }
+    send(context, socket, &Ok::<_, Refusal>(card), Extension { profile, is_probe: false });
+}
+
+fn send<T: Serialize>(context: &mut Context, socket: &Socket, message: &T, extension: Extension) {
+    let frame = encode(message, extension);
+    context.io.send(socket, |output| write_frame(&frame, output));
+}
+
+fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
+    // Nodes ignore the bytes after those that they can decode.
+    let progress = extension.profile.as_ref().and_then(|profile| profile.progress);
+    let start = [MAGIC, &[VERSION]].concat();
+    let end = extension.profile.as_ref().map(|it| (it.last_entry, it.condition.clone()));
+    let end = end.filter(|end| *end != (None, None));
+    let frame = postcard::to_extend(&(message, FEATURES, extension, progress), start);
+    let frame = end.iter().fold(frame, |frame, it| postcard::to_extend(it, frame?));
+    frame.expect("it is plain data")
+}
+
+fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<(T, u64, Extension), HandshakeError> {
+    let (found, body) =
+        bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(HandshakeError::NotHamok)?;
+    if *found != VERSION {
+        return Err(HandshakeError::OtherVersion { found: *found });
+    }
+    let (message, rest) = postcard::take_from_bytes(body).map_err(|_| HandshakeError::NotHamok)?;
+    let (features, rest) = postcard::take_from_bytes(rest).unwrap_or((0, &[]));
+    if rest.is_empty() {
+        return Ok((message, features, Extension::default()));
+    }
+    let (mut extension, rest): (Extension, _) =
+        postcard::take_from_bytes(rest).map_err(|_| HandshakeError::NotHamok)?;
+    if let Some(profile) = &mut extension.profile {
+        let (progress, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
+        let (last_entry, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
+        (profile.progress, profile.last_entry) = (progress, last_entry);
+        profile.condition = postcard::from_bytes(rest).unwrap_or(None);
+    }
+    Ok((message, features, extension))
+}
+
+impl HandshakeError {
+    pub(super) fn reason(&self) -> Reason {
+        match self {
+            Self::Io(Cause::Refused(_)) => Reason::Closed,
+            Self::Io(Cause::Unreachable(_)) => Reason::Unreachable,
+            Self::Refused(Refusal::OtherCluster { .. }) => Reason::OtherCluster,
+            Self::Io(Cause::Incompatible(_))
+            | Self::NotHamok
+            | Self::TooLong
+            | Self::OtherVersion { .. }
+            | Self::OtherNode { .. }
+            | Self::OtherGroup
+            | Self::Operator
+            | Self::SeatTaken { .. } => Reason::Incompatible,
+        }
+    }
+
+    /// Whether a process has replied, and one side does not accept the other.
+    pub(super) fn is_refusal(&self) -> bool {
+        matches!(self.reason(), Reason::OtherCluster | Reason::Incompatible)
+    }
+
+    /// Whether the host of the other node is reachable, but no process accepts connections.
+    pub(super) fn is_from_ended_process(&self) -> bool {
+        self.reason() == Reason::Closed
+    }
+}
+
+impl From<Cause> for HandshakeError {
+    fn from(cause: Cause) -> Self {
+        Self::Io(cause)
+    }
+}
+
+impl From<TooLong> for HandshakeError {
+    fn from(_: TooLong) -> Self {
+        Self::TooLong
+    }
+}
+
+impl fmt::Display for HandshakeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Io(error) => error.fmt(f),
+            Self::NotHamok => f.write_str("it does not speak this protocol"),
+            Self::TooLong => f.write_str("it speaks another protocol, or uses TLS"),
+            Self::OtherVersion { found } => {
+                write!(f, "it uses version {found} of the protocol, expected {VERSION}")
+            }
+            Self::OtherNode { expected, found } => {
+                write!(f, "the address belongs to {found}, not to {expected}")
+            }
+            Self::Operator => {
+                f.write_str("its certificate is that of an operator, not of a member")
+            }
+            Self::OtherGroup => f.write_str("it belongs to another group"),
+            Self::SeatTaken { by } => write!(f, "{by} already runs as the same member"),
+            Self::Refused(Refusal::OtherCluster { expected, found }) => {
+                write!(f, "the cluster is {expected:?}, not {found:?}")
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hex(frame: &[u8]) -> String {
+        frame.iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+
+    #[test]
+    fn an_introduction_has_the_bytes_in_the_manual() {
+        let (cluster, address) = ("c".to_owned(), "a:1".to_owned());
+        let hello = Introduction { cluster, id: NodeId::new(7), address, purpose: Purpose::Search };
+        let mut frame = bytes::BytesMut::new();
+        write_frame(&encode(&hello, Extension::default()), &mut frame);
+        let manual = include_str!("../../../../docs/protocol.md").replace(' ', "");
+        assert!(manual.lines().any(|line| line == hex(&frame)), "{}", hex(&frame));
+        let (_, features, extension) =
+            decode::<Introduction>(&frame[4..18]).expect("0.1.0 sends it");
+        assert!(features == 0 && extension.profile.is_none());
+    }
+
+    #[test]
+    fn a_condition_arrives_with_and_without_a_lobby() {
+        let problem = hamok::Problem::new(hamok::ProblemKind::DiskSlow, "slow");
+        let findings = vec![crate::machine::finding::Finding::new(&problem, Some("a"))];
+        let condition = Some(crate::machine::identity::card::Condition {
+            max_snapshot_bytes: 9,
+            findings,
+            clients: Some(3),
+        });
+        for last_entry in [None, Some((1, 2))] {
+            let sent = Profile { last_entry, condition: condition.clone(), ..Profile::default() };
+            let frame = encode(&(), Extension { profile: Some(sent.clone()), is_probe: false });
+            assert_eq!(decode::<()>(&frame).expect("it is valid").2.profile, Some(sent));
+        }
+    }
+
+    #[test]
+    fn a_reply_keeps_its_released_bytes() {
+        let (id, address) = (NodeId::new(7), "a".to_owned());
+        let profile = Profile {
+            process: 1,
+            pid: 2,
+            is_running: true,
+            data: Some(hamok::Incarnation::new(3)),
+            starts: 4,
+            has_disk: true,
+            group: Some(hamok::GroupId::new(5)),
+            has_lost_majority: true,
+            seeds: [0x60].into(),
+            founders: [id].into(),
+            contacts: vec![address.clone()],
+            disks: vec![(id, false)],
+            rival: Some("r".into()),
+            progress: Some(Progress { index: 9, is_ready: true }),
+            ..Profile::default()
+        };
+        let members = vec![(id, address.clone())];
+        let card = Card { id, address, has_group: true, members, profile: None };
+        let frame =
+            encode(&Ok::<_, Refusal>(card), Extension { profile: Some(profile), is_probe: false });
+        let expected = "68616d6f6b 01 00 07 0161 01 01070161 03 01 01 02 01 0103 04 00 01 0105 00 01 \
+            0160 0107 010161 010700 010172 00 010901";
+        assert_eq!(hex(&frame), expected.replace(' ', ""));
+    }
+}

@@ -1,0 +1,143 @@
+//! Receives the messages of the other nodes.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use hamok::{Bundle, Envelope, NodeId};
+
+use super::context::Context;
+use super::link::plain;
+use super::link::receiver::{Receiver, Stream};
+use super::sockets::MAX_STALL;
+use crate::machine::identity::card::Card;
+use crate::machine::io::{Cause, Level};
+
+/// The nodes that are connected.
+#[derive(Default)]
+pub(super) struct Incoming {
+    senders: BTreeMap<NodeId, Sender>,
+    /// The ids of the latest streams whose positions are forgotten. A sender that has received no
+    /// acknowledgement would continue one from its start, and repeat its messages.
+    ended: VecDeque<u64>,
+}
+
+struct Sender {
+    address: String,
+    /// Once the connection has ended: until when a replacement may continue the stream.
+    source: Result<Source, Duration>,
+    stream: Stream,
+}
+
+/// A connection on which messages arrive.
+pub(super) enum Source {
+    Stream(Receiver),
+    Plain(plain::Receiver),
+}
+
+/// The most connections that have completed the handshake.
+const MAX_CONNECTIONS: usize = 256;
+
+impl Incoming {
+    /// Receives the messages of a node on this connection, in place of the former one.
+    pub(super) fn admit(&mut self, context: &mut Context, card: &Card, source: Source) {
+        if matches!(&source, Source::Stream(it) if self.ended.contains(&it.id)) {
+            return;
+        }
+        let stream = self.senders.remove(&card.id).map(|former| former.stream).unwrap_or_default();
+        if self.senders.len() < MAX_CONNECTIONS {
+            let address = card.address.clone();
+            context.io.log(Level::Debug, format!("accepted a connection peer={address}"));
+            self.senders.insert(card.id, Sender { address, source: Ok(source), stream });
+        }
+    }
+
+    /// Passes the messages that have arrived to `deliver`.
+    pub(super) fn poll(&mut self, context: &mut Context, deliver: &mut dyn FnMut(Envelope)) {
+        self.senders.retain(|id, Sender { address, source, stream }| {
+            let mut on_message = |bytes: &[u8]| {
+                let envelopes =
+                    Bundle::decode(bytes).map_err(|it| Cause::Incompatible(it.to_string()))?;
+                // The gate has only checked this seat.
+                if envelopes.iter().any(|envelope| envelope.from().peer.id != *id) {
+                    return Err(Cause::Incompatible("a message has another sender".into()));
+                }
+                envelopes.into_iter().for_each(&mut *deliver);
+                Ok(())
+            };
+            let mut end = |stream: &Stream| {
+                self.ended.truncate(MAX_CONNECTIONS);
+                self.ended.push_front(stream.id);
+                false
+            };
+            let result = match source {
+                Ok(Source::Stream(it)) => it.poll(&mut context.io, stream, &mut on_message),
+                Ok(Source::Plain(it)) => {
+                    it.poll(&mut context.io, context.reconnected_at, &mut on_message)
+                }
+                Err(until) => return !context.io.is_due(*until) || end(stream),
+            };
+            let Err(cause) = result else { return true };
+            if matches!(cause, Cause::Incompatible(_)) {
+                context
+                    .io
+                    .log(Level::Warn, format!("closed a connection peer={address} error={cause}"));
+                return end(stream);
+            }
+            context
+                .io
+                .log(Level::Debug, format!("a connection ended peer={address} error={cause}"));
+            *source = Err(context.io.now + MAX_STALL);
+            true
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::io::{Connection, Output};
+
+    /// Admits a connection of this node. Returns the connections that the server then closes.
+    fn admit(incoming: &mut Incoming, context: &mut Context, node: u64, number: u64) -> Vec<u64> {
+        let card = Card { id: NodeId::new(node), ..context.card() };
+        let socket = context.io.adopt(Connection::new(number));
+        incoming.admit(context, &card, Source::Plain(plain::Receiver::new(socket, Duration::ZERO)));
+        context.io.end_step(Duration::ZERO);
+        let closed = |output| if let Output::Close(it) = output { Some(it.get()) } else { None };
+        context.io.outputs.drain(..).filter_map(closed).collect()
+    }
+
+    #[test]
+    fn at_the_limit_a_further_node_is_refused_until_one_has_left() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let incoming = &mut Incoming::default();
+        for node in 1..=MAX_CONNECTIONS as u64 {
+            assert_eq!(admit(incoming, context, node, node), [0; 0]);
+        }
+        assert_eq!(admit(incoming, context, 1000, 1000), [1000]);
+        assert_eq!(admit(incoming, context, 1, 1001), [1], "a node can replace its connection");
+        context.io.on_closed(Connection::new(2), Cause::Unreachable("ended".into()));
+        for now in [Duration::ZERO, MAX_STALL] {
+            context.io.now = now;
+            incoming.poll(context, &mut drop);
+        }
+        assert_eq!(admit(incoming, context, 1000, 1002), [0; 0]);
+    }
+
+    #[test]
+    fn the_oldest_ended_stream_is_forgotten_above_the_limit() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let mut incoming = Incoming::default();
+        for later in 0..=MAX_CONNECTIONS + 1 {
+            let mut sender = Sender {
+                address: "b".into(),
+                source: Err(Duration::ZERO),
+                stream: Stream::default(),
+            };
+            sender.stream.id = later as u64;
+            incoming.senders.insert(NodeId::new(1), sender);
+            incoming.poll(context, &mut drop);
+            assert_eq!(incoming.ended.contains(&0), later <= MAX_CONNECTIONS, "{later}");
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Connections to nodes that do not support streams. Each frame is a whole message, messages keep
+//! their order, and the receiver sends nothing.
+
+use std::time::Duration;
+
+use hamok::Envelope;
+
+use super::frame::damaged;
+use super::queue::Queue;
+use crate::machine::io::Cause;
+use crate::machine::network::sockets::{Io, MAX_SILENCE, Socket, timed_out, write_frame};
+
+pub(crate) struct Receiver {
+    socket: Socket,
+    /// When the last message arrived.
+    since: Duration,
+    /// When the progress of a frame was last checked, and its bytes at that time.
+    checked: (Duration, usize),
+}
+
+/// Further messages wait in the queue while the system has not taken this many bytes.
+const MAX_UNSENT: usize = 256 << 10;
+/// A frame that has begun must grow by this number of bytes in this time. Heartbeats that fill a frame
+/// with a damaged length are slower.
+const PROGRESS_BYTES: usize = 8 << 10;
+const PROGRESS_TIME: Duration = Duration::from_secs(2);
+
+/// Sends the messages for which the connection has room.
+pub(crate) fn send(io: &mut Io, socket: &Socket, queue: &mut Queue) -> Result<(), Cause> {
+    io.check(socket)?;
+    if !io.input(socket).is_empty() {
+        return Err(damaged());
+    }
+    let room = MAX_UNSENT.saturating_sub(io.unsent(socket));
+    io.send(socket, |output| {
+        while output.len() < room
+            && let Some(message) = queue.take()
+        {
+            write_frame(&message.bytes, output);
+            queue.on_written(message);
+        }
+    });
+    if room > 0 && !queue.is_empty() {
+        // An adapter that writes everything at once only reports that with the next step.
+        io.step_again();
+    }
+    Ok(())
+}
+
+impl Receiver {
+    pub(crate) fn new(socket: Socket, now: Duration) -> Self {
+        Self { socket, since: now, checked: (now, 0) }
+    }
+
+    /// Passes each message that has arrived to `deliver`.
+    ///
+    /// Fails if the connection was silent when an outage may have ended, at `reconnected_at`. The sender
+    /// would wait for its retransmission timer, but it replaces a closed connection at once.
+    pub(crate) fn poll(
+        &mut self,
+        io: &mut Io,
+        reconnected_at: Duration,
+        deliver: &mut dyn FnMut(&[u8]) -> Result<(), Cause>,
+    ) -> Result<(), Cause> {
+        let (socket, now) = (&self.socket, io.now);
+        while let Some(frame) = io.take_frame(socket).map_err(|_| damaged())? {
+            deliver(&frame)?;
+            (self.since, self.checked) = (now, (now, io.input(socket).len()));
+        }
+        io.check(socket)?;
+        let bytes = io.input(socket).len();
+        if bytes == 0 {
+            let is_late = reconnected_at >= self.since + PROGRESS_TIME;
+            self.checked = (now, 0);
+            return if is_late || io.is_due(self.since + MAX_SILENCE) {
+                Err(timed_out())
+            } else {
+                Ok(())
+            };
+        }
+        let (checked_at, before) = self.checked;
+        if io.is_due(checked_at + PROGRESS_TIME) {
+            if has_flipped_length(io.input(socket)) {
+                return Err(damaged());
+            }
+            if before > 0 && bytes < before + PROGRESS_BYTES {
+                return Err(timed_out());
+            }
+            self.checked = (now, bytes);
+        }
+        Ok(())
+    }
+}
+
+/// Whether an incomplete frame would be a valid message with one bit less in its length.
+fn has_flipped_length(frame: &[u8]) -> bool {
+    let Some((length, content)) = frame.split_first_chunk() else { return false };
+    let lengths = (0..u32::BITS).map(|bit| (u32::from_be_bytes(*length) & !(1 << bit)) as usize);
+    lengths.filter_map(|length| content.get(..length)).any(|it| Envelope::decode(it).is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::io::Connection;
+    use crate::machine::network::link::queue::tests::queue;
+
+    #[test]
+    fn messages_wait_while_the_unsent_bytes_are_at_the_limit() {
+        let (mut io, mut queue) = (Io::new([0; 32]), queue(2, 0));
+        let socket = io.adopt(Connection(1));
+        io.send(&socket, |output| output.resize(MAX_UNSENT + 1, 0));
+        // The bytes that the system takes, whether a message follows, and whether one still waits.
+        for (taken, sends, waits) in [
+            (0, false, true),
+            (1, false, true),
+            (1, true, true),
+            (1, false, true),
+            (MAX_UNSENT, true, false),
+        ] {
+            io.outputs.clear();
+            io.on_sent(Connection(1), taken);
+            assert_eq!(send(&mut io, &socket, &mut queue), Ok(()));
+            assert_eq!((!io.outputs.is_empty(), !queue.is_empty()), (sends, waits));
+        }
+    }
+}

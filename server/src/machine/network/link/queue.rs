@@ -1,0 +1,205 @@
+//! The messages that wait for a peer.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use hamok::{Bundle, Envelope, Ticks};
+
+use crate::machine::io::Output;
+use crate::machine::network::sockets::Io;
+
+pub(crate) struct Queue {
+    /// The last envelopes, to which more may be added, and the uptime of the node before it sent them.
+    bundle: Option<(Bundle, Ticks)>,
+    /// The messages that the connection has not taken.
+    waiting: VecDeque<Queued>,
+    /// Those that the sender of a stream has taken, and that wait for its window.
+    pub(crate) backlog: VecDeque<Queued>,
+    /// The bytes of the messages in order, and of those that may overtake.
+    bytes: [usize; 2],
+    /// When the last message was added.
+    pub(crate) used_at: Duration,
+    /// Whether the peer decodes only single envelopes.
+    pub(crate) splits_bundles: bool,
+    /// The buffers of sent messages, for later ones.
+    spare: Vec<Vec<u8>>,
+}
+
+/// An encoded envelope or bundle.
+#[derive(Debug)]
+pub(crate) struct Queued {
+    pub(super) bytes: Vec<u8>,
+    pub(super) may_overtake: bool,
+    /// The uptime of the node before it sent the envelope.
+    pub(crate) uptime: Ticks,
+    queued_at: Duration,
+}
+
+/// The most bytes that wait for a slow node: in order, and of messages that may overtake. Further messages
+/// are dropped. A single larger message is sent by itself.
+const MAX_BYTES: [usize; 2] = [16 << 20, 2 << 20];
+/// The most spare buffers for a peer, and the size of the largest.
+const MAX_SPARE: usize = 16;
+const MAX_SPARE_BYTES: usize = 64 << 10;
+
+impl Queue {
+    pub(crate) fn new(now: Duration) -> Self {
+        Self {
+            bundle: None,
+            waiting: VecDeque::new(),
+            backlog: VecDeque::new(),
+            bytes: [0; 2],
+            used_at: now,
+            splits_bundles: false,
+            spare: Vec::new(),
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.waiting.is_empty() && self.backlog.is_empty()
+    }
+
+    /// Adds an envelope. It waits for [`end_bundle`](Self::end_bundle), so that later ones can join it.
+    pub(crate) fn add(&mut self, io: &mut Io, envelope: &Envelope, uptime: Ticks) {
+        if !self.bundle.as_mut().is_some_and(|(bundle, _)| bundle.add(envelope)) {
+            self.end_bundle(io);
+            let buffer = self.spare.pop().unwrap_or_default();
+            self.bundle = Some((Bundle::with_buffer(envelope, buffer), uptime));
+        }
+    }
+
+    /// Queues the last envelopes, or drops them if the queue is full.
+    pub(crate) fn end_bundle(&mut self, io: &mut Io) {
+        let Some((bundle, uptime)) = self.bundle.take() else { return };
+        let (may_overtake, mut bytes) = (bundle.may_overtake(), bundle.into_bytes());
+        let kind = usize::from(may_overtake);
+        self.used_at = io.now;
+        if self.bytes[kind] > 0 && self.bytes[kind] + bytes.len() > MAX_BYTES[kind] {
+            return io.outputs.push(Output::MessageDropped);
+        }
+        // The unused bytes of a buffer do not count, so only a few messages may keep them.
+        if self.waiting.len() + self.backlog.len() > MAX_SPARE {
+            bytes.shrink_to_fit();
+        }
+        self.bytes[kind] += bytes.len();
+        self.waiting.push_back(Queued { bytes, may_overtake, uptime, queued_at: io.now });
+    }
+
+    /// Returns the next message for the connection. Pass it to [`on_written`](Self::on_written) later.
+    pub(super) fn take(&mut self) -> Option<Queued> {
+        let mut message = self.waiting.pop_front()?;
+        if self.splits_bundles
+            && message.bytes.len() <= Bundle::MAX_BYTES
+            && let Ok([first, later @ ..]) = Bundle::decode(&message.bytes).as_deref()
+            && !later.is_empty()
+        {
+            let total = &mut self.bytes[usize::from(message.may_overtake)];
+            *total -= message.bytes.len();
+            message.bytes = first.encode();
+            *total += message.bytes.len();
+            for bytes in later.iter().rev().map(Envelope::encode) {
+                *total += bytes.len();
+                self.waiting.push_front(Queued { bytes, ..message });
+            }
+        }
+        Some(message)
+    }
+
+    /// Frees the room of a message, and keeps its memory.
+    pub(super) fn on_written(&mut self, message: Queued) {
+        self.bytes[usize::from(message.may_overtake)] -= message.bytes.len();
+        if self.spare.len() < MAX_SPARE && message.bytes.capacity() <= MAX_SPARE_BYTES {
+            self.spare.push(message.bytes);
+        }
+    }
+
+    /// Drops the messages of a stream that has failed.
+    pub(crate) fn drop_backlog(&mut self) {
+        while let Some(message) = self.backlog.pop_front() {
+            self.on_written(message);
+        }
+    }
+
+    /// Drops the messages that were queued before this time.
+    pub(crate) fn drop_older_than(&mut self, time: Duration) {
+        while self.waiting.front().is_some_and(|message| message.queued_at < time)
+            && let Some(message) = self.waiting.pop_front()
+        {
+            self.on_written(message);
+        }
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId};
+
+    use super::*;
+
+    /// Returns the first envelope of a new node.
+    fn envelope() -> Envelope {
+        let bootstrap = Bootstrap::Discover { peers: vec![NodeId::new(2)] };
+        let config = Config::latest(NodeId::new(1), Incarnation::new(1), bootstrap);
+        let (mut node, mut inputs) = (Node::new(config).expect("it is valid"), Vec::new());
+        loop {
+            for output in node.step(inputs.pop().unwrap_or(Input::Tick(Ticks::new(1)))) {
+                if let hamok::Output::Persist(write) = output {
+                    inputs.push(Input::Persisted(write.id()));
+                } else if let hamok::Output::Send(envelope) = output {
+                    return envelope;
+                }
+            }
+        }
+    }
+
+    /// Queues messages, each of which finds a spare buffer of this size.
+    pub(crate) fn queue(messages: usize, capacity: usize) -> Queue {
+        let (mut queue, mut io, envelope) =
+            (Queue::new(Duration::ZERO), Io::new([0; 32]), envelope());
+        for _ in 0..messages {
+            queue.spare.push(Vec::with_capacity(capacity));
+            queue.add(&mut io, &envelope, Ticks::ZERO);
+            queue.end_bundle(&mut io);
+        }
+        queue
+    }
+
+    #[test]
+    fn a_few_small_buffers_are_reused() {
+        for (capacity, kept) in [(5_000, MAX_SPARE), (100_000, 0)] {
+            let mut queue = queue(MAX_SPARE + 1, capacity);
+            queue.drop_older_than(Duration::MAX);
+            assert!(queue.spare.iter().map(Vec::capacity).eq(vec![capacity; kept]));
+        }
+    }
+
+    #[test]
+    fn small_messages_that_wait_do_not_keep_large_buffers() {
+        let queue = queue(1_000, 60_000);
+        assert!(queue.waiting.iter().map(|it| it.bytes.capacity()).sum::<usize>() < 2 << 20);
+    }
+
+    #[test]
+    fn a_full_queue_drops_messages_until_one_is_written() {
+        let (mut io, envelope) = (Io::new([0; 32]), envelope());
+        let bundle = Bundle::with_buffer(&envelope, Vec::new());
+        let (may_overtake, size) = (bundle.may_overtake(), bundle.into_bytes().len());
+        let kind = usize::from(may_overtake);
+        for (room, accepted) in [(3 * size - 1, 2), (3 * size, 3), (3 * size + 1, 3)] {
+            let mut queue = Queue::new(Duration::ZERO);
+            // The messages of the other kind do not count.
+            queue.bytes = MAX_BYTES;
+            queue.bytes[kind] -= room;
+            for dropped in [5 - accepted, 4] {
+                for _ in 0..5 {
+                    queue.add(&mut io, &envelope, Ticks::ZERO);
+                    queue.end_bundle(&mut io);
+                }
+                assert!(io.outputs.iter().all(|it| matches!(it, Output::MessageDropped)));
+                assert_eq!((queue.waiting.len(), io.outputs.drain(..).len()), (accepted, dropped));
+                let message = queue.take().expect("some are waiting");
+                queue.on_written(message);
+            }
+        }
+    }
+}

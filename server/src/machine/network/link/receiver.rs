@@ -1,0 +1,144 @@
+//! The receiving end of a stream.
+
+use std::time::Duration;
+
+use hamok::MAX_ENVELOPE_BYTES;
+
+use super::frame::{Frame, Kind, damaged};
+use super::window::{MIN_BYTES, Window};
+use crate::machine::io::Cause;
+use crate::machine::network::sockets::{Io, MAX_SILENCE, Socket, release_memory, timed_out};
+
+/// What has arrived of a stream. It outlasts a connection that is replaced.
+#[derive(Debug, Default)]
+pub(crate) struct Stream {
+    pub(crate) id: u64,
+    position: u64,
+    /// The pieces of an incomplete message.
+    pieces: Vec<u8>,
+}
+
+/// Receives a stream on one connection.
+pub(crate) struct Receiver {
+    socket: Socket,
+    pub(crate) id: u64,
+    /// The position of the next frame on this connection.
+    position: u64,
+    acknowledged: u64,
+    /// A lower bound of the window that the sender has once all acknowledgements have arrived.
+    window: Window,
+    /// When the frames after `acknowledged` must be acknowledged, if there are any.
+    due: Option<Duration>,
+    /// When the last frame arrived.
+    since: Duration,
+}
+
+/// The time for which small messages wait to share an acknowledgement.
+const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(20);
+/// This many bytes are always acknowledged at once, since the sender keeps them in memory until then.
+const MAX_OPEN_BYTES: usize = 96 << 10;
+/// The memory that is kept for the pieces of the next message.
+const SPARE_BYTES: usize = 64 << 10;
+
+impl Receiver {
+    /// Returns a receiver once the sender uses this connection.
+    pub(crate) fn start(io: &mut Io, socket: &Socket) -> Result<Option<Self>, Cause> {
+        let Some(frame) = Frame::take(io.input(socket))? else { return Ok(None) };
+        let ([id, position], socket) = (frame.numbers(Kind::Start)?, socket.clone());
+        let (acknowledged, window) = (position, Window::new(Duration::ZERO));
+        Ok(Some(Self { socket, id, position, acknowledged, window, due: None, since: io.now }))
+    }
+
+    /// Passes each message that has arrived to `deliver`.
+    pub(crate) fn poll(
+        &mut self,
+        io: &mut Io,
+        stream: &mut Stream,
+        deliver: &mut dyn FnMut(&[u8]) -> Result<(), Cause>,
+    ) -> Result<(), Cause> {
+        if stream.id != self.id {
+            *stream = Stream { id: self.id, ..Stream::default() };
+        }
+        if self.position > stream.position {
+            return Err(Cause::Unreachable("it continues a stream whose start is missing".into()));
+        }
+        let (now, input) = (io.now, io.input(&self.socket));
+        while let Some(frame) = Frame::take(input)? {
+            self.position += frame.size();
+            self.since = now;
+            self.due.get_or_insert(now + ACKNOWLEDGEMENT_DELAY);
+            // Otherwise it has arrived on the former connection.
+            if self.position > stream.position {
+                stream.position = self.position;
+                stream.add(&frame, deliver)?;
+            }
+        }
+        release_memory(input);
+        io.check(&self.socket)?;
+        let open = usize::try_from(self.position - self.acknowledged).unwrap_or(usize::MAX);
+        // Below this, no sender waits for an acknowledgement.
+        let is_much = open >= (self.window.size(now) / 4).clamp(MIN_BYTES, MAX_OPEN_BYTES);
+        if self.due.take_if(|due| is_much || io.is_due(*due)).is_some() {
+            io.send(&self.socket, |output| Kind::Received.write_numbers([self.position], output));
+            self.acknowledged = self.position;
+            self.window.on_arrived(open, now);
+        }
+        // The sender detects a frame that makes no progress, and replaces the connection.
+        if io.is_due(self.since + MAX_SILENCE) { Err(timed_out()) } else { Ok(()) }
+    }
+}
+
+impl Stream {
+    /// Delivers the message that a frame completes.
+    fn add(
+        &mut self,
+        Frame { kind, content }: &Frame,
+        deliver: &mut dyn FnMut(&[u8]) -> Result<(), Cause>,
+    ) -> Result<(), Cause> {
+        let fits = (self.pieces.len() + content.len()) as u64 <= MAX_ENVELOPE_BYTES;
+        match kind {
+            Kind::Whole => deliver(content),
+            Kind::Piece | Kind::LastPiece if fits => {
+                self.pieces.extend_from_slice(content);
+                if *kind == Kind::Piece {
+                    return Ok(());
+                }
+                let delivered = deliver(&self.pieces);
+                self.pieces.clear();
+                self.pieces.shrink_to(SPARE_BYTES);
+                delivered
+            }
+            Kind::Piece | Kind::LastPiece | Kind::Start | Kind::Received => Err(damaged()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::io::Connection;
+
+    #[test]
+    fn acknowledgements_become_rarer_and_never_block_the_sender() {
+        let (mut io, mut stream) = (Io::new([0; 32]), Stream::default());
+        let socket = io.adopt(Connection(1));
+        Kind::Start.write_numbers([7, 0], io.input(&socket));
+        let mut receiver = Receiver::start(&mut io, &socket).ok().flatten().expect("it starts");
+        let mut of_sender = Window::new(Duration::ZERO);
+        for _ in 0..2 {
+            io.now += Duration::from_secs(1);
+            let (mut open, mut acknowledged) = (0, Vec::new());
+            while acknowledged.len() < 20 {
+                assert!(open < of_sender.size(io.now), "{acknowledged:?}");
+                Kind::Whole.write(&[0; 4088], io.input(&socket));
+                open += 4096;
+                receiver.poll(&mut io, &mut stream, &mut |_| Ok(())).expect("it is intact");
+                if io.outputs.pop().is_some() {
+                    of_sender.on_arrived(open, io.now);
+                    acknowledged.push(std::mem::take(&mut open));
+                }
+            }
+            assert_eq!((acknowledged[0], acknowledged[19]), (MIN_BYTES, MAX_OPEN_BYTES));
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! The sending end of a stream.
+
+use std::mem;
+use std::time::Duration;
+
+use bytes::{Buf, BytesMut};
+
+use super::frame::{Frame, Kind, MAX_CONTENT, damaged, ends_with_frame};
+use super::queue::Queue;
+use super::window::{self, Window};
+use crate::machine::io::Cause;
+use crate::machine::network::sockets::{Io, MAX_STALL, Socket, release_memory, timed_out};
+
+/// Sends the messages of a queue.
+pub(crate) struct Sender {
+    socket: Socket,
+    /// The random id of the stream.
+    id: u64,
+    /// The position up to which the receiver has the stream.
+    acknowledged: u64,
+    /// The frames after that position.
+    unacknowledged: BytesMut,
+    /// How many bytes of the first message in the backlog were written.
+    written: usize,
+    window: Window,
+    /// The time of the last acknowledgement, or of the first frame after it if it left none open.
+    waiting_since: Duration,
+    /// Whether it is the latter, so that the next acknowledgement completes a round trip.
+    measures_round_trip: bool,
+    /// The time for an acknowledgement. It doubles with each replacement that brings no progress,
+    /// since a link may need longer for a single frame.
+    patience: Duration,
+    /// Since when the backlog waits for the window, and the unacknowledged bytes at that time.
+    blocked: Option<(Duration, usize)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum State {
+    Flowing,
+    /// An acknowledgement is overdue.
+    Silent,
+}
+
+/// The time after which an acknowledgement is overdue, besides two round trips. TCP has repeated a
+/// single lost packet by then.
+const SILENCE: Duration = Duration::from_millis(300);
+
+impl State {
+    pub(crate) fn is_flowing(self) -> bool {
+        self == Self::Flowing
+    }
+}
+
+impl Sender {
+    pub(crate) fn new(io: &mut Io, socket: Socket, round_trip: Duration) -> Self {
+        let mut sender = Self {
+            socket,
+            id: io.random(),
+            acknowledged: 0,
+            unacknowledged: BytesMut::new(),
+            written: 0,
+            window: Window::new(round_trip),
+            waiting_since: io.now,
+            measures_round_trip: false,
+            patience: SILENCE,
+            blocked: None,
+        };
+        sender.start(io);
+        sender
+    }
+
+    /// Continues the stream on another connection.
+    pub(crate) fn continue_on(&mut self, io: &mut Io, socket: Socket, round_trip: Duration) {
+        (self.socket, self.window) = (socket, Window::new(round_trip));
+        self.patience = (2 * self.patience).min(MAX_STALL);
+        self.start(io);
+    }
+
+    fn start(&mut self, io: &mut Io) {
+        io.allow_envelopes(&self.socket);
+        io.send(&self.socket, |output| {
+            Kind::Start.write_numbers([self.id, self.acknowledged], output);
+            output.extend_from_slice(&self.unacknowledged);
+        });
+        self.waiting_since = io.now;
+    }
+
+    pub(crate) fn is_acknowledged(&self) -> bool {
+        self.unacknowledged.is_empty()
+    }
+
+    /// Reads the acknowledgements, and writes what the window allows.
+    pub(crate) fn poll(&mut self, io: &mut Io, queue: &mut Queue) -> Result<State, Cause> {
+        self.read_acknowledgements(io)?;
+        io.check(&self.socket)?;
+        self.write(io, queue);
+        let overdue = self.waiting_since + self.patience + 2 * self.window.round_trip();
+        if self.is_acknowledged() || !io.is_due(overdue) {
+            return self.check_progress(io, queue).map(|()| State::Flowing);
+        }
+        self.blocked = None;
+        if io.is_due(overdue + MAX_STALL) { Err(timed_out()) } else { Ok(State::Silent) }
+    }
+
+    /// Fails if acknowledgements arrive, but do not open the window. The receiver then counts fewer bytes
+    /// than were sent, because something on the way has removed frames.
+    fn check_progress(&mut self, io: &mut Io, queue: &Queue) -> Result<(), Cause> {
+        let open = self.unacknowledged.len();
+        self.blocked
+            .take_if(|(_, before)| queue.backlog.is_empty() || open + MAX_CONTENT <= *before);
+        if !queue.backlog.is_empty()
+            && io.is_due(self.blocked.get_or_insert((io.now, open)).0 + MAX_STALL)
+        {
+            return Err(Cause::Unreachable("its data makes no progress".into()));
+        }
+        Ok(())
+    }
+
+    fn read_acknowledgements(&mut self, io: &mut Io) -> Result<(), Cause> {
+        let (now, input) = (io.now, io.input(&self.socket));
+        while let Some(frame) = Frame::take(input)? {
+            let [position] = frame.numbers(Kind::Received)?;
+            let bytes = position.checked_sub(self.acknowledged).and_then(|it| it.try_into().ok());
+            // A position within a frame shows that the receiver has missed others.
+            let bytes =
+                bytes.filter(|it| self.unacknowledged.get(..*it).is_some_and(ends_with_frame));
+            let bytes = bytes.ok_or_else(damaged)?;
+            self.unacknowledged.advance(bytes);
+            self.acknowledged = position;
+            self.window.on_arrived(bytes, now);
+            if mem::take(&mut self.measures_round_trip) && bytes > 0 {
+                self.window.on_round_trip(now - self.waiting_since);
+            }
+            (self.waiting_since, self.patience) = (now, SILENCE);
+            release_memory(&mut self.unacknowledged);
+        }
+        Ok(())
+    }
+
+    /// Writes what the window allows. A message overtakes only those that remain in the backlog.
+    fn write(&mut self, io: &mut Io, queue: &mut Queue) {
+        if queue.is_empty() {
+            return;
+        }
+        let (before, window) = (self.unacknowledged.len(), self.window.size(io.now));
+        self.write_pieces(queue, window);
+        while self.unacknowledged.len() < 2 * window::MAX_BYTES
+            && let Some(message) = queue.take()
+        {
+            if message.may_overtake && message.bytes.len() <= MAX_CONTENT {
+                Kind::Whole.write(&message.bytes, &mut self.unacknowledged);
+                queue.on_written(message);
+            } else {
+                queue.backlog.push_back(message);
+                self.write_pieces(queue, window);
+            }
+        }
+        io.send(&self.socket, |output| output.extend_from_slice(&self.unacknowledged[before..]));
+        if before == 0 {
+            (self.waiting_since, self.measures_round_trip) = (io.now, true);
+        }
+    }
+
+    fn write_pieces(&mut self, queue: &mut Queue, window: usize) {
+        while self.unacknowledged.len() < window
+            && let Some(message) = queue.backlog.front()
+        {
+            let rest = &message.bytes[self.written..];
+            self.blocked = None;
+            if rest.len() > MAX_CONTENT {
+                Kind::Piece.write(&rest[..MAX_CONTENT], &mut self.unacknowledged);
+                self.written += MAX_CONTENT;
+            } else {
+                let kind = if self.written == 0 { Kind::Whole } else { Kind::LastPiece };
+                kind.write(rest, &mut self.unacknowledged);
+                self.written = 0;
+                let message = queue.backlog.pop_front().expect("it was just written");
+                queue.on_written(message);
+            }
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Keeps a connection to each node for which there are messages.
+
+use std::time::Duration;
+
+use hamok::{NodeId, Ticks};
+
+use super::backoff::Backoff;
+use super::context::Context;
+use super::dialing::{Greeted, Redial};
+use super::link::queue::Queue;
+use super::link::sender::Sender;
+use super::link::{BUNDLES, STREAMS, plain};
+use super::routes::ATTEMPT_DELAY;
+use super::sockets::{Io, Socket};
+use crate::machine::io::{Cause, Level};
+
+/// The messages for one node, and their connection.
+pub(super) struct Link {
+    id: NodeId,
+    pub(super) queue: Queue,
+    state: State,
+    /// When the last connection was opened, unless its process is known to have ended.
+    connected_at: Option<Duration>,
+    /// For the pauses after connections that have ended soon.
+    backoff: Backoff,
+    /// The last reason for which the node has refused a connection.
+    refusal: String,
+}
+
+enum State {
+    /// Opens a connection at this time.
+    Paused(Duration),
+    Opening(Redial),
+    Plain(Socket),
+    Stream {
+        sender: Box<Sender>,
+        features: u64,
+        replacement: Replacement,
+    },
+}
+
+/// Another connection for a stream whose connection is silent.
+enum Replacement {
+    Unneeded,
+    Opening(Redial),
+    /// It is used from this time on.
+    Ready(Box<Greeted>, Duration),
+}
+
+/// The time after which an unused link is closed.
+const MAX_IDLE: Duration = Duration::from_secs(60);
+/// A connection that has lasted longer is opened again at once.
+const SHORT_CONNECTION: Duration = Duration::from_secs(2);
+/// The longest pause after a shorter one.
+const MAX_PAUSE: Duration = Duration::from_millis(400);
+/// The time for which a replacement waits. A process that was paused answers on both connections.
+const GRACE: Duration = Duration::from_millis(30);
+
+impl Link {
+    pub(super) fn new(id: NodeId, now: Duration) -> Self {
+        let (queue, state, backoff) =
+            (Queue::new(now), State::Paused(now), Backoff::new(MAX_PAUSE));
+        Self { id, queue, state, connected_at: None, backoff, refusal: String::new() }
+    }
+
+    /// Returns the uptime at which the node sent the oldest message that waits for a working link.
+    pub(super) fn backlog_since(&self) -> Option<Ticks> {
+        let is_flowing =
+            matches!(self.state, State::Stream { replacement: Replacement::Unneeded, .. });
+        self.queue.backlog.front().filter(|_| is_flowing).map(|oldest| oldest.uptime)
+    }
+
+    /// Whether all messages have arrived, as far as the connection shows that.
+    pub(super) fn is_drained(&self, io: &Io) -> bool {
+        self.queue.is_empty()
+            && match &self.state {
+                State::Paused(_) | State::Opening(_) => true,
+                State::Plain(socket) => io.unsent(socket) == 0,
+                State::Stream { sender, .. } => sender.is_acknowledged(),
+            }
+    }
+
+    /// Whether the server at its address has refused it since its last connection.
+    pub(super) fn is_refused(&self) -> bool {
+        !self.refusal.is_empty()
+    }
+
+    /// Whether it has reached its node, and has recent messages that would reveal another process.
+    pub(super) fn is_in_use(&self, now: Duration) -> bool {
+        let is_recent = now - self.queue.used_at < SHORT_CONNECTION;
+        self.connected_at.is_some() && !self.is_refused() && is_recent
+    }
+
+    /// Ends its attempts to connect for a moment, and drops its messages.
+    pub(super) fn hold(&mut self, now: Duration) {
+        self.state = State::Paused(now + ATTEMPT_DELAY);
+        self.queue.drop_older_than(now);
+    }
+
+    /// Sends what the connection allows. Adds the node to `ended` if its process has ended. Returns whether
+    /// the link is still needed.
+    pub(super) fn poll(&mut self, context: &mut Context, ended: &mut Vec<NodeId>) -> bool {
+        self.queue.end_bundle(&mut context.io);
+        if let State::Paused(until) = self.state
+            && context.io.is_due(until)
+        {
+            self.state = State::Opening(Redial::with_lookup(context, self.id));
+        }
+        self.open(context, ended);
+        if let Err(cause) = self.send(context) {
+            let (id, now) = (self.id, context.io.now);
+            context.io.log(Level::Debug, format!("a connection ended id={id} error={cause}"));
+            self.queue.drop_backlog();
+            self.state = if self.connected_at.is_some_and(|at| now - at > SHORT_CONNECTION) {
+                // No pause: if the process has ended, all nodes should detect it at the same time.
+                self.backoff.reset();
+                State::Paused(now)
+            } else {
+                State::Paused(now + self.backoff.next(&mut context.io))
+            };
+            return self.poll(context, ended);
+        }
+        let is_connected = matches!(self.state, State::Plain(_) | State::Stream { .. });
+        !context.io.is_due(self.queue.used_at + MAX_IDLE)
+            || is_connected && !self.is_drained(&context.io)
+    }
+
+    fn open(&mut self, context: &mut Context, ended: &mut Vec<NodeId>) {
+        while let State::Opening(redial) = &mut self.state
+            && let Some(result) = redial.poll(context)
+        {
+            let error = match result {
+                Ok(greeted) => return self.on_connected(context, greeted),
+                Err(error) => error,
+            };
+            let (address, problem) = (context.address_of(self.id), error.to_string());
+            let is_new = error.is_refusal() && problem != self.refusal;
+            let level = if is_new { Level::Warn } else { Level::Debug };
+            context.io.log(level, format!("cannot connect to {address}: {problem}"));
+            if is_new {
+                self.refusal = problem;
+            }
+            if error.is_from_ended_process() && self.connected_at.take().is_some() {
+                ended.push(self.id);
+            }
+            self.queue.drop_older_than(context.io.now.saturating_sub(2 * ATTEMPT_DELAY));
+        }
+    }
+
+    fn on_connected(&mut self, context: &mut Context, greeted: Greeted) {
+        let (now, features) = (context.io.now, greeted.features);
+        // Messages from the time of an outage would only delay later ones. The handshakes of TCP, TLS and
+        // the servers need three round trips.
+        let age = 2 * ATTEMPT_DELAY + 5 * greeted.round_trip;
+        self.queue.drop_older_than(now.saturating_sub(age));
+        self.queue.splits_bundles = features & BUNDLES == 0;
+        (self.connected_at, self.refusal) = (Some(now), String::new());
+        self.state = if features & STREAMS == 0 {
+            context.reconnected_at = now;
+            State::Plain(greeted.socket)
+        } else {
+            let sender = Box::new(Sender::new(&mut context.io, greeted.socket, greeted.round_trip));
+            State::Stream { sender, features, replacement: Replacement::Unneeded }
+        };
+    }
+
+    fn send(&mut self, context: &mut Context) -> Result<(), Cause> {
+        let (sender, features, replacement) = match &mut self.state {
+            State::Paused(_) | State::Opening(_) => return Ok(()),
+            State::Plain(socket) => return plain::send(&mut context.io, socket, &mut self.queue),
+            State::Stream { sender, features, replacement } => (sender, *features, replacement),
+        };
+        if sender.poll(&mut context.io, &mut self.queue)?.is_flowing() {
+            *replacement = Replacement::Unneeded;
+            return Ok(());
+        }
+        if let Replacement::Unneeded = replacement {
+            context.io.log(Level::Debug, format!("a connection is silent id={}", self.id));
+            *replacement = Replacement::Opening(Redial::new(context, self.id));
+        }
+        while let Replacement::Opening(redial) = replacement
+            && let Some(result) = redial.poll(context)
+        {
+            if let Ok(greeted) = result {
+                *replacement = Replacement::Ready(Box::new(greeted), context.io.now + GRACE);
+            }
+        }
+        if let Replacement::Ready(greeted, at) = replacement
+            && context.io.is_due(*at)
+        {
+            if greeted.features != features {
+                return Err(Cause::Unreachable(
+                    "the node has restarted with another version".into(),
+                ));
+            }
+            sender.continue_on(&mut context.io, greeted.socket.clone(), greeted.round_trip);
+            *replacement = Replacement::Unneeded;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,214 @@
+//! Accepted connections, until they carry messages or end.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::mem;
+use std::time::Duration;
+
+use super::context::Context;
+use super::gate::Gate;
+use super::handshake::{self, FOR_OPERATORS, HandshakeError, Purpose};
+use super::incoming::{Incoming, Source};
+use super::link::receiver::Receiver;
+use super::link::{STREAMS, plain};
+use super::sockets::{MAX_STALL, Socket, timed_out};
+use crate::machine::identity::card::Progress;
+use crate::machine::io::{Access, Connection, Level, Output};
+
+#[derive(Default)]
+pub(super) struct Visits {
+    /// The oldest is first.
+    open: Vec<Visit>,
+    /// When each reason to refuse a host was logged as a warning.
+    refused: BTreeMap<(String, String), Duration>,
+}
+
+struct Visit {
+    socket: Socket,
+    from: String,
+    deadline: Duration,
+    /// Set once the first frame has arrived.
+    gate: Option<Gate>,
+    is_welcome: bool,
+}
+
+/// The most connections without a completed handshake. Beyond it, the oldest one is closed.
+const MAX_VISITS: usize = 128;
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time after which the same refusal is logged as a warning again.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60 * 60);
+const MAX_WARNINGS: usize = 256;
+
+impl Visits {
+    pub(super) fn accept(&mut self, context: &mut Context, connection: Connection, from: String) {
+        if self.open.len() == MAX_VISITS {
+            self.open.remove(0);
+        }
+        let (socket, deadline) = (context.io.adopt(connection), context.io.now + HANDSHAKE_TIMEOUT);
+        self.open.push(Visit { socket, from, deadline, gate: None, is_welcome: false });
+    }
+
+    /// Whether a connection may get a reply in the next poll.
+    pub(super) fn needs_reply(&self) -> bool {
+        self.open.iter().any(|visit| !visit.is_welcome)
+    }
+
+    /// Advances the handshakes, and passes the connections for messages to `incoming`.
+    pub(super) fn poll(
+        &mut self,
+        context: &mut Context,
+        incoming: &mut Incoming,
+        progress: &dyn Fn() -> Progress,
+    ) {
+        for mut visit in mem::take(&mut self.open) {
+            match visit.poll(context, incoming, progress) {
+                Ok(true) => self.open.push(visit),
+                Ok(false) => self.open.retain(|older| !visit.supersedes(older)),
+                Err(error) => report(&mut self.refused, context, &error, &visit.from),
+            }
+        }
+    }
+}
+
+impl Visit {
+    /// Whether the sender has given up an older connection, given that it uses this one. The first frames of the
+    /// older one may still arrive. They would replace the current stream, and deliver messages out of order.
+    fn supersedes(&self, older: &Self) -> bool {
+        let (Some(gate), Some(older_gate)) = (&self.gate, &older.gate) else { return false };
+        self.is_welcome
+            && older.is_welcome
+            && gate.hello.card.is_same_process(&older_gate.hello.card)
+    }
+
+    /// Returns whether the visit continues.
+    fn poll(
+        &mut self,
+        context: &mut Context,
+        incoming: &mut Incoming,
+        progress: &dyn Fn() -> Progress,
+    ) -> Result<bool, HandshakeError> {
+        let socket = &self.socket;
+        if self.gate.is_none()
+            && let Some(frame) = context.io.take_frame(socket)?
+        {
+            if frame.starts_with(FOR_OPERATORS) {
+                context.io.check(socket)?;
+                let connection = context.io.release(socket);
+                context.io.outputs.push(Output::Operator(connection, frame.freeze()));
+                return Ok(false);
+            }
+            if context.io.access(socket) != Some(Access::Member) {
+                return Err(HandshakeError::Operator);
+            }
+            self.gate = Some(Gate::new(handshake::read_hello(context, socket, &frame)?));
+        }
+        if let Some(gate) = self.gate.as_mut().filter(|_| !self.is_welcome)
+            && let Some(verdict) = gate.poll(context)
+        {
+            handshake::welcome(context, socket, progress(), verdict.as_ref().err());
+            if gate.hello.purpose != Purpose::Messages {
+                context.arrivals += 1;
+                return Ok(false);
+            }
+            verdict?;
+            context.arrivals += 1;
+            context.io.allow_envelopes(socket);
+            (self.is_welcome, self.deadline) = (true, context.io.now + MAX_STALL);
+        }
+        if let Some(Gate { hello, .. }) = self.gate.as_ref().filter(|_| self.is_welcome) {
+            // The sender of a stream may open several connections, and uses only one.
+            let source = if hello.features & STREAMS == 0 {
+                Some(Source::Plain(plain::Receiver::new(socket.clone(), context.io.now)))
+            } else {
+                Receiver::start(&mut context.io, socket)?.map(Source::Stream)
+            };
+            if let Some(source) = source {
+                incoming.admit(context, &hello.card, source);
+                return Ok(false);
+            }
+        }
+        context.io.check(socket)?;
+        if context.io.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(true) }
+    }
+}
+
+/// Logs each reason to refuse a host once as a warning, and then only for debugging.
+fn report(
+    refused: &mut BTreeMap<(String, String), Duration>,
+    context: &mut Context,
+    error: &HandshakeError,
+    from: &str,
+) {
+    let (now, mut level) = (context.io.now, Level::Debug);
+    refused.retain(|_, logged| now - *logged < WARNING_INTERVAL);
+    let host = from.rsplit_once(':').map_or(from, |(host, _)| host);
+    if error.is_refusal()
+        && refused.len() < MAX_WARNINGS
+        && let Entry::Vacant(entry) = refused.entry((host.to_owned(), error.to_string()))
+    {
+        entry.insert(now);
+        level = Level::Warn;
+    }
+    context.io.log(level, format!("refused a connection: {error} from={from}"));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stream_that_starts_closes_the_older_connections_of_its_process() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let mut visits = Visits::default();
+        for (number, process) in [(0, 7), (1, 8), (2, 7), (3, 7)] {
+            let mut card = context.card();
+            card.profile.get_or_insert_default().process = process;
+            let hello = handshake::Hello { card, purpose: Purpose::Messages, features: STREAMS };
+            visits.accept(context, Connection::accepted(number), number.to_string());
+            let visit = visits.open.last_mut().expect("it was accepted");
+            visit.gate = Some(Gate::new(hello));
+            visit.is_welcome = true;
+        }
+
+        // The first frame of the stream 5, at position 0.
+        let mut start = vec![0, 0, 0, 36, 0, !0, !36, !0];
+        start.extend([5, !5, 0, !0].map(u64::to_be_bytes).concat());
+        context.io.on_received(Connection::accepted(2), &start);
+        visits.poll(context, &mut Incoming::default(), &Progress::default);
+
+        let open: Vec<&str> = visits.open.iter().map(|visit| visit.from.as_str()).collect();
+        assert_eq!(open, ["1", "3"]);
+    }
+
+    #[test]
+    fn a_visit_above_the_limit_closes_the_oldest_one() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let mut visits = Visits::default();
+        let mut accept = |number| {
+            visits.accept(context, Connection::accepted(number), "b:1".into());
+            context.io.end_step(Duration::ZERO);
+            let closed = |output| if let Output::Close(it) = output { Some(it) } else { None };
+            Vec::from_iter(context.io.outputs.drain(..).filter_map(closed))
+        };
+        (0..MAX_VISITS as u64).for_each(|number| assert_eq!(accept(number), []));
+        assert_eq!(accept(1000), [Connection::accepted(0)]);
+        assert_eq!(accept(1001), [Connection::accepted(1)]);
+    }
+
+    #[test]
+    fn refusals_above_the_limit_are_no_warnings_until_earlier_ones_expire() {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let mut refused = BTreeMap::new();
+        let mut level = |host: usize, now| {
+            context.io.now = now;
+            report(&mut refused, context, &HandshakeError::NotHamok, &format!("host{host}:1"));
+            let Some(Output::Notice(level, _)) = context.io.outputs.pop() else {
+                panic!("no line")
+            };
+            level
+        };
+        (0..MAX_WARNINGS).for_each(|host| assert_eq!(level(host, Duration::ZERO), Level::Warn));
+        assert_eq!(level(MAX_WARNINGS, Duration::ZERO), Level::Debug);
+        assert_eq!(level(MAX_WARNINGS, WARNING_INTERVAL), Level::Warn);
+    }
+}

@@ -1,0 +1,303 @@
+//! Surveys the deployment while a node runs: finds its group and moved members, and reports problems.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use hamok::{NodeId, Problem, ProblemKind, Status};
+use hamok_app::Runner;
+
+use super::backoff::Backoff;
+use super::context::Context;
+use super::seeds::{Round, Seeds};
+use crate::hosted::overview::Overview;
+use crate::machine::identity::card::Card;
+use crate::machine::identity::survey::{Reason, Survey};
+use crate::machine::identity::{claims, diagnosis, founding, joining};
+use crate::machine::io::{Level, Output};
+use crate::machine::lobby::{self, Observer, Verdict};
+use crate::machine::problems::Problems;
+
+pub(crate) struct Watch {
+    seeds: Seeds,
+    overview: Arc<Overview>,
+    round: Option<Round>,
+    /// When the last survey ended, and when to check whether the next one is needed.
+    surveyed_at: Duration,
+    check_at: Duration,
+    backoff: Backoff,
+    problems: Problems,
+    /// The time before which this server publishes no founders.
+    listens_until: Duration,
+    /// The time since which it has published the same founders.
+    founders_since: Duration,
+    /// If so, this server takes no part in founding a group, however long that group is unreachable.
+    pub(crate) has_begun_to_join: bool,
+    /// When a survey first led to a [doubtful](joining::doubt) group.
+    doubts_since: Option<Duration>,
+    /// Why seeds refuse this node. Each reason is logged once.
+    refusals: BTreeMap<String, String>,
+    pub(crate) lobby: Option<Observer>,
+    /// How a lobby would recover after the last survey, until the server takes it.
+    pub(crate) verdict: Verdict,
+}
+
+/// What follows from a survey.
+#[derive(Default)]
+struct Plan {
+    /// The nodes that the core may contact.
+    contacts: BTreeSet<NodeId>,
+    founders: BTreeSet<NodeId>,
+    may_found: bool,
+    /// Whether the contacts are those of an established group that this server joins.
+    joins: bool,
+    problem: Option<Problem>,
+}
+
+const MIN_DELAY: Duration = Duration::from_millis(5);
+/// The longest time between surveys without a leader, and the time between those with one.
+const MAX_DELAY: Duration = Duration::from_secs(1);
+const INTERVAL: Duration = Duration::from_secs(5);
+/// How long fewer than all servers look for the others, which may have a group, before they found one.
+const FOUNDING_DELAY: Duration = Duration::from_secs(3);
+/// How long a server looks for another group before it joins a doubtful one.
+const DOUBT_TIME: Duration = Duration::from_secs(15);
+/// It exceeds the time after which a link repeats a failed attempt to connect.
+const REDIAL_TIME: Duration = Duration::from_millis(250);
+
+impl Watch {
+    pub(crate) fn new(
+        seeds: Seeds,
+        overview: Arc<Overview>,
+        election_timeout: Duration,
+        now: Duration,
+    ) -> Self {
+        Self {
+            seeds,
+            overview,
+            round: None,
+            surveyed_at: now,
+            check_at: now,
+            backoff: Backoff::new(MAX_DELAY),
+            problems: Problems::default(),
+            // All seeds may have lost their data, while other members run. Each of those sends a heartbeat
+            // or asks for votes within two election timeouts, and so connects to the former seeds.
+            listens_until: now + election_timeout.saturating_mul(2) + REDIAL_TIME,
+            founders_since: now,
+            has_begun_to_join: false,
+            doubts_since: None,
+            refusals: BTreeMap::new(),
+            lobby: None,
+            verdict: Ok(None),
+        }
+    }
+
+    /// Returns the same as [`on_survey`](Self::on_survey) when a survey ends.
+    pub(crate) fn poll(&mut self, context: &mut Context, runner: &Runner) -> Option<Vec<NodeId>> {
+        if let Some(lobby) = self.lobby.as_mut().filter(|_| context.own.profile.has_leader) {
+            lobby.had_majority_at = context.io.now;
+        }
+        if self.round.is_none() && self.needs_survey(context, runner) {
+            context.has_news = false;
+            self.round = Some(Round::new(context, &self.seeds));
+        }
+        let survey = self.round.as_mut()?.poll(context)?;
+        self.round = None;
+        Some(self.on_survey(context, runner, &survey))
+    }
+
+    /// Ends the connections of the current survey.
+    pub(crate) fn stop(&mut self) {
+        self.round = None;
+    }
+
+    /// Records that the deployment has a group. The node stores that for later starts.
+    pub(crate) fn begin_to_join(&mut self, runner: &Runner) {
+        self.has_begun_to_join = true;
+        runner.node().forbid_founding();
+    }
+
+    fn needs_survey(&mut self, context: &mut Context, runner: &Runner) -> bool {
+        if context.has_news {
+            return context.io.is_due(self.surveyed_at + MIN_DELAY);
+        }
+        if !context.io.is_due(self.check_at) {
+            return false;
+        }
+        // A node needs no contacts once it has a leader, and has published its address.
+        let status = runner.node().status();
+        let member = status.configuration.member(status.identity.peer);
+        let is_settled = status.leader.is_some()
+            && status.ready
+            && member.is_some_and(|it| *it.metadata == *context.address.as_bytes());
+        if !is_settled || context.io.now >= self.surveyed_at + INTERVAL {
+            return true;
+        }
+        self.plan_check(context, status);
+        false
+    }
+
+    /// Logs the problem if that is due, and sets the time of the next check.
+    fn plan_check(&mut self, context: &mut Context, mut status: Status) {
+        let now = context.io.now;
+        self.overview.complete(&mut status);
+        let line = self.problems.line(status.problem, now);
+        context.io.outputs.extend(line.map(|(level, problem)| Output::Problem(level, problem)));
+        self.check_at = now + MIN_DELAY + self.backoff.next(&mut context.io);
+        if now < self.listens_until {
+            self.check_at = self.check_at.min(self.listens_until);
+        }
+        context.io.is_due(if context.has_news { now + MIN_DELAY } else { self.check_at });
+    }
+
+    /// Acts on a survey. Returns the nodes that need a connection from this one, to learn its address.
+    pub(crate) fn on_survey(
+        &mut self,
+        context: &mut Context,
+        runner: &Runner,
+        survey: &Survey,
+    ) -> Vec<NodeId> {
+        let (me, now, status) = (context.card(), context.io.now, runner.node().status());
+        let conflict = claims::conflict(&me, survey);
+        let plan = match &conflict {
+            _ if me.has_group => self.plan_as_member(context, &me, &status, survey),
+            None => self.plan_without_group(context, &me, survey),
+            Some(_) => Plan::default(),
+        };
+        if plan.joins {
+            self.begin_to_join(runner);
+        }
+        let contacts: Vec<NodeId> = plan.contacts.into_iter().filter(|id| *id != me.id).collect();
+        if !me.has_group || !contacts.is_empty() {
+            runner.node().set_contacts(&contacts, plan.may_found);
+        }
+        let (problem, profile) = (conflict.or(plan.problem), &mut context.own.profile);
+        if profile.founders != plan.founders {
+            (profile.founders, self.founders_since, context.has_news) = (plan.founders, now, true);
+        }
+        profile.has_lost_majority = me.has_group
+            && problem.as_ref().is_some_and(|it| it.kind() == ProblemKind::MajorityLost);
+        let is_founding = !me.has_group && contacts.is_empty();
+        // A lobby has already waited for a lock timeout.
+        let lost = problem.clone().filter(|_| self.lobby.is_some() && profile.has_lost_majority);
+        self.overview.set_problem(self.problems.confirm(problem, is_founding, now).or(lost));
+        self.log_refusals(context, survey);
+        self.surveyed_at = now;
+        self.plan_check(context, status);
+        if me.reports(|it| it.has_leader) { Vec::new() } else { contacts }
+    }
+
+    fn plan_as_member(
+        &mut self,
+        context: &mut Context,
+        me: &Card,
+        status: &Status,
+        survey: &Survey,
+    ) -> Plan {
+        context.own.record_survey((me, survey), &status.configuration, context.io.now);
+        let problem;
+        (problem, self.verdict) = match &mut self.lobby {
+            Some(lobby) => lobby.on_survey((me, status), survey, context.io.now),
+            None => (diagnosis::of_member(me, status, survey, &context.own.claimants), Ok(None)),
+        };
+        // A founder enters the group with its first message from another one.
+        let is_invited = |card: &Card| {
+            let is_listed = |incarnation| {
+                status.configuration.contains(hamok::Peer { id: card.id, incarnation })
+            };
+            !card.has_group && card.reports(|it| it.data.is_some_and(is_listed))
+        };
+        let contacts = learn(context, survey, |card| card.is_in_group_of(me) || is_invited(card));
+        Plan { contacts, problem, ..Plan::default() }
+    }
+
+    fn plan_without_group(&mut self, context: &mut Context, me: &Card, survey: &Survey) -> Plan {
+        let member = match self.lobby {
+            Some(_) => lobby::group_to_join(me, survey).map(Some),
+            None => joining::group_to_join(me, survey),
+        };
+        let plan = member.and_then(|member| {
+            let Some(member) = member else { return self.plan_founding(context, me, survey) };
+            if self.seeds.max_servers.is_some_and(|most| most > 1)
+                && self.lobby.is_none()
+                && let Some(doubt) = joining::doubt(me, member, survey)
+                && context.io.now < *self.doubts_since.get_or_insert(context.io.now) + DOUBT_TIME
+            {
+                return Err(doubt);
+            }
+
+            let mut contacts = learn(context, survey, |card| card.is_in_group_of(member));
+            // The leader may not have replied in time.
+            contacts.extend(member.members.iter().map(|(id, _)| *id));
+            let problem = Some(diagnosis::of_applicant(me, member, survey));
+            let joins = joining::is_established(member, survey);
+            Ok(Plan { contacts, joins, problem, ..Plan::default() })
+        });
+        plan.unwrap_or_else(|problem| {
+            let cause = diagnosis::of_founder(me, survey, &context.own.claimants);
+            Plan { problem: cause.or(Some(problem)), ..Plan::default() }
+        })
+    }
+
+    fn plan_founding(
+        &self,
+        context: &mut Context,
+        me: &Card,
+        survey: &Survey,
+    ) -> Result<Plan, Problem> {
+        if self.has_begun_to_join {
+            let text = "waiting for the group that this server has begun to join; start its servers, \
+                or if its data is lost, stop all servers and start them with empty data folders";
+            return Err(Problem::new(ProblemKind::Waiting, text));
+        }
+
+        let (founders, now) =
+            (founding::founders(me, survey, self.seeds.max_servers)?, context.io.now);
+        if now < self.listens_until {
+            let text =
+                "waiting for two election timeouts, in case members of a former group connect";
+            return Err(Problem::new(ProblemKind::Waiting, text));
+        }
+        let agreement = founding::require_agreement(&founders, survey);
+        let is_complete = self.seeds.max_servers.is_none_or(|most| founders.len() >= most);
+        let may_found = agreement.is_ok()
+            && me.reports(|it| it.founders == founders)
+            && (is_complete || now - self.founders_since >= FOUNDING_DELAY);
+        // The core would join any group that a contact founds with others.
+        let is_contact = |card: &Card| agreement.is_ok() && founders.contains(&card.id);
+        let contacts = learn(context, survey, is_contact);
+        let problem = agreement.err().unwrap_or_else(|| {
+            let text = format!("waiting for the founders to connect to {}", me.address);
+            Problem::new(ProblemKind::Waiting, text)
+        });
+        Ok(Plan { contacts, founders, may_found, joins: false, problem: Some(problem) })
+    }
+
+    fn log_refusals(&mut self, context: &mut Context, survey: &Survey) {
+        self.refusals.retain(|seed, _| survey.failures.contains_key(seed));
+        for (seed, (reason, text)) in &survey.failures {
+            if matches!(reason, Reason::OtherCluster | Reason::Incompatible)
+                && survey.seeds.contains(seed)
+                && self.refusals.insert(seed.clone(), text.clone()).as_ref() != Some(text)
+            {
+                context.io.log(Level::Warn, format!("cannot connect to {seed}: {text}"));
+            }
+        }
+    }
+}
+
+/// Records the addresses of the selected servers, and returns their ids. If two claim a seat, the
+/// [gate](super::gate) decides.
+fn learn(
+    context: &mut Context,
+    survey: &Survey,
+    selects: impl Fn(&Card) -> bool,
+) -> BTreeSet<NodeId> {
+    let cards = survey.cards().filter(|card| card.is_running() && selects(card));
+    for card in cards.clone().filter(|card| card.id != context.own.id) {
+        if cards.clone().filter(|other| other.id == card.id).count() == 1 {
+            context.addresses.learn(card);
+        }
+    }
+    cards.map(|card| card.id).collect()
+}

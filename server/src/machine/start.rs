@@ -1,0 +1,351 @@
+//! Starts a server: creates the node from its data, and checks its identity with the other servers.
+//!
+//! The node makes no step before that check has succeeded. Otherwise a refused copy would raise its count
+//! of starts, and win the next contest.
+
+use std::time::Duration;
+
+use hamok::{Bootstrap, Config, Incarnation, Node, NodeId, RestoreError, Stored};
+
+use crate::address::{self, MAX_ADDRESS_BYTES};
+use crate::disk::Job;
+use crate::error::Error;
+use crate::lobby::Lobby;
+use crate::machine::identity::card::{Profile, fingerprint};
+use crate::machine::identity::own::Own;
+use crate::machine::identity::seats::inherited_id;
+use crate::machine::identity::survey::Survey;
+use crate::machine::identity::{claims, diagnosis};
+use crate::machine::io::Level;
+use crate::machine::lobby::rank_of_log;
+use crate::machine::network::{Context, Round, Seeds};
+use crate::machine::storage::Storage;
+use crate::settings::Settings;
+
+/// A node that has neither written nor sent anything, and its claim to a seat and an address.
+pub(crate) struct Claim {
+    pub(crate) node: Node,
+    pub(crate) config: Config,
+    pub(crate) seeds: Seeds,
+    /// Whether an earlier process has begun to join a group with this data.
+    pub(crate) has_begun_to_join: bool,
+    /// Whether its id has never been used.
+    is_new: bool,
+    /// Whether this is the first start of a folder that an operator has restored or recovered.
+    is_restored: bool,
+    /// Whether a survey has found a conflict.
+    had_conflict: bool,
+    pub(crate) begun: Duration,
+    stage: Stage,
+}
+
+enum Stage {
+    /// Begins a survey at this time.
+    Waiting(Duration),
+    Surveying(Box<Round>),
+    /// The claim has succeeded, and the id is being stored.
+    Storing(Survey),
+}
+
+/// What a data folder contains.
+#[derive(Default)]
+pub(crate) struct Contents {
+    pub(crate) id: Option<NodeId>,
+    pub(crate) log: Option<Result<Box<Stored>, RestoreError>>,
+    pub(crate) can_append: bool,
+}
+
+/// How long a server waits until a competing process that is also starting has given up, or until a second
+/// survey confirms a conflict.
+const MAX_CONTEST: Duration = Duration::from_secs(10);
+const CONTEST_DELAY: Duration = Duration::from_millis(50);
+
+/// Checks the addresses of a server, and sorts its seeds.
+pub(crate) fn check(settings: &mut Settings) -> Result<(), Error> {
+    if settings.address.len() > MAX_ADDRESS_BYTES {
+        return Err(Error::AddressTooLong { bytes: settings.address.len() });
+    }
+    // Invitations contain the address, so it needs the port that the system has chosen.
+    if let (Some(_), Some(socket), Some((host, 0))) =
+        (settings.lobby, settings.listens_at, address::split(&settings.address))
+    {
+        settings.address = format!("{host}:{}", socket.port());
+    }
+    settings.seeds.sort_unstable();
+    settings.seeds.dedup();
+    let is_alone = is_alone(settings);
+    let mut addresses = settings
+        .seeds
+        .iter()
+        .chain((!is_alone || settings.lobby.is_some()).then_some(&settings.address));
+    if let Some(invalid) = addresses.find(|it| address::split(it).is_none())
+        && settings.listens_at.is_some()
+    {
+        return Err(Error::InvalidAddress { address: address::shown(invalid).into() });
+    }
+    let needs_others = settings.max_servers.is_some_and(|most| most > 1) || !settings.is_voter;
+    if is_alone && needs_others { Err(Error::NoSeeds) } else { Ok(()) }
+}
+
+/// Whether the program asks for a group of one.
+fn is_alone(settings: &Settings) -> bool {
+    let Settings { address, seeds, max_servers, listens_at, resolves_to, .. } = settings;
+    let is_own = |seed: &String| {
+        seed == address || listens_at.is_some_and(|it| address::is_own(seed, it, *resolves_to))
+    };
+    let is_only_seed = max_servers.is_none_or(|most| most <= 1) && seeds.iter().all(is_own);
+    settings.lobby.map_or(seeds.is_empty() || is_only_seed, |lobby| lobby.is_new)
+}
+
+impl Claim {
+    /// Creates the node from its stored data, or a new one.
+    pub(crate) fn new(
+        context: &mut Context,
+        storage: &mut Storage,
+        settings: &mut Settings,
+        Contents { id, log, can_append }: Contents,
+    ) -> Result<Self, Error> {
+        let mut folder = Folder { context, storage, settings };
+        let stored = match log.transpose() {
+            Ok(stored) => stored.map(|stored| folder.recover(*stored)).transpose()?,
+            Err(error) => folder.set_aside(error).map(|()| None)?,
+        };
+        let logged = stored.as_ref().and_then(Stored::peer).map(|peer| peer.id);
+        if let (None, Some(id)) = (id, logged) {
+            folder.storage.submit(&mut folder.context.io, Job::StoreId(id));
+        }
+        let stored = folder.check_lobby(stored)?;
+        let config = folder.config(id.or(logged));
+        let is_restored =
+            stored.as_ref().is_some_and(|it| it.group().is_some() && it.life().number() == 0);
+        let mut has_begun_to_join = stored.as_ref().is_some_and(Stored::forbids_founding);
+        let restart = if can_append { Node::resume } else { Node::restore };
+        let node = match stored.map(|stored| restart(config.clone(), stored)) {
+            Some(Ok(node)) => node,
+            unusable => {
+                unusable.and_then(Result::err).map_or(Ok(()), |error| folder.set_aside(error))?;
+                has_begun_to_join = false;
+                Node::new(config.clone()).map_err(Error::Config)?
+            }
+        };
+        folder.describe(&node);
+        let seeds = Seeds {
+            addresses: settings.seeds.clone(),
+            max_servers: settings.max_servers,
+            is_forwarded: settings.is_forwarded,
+        };
+        let (is_new, begun) = (id.or(logged).is_none(), context.io.now);
+        let stage = Stage::Waiting(begun);
+        Ok(Self {
+            node,
+            config,
+            seeds,
+            has_begun_to_join,
+            is_new,
+            is_restored,
+            had_conflict: false,
+            begun,
+            stage,
+        })
+    }
+
+    /// Takes a seat and the address, unless another process has precedence. Returns the last survey once
+    /// the node can run.
+    pub(crate) fn poll(
+        &mut self,
+        context: &mut Context,
+        storage: &mut Storage,
+    ) -> Result<Option<Survey>, Error> {
+        loop {
+            self.stage = match &mut self.stage {
+                Stage::Waiting(until) if context.io.is_due(*until) => {
+                    Stage::Surveying(Box::new(Round::new(context, &self.seeds)))
+                }
+                Stage::Surveying(round) => match round.poll(context) {
+                    Some(survey) => self.on_survey(context, storage, survey)?,
+                    None => return Ok(None),
+                },
+                Stage::Storing(survey) if !storage.is_busy() => {
+                    let own = &mut context.own;
+                    (own.id, own.profile.group) = (self.config.id, self.node.status().group);
+                    own.profile.is_running = true;
+                    return Ok(Some(std::mem::take(survey)));
+                }
+                Stage::Waiting(_) | Stage::Storing(_) => return Ok(None),
+            };
+        }
+    }
+
+    fn on_survey(
+        &mut self,
+        context: &mut Context,
+        storage: &mut Storage,
+        survey: Survey,
+    ) -> Result<Stage, Error> {
+        let (me, now) = (context.card(), context.io.now);
+        let second_group = diagnosis::of_restored(&me, &survey).filter(|_| self.is_restored);
+        if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
+            // A handshake has no checksum, so one flipped bit can look like a conflict.
+            if std::mem::replace(&mut self.had_conflict, true) {
+                return Err(Error::Conflict(problem));
+            }
+            return Ok(Stage::Waiting(now));
+        }
+        // A competitor may have completed its survey before this process listened, or missed this survey.
+        let is_contested =
+            self.had_conflict || survey.cards().any(|other| claims::competes(&me, other));
+        if is_contested && now - self.begun <= MAX_CONTEST {
+            return Ok(Stage::Waiting(now + CONTEST_DELAY));
+        }
+        if self.is_new {
+            if let Some(id) = inherited_id(&me, &survey, &self.config.admission) {
+                self.config.id = id;
+                self.node = Node::new(self.config.clone()).map_err(Error::Config)?;
+            }
+            storage.submit(&mut context.io, Job::StoreId(self.config.id));
+        }
+        Ok(Stage::Storing(survey))
+    }
+}
+
+/// What is needed to turn the contents of a folder into a node.
+struct Folder<'a> {
+    context: &'a mut Context,
+    storage: &'a mut Storage,
+    settings: &'a mut Settings,
+}
+
+impl Folder<'_> {
+    /// Makes the node the only member of a new group, if the settings name its group as lost. The first
+    /// write of the node stores that.
+    fn recover(&mut self, stored: Stored) -> Result<Stored, Error> {
+        let Some(lost) = self.settings.recover.filter(|lost| stored.group() == Some(*lost)) else {
+            return Ok(stored);
+        };
+        let (me, path) = (stored.peer(), self.storage.path.clone());
+        let recovered =
+            Node::recover(stored, me).map_err(|error| Error::Restore { path, error })?;
+        let text = format!("founding a new group with the data of this server lost={lost}");
+        self.context.io.log(Level::Warn, text);
+        Ok(recovered)
+    }
+
+    /// Refuses the data of another lobby. A log without a group has no data, and is replaced.
+    fn check_lobby(&self, stored: Option<Stored>) -> Result<Option<Stored>, Error> {
+        match (self.settings.lobby, stored) {
+            (Some(lobby), Some(stored)) if !lobby.owns(&stored) => match stored.group() {
+                Some(_) => Err(Error::OtherLobby { path: self.storage.path.clone() }),
+                None => Ok(None),
+            },
+            (_, stored) => Ok(stored),
+        }
+    }
+
+    /// Moves a log aside if it is damaged, and the group can replace it.
+    fn set_aside(&mut self, error: RestoreError) -> Result<(), Error> {
+        let (io, path) = (&mut self.context.io, self.storage.path.clone());
+        if !is_damage(error) {
+            return Err(Error::Restore { path, error });
+        }
+        if !self.settings.rejoins_if_damaged || is_alone(self.settings) {
+            return Err(Error::Damaged { path, error });
+        }
+        let text = format!("the log is damaged; this node rejoins without its data error={error}");
+        io.log(Level::Warn, text);
+        self.storage.submit(io, Job::SetAside);
+        Ok(())
+    }
+
+    fn config(&mut self, id: Option<NodeId>) -> Config {
+        let (io, settings) = (&mut self.context.io, &mut *self.settings);
+        let (id, random) = (id.unwrap_or(NodeId::new(io.random())), io.random());
+        let incarnation = settings.lobby.map_or(Incarnation::new(random), |it| it.mark(random));
+        // A configuration needs a contact. No node has this one; surveys provide the real ones.
+        let join = Bootstrap::Join { contacts: vec![io.random().into()], voter: settings.is_voter };
+        let bootstrap = if is_alone(settings) { Bootstrap::Found } else { join };
+        let mut config = Config::latest(id, incarnation, bootstrap.clone());
+        // With a known seed, a client could choose keys whose hashes collide.
+        config.seed = io.random();
+        settings.lobby.inspect(|_| Lobby::set_timeouts(&mut config));
+        if settings.clients.is_some() {
+            // Snapshots are then rarer, and after a restart the history for clients reaches further back.
+            (config.max_log_bytes, config.max_log_entries) = (64 << 20, 1 << 19);
+        }
+        if let Some(configure) = settings.configure.take() {
+            configure(&mut config);
+        }
+        (config.id, config.incarnation, config.bootstrap) = (id, incarnation, bootstrap);
+        config.metadata = settings.address.as_bytes().into();
+        config
+    }
+
+    /// Sets how this process describes itself.
+    fn describe(&mut self, node: &Node) {
+        let (status, settings) = (node.status(), &*self.settings);
+        let stored = status.configuration.member(status.identity.peer);
+        // The invitations of players differ, and servers distrust a group that lists other seeds.
+        let seeds = settings.seeds.iter().filter(|_| settings.lobby.is_none());
+        let profile = Profile {
+            process: self.context.io.random(),
+            pid: settings.pid,
+            data: Some(status.identity.peer.incarnation),
+            starts: status.identity.life.number(),
+            is_at_stored_address: stored
+                .is_some_and(|it| *it.metadata == *settings.address.as_bytes()),
+            has_disk: settings.has_disk,
+            group: status.group,
+            seeds: seeds.map(|seed| fingerprint(seed)).collect(),
+            last_entry: settings.lobby.map(|_| rank_of_log(&status)),
+            ..Profile::default()
+        };
+        self.context.own = Own::new(status.identity.peer.id, profile);
+        self.context.addresses.members_changed(&status.configuration);
+    }
+}
+
+/// Whether the data of the node cannot be used, and the group can replace it.
+fn is_damage(error: RestoreError) -> bool {
+    matches!(
+        error,
+        RestoreError::Empty
+            | RestoreError::Damaged { .. }
+            | RestoreError::OutOfOrder { .. }
+            | RestoreError::Inconsistent { .. }
+            | RestoreError::IncompleteSnapshot
+            | RestoreError::DataLost
+            | RestoreError::TooManyLives
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use hamok::backup::Image;
+    use hamok::{Cluster, GroupId, Peer};
+
+    use super::*;
+
+    /// Returns why a server with this id cannot start with this log.
+    fn failure(id: u64, log: &[u8]) -> Option<Error> {
+        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let log = Some(Stored::decode(log).map(Box::new));
+        let contents = Contents { id: Some(NodeId::new(id)), log, can_append: false };
+        Claim::new(context, &mut Storage::new(true), &mut Settings::new("a"), contents).err()
+    }
+
+    #[test]
+    fn a_damaged_log_and_the_log_of_another_node_have_different_errors() {
+        let stored = Cluster::new(1).expect("it is valid").node(1).stored();
+        let peer = Peer { id: 1.into(), incarnation: 9.into() };
+        let image = Image::for_new_group(stored, GroupId::new(5), peer).expect("it has a group");
+        let mut frames: Vec<Vec<u8>> = image.frames().collect();
+        assert!(failure(1, &frames.concat()).is_none());
+        let error = failure(2, &frames.concat());
+        assert!(
+            matches!(error, Some(Error::Restore { error: RestoreError::WrongNode { .. }, .. })),
+            "{error:?}"
+        );
+        *frames[1].last_mut().expect("a frame has bytes") ^= 1;
+        let error = failure(1, &frames.concat());
+        assert!(matches!(error, Some(Error::Damaged { .. })), "{error:?}");
+    }
+}

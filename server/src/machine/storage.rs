@@ -1,0 +1,101 @@
+//! The jobs that a server has given to its disk, and how long it waits for them.
+
+use std::io::ErrorKind;
+use std::mem;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hamok::{Write, WriteId};
+
+use crate::disk::{DiskError, DiskJob, Job};
+use crate::error::Error;
+use crate::machine::io::{Level, Output};
+use crate::machine::network::Io;
+
+#[derive(Debug, Default)]
+pub(crate) struct Storage {
+    pub(crate) has_disk: bool,
+    /// The log, once the folder is open.
+    pub(crate) path: PathBuf,
+    /// The number of jobs without a result, not counting writes.
+    pub(crate) awaited: u32,
+    /// The last write, and the time since which the disk has confirmed none. `None` if all writes are
+    /// durable.
+    unconfirmed: Option<(WriteId, Duration)>,
+    /// Whether it was logged that the disk is late with its next confirmation.
+    has_warned: bool,
+    /// The longest wait that has ended since it was last taken.
+    longest_wait: Duration,
+}
+
+/// A write that takes longer causes a warning, and the server does not count as ready.
+const SLOW_WRITE_TIME: Duration = Duration::from_secs(5);
+/// A disk that confirms no write for this time is considered to have failed.
+const MAX_WRITE_TIME: Duration = Duration::from_secs(60);
+
+impl Storage {
+    pub(crate) fn new(has_disk: bool) -> Self {
+        Self { has_disk, ..Self::default() }
+    }
+
+    /// Requests a job other than a write, if there is a disk.
+    pub(crate) fn submit(&mut self, io: &mut Io, job: Job) {
+        if self.has_disk {
+            self.awaited += 1;
+            io.outputs.push(Output::Disk(DiskJob(job)));
+        }
+    }
+
+    /// Requests a write. Returns its id if it needs no confirmation from the disk.
+    pub(crate) fn persist(&mut self, io: &mut Io, write: Write) -> Option<WriteId> {
+        if !self.has_disk {
+            return Some(write.id());
+        }
+        self.unconfirmed = Some((write.id(), self.unconfirmed.map_or(io.now, |(_, since)| since)));
+        io.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
+        None
+    }
+
+    pub(crate) fn on_persisted(&mut self, id: WriteId, now: Duration) {
+        (self.longest_wait, self.has_warned) = (self.longest_wait.max(self.wait(now)), false);
+        self.unconfirmed = self.unconfirmed.filter(|it| it.0 != id).map(|(last, _)| (last, now));
+    }
+
+    /// A disk that has failed ignores some jobs, but not the last one.
+    pub(crate) fn on_closed(&mut self) {
+        (self.awaited, self.unconfirmed) = (0, None);
+    }
+
+    pub(crate) fn is_busy(&self) -> bool {
+        self.awaited > 0 || self.unconfirmed.is_some()
+    }
+
+    pub(crate) fn is_hung(&self, now: Duration) -> bool {
+        self.wait(now) >= SLOW_WRITE_TIME
+    }
+
+    /// Returns whether the disk has failed to respond. Logs a warning long before that.
+    pub(crate) fn has_timed_out(&mut self, io: &mut Io) -> bool {
+        let Some((_, since)) = self.unconfirmed else { return false };
+        if io.is_due(since + SLOW_WRITE_TIME) && !mem::replace(&mut self.has_warned, true) {
+            let path = self.path.display();
+            io.log(Level::Warn, format!("the disk does not respond; check it path={path}"));
+        }
+        io.is_due(since + MAX_WRITE_TIME)
+    }
+
+    pub(crate) fn timeout_error(&self) -> Error {
+        let error = Arc::new(ErrorKind::TimedOut.into());
+        Error::Disk(DiskError::File { path: self.path.clone(), error })
+    }
+
+    /// Returns the longest wait for a write since the last call, including one that has not ended.
+    pub(crate) fn take_longest_wait(&mut self, now: Duration) -> Duration {
+        mem::take(&mut self.longest_wait).max(self.wait(now))
+    }
+
+    fn wait(&self, now: Duration) -> Duration {
+        self.unconfirmed.map_or(Duration::ZERO, |(_, since)| now - since)
+    }
+}
