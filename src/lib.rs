@@ -20,6 +20,7 @@ mod replica;
 mod requests;
 mod running_node;
 mod tables;
+mod ticker;
 mod types;
 mod wire;
 
@@ -74,6 +75,9 @@ pub use crate::interface::{
 };
 #[doc(hidden)]
 pub use crate::log::{Entry, SnapshotHead};
+// For `hamok-app` and `hamok-server`.
+#[doc(hidden)]
+pub use crate::ticker::Ticker;
 #[doc(hidden)]
 pub use crate::wire::{DurabilityClaim, LogPart};
 

@@ -94,6 +94,12 @@ impl Backend {
         self.calls.on_reply(id, reply);
     }
 
+    /// Ends a call whose request has not reached the node, because the node has stopped. Only for `hamok-server`.
+    #[doc(hidden)]
+    pub fn on_not_sent(&mut self, id: RequestId) {
+        self.calls.on_not_sent(id);
+    }
+
     /// Passes an event to the streams, and wakes the one task that has got a lock or a job.
     pub fn on_event(&mut self, event: &Event) {
         locked(&self.shared.subscribers).publish(event);

@@ -276,6 +276,12 @@ impl Calls {
         }
     }
 
+    pub(crate) fn on_not_sent(&mut self, id: RequestId) {
+        if let Some(pending) = self.sent.remove(&id) {
+            self.on_not_executed(pending, NotExecuted::Stopped);
+        }
+    }
+
     fn on_attempt(&mut self, mut pending: Box<Pending>, reply: Option<Reply>) {
         let timed_out = Failure::Unknown(Unknown::TimedOut);
         let is_repeated = pending.persistence != Persistence::Once;

@@ -31,7 +31,6 @@ mod retry;
 mod runner;
 mod shared;
 mod subscribers;
-mod ticker;
 mod timers;
 mod watch;
 mod workers;

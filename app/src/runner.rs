@@ -7,13 +7,12 @@ use std::time::Duration;
 use std::{fmt, mem};
 
 use hamok::clients::Gateway;
-use hamok::{Failure, Input, Node, NodeView, Output, Status};
+use hamok::{Failure, Input, Node, NodeView, Output, Status, Ticker};
 
 use crate::backend::Backend;
 use crate::host::{Host, Settings};
 use crate::node::AppNode;
 use crate::platform::Platform;
-use crate::ticker::Ticker;
 use crate::watch::locked;
 
 /// Owns a node and its [`Backend`], and converts time to ticks.
@@ -98,14 +97,8 @@ impl Runner {
         if self.due.is_none() {
             return self.inputs.clear();
         }
-        let mut replica = locked(&self.host.replica);
-        if !self.inputs.is_empty() {
-            replica.view.take().inspect(|view| self.host.platform.await_readers(view));
-            replica.node.step_all(self.inputs.drain(..), &mut self.outputs);
-            replica.locks_until = self.ticker.after(replica.node.locks_confirmed_for());
-        }
-        self.due = Some(self.ticker.plan(replica.node.idle_ticks()));
-        drop(replica);
+
+        self.due = Some(self.host.step(&mut self.ticker, &mut self.inputs, &mut self.outputs));
         for output in self.outputs.drain(..) {
             match output {
                 Output::Reply(reply) if !Gateway::owns(reply.id()) => {
@@ -120,6 +113,26 @@ impl Runner {
                 }
             }
         }
+    }
+
+    /// Steps only the node, for `hamok-server`. Its machine has the ticker and the inputs, and its layer above
+    /// passes the outputs to the [backend](Runner::backend_mut).
+    #[doc(hidden)]
+    pub fn step_node(
+        &mut self,
+        ticker: &mut Ticker,
+        inputs: &mut Vec<Input>,
+        outputs: &mut Vec<Output>,
+    ) -> Duration {
+        let due = self.host.step(ticker, inputs, outputs);
+        self.due = Some(due);
+        due
+    }
+
+    /// Returns the backend, for the caller of [`step_node`](Runner::step_node).
+    #[doc(hidden)]
+    pub fn backend_mut(&mut self) -> &mut Backend {
+        &mut self.backend
     }
 
     /// Returns whether inputs wait for the next step.
@@ -159,6 +172,29 @@ impl Runner {
         drop(mem::take(&mut self.inputs));
         self.due = None;
         self.backend.stop();
+    }
+}
+
+impl RunnerHost {
+    /// Passes the inputs to the node, and returns when it has work again.
+    ///
+    /// The view and the time for locks change under the same lock as the node. Otherwise a guard on another
+    /// thread would stay valid after [`Input::Resumed`].
+    fn step(
+        &self,
+        ticker: &mut Ticker,
+        inputs: &mut Vec<Input>,
+        outputs: &mut Vec<Output>,
+    ) -> Duration {
+        let mut replica = locked(&self.replica);
+        if !inputs.is_empty() {
+            if let Some(view) = replica.view.take() {
+                self.platform.await_readers(&view);
+            }
+            replica.node.step_all(inputs.drain(..), outputs);
+            replica.locks_until = ticker.after(replica.node.locks_confirmed_for());
+        }
+        ticker.plan(replica.node.idle_ticks())
     }
 }
 

@@ -7,6 +7,11 @@
 //! Use this crate to run a server in a game loop, or on another transport than TCP. Otherwise use `hamok-tokio`,
 //! which is such an adapter. [The manual](hamok::manual::embedding) compares the choices.
 //!
+//! | type | what it is |
+//! |---|---|
+//! | [`machine::Machine`] | The state machine: `step(now, input) -> Vec<Output>`. Time and calls are inputs, and all outputs are data. |
+//! | [`Server`] | That machine with a clock and a [`Handle`], which has retries, guards, workers and streams. |
+//!
 //! # The loop
 //!
 //! This server has no peers and no disk, so it needs only a clock:
@@ -119,7 +124,7 @@ mod error;
 pub mod health;
 mod hosted;
 mod lobby;
-mod machine;
+pub mod machine;
 #[cfg(feature = "os")]
 #[clippy::msrv = "1.89"]
 pub mod os;
@@ -133,9 +138,10 @@ pub use crate::error::Error;
 #[doc(hidden)]
 pub use crate::hosted::guest;
 pub use crate::hosted::handle::Handle;
+pub use crate::hosted::io::{Input, Output};
 pub use crate::hosted::server::Server;
 pub use crate::lobby::{Invitation, InvitationError, RecoverError};
-pub use crate::machine::io::{Access, Cause, Command, Connection, Input, Level, Lookup, Output};
+pub use crate::machine::io::{Access, Cause, Command, Connection, Level, Lookup};
 pub use crate::machine::members::MemberReport;
 pub use crate::machine::network::FOR_OPERATORS;
 pub use crate::settings::Settings;

@@ -580,10 +580,7 @@ mod tests {
     #[test]
     fn the_job_of_a_process_that_has_ended_goes_to_no_other_that_has_ended() {
         let mut state = ReplicatedState::new(0);
-        state.set_members(
-            Index::ZERO,
-            Configuration::latest([1, 2, 3].map(|id| owner(id).peer)),
-        );
+        state.set_members(Index::ZERO, Configuration::latest([1, 2, 3].map(|id| owner(id).peer)));
         state.applied(Index::new(1), open(1));
         let options = JobOptions { delay: 0, priority: 0, max_attempts: 2, ordering_key: None };
         let push = JobsCommand::Push { value: Bytes::default(), options };

@@ -26,7 +26,7 @@ pub(crate) enum Job {
 }
 
 /// The result of one or several [`DiskJob`]s.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Done(pub(crate) Outcome);
 
 impl Done {
@@ -39,7 +39,7 @@ impl Done {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Outcome {
     Opened {
         /// The path of the log, for messages.

@@ -13,11 +13,12 @@ use std::time::Duration;
 use hamok::{Envelope, NodeId, Peer, Ticks};
 use hamok_app::Platform;
 
+use crate::hosted::io::{Input, Output, for_adapter};
 use crate::hosted::overview::Stop;
 use crate::hosted::server::Server;
+use crate::machine;
 use crate::machine::identity::card::{Profile, Progress};
 use crate::machine::identity::own::Own;
-use crate::machine::io::{Input, Output};
 use crate::machine::network::{Context, Endpoint};
 
 /// A server and its guests, which the adapter numbers.
@@ -27,8 +28,6 @@ pub struct Relay {
     /// Whether to emit [`GuestOutput::Copy`].
     pub copies_envelopes: bool,
     guests: BTreeMap<u64, Guest>,
-    /// What the node of the server receives without a connection.
-    arrived: Vec<hamok::Input>,
     outputs: Vec<GuestOutput>,
     /// When the members were last checked.
     checked_at: Option<Duration>,
@@ -59,13 +58,18 @@ impl Relay {
     /// Returns a relay without guests.
     #[must_use]
     pub fn new(server: Server) -> Self {
-        let (guests, arrived, outputs, checked_at) = Default::default();
-        Self { server, copies_envelopes: false, guests, arrived, outputs, checked_at }
+        Self {
+            server,
+            copies_envelopes: false,
+            guests: BTreeMap::new(),
+            outputs: Vec::new(),
+            checked_at: None,
+        }
     }
 
     /// Adds a guest, which the other servers reach at this address.
     pub fn open(&mut self, number: u64, peer: Peer, address: String) {
-        let host = &mut self.server.endpoint.context;
+        let host = &mut self.server.machine.endpoint.context;
         let random = [(); 32].map(|()| host.io.random().to_le_bytes()[0]);
         let mut context = Context::new(address, host.cluster.clone(), random);
         let profile = Profile {
@@ -90,7 +94,7 @@ impl Relay {
     /// Removes a guest. The adapter closes its connections.
     pub fn close(&mut self, number: u64) {
         if let Some(guest) = self.guests.remove(&number) {
-            self.server.endpoint.context.bypass.local.remove(&guest.id());
+            self.server.machine.endpoint.context.bypass.local.remove(&guest.id());
         }
     }
 
@@ -106,13 +110,13 @@ impl Relay {
 
     /// Adds an input for the node of the server.
     pub fn push_to_node(&mut self, input: hamok::Input) {
-        self.arrived.push(input);
+        self.server.inputs.push(machine::Input::Node(input));
     }
 
     /// Sends an envelope of a guest. The adapter has checked its sender.
     pub fn forward(&mut self, number: u64, envelope: Envelope) {
-        if envelope.to() == self.server.endpoint.context.own.id {
-            self.arrived.push(hamok::Input::Receive(envelope));
+        if envelope.to() == self.server.machine.endpoint.context.own.id {
+            self.push_to_node(hamok::Input::Receive(envelope));
         } else if let Some(receiver) = self.number_of(envelope.to()) {
             self.outputs.push(GuestOutput::Deliver(receiver, envelope));
         } else if let Some(guest) = self.guests.get_mut(&number) {
@@ -122,7 +126,7 @@ impl Relay {
 
     /// Stops a server whose node has left its group, and moves its log aside.
     pub fn stop_after_leaving(&mut self) {
-        self.server.overview.state().request = Some(Stop::Left);
+        self.server.overview().state().request = Some(Stop::Left);
     }
 
     /// Makes a [step](Server::step) of the server and of each guest.
@@ -132,22 +136,20 @@ impl Relay {
         outputs: &mut Vec<Output>,
         for_guests: &mut Vec<GuestOutput>,
     ) -> Duration {
-        if let Some(running) = self.server.running.as_mut().filter(|_| !self.arrived.is_empty()) {
-            running.runner.tick();
-            self.arrived.drain(..).for_each(|input| running.runner.push(input));
-        }
         let needs_copies = self.copies_envelopes || !self.guests.is_empty();
-        self.server.endpoint.context.bypass.copies = needs_copies.then(Vec::new);
+        self.server.machine.endpoint.context.bypass.copies = needs_copies.then(Vec::new);
         let mut wait = self.server.step(inputs, outputs);
-        for envelope in self.server.endpoint.context.bypass.copies.take().into_iter().flatten() {
+        for envelope in
+            self.server.machine.endpoint.context.bypass.copies.take().into_iter().flatten()
+        {
             self.outputs.extend(self.copies_envelopes.then(|| GuestOutput::Copy(envelope.clone())));
             let receiver = self.number_of(envelope.to());
             self.outputs.extend(receiver.map(|number| GuestOutput::Deliver(number, envelope)));
         }
-        let now = self.server.overview.now();
+        let now = self.server.overview().now();
         let servers = self.check_members(now);
         for (number, guest) in &mut self.guests {
-            let host = &mut self.server.endpoint.context;
+            let host = &mut self.server.machine.endpoint.context;
             wait = wait.min(guest.step(*number, now, host, &servers, &mut self.outputs));
         }
         for_guests.append(&mut self.outputs);
@@ -164,7 +166,7 @@ impl Relay {
         let is_due = self.checked_at.is_none_or(|at| now >= at + CHECK_INTERVAL);
         let Some(runner) = self.server.runner().filter(|_| is_due) else { return Vec::new() };
         let members = runner.node().status().configuration;
-        let Context { own, addresses, bypass, .. } = &mut self.server.endpoint.context;
+        let Context { own, addresses, bypass, .. } = &mut self.server.machine.endpoint.context;
         let mut servers = Vec::new();
         bypass.unsurveyed.clear();
         for (peer, member) in members.members().filter(|(peer, _)| peer.id != own.id) {
@@ -201,7 +203,7 @@ impl Guest {
         mem::swap(&mut endpoint.context.addresses, &mut host.addresses);
         endpoint.context.own.profile.has_leader = host.own.profile.has_leader;
         endpoint.context.io.begin_step(now);
-        inputs.drain(..).for_each(|input| drop(endpoint.take_input(input)));
+        inputs.drain(..).for_each(|input| drop(endpoint.take_input(input.into())));
         endpoint.greet(&|| *progress);
         endpoint.receive(&mut |envelope| outputs.push(GuestOutput::Deliver(number, envelope)));
         servers.iter().for_each(|id| endpoint.connect(*id));
@@ -210,7 +212,12 @@ impl Guest {
         let Context { io, addresses, .. } = &mut endpoint.context;
         mem::swap(addresses, &mut host.addresses);
         let wait = io.end_step(CHECK_INTERVAL);
-        outputs.extend(io.outputs.drain(..).map(|output| GuestOutput::Network(number, output)));
+        outputs.extend(
+            io.outputs
+                .drain(..)
+                .filter_map(for_adapter)
+                .map(|output| GuestOutput::Network(number, output)),
+        );
         wait
     }
 }

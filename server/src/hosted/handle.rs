@@ -10,8 +10,9 @@ use hamok::{Failure, NodeId, Role, Status, leave, sync, transfer_leadership};
 use hamok_app::AppNode;
 
 use crate::error::Error;
-use crate::hosted::overview::{Overview, Stop};
+use crate::hosted::overview::{Overview, Recovered, Stop};
 use crate::lobby::{Invitation, RecoverError};
+use crate::machine::lobby::check_recovery;
 
 /// A running server, as its application uses it. It dereferences to [`AppNode`].
 ///
@@ -37,13 +38,9 @@ impl Handle {
     /// the server is not in a [lobby](hamok::manual::lobbies).
     #[must_use]
     pub fn invitation(&self) -> Option<Invitation> {
-        let mut invitation = self.invitation.clone()?;
-        for address in self.overview.state().addresses.values() {
-            if !invitation.addresses.contains(address) {
-                invitation.addresses.push(address.clone());
-            }
-        }
-        Some(invitation)
+        let invitation = self.invitation.clone()?;
+        let state = self.overview.state();
+        Some(invitation.with_members(state.addresses.values().map(String::as_str)))
     }
 
     /// Continues a [lobby](hamok::manual::lobbies#after-a-lost-majority) that has lost its majority. Call it
@@ -62,17 +59,9 @@ impl Handle {
     /// See [`RecoverError`]. The node continues, unless it has stopped.
     pub async fn recover(&self) -> Result<Self, RecoverError> {
         self.invitation.as_ref().ok_or(RecoverError::NoLobby)?;
-        let (Status { group, leader, .. }, (sender, result)) = (self.status(), oneshot::channel());
-        match &mut *self.overview.state() {
-            state if state.successor.is_some() || state.ending.is_some() => drop(sender),
-            _ if group.is_none() => return Err(RecoverError::NoData),
-            _ if leader.is_some() => return Err(RecoverError::HasMajority),
-            state => {
-                state.recoveries.retain(|call| !call.is_canceled());
-                state.recoveries.push(sender);
-            }
-        }
+        let result = self.request_recovery()?;
         let _replaced = result.await.ok().transpose()?;
+
         let successor = self.overview.state().successor.take();
         let (app, overview) = successor.ok_or(RecoverError::Stopped)?;
         Ok(Self { app, overview, ..self.clone() })
@@ -132,6 +121,20 @@ impl Handle {
         // A failure no longer matters to the group.
         let _ = self.stop(Stop::Left).await;
         Ok(())
+    }
+
+    /// Returns the result of a recovery. It is cancelled at once if the node has already ended.
+    fn request_recovery(&self) -> Result<oneshot::Receiver<Recovered>, RecoverError> {
+        let status = self.status();
+        let (sender, result) = oneshot::channel();
+
+        let mut state = self.overview.state();
+        if state.successor.is_none() && state.ending.is_none() {
+            check_recovery(&status)?;
+            state.recoveries.retain(|call| !call.is_canceled());
+            state.recoveries.push(sender);
+        }
+        Ok(result)
     }
 
     async fn stop(&self, reason: Stop) -> Result<(), Error> {

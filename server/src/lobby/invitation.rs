@@ -55,6 +55,16 @@ impl Invitation {
     pub fn addresses(&self) -> &[String] {
         &self.addresses
     }
+
+    /// Appends those of these addresses that it lacks.
+    pub(crate) fn with_members<'a>(mut self, addresses: impl Iterator<Item = &'a str>) -> Self {
+        for address in addresses {
+            if !self.addresses.iter().any(|known| known == address) {
+                self.addresses.push(address.to_owned());
+            }
+        }
+        self
+    }
 }
 
 impl fmt::Display for Invitation {

@@ -1,32 +1,38 @@
-//! What passes between a [`Server`](crate::Server) and its adapter.
+//! What passes between a [`Machine`](super::Machine) and its adapter.
 
 use std::{fmt, io};
 
 use bytes::Bytes;
 use hamok::clients::{GatewayInput, GatewayOutput};
-use hamok::{Event, Problem, RemoteCall, RemoteCallId, RemoteResult};
+use hamok::{Event, Problem, RemoteCall, RemoteCallId, RemoteResult, Reply, Request, RequestId};
 
+use super::health::{Certificate, DiskSpace};
+use super::members::MemberReport;
+use super::trace::Trace;
 use crate::disk::{DiskJob, Done};
 use crate::error::Error;
-use crate::hosted::handle::Handle;
-use crate::machine::members::MemberReport;
+use crate::lobby::RecoverError;
 
-/// What has happened outside of a server. Inputs for connections that it has closed are ignored.
-#[derive(Debug)]
+/// What has happened outside of a machine. Inputs for connections that it has closed are ignored.
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Input {
+    /// Only time has passed.
+    Wakeup,
+    /// A request for the node, from [`Call::into_parts`](hamok::Call::into_parts). Its id must be below 2⁶³, and
+    /// differ from those of pending requests. The result is a [`Reply`](Output::Reply), or
+    /// [`Rejected`](Output::Rejected).
+    Request(RequestId, Request),
     /// The result of [`Output::Resolve`]: the targets in the order in which to try them.
     Resolved(Lookup, Result<Vec<String>, Cause>),
-    /// Another process has opened a connection. The text names its origin in log lines. The server closes
+    /// Another process has opened a connection. The text names its origin in log lines. The machine closes
     /// the connection unless it is [`Opened`](Input::Opened) soon.
     Accepted(Connection, String),
-    /// A connection that was accepted or [requested](Output::Connect) can carry bytes. With TLS, this
-    /// follows its handshake.
+    /// A connection that was accepted or [requested](Output::Connect) can carry bytes.
     Opened(Connection, Access),
     /// The next bytes of a connection. Pass at most 256 KiB for each connection and step.
     Received(Connection, Bytes),
-    /// The system has taken this number of further bytes from [`Output::Send`]. It can wait for the next
-    /// step, unless the connection was full before.
+    /// The system has taken this number of further bytes from [`Output::Send`].
     Sent(Connection, usize),
     /// A connection has ended, or could not be opened. The adapter forgets it.
     Closed(Connection, Cause),
@@ -34,18 +40,43 @@ pub enum Input {
     Disk(Done),
     /// The result of [`Output::Remote`].
     Remote(RemoteCallId, RemoteResult),
-    /// The machine may have slept for a time that the clock does not include. Pass it before other inputs.
-    Slept,
-    /// A request of the program.
-    Command(Command),
     /// An input for the gateway of a server that [serves clients](crate::Settings::clients).
     Client(GatewayInput),
+    /// The computer may have slept for a time that the clock does not include. Pass it before other inputs.
+    Slept,
+    /// The space for the data folder. Pass it about once a second, so that a full disk is reported.
+    DiskSpace(DiskSpace),
+    /// The certificates of the transport, so that their expiry is reported. Pass them after each renewal.
+    Certificates(Vec<Certificate>),
+    /// Surveys the members, or stops the server.
+    Command(Command),
+    /// Stops a server whose request [`leave`](hamok::leave) has succeeded. The server first hands over its
+    /// leadership and sends its last messages, for at most a second. It then renames its log to `log.left`, so
+    /// that its next start is that of a new member.
+    StopAfterLeaving,
+    /// Continues a [lobby](hamok::manual::lobbies#after-a-lost-majority) that has lost its majority, with the
+    /// risks that [`Handle::recover`](crate::Handle::recover) names. The result is
+    /// [`Recovering`](Output::Recovering) or [`RecoveryRefused`](Output::RecoveryRefused).
+    Recover,
+    /// Withdraws [`Recover`](Input::Recover), unless it has had its result.
+    CancelRecovery,
+    /// An input that reaches the node without a connection. Only for the relay of the npm package.
+    #[doc(hidden)]
+    Node(hamok::Input),
 }
 
-/// What the adapter must do for a server, or may show. Ignore the variants that a later version adds.
+/// What the adapter must do for a machine, or may show. Ignore the variants that a later version adds.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Output {
+    /// The node runs, and accepts requests.
+    Started,
+    /// The reply to a [request](Input::Request). The ticket of the call decodes it.
+    Reply(Reply),
+    /// A [request](Input::Request) has not reached the node, and has no effect.
+    Rejected(RequestId, Rejection),
+    /// An event of the node.
+    Event(Event),
     /// Look up an address, and pass [`Input::Resolved`]. A transport without names returns the address.
     Resolve(Lookup, String),
     /// Open an ordered stream of bytes, and pass [`Input::Opened`] or [`Input::Closed`].
@@ -61,15 +92,14 @@ pub enum Output {
     Send(Connection, Bytes),
     /// Write what the system takes without waiting. Then close the connection, or stop opening it.
     Close(Connection),
-    /// An operator has connected, and has sent this request. The server forgets the connection, so the
-    /// adapter serves or closes it.
+    /// An operator has connected, and has sent this request. The adapter serves or closes the connection.
     Operator(Connection, Bytes),
     /// Pass this job to `os::Disk`, or to a [`Folder`](crate::disk::Folder).
     Disk(DiskJob),
     /// Perform a call on the external store, and pass [`Input::Remote`].
     Remote(RemoteCall),
-    /// An event of the node. The streams of the application have received it.
-    Event(Event),
+    /// An output of the gateway of a server that [serves clients](crate::Settings::clients).
+    Client(GatewayOutput),
     /// A line for the log.
     Notice(Level, String),
     /// A line for the log about a [problem](crate::health). It is repeated about once a minute, or more often.
@@ -78,22 +108,49 @@ pub enum Output {
     MessageDropped,
     /// The result of [`Command::Survey`].
     Surveyed(Vec<MemberReport>),
-    /// The node runs. The server stops when the application has dropped all clones of the handle. After a
-    /// [recovery](Handle::recover), it is emitted again with the new node.
-    Started(Handle),
+    /// [`Input::Recover`] has ended the node. Its pending requests get no reply, and their outcome is unknown.
+    /// [`Started`](Output::Started) announces the next node.
+    Recovering,
+    /// [`Input::Recover`] has changed nothing.
+    RecoveryRefused(RecoverError),
+    /// The server has begun to stop. Pending requests get no reply, and their outcome is unknown. Continue to
+    /// pass the results of the disk.
+    Stopping,
     /// The server has closed its connections and its folder, or could not start. Stop listening.
     Stopped(Result<(), Error>),
-    /// An output of the gateway of a server that [serves clients](crate::Settings::clients).
-    Client(GatewayOutput),
+    /// What happens inside the machine. Only for the simulator.
+    #[doc(hidden)]
+    Trace(Box<Trace>),
 }
 
-/// A request of the program that runs a server. The application uses its [`Handle`] instead.
+/// Why a [request](Input::Request) has not reached the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Rejection {
+    /// The node has not [started](Output::Started) yet, or has ended.
+    NotRunning,
+    /// The ids from 2⁶³ on belong to the gateway for clients.
+    ReservedId,
+}
+
+impl fmt::Display for Rejection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotRunning => "the node does not run; make requests after `Output::Started`",
+            Self::ReservedId => "the id of the request is reserved for clients; use ids below 2^63",
+        })
+    }
+}
+
+impl std::error::Error for Rejection {}
+
+/// A request of the program that runs a server. The application uses its [`Handle`](crate::Handle) instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Command {
-    /// Asks all members for their state. A running server replies with one [`Output::Surveyed`] each.
+    /// Asks all members for their state. A running server replies with one [`Surveyed`](crate::Output::Surveyed) each.
     Survey,
-    /// Stops the server at once. Its locks remain until their timeout, unlike after [`Handle::shutdown`].
+    /// Stops the server at once. Its locks remain until their timeout, unlike after [`Handle::shutdown`](crate::Handle::shutdown).
     Stop,
 }
 

@@ -135,6 +135,17 @@ impl Observer {
     }
 }
 
+/// Refuses a recovery for the reasons that need no survey.
+pub(crate) fn check_recovery(status: &Status) -> Result<(), RecoverError> {
+    if status.group.is_none() {
+        Err(RecoverError::NoData)
+    } else if status.leader.is_some() {
+        Err(RecoverError::HasMajority)
+    } else {
+        Ok(())
+    }
+}
+
 /// Returns a member of the group that a player without one joins. It never founds one.
 ///
 /// It waits for a leader, since a group without one may be replaced by a recovery.

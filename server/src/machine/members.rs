@@ -32,14 +32,14 @@ pub struct MemberReport {
 
 /// Combines the card of this server with the replies of the others.
 pub(crate) fn reports<'a>(
-    (me, own): (&'a Card, &Own),
+    (me, own): (&Card, &Own),
     members: &Configuration,
     replies: impl Iterator<Item = &'a Card> + Clone,
     now: Duration,
 ) -> Vec<MemberReport> {
     let report = |peer: Peer| {
-        let mut cards = [me].into_iter().chain(replies.clone());
-        let card = cards.find(|card| card.is_of(peer) && !card.is_foreign_to(me));
+        let is_match = |card: &&Card| card.is_of(peer) && !card.is_foreign_to(me);
+        let card = Some(me).filter(is_match).or_else(|| replies.clone().find(is_match));
         let progress = card.and_then(|card| card.profile.as_ref()?.progress);
         let condition = card.and_then(Card::condition);
         let since = own.missing_since.get(&peer).copied().unwrap_or(now);

@@ -27,6 +27,8 @@ pub(crate) struct Claim {
     pub(crate) node: Node,
     pub(crate) config: Config,
     pub(crate) seeds: Seeds,
+    /// A copy of the data with which the node starts, if the machine is traced.
+    pub(crate) traced_data: Option<Stored>,
     /// Whether an earlier process has begun to join a group with this data.
     pub(crate) has_begun_to_join: bool,
     /// Whether its id has never been used.
@@ -119,12 +121,14 @@ impl Claim {
         let is_restored =
             stored.as_ref().is_some_and(|it| it.group().is_some() && it.life().number() == 0);
         let mut has_begun_to_join = stored.as_ref().is_some_and(Stored::forbids_founding);
+        let mut traced_data = stored.as_ref().filter(|_| folder.context.io.is_traced).cloned();
         let restart = if can_append { Node::resume } else { Node::restore };
         let node = match stored.map(|stored| restart(config.clone(), stored)) {
             Some(Ok(node)) => node,
             unusable => {
                 unusable.and_then(Result::err).map_or(Ok(()), |error| folder.set_aside(error))?;
                 has_begun_to_join = false;
+                traced_data = None;
                 Node::new(config.clone()).map_err(Error::Config)?
             }
         };
@@ -140,6 +144,7 @@ impl Claim {
             node,
             config,
             seeds,
+            traced_data,
             has_begun_to_join,
             is_new,
             is_restored,

@@ -19,7 +19,7 @@ pub(crate) struct Storage {
     /// The log, once the folder is open.
     pub(crate) path: PathBuf,
     /// The number of jobs without a result, not counting writes.
-    pub(crate) awaited: u32,
+    awaited: u32,
     /// The last write, and the time since which the disk has confirmed none. `None` if all writes are
     /// durable.
     unconfirmed: Option<(WriteId, Duration)>,
@@ -55,6 +55,11 @@ impl Storage {
         self.unconfirmed = Some((write.id(), self.unconfirmed.map_or(io.now, |(_, since)| since)));
         io.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
         None
+    }
+
+    /// A job other than a write has completed.
+    pub(crate) fn on_finished(&mut self) {
+        self.awaited = self.awaited.saturating_sub(1);
     }
 
     pub(crate) fn on_persisted(&mut self, id: WriteId, now: Duration) {

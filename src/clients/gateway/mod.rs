@@ -120,7 +120,7 @@ pub struct GatewaySettings {
 }
 
 /// An input of a [`Gateway`]. The adapter gives each connection a new number.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum GatewayInput {
     /// A client has connected.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use hamok::{Problem, ProblemKind, Status};
+use hamok::{Config, Problem, ProblemKind, Status};
 
 use crate::machine::network::Context;
 use crate::settings::Settings;
@@ -12,6 +12,8 @@ pub(crate) struct Facts {
     /// With the problem that the last survey has found.
     pub(super) status: Status,
     pub(super) now: Duration,
+    /// The time of the adapter, which includes pauses.
+    pub(super) clock: Duration,
     pub(super) address: String,
     pub(super) max_snapshot_bytes: u64,
     /// The number of servers that the seeds lead to.
@@ -35,20 +37,21 @@ impl Facts {
         status: Status,
         context: &Context,
         settings: &Settings,
-        node: &hamok_app::Settings,
+        config: &Config,
     ) -> Self {
-        let ticks = u32::try_from(node.config.election_timeout.get()).unwrap_or(u32::MAX);
+        let ticks = u32::try_from(config.election_timeout.get()).unwrap_or(u32::MAX);
         // `max_servers` includes the additional server of a rolling update.
         let behind_names = settings.max_servers.map(|most| most.saturating_sub(1));
         Self {
             status,
             now: context.io.now,
+            clock: context.io.clock,
             address: context.address.clone(),
-            max_snapshot_bytes: node.config.max_snapshot_bytes,
+            max_snapshot_bytes: config.max_snapshot_bytes,
             expected_servers: behind_names.unwrap_or(0).max(settings.seeds.len()),
             is_lobby: settings.lobby.is_some(),
             serves_operators: settings.serves_operators && settings.lobby.is_none(),
-            election_timeout: node.tick.saturating_mul(ticks),
+            election_timeout: settings.tick.saturating_mul(ticks),
         }
     }
 
@@ -81,6 +84,7 @@ mod tests {
         let facts = Facts {
             status: cluster.node(1).status(),
             now: Duration::ZERO,
+            clock: Duration::ZERO,
             address: String::new(),
             max_snapshot_bytes,
             expected_servers: 1,

@@ -43,7 +43,7 @@ pub enum CertificateRole {
 #[derive(Debug, Default)]
 pub(crate) struct Measured {
     pub(crate) space: Option<DiskSpace>,
-    /// With the time at which they were set.
+    /// With the time of the adapter at which they were set.
     pub(crate) certificates: (Vec<Certificate>, Duration),
     pub(crate) disk_wait: Duration,
     /// Each bit is set for a second with a slow write. The lowest is the latest.
@@ -91,7 +91,7 @@ impl Measured {
             with the newer program";
         let halted = facts.status.halted.then(|| Case::new(ProblemKind::Halted, text.into()));
         let (certificates, set_at) = &self.certificates;
-        let elapsed = facts.now.saturating_sub(*set_at).as_secs().try_into().unwrap_or(i64::MAX);
+        let elapsed = facts.clock.saturating_sub(*set_at).as_secs().try_into().unwrap_or(i64::MAX);
         let of_disk = [self.space.and_then(full_disk), self.slow_disk(facts)];
         halted
             .into_iter()

@@ -108,8 +108,7 @@ mod tests {
         let context = Context::new("a".into(), "hamok".into(), [0; 32]);
         let config = Config::latest(1.into(), 1.into(), Bootstrap::Found);
         let status = Cluster::new(1).expect("it is valid").node(1).status();
-        let for_app = hamok_app::Settings::new(config, INTERVAL);
-        let facts = Facts::new(status, &context, &Settings::new("a"), &for_app);
+        let facts = Facts::new(status, &context, &Settings::new("a"), &config);
         let certificate = |now| Certificate::new(CertificateRole::Own, "CN=a".into(), (0, 90), now);
         for (count, expected) in
             [(MAX_SENT - 1, MAX_SENT - 1), (MAX_SENT, MAX_SENT), (MAX_SENT + 1, MAX_SENT)]

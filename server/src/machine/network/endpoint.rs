@@ -10,6 +10,7 @@ use super::outgoing::Link;
 use super::visits::Visits;
 use crate::machine::identity::card::Progress;
 use crate::machine::io::Input;
+use crate::machine::trace::Trace;
 
 /// Each step begins with [`Io::begin_step`](super::Io::begin_step), passes the inputs, calls
 /// [`greet`](Self::greet), [`receive`](Self::receive), [`send`](Self::send) and [`flush`](Self::flush), and
@@ -19,16 +20,16 @@ pub(crate) struct Endpoint {
     visits: Visits,
     incoming: Incoming,
     links: BTreeMap<NodeId, Link>,
-    pub(crate) observer: Option<Observer>,
 }
-
-/// Sees each envelope, and whether it is sent or received.
-type Observer = Box<dyn FnMut(&Envelope, bool) + Send>;
 
 impl Endpoint {
     pub(crate) fn new(context: Context) -> Self {
-        let (visits, incoming) = Default::default();
-        Self { context, visits, incoming, links: BTreeMap::new(), observer: None }
+        Self {
+            context,
+            visits: Visits::default(),
+            incoming: Incoming::default(),
+            links: BTreeMap::new(),
+        }
     }
 
     /// Stores an input about the network. Returns any other input.
@@ -41,13 +42,19 @@ impl Endpoint {
             Input::Received(id, bytes) => io.on_received(id, &bytes),
             Input::Sent(id, count) => io.on_sent(id, count),
             Input::Closed(id, cause) => io.on_closed(id, cause),
-            Input::Disk(_)
+            Input::Wakeup
+            | Input::Request(..)
+            | Input::Disk(_)
             | Input::Remote(..)
+            | Input::Client(_)
             | Input::Slept
+            | Input::DiskSpace(_)
+            | Input::Certificates(_)
             | Input::Command(_)
-            | Input::Client(_) => {
-                return Some(input);
-            }
+            | Input::StopAfterLeaving
+            | Input::Recover
+            | Input::CancelRecovery
+            | Input::Node(_) => return Some(input),
         }
         None
     }
@@ -64,17 +71,25 @@ impl Endpoint {
 
     /// Passes the messages that have arrived to `deliver`.
     pub(crate) fn receive(&mut self, deliver: &mut dyn FnMut(Envelope)) {
+        let is_traced = self.context.io.is_traced;
+        let mut copies = Vec::new();
         self.incoming.poll(&mut self.context, &mut |envelope| {
-            self.observer.iter_mut().for_each(|observe| observe(&envelope, false));
+            if is_traced {
+                copies.push(envelope.clone());
+            }
             deliver(envelope);
         });
+
+        for envelope in copies {
+            self.context.io.trace(|| Trace::Received(envelope));
+        }
     }
 
     /// Queues an envelope that the node has sent after this uptime. It is dropped if its receiver is slow
     /// or has no known address. The node repeats what is still needed.
     pub(crate) fn send(&mut self, envelope: &Envelope, uptime: Ticks) {
         self.context.bypass.copies.iter_mut().for_each(|copies| copies.push(envelope.clone()));
-        self.observer.iter_mut().for_each(|observe| observe(envelope, true));
+        self.context.io.trace(|| Trace::Sent(envelope.clone()));
         self.connect(envelope.to());
         if let Some(link) = self.links.get_mut(&envelope.to()) {
             link.queue.add(&mut self.context.io, envelope, uptime);

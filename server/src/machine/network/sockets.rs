@@ -14,17 +14,22 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use crate::machine::io::{Access, Cause, Connection, Level, Lookup, Output};
+use crate::machine::trace::Trace;
 
 /// What the state machines have received, and what they emit.
 pub(crate) struct Io {
     /// The time for which this process has run. It does not include pauses, since a process that was
     /// paused must not conclude that another one has ended.
     pub(crate) now: Duration,
+    /// The time that the adapter has passed to this step. It includes pauses.
+    pub(crate) clock: Duration,
     /// The earliest deadline that was named in this step.
     alarm: Duration,
-    /// The clock at the last step, and the time until the next one.
-    last_step: Option<(Duration, Duration)>,
+    /// The time from the last step until the next one. `None` before the first step.
+    wait: Option<Duration>,
     pub(crate) outputs: Vec<Output>,
+    /// Whether the outputs include [traces](Trace).
+    pub(crate) is_traced: bool,
     random: ChaCha8Rng,
     last_id: u64,
     sockets: BTreeMap<Connection, State>,
@@ -81,9 +86,11 @@ impl Io {
     pub(crate) fn new(random: [u8; 32]) -> Self {
         Self {
             now: Duration::ZERO,
+            clock: Duration::ZERO,
             alarm: Duration::MAX,
-            last_step: None,
+            wait: None,
             outputs: Vec::new(),
+            is_traced: false,
             random: ChaCha8Rng::from_seed(random),
             last_id: 0,
             sockets: BTreeMap::new(),
@@ -92,11 +99,14 @@ impl Io {
         }
     }
 
-    /// Begins a step at this time of the platform.
+    /// Begins a step at this time of the adapter. A time before that of the last step counts as that time.
     pub(crate) fn begin_step(&mut self, clock: Duration) {
-        let (last, wait) = self.last_step.unwrap_or((clock, Duration::ZERO));
-        self.now += clock.saturating_sub(last).min(wait.saturating_add(SLICE));
-        (self.alarm, self.last_step) = (Duration::MAX, Some((clock, wait)));
+        if let Some(wait) = self.wait {
+            self.now += clock.saturating_sub(self.clock).min(wait.saturating_add(SLICE));
+        }
+        self.clock = self.clock.max(clock);
+        self.alarm = Duration::MAX;
+        self.wait.get_or_insert_default();
     }
 
     /// Closes the connections that were dropped or have failed. Returns the time until the next step,
@@ -116,7 +126,7 @@ impl Io {
         let is_idle = self.sockets.is_empty() && self.lookups.is_empty();
         let wait = self.alarm.saturating_sub(self.now).min(limit);
         let wait = if is_idle { wait } else { wait.min(SLICE) };
-        self.last_step = self.last_step.map(|(clock, _)| (clock, wait));
+        self.wait = Some(wait);
         wait
     }
 
@@ -139,6 +149,12 @@ impl Io {
 
     pub(crate) fn log(&mut self, level: Level, text: String) {
         self.outputs.push(Output::Notice(level, text));
+    }
+
+    pub(crate) fn trace(&mut self, trace: impl FnOnce() -> Trace) {
+        if self.is_traced {
+            self.outputs.push(Output::Trace(Box::new(trace())));
+        }
     }
 
     pub(super) fn resolve(&mut self, address: &str, is_for_seed: bool) -> Query {

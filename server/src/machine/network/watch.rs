@@ -1,26 +1,25 @@
 //! Surveys the deployment while a node runs: finds its group and moved members, and reports problems.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::{NodeId, Problem, ProblemKind, Status};
-use hamok_app::Runner;
 
 use super::backoff::Backoff;
 use super::context::Context;
 use super::seeds::{Round, Seeds};
-use crate::hosted::overview::Overview;
 use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::{Reason, Survey};
 use crate::machine::identity::{claims, diagnosis, founding, joining};
 use crate::machine::io::{Level, Output};
 use crate::machine::lobby::{self, Observer, Verdict};
 use crate::machine::problems::Problems;
+use crate::machine::slot::Slot;
+use crate::machine::survey_problem::SurveyProblem;
 
 pub(crate) struct Watch {
     seeds: Seeds,
-    overview: Arc<Overview>,
+    pub(crate) problem: SurveyProblem,
     round: Option<Round>,
     /// When the last survey ended, and when to check whether the next one is needed.
     surveyed_at: Duration,
@@ -66,15 +65,10 @@ const DOUBT_TIME: Duration = Duration::from_secs(15);
 const REDIAL_TIME: Duration = Duration::from_millis(250);
 
 impl Watch {
-    pub(crate) fn new(
-        seeds: Seeds,
-        overview: Arc<Overview>,
-        election_timeout: Duration,
-        now: Duration,
-    ) -> Self {
+    pub(crate) fn new(seeds: Seeds, election_timeout: Duration, now: Duration) -> Self {
         Self {
             seeds,
-            overview,
+            problem: SurveyProblem::default(),
             round: None,
             surveyed_at: now,
             check_at: now,
@@ -93,17 +87,21 @@ impl Watch {
     }
 
     /// Returns the same as [`on_survey`](Self::on_survey) when a survey ends.
-    pub(crate) fn poll(&mut self, context: &mut Context, runner: &Runner) -> Option<Vec<NodeId>> {
+    pub(crate) fn poll(
+        &mut self,
+        context: &mut Context,
+        slot: &mut impl Slot,
+    ) -> Option<Vec<NodeId>> {
         if let Some(lobby) = self.lobby.as_mut().filter(|_| context.own.profile.has_leader) {
             lobby.had_majority_at = context.io.now;
         }
-        if self.round.is_none() && self.needs_survey(context, runner) {
+        if self.round.is_none() && self.needs_survey(context, slot) {
             context.has_news = false;
             self.round = Some(Round::new(context, &self.seeds));
         }
         let survey = self.round.as_mut()?.poll(context)?;
         self.round = None;
-        Some(self.on_survey(context, runner, &survey))
+        Some(self.on_survey(context, slot, &survey))
     }
 
     /// Ends the connections of the current survey.
@@ -112,12 +110,12 @@ impl Watch {
     }
 
     /// Records that the deployment has a group. The node stores that for later starts.
-    pub(crate) fn begin_to_join(&mut self, runner: &Runner) {
+    pub(crate) fn begin_to_join(&mut self, slot: &mut impl Slot) {
         self.has_begun_to_join = true;
-        runner.node().forbid_founding();
+        slot.node_mut().forbid_founding();
     }
 
-    fn needs_survey(&mut self, context: &mut Context, runner: &Runner) -> bool {
+    fn needs_survey(&mut self, context: &mut Context, slot: &impl Slot) -> bool {
         if context.has_news {
             return context.io.is_due(self.surveyed_at + MIN_DELAY);
         }
@@ -125,7 +123,7 @@ impl Watch {
             return false;
         }
         // A node needs no contacts once it has a leader, and has published its address.
-        let status = runner.node().status();
+        let status = slot.status();
         let member = status.configuration.member(status.identity.peer);
         let is_settled = status.leader.is_some()
             && status.ready
@@ -140,7 +138,7 @@ impl Watch {
     /// Logs the problem if that is due, and sets the time of the next check.
     fn plan_check(&mut self, context: &mut Context, mut status: Status) {
         let now = context.io.now;
-        self.overview.complete(&mut status);
+        self.problem.complete(&mut status);
         let line = self.problems.line(status.problem, now);
         context.io.outputs.extend(line.map(|(level, problem)| Output::Problem(level, problem)));
         self.check_at = now + MIN_DELAY + self.backoff.next(&mut context.io);
@@ -154,10 +152,10 @@ impl Watch {
     pub(crate) fn on_survey(
         &mut self,
         context: &mut Context,
-        runner: &Runner,
+        slot: &mut impl Slot,
         survey: &Survey,
     ) -> Vec<NodeId> {
-        let (me, now, status) = (context.card(), context.io.now, runner.node().status());
+        let (me, now, status) = (context.card(), context.io.now, slot.status());
         let conflict = claims::conflict(&me, survey);
         let plan = match &conflict {
             _ if me.has_group => self.plan_as_member(context, &me, &status, survey),
@@ -165,11 +163,11 @@ impl Watch {
             Some(_) => Plan::default(),
         };
         if plan.joins {
-            self.begin_to_join(runner);
+            self.begin_to_join(slot);
         }
         let contacts: Vec<NodeId> = plan.contacts.into_iter().filter(|id| *id != me.id).collect();
         if !me.has_group || !contacts.is_empty() {
-            runner.node().set_contacts(&contacts, plan.may_found);
+            slot.node_mut().set_contacts(&contacts, plan.may_found);
         }
         let (problem, profile) = (conflict.or(plan.problem), &mut context.own.profile);
         if profile.founders != plan.founders {
@@ -180,7 +178,7 @@ impl Watch {
         let is_founding = !me.has_group && contacts.is_empty();
         // A lobby has already waited for a lock timeout.
         let lost = problem.clone().filter(|_| self.lobby.is_some() && profile.has_lost_majority);
-        self.overview.set_problem(self.problems.confirm(problem, is_founding, now).or(lost));
+        self.problem = SurveyProblem(self.problems.confirm(problem, is_founding, now).or(lost));
         self.log_refusals(context, survey);
         self.surveyed_at = now;
         self.plan_check(context, status);

@@ -50,7 +50,7 @@ impl Mutant {
         if self.id.starts_with('U') {
             return Some(Scenario::Rights);
         }
-        let files = ["server/", "app/src/runner.rs", "app/src/ticker.rs"];
+        let files = ["server/", "app/src/runner.rs", "src/ticker.rs"];
         self.edits
             .iter()
             .any(|edit| files.iter().any(|it| edit.file.starts_with(it)))

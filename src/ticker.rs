@@ -7,13 +7,19 @@
 //! - No ticks would stop the time of a node whose steps are always late, as in a hidden tab. And to omit a
 //!   tick needs [`Input::Resumed`], which ends the guards of the process.
 
-use std::time::Duration;
+use alloc::vec::Vec;
+use core::ops::Deref;
+use core::time::Duration;
 
-use hamok::CollectionKind::{Jobs, Lock};
-use hamok::{Config, Input, Node, Ticks};
+use crate::commands::CollectionKind::{Jobs, Lock};
+use crate::config::Config;
+use crate::interface::Input;
+use crate::node::Node;
+use crate::types::Ticks;
 
+/// The rule for ticks and pauses that `hamok-app` and `hamok-server` share. It reads no clock.
 #[derive(Debug)]
-pub(crate) struct Ticker {
+pub struct Ticker {
     /// In nanoseconds, as `last` is.
     tick: u64,
     /// The time of the last tick. `None` before the first step.
@@ -30,7 +36,9 @@ pub(crate) struct Ticker {
 const MAX_WAIT: Duration = Duration::from_secs(24 * 60 * 60);
 
 impl Ticker {
-    pub(crate) fn new(config: &Config, tick: Duration) -> Self {
+    /// Returns the ticker of a node with this configuration and this length of a tick.
+    #[must_use]
+    pub fn new(config: &Config, tick: Duration) -> Self {
         Self {
             tick: nanoseconds(tick).max(1),
             last: None,
@@ -41,15 +49,17 @@ impl Ticker {
     }
 
     /// Adds the inputs for the time that has passed. `node` is only needed after a pause.
-    pub(crate) fn advance<N: std::ops::Deref<Target = Node>>(
+    pub fn advance<N: Deref<Target = Node>>(
         &mut self,
         now: Duration,
         node: impl FnOnce() -> N,
         inputs: &mut Vec<Input>,
     ) {
-        let (now, last) = (nanoseconds(now), *self.last.get_or_insert(nanoseconds(now)));
+        let now = nanoseconds(now);
+        let last = *self.last.get_or_insert(now);
         let mut ticks = now.saturating_sub(last) / self.tick;
         self.last = Some(last + ticks * self.tick);
+
         if ticks > self.planned + self.max_delay
             && let Some(fewer) = self.shorten_pause(ticks, &node())
         {
@@ -77,13 +87,14 @@ impl Ticker {
     }
 
     /// Records when the node has work, and returns that time.
-    pub(crate) fn plan(&mut self, idle: Ticks) -> Duration {
+    pub fn plan(&mut self, idle: Ticks) -> Duration {
         self.planned = idle.get().min(nanoseconds(MAX_WAIT) / self.tick);
         self.after(Ticks::new(self.planned))
     }
 
     /// Returns the time at which the node will have received this number of further ticks.
-    pub(crate) fn after(&self, ticks: Ticks) -> Duration {
+    #[must_use]
+    pub fn after(&self, ticks: Ticks) -> Duration {
         let last = self.last.unwrap_or(0);
         Duration::from_nanos(last.saturating_add(ticks.get().saturating_mul(self.tick)))
     }
@@ -96,9 +107,8 @@ fn nanoseconds(time: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Bootstrap, Cluster, Incarnation, NodeId};
-
     use super::*;
+    use crate::{Bootstrap, Cluster, Incarnation, NodeId};
 
     /// Returns whether a node of a group resumes, and its ticks, after each of these times in milliseconds.
     fn inputs(voters: u64, idle: u64, times: &[u64]) -> Vec<(bool, u64)> {

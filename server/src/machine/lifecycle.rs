@@ -1,0 +1,485 @@
+//! The step of a server, and its phases from the start to the end.
+//!
+//! ```text
+//! Opening -> Claiming -> Running -> (Leaving) -> Closing -> Stopped
+//!               ^           |
+//!               +-----------+  the recovery of a lobby
+//! ```
+//!
+//! A failure or [`Command::Stop`] leads from any phase to `Closing`.
+
+use std::mem;
+use std::time::Duration;
+
+use hamok::clients::{Gateway, GatewayStatus};
+use hamok::{Event, Node, NodeId, Request, RequestId, Role, Status};
+
+use super::finding::Finding;
+use super::health::{Checks, Facts};
+use super::identity::card::Progress;
+use super::identity::survey::Survey;
+use super::io::{Command, Input, Level, Output, Rejection};
+use super::lobby::{Recovery, check_recovery};
+use super::members::MemberReport;
+use super::network::{Context, Endpoint, Probes};
+use super::running::{Running, member_reports};
+use super::slot::Slot;
+use super::start::{self, Claim, Contents};
+use super::stepper::{Stepper, turn_away};
+use super::storage::Storage;
+use crate::disk::{Job, Outcome};
+use crate::error::Error;
+use crate::lobby::{Invitation, RecoverError};
+use crate::settings::Settings;
+
+/// The state machine behind [`Machine`](super::Machine) and [`Server`](crate::Server). They differ in their slot.
+pub(crate) struct Lifecycle<S> {
+    pub(crate) settings: Settings,
+    pub(crate) slot: S,
+    pub(crate) endpoint: Endpoint,
+    pub(crate) storage: Storage,
+    pub(crate) checks: Checks,
+    pub(crate) phase: Phase,
+    /// Set from the first start of a node on. The slot then has a node.
+    pub(crate) running: Option<Running>,
+    /// Whether an [`Input::Recover`] waits for the verdict of a survey.
+    wants_recovery: bool,
+}
+
+pub(crate) enum Phase {
+    /// Waits for the contents of the folder.
+    Opening,
+    Claiming(Box<Claim>),
+    Running,
+    /// The node has left its group, and sends its last messages.
+    Leaving {
+        until: Duration,
+    },
+    /// Waits for the disk to close the folder.
+    Closing {
+        result: Result<(), Error>,
+        until: Duration,
+    },
+    Stopped,
+}
+
+/// The time in which a node that has left transfers its leadership, and its last messages arrive.
+const MAX_LEAVE_TIME: Duration = Duration::from_secs(1);
+/// A server that stops does not wait longer for a disk that does not respond.
+const MAX_CLOSE_TIME: Duration = Duration::from_secs(5);
+/// The longest time between two steps.
+const MAX_WAIT: Duration = Duration::from_secs(60 * 60);
+
+impl<S: Slot> Lifecycle<S> {
+    pub(crate) fn new(mut settings: Settings, random: [u8; 32], slot: S) -> Result<Self, Error> {
+        start::check(&mut settings)?;
+
+        let mut context = Context::new(settings.address.clone(), settings.cluster.clone(), random);
+        if let Some(lobby) = &mut settings.lobby {
+            if lobby.is_new {
+                lobby.name = context.io.random();
+            }
+            settings.cluster = lobby.invitation(&settings.address).name();
+            context.cluster.clone_from(&settings.cluster);
+        }
+
+        let mut storage = Storage::new(settings.has_disk);
+        storage.submit(&mut context.io, Job::Open);
+        Ok(Self {
+            settings,
+            slot,
+            endpoint: Endpoint::new(context),
+            storage,
+            checks: Checks::default(),
+            phase: Phase::Opening,
+            running: None,
+            wants_recovery: false,
+        })
+    }
+
+    /// Takes all inputs at the time `clock`, and adds to the outputs. Returns the time of the next step.
+    pub(crate) fn step(
+        &mut self,
+        clock: Duration,
+        inputs: &mut dyn Iterator<Item = Input>,
+        outputs: &mut Vec<Output>,
+    ) -> Duration {
+        self.endpoint.context.io.begin_step(clock);
+        let clock = self.endpoint.context.io.clock;
+        if let Some(Running { stepper: Some(stepper), .. }) = &mut self.running {
+            stepper.tick(clock, &self.slot);
+        }
+
+        for input in inputs {
+            self.take_input(input);
+        }
+        if let Err(error) = self.advance() {
+            self.close(Err(error));
+        }
+        let ending = self.await_disk();
+
+        let node_due = self.stepper().map_or(Duration::MAX, |stepper| stepper.next_step());
+        let io = &mut self.endpoint.context.io;
+        let wait = io.end_step(node_due.saturating_sub(clock).min(MAX_WAIT));
+        outputs.append(&mut io.outputs);
+        outputs.extend(ending.map(Output::Stopped));
+        clock.saturating_add(wait)
+    }
+
+    /// Ends the node and its connections, and closes the folder. The first failure is the result.
+    pub(crate) fn close(&mut self, result: Result<(), Error>) {
+        match &mut self.phase {
+            Phase::Stopped | Phase::Closing { result: Err(_), .. } => return,
+            Phase::Closing { result: first, .. } => {
+                *first = result;
+                return;
+            }
+            Phase::Opening | Phase::Claiming(_) | Phase::Running | Phase::Leaving { .. } => {}
+        }
+
+        if let Some(running) = &mut self.running {
+            running.stop(&mut self.endpoint.context.io);
+            running.probes.clear();
+        }
+        self.endpoint.close();
+
+        // The locks end first, since the next process may start as soon as this one has closed the folder.
+        let io = &mut self.endpoint.context.io;
+        io.outputs.push(Output::Stopping);
+        let has_left = matches!(self.phase, Phase::Leaving { .. });
+        self.storage.submit(io, Job::Close { has_left });
+        self.phase = Phase::Closing { result, until: io.now + MAX_CLOSE_TIME };
+    }
+
+    /// Returns the stepper while a node runs.
+    fn stepper(&mut self) -> Option<&mut Stepper> {
+        self.running.as_mut()?.stepper.as_mut()
+    }
+
+    fn take_input(&mut self, input: Input) {
+        let Some(input) = self.endpoint.take_input(input) else { return };
+        match input {
+            Input::Request(id, request) => self.on_request(id, request),
+            Input::Disk(done) => self.on_disk(done.0),
+            Input::Remote(id, result) => self.push_to_node(hamok::Input::Remote(id, result)),
+            Input::Slept => self.push_to_node(hamok::Input::Resumed),
+            Input::Node(input) => self.push_to_node(input),
+            Input::Client(input) => {
+                let io = &mut self.endpoint.context.io;
+                match &mut self.running {
+                    Some(Running { stepper: Some(stepper), .. }) => stepper.accept(input, io),
+                    Some(_) | None => turn_away(&input, io),
+                }
+            }
+            Input::DiskSpace(space) => self.checks.measured.space = Some(space),
+            Input::Certificates(certificates) => {
+                self.checks.measured.certificates = (certificates, self.endpoint.context.io.clock);
+            }
+            Input::Command(Command::Survey) => self.begin_survey(),
+            Input::Command(Command::Stop) => self.close(Ok(())),
+            Input::StopAfterLeaving => self.begin_to_leave(),
+            Input::Recover => self.on_recover(),
+            Input::CancelRecovery => self.wants_recovery = false,
+            Input::Wakeup
+            | Input::Resolved(..)
+            | Input::Accepted(..)
+            | Input::Opened(..)
+            | Input::Received(..)
+            | Input::Sent(..)
+            | Input::Closed(..) => {}
+        }
+    }
+
+    fn push_to_node(&mut self, input: hamok::Input) {
+        if let Some(stepper) = self.stepper() {
+            stepper.push(input);
+        }
+    }
+
+    fn on_request(&mut self, id: RequestId, request: Request) {
+        let rejection = match self.stepper() {
+            _ if Gateway::owns(id) => Rejection::ReservedId,
+            None => Rejection::NotRunning,
+            Some(stepper) => return stepper.request(id, request),
+        };
+        self.endpoint.context.io.outputs.push(Output::Rejected(id, rejection));
+    }
+
+    fn on_disk(&mut self, outcome: Outcome) {
+        let io = &mut self.endpoint.context.io;
+        match outcome {
+            Outcome::Opened { path, id, log, can_append } => {
+                self.storage.path = path;
+                self.storage.on_finished();
+                if let Err(error) = self.claim(Contents { id, log, can_append }) {
+                    self.close(Err(error));
+                }
+            }
+            Outcome::Finished => self.storage.on_finished(),
+            Outcome::Persisted { id, .. } => {
+                self.storage.on_persisted(id, io.now);
+                self.push_to_node(hamok::Input::Persisted(id));
+            }
+            Outcome::Warning(text) => io.log(Level::Warn, text),
+            Outcome::Debug(text) => io.log(Level::Debug, text),
+            Outcome::Failed(error) => self.close(Err(Error::Disk(error))),
+            Outcome::Closed => self.storage.on_closed(),
+        }
+    }
+
+    fn begin_survey(&mut self) {
+        if let Some(running) = &mut self.running
+            && matches!(self.phase, Phase::Running | Phase::Claiming(_))
+        {
+            running.probes.push_back(Probes::new(&mut self.endpoint.context));
+        }
+    }
+
+    fn begin_to_leave(&mut self) {
+        match self.phase {
+            Phase::Running => {
+                let until = self.endpoint.context.io.now + MAX_LEAVE_TIME;
+                self.phase = Phase::Leaving { until };
+            }
+            // No node has left, so the log remains.
+            Phase::Opening | Phase::Claiming(_) => self.close(Ok(())),
+            Phase::Leaving { .. } | Phase::Closing { .. } | Phase::Stopped => {}
+        }
+    }
+
+    fn on_recover(&mut self) {
+        let result = match self.phase {
+            _ if self.settings.lobby.is_none() => Err(RecoverError::NoLobby),
+            Phase::Running => check_recovery(&self.slot.status()),
+            Phase::Opening | Phase::Claiming(_) => Err(RecoverError::NoData),
+            Phase::Leaving { .. } | Phase::Closing { .. } | Phase::Stopped => {
+                Err(RecoverError::Stopped)
+            }
+        };
+
+        self.wants_recovery = result.is_ok();
+        if let Err(error) = result {
+            self.endpoint.context.io.outputs.push(Output::RecoveryRefused(error));
+        }
+    }
+
+    /// Creates the first node from the contents of the folder.
+    fn claim(&mut self, contents: Contents) -> Result<(), Error> {
+        if let Phase::Opening = self.phase {
+            let Self { endpoint, storage, settings, .. } = self;
+            let claim = Claim::new(&mut endpoint.context, storage, settings, contents)?;
+            self.phase = Phase::Claiming(Box::new(claim));
+        }
+        Ok(())
+    }
+
+    /// Does what the inputs and the time allow. One step may pass through several phases.
+    fn advance(&mut self) -> Result<(), Error> {
+        if !self.storage.has_disk {
+            self.claim(Contents::default())?;
+        }
+
+        if let Phase::Claiming(claim) = &mut self.phase {
+            self.endpoint.greet(&Progress::default);
+            match claim.poll(&mut self.endpoint.context, &mut self.storage)? {
+                Some(survey) => self.start_node(&survey),
+                None => self.endpoint.receive(&mut drop),
+            }
+        }
+
+        match self.phase {
+            Phase::Opening | Phase::Claiming(_) => {}
+            Phase::Running => {
+                self.step_running()?;
+                self.answer_recovery()?;
+            }
+            Phase::Leaving { until } => {
+                self.step_running()?;
+                let is_done = self.slot.status().role != Role::Leader && self.endpoint.is_drained();
+                if is_done || self.endpoint.context.io.is_due(until) {
+                    self.close(Ok(()));
+                }
+            }
+            Phase::Closing { .. } | Phase::Stopped => self.endpoint.close(),
+        }
+        Ok(())
+    }
+
+    fn start_node(&mut self, survey: &Survey) {
+        let Phase::Claiming(claim) = mem::replace(&mut self.phase, Phase::Running) else {
+            unreachable!("only a claim starts a node");
+        };
+
+        let Self { slot, endpoint, settings, .. } = self;
+        let mut running = Running::start(*claim, survey, slot, endpoint, settings);
+        if let Some(former) = self.running.take() {
+            running.probes = former.probes;
+        }
+        self.running = Some(running);
+    }
+
+    fn step_running(&mut self) -> Result<(), Error> {
+        self.check_health();
+        let running = self.running.as_mut().expect("a node runs in this phase");
+        running.step(&mut self.slot, &mut self.endpoint, &mut self.storage)?;
+        // The step may have taken a snapshot that is too large.
+        self.check_health();
+        Ok(())
+    }
+
+    /// Logs problems about once a second, and after a snapshot that is too large. Keeps those in the replies to
+    /// other servers current.
+    ///
+    /// It needs no timer, since the surveys cause a step each second.
+    fn check_health(&mut self) {
+        let running = self.running.as_ref().expect("a node runs in this phase");
+        let io = &self.endpoint.context.io;
+        let now = io.now;
+        let is_due = self.checks.is_due(now);
+        let is_oversized = io.outputs.iter().any(|output| {
+            matches!(output, Output::Event(Event::SnapshotTaken { bytes, .. })
+                if *bytes > running.config.max_snapshot_bytes)
+        });
+        if !is_due && !is_oversized && !self.endpoint.has_visitors() {
+            return;
+        }
+
+        let facts = self.facts(running);
+        let clients = self.clients().map(|gateway| gateway.clients);
+        self.endpoint.context.own.condition = Some(self.checks.condition(&facts, clients));
+
+        if is_due {
+            self.checks.measured.record_disk_wait(self.storage.take_longest_wait(now));
+        }
+        if is_due || is_oversized {
+            let lines = self.checks.lines(&facts, &self.members(), &self.endpoint.context);
+            self.endpoint.context.io.outputs.extend(lines);
+        }
+    }
+
+    /// Carries out or refuses a recovery, if the program wants one and a survey has just decided.
+    fn answer_recovery(&mut self) -> Result<(), Error> {
+        let running = self.running.as_mut().expect("a node runs in this phase");
+        let Some(verdict) = mem::replace(&mut running.watch.verdict, Ok(None)).transpose() else {
+            return Ok(());
+        };
+        if !mem::take(&mut self.wants_recovery) {
+            return Ok(());
+        }
+
+        match verdict {
+            Ok(recovery) => self.recover(recovery),
+            Err(error) => {
+                self.endpoint.context.io.outputs.push(Output::RecoveryRefused(error));
+                Ok(())
+            }
+        }
+    }
+
+    /// Ends the node of a lobby, and claims the seat for another one. Its first write replaces the log.
+    fn recover(&mut self, recovery: Recovery) -> Result<(), Error> {
+        let Self { running, slot, endpoint, storage, settings, .. } = self;
+        let running = running.as_mut().expect("a node runs in this phase");
+
+        let mut contents = Contents { id: Some(endpoint.context.own.id), ..Contents::default() };
+        if recovery == Recovery::Found {
+            let stored = slot.node().stored();
+            let me = stored.peer();
+            let recovered = Node::recover(stored, me)
+                .map_err(|error| Error::Restore { path: storage.path.clone(), error })?;
+            contents.log = Some(Ok(Box::new(recovered)));
+        }
+
+        running.stop(&mut endpoint.context.io);
+        endpoint.close();
+        let context = &mut endpoint.context;
+        context.io.outputs.push(Output::Recovering);
+        let text = match recovery {
+            Recovery::Found => "founding a new group with the data of this player",
+            Recovery::Join => "discarding the data of this player, to join the recovered lobby",
+        };
+        context.io.log(Level::Warn, text.into());
+
+        add_former_members_to_seeds(context, settings);
+        if let Some(lobby) = &mut settings.lobby {
+            lobby.is_new = false;
+        }
+        let config = running.config.clone();
+        settings.configure(move |new| *new = config);
+
+        self.phase = Phase::Claiming(Box::new(Claim::new(context, storage, settings, contents)?));
+        context.io.step_again();
+        Ok(())
+    }
+
+    /// Returns the result once the folder is closed. It remains locked while the disk does not respond.
+    fn await_disk(&mut self) -> Option<Result<(), Error>> {
+        let Phase::Closing { result, until } = &self.phase else { return None };
+
+        let mut result = result.clone();
+        if self.storage.is_busy() {
+            if !self.endpoint.context.io.is_due(*until) {
+                return None;
+            }
+            result = result.and(Err(self.storage.timeout_error()));
+        }
+
+        self.phase = Phase::Stopped;
+        Some(result)
+    }
+}
+
+/// What the program can read between two steps.
+impl<S: Slot> Lifecycle<S> {
+    /// Returns the status of the node, with the problem that the last survey has found.
+    pub(crate) fn status(&self) -> Option<Status> {
+        Some(self.running.as_ref()?.status(&self.slot))
+    }
+
+    pub(crate) fn clients(&self) -> Option<GatewayStatus> {
+        self.running.as_ref()?.stepper.as_ref()?.clients()
+    }
+
+    pub(crate) fn address_of(&self, id: NodeId) -> Option<&str> {
+        let context = &self.endpoint.context;
+        if id == context.own.id { Some(&context.address) } else { context.addresses.get(id) }
+    }
+
+    /// Returns an invitation with only the address of this server, if it is in a lobby.
+    pub(crate) fn own_invitation(&self) -> Option<Invitation> {
+        Some(self.settings.lobby?.invitation(&self.settings.address))
+    }
+
+    /// Returns the state of the members at the last regular survey.
+    pub(crate) fn members(&self) -> Vec<MemberReport> {
+        if self.running.is_none() {
+            return Vec::new();
+        }
+        let context = &self.endpoint.context;
+        member_reports(&self.slot, context, &self.storage, context.own.survey.cards())
+    }
+
+    pub(crate) fn findings(&self, members: &[MemberReport]) -> Vec<Finding> {
+        let Some(running) = &self.running else { return Vec::new() };
+        self.checks.findings(&self.facts(running), members, &self.endpoint.context)
+    }
+
+    fn facts(&self, running: &Running) -> Facts {
+        let status = running.status(&self.slot);
+        Facts::new(status, &self.endpoint.context, &self.settings, &running.config)
+    }
+}
+
+/// Lets the surveys of a recovered lobby ask the former members, so that a second group is reported.
+fn add_former_members_to_seeds(context: &mut Context, settings: &mut Settings) {
+    let addresses = mem::take(&mut context.addresses);
+    for (_, address) in addresses.members() {
+        settings.seeds.push(address.to_owned());
+    }
+    for visitor in context.own.visitors(context.io.now) {
+        settings.seeds.push(visitor.address.clone());
+    }
+
+    settings.seeds.sort_unstable();
+    settings.seeds.dedup();
+}

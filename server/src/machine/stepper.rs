@@ -1,0 +1,151 @@
+//! Steps the node, with its ticks and with the gateway for clients.
+//!
+//! Only this file joins the gateway and the node. The gateway needs these calls, in this order:
+//!
+//! 1. `accept` for what has arrived from clients;
+//! 2. `requests` before each step of the node, and `observe` for each output of that step;
+//! 3. `flush` after the last step.
+
+use std::time::Duration;
+
+use hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewayStatus, Goodbye};
+use hamok::{Config, Node, Request, RequestId, Ticker};
+
+use super::io::{Output, Rejection};
+use super::network::Io;
+use super::slot::Slot;
+use super::trace::{NodeStep, Trace};
+use crate::settings::Settings;
+
+/// It exists while its node runs.
+pub(crate) struct Stepper {
+    ticker: Ticker,
+    gateway: Option<Gateway>,
+    /// The inputs of the node's next step.
+    inputs: Vec<hamok::Input>,
+    /// The requests of the program. They come last, so they see what has arrived with them.
+    requests: Vec<(RequestId, Request)>,
+    /// The time of the clock at which the node has work.
+    due: Duration,
+    /// Buffers that are empty between two calls.
+    of_node: Vec<hamok::Output>,
+    of_gateway: Vec<GatewayOutput>,
+}
+
+/// The default history of a server that serves clients.
+const HISTORY_BYTES: u64 = 64 << 20;
+
+impl Stepper {
+    /// Prepares a node for its first step.
+    pub(crate) fn new(node: &mut Node, config: &Config, settings: &Settings) -> Self {
+        let default_history = settings.clients.is_some().then_some(HISTORY_BYTES);
+        if let Some(bytes) = settings.history_bytes.or(default_history) {
+            node.keep_history(bytes);
+        }
+
+        let limits = settings.clients.clone();
+        Self {
+            ticker: Ticker::new(config, settings.tick),
+            gateway: limits.map(|limits| Gateway::new(limits, config, settings.tick)),
+            inputs: Vec::new(),
+            requests: Vec::new(),
+            due: Duration::ZERO,
+            of_node: Vec::new(),
+            of_gateway: Vec::new(),
+        }
+    }
+
+    /// Adds the ticks up to this time. They must precede the messages that have arrived until then. Otherwise
+    /// those seem older than they are, and locks are not safe.
+    pub(crate) fn tick(&mut self, clock: Duration, slot: &impl Slot) {
+        self.ticker.advance(clock, || slot.node(), &mut self.inputs);
+    }
+
+    pub(crate) fn push(&mut self, input: hamok::Input) {
+        self.inputs.push(input);
+    }
+
+    pub(crate) fn request(&mut self, id: RequestId, request: Request) {
+        debug_assert!(!Gateway::owns(id), "the machine rejects the ids of the gateway");
+        self.requests.push((id, request));
+    }
+
+    pub(crate) fn accept(&mut self, input: GatewayInput, io: &mut Io) {
+        match &mut self.gateway {
+            Some(gateway) => gateway.accept(io.now, input),
+            None => turn_away(&input, io),
+        }
+    }
+
+    /// Makes one step of the node. Adds its outputs, except for the replies to clients.
+    pub(crate) fn step(
+        &mut self,
+        slot: &mut impl Slot,
+        io: &mut Io,
+        outputs: &mut Vec<hamok::Output>,
+    ) {
+        if let Some(gateway) = &mut self.gateway {
+            gateway.requests(&mut slot.node_mut(), &mut |request| self.inputs.push(request));
+        }
+        for (id, request) in self.requests.drain(..) {
+            self.inputs.push(hamok::Input::Request(id, request));
+        }
+
+        let traced_inputs = (io.is_traced && self.has_inputs()).then(|| self.inputs.clone());
+        self.due = slot.step(&mut self.ticker, &mut self.inputs, &mut self.of_node);
+        if let Some(inputs) = traced_inputs {
+            let step = NodeStep { inputs, outputs: self.of_node.clone(), after: slot.status() };
+            io.trace(|| Trace::Stepped(Box::new(step)));
+        }
+
+        match &mut self.gateway {
+            Some(gateway) => {
+                outputs.extend(self.of_node.drain(..).filter_map(|output| gateway.observe(output)));
+            }
+            None => outputs.append(&mut self.of_node),
+        }
+    }
+
+    /// Sends the results and the changes of the last steps to the clients.
+    pub(crate) fn flush(&mut self, slot: &mut impl Slot, io: &mut Io) {
+        let Some(gateway) = &mut self.gateway else { return };
+
+        let next = gateway.flush(io.now, &mut slot.node_mut(), &mut self.of_gateway);
+        io.outputs.extend(self.of_gateway.drain(..).map(Output::Client));
+        if io.is_due(next) {
+            io.step_again();
+        }
+    }
+
+    pub(crate) fn has_inputs(&self) -> bool {
+        !self.inputs.is_empty()
+    }
+
+    /// Returns the time of the clock at which the node needs its next step.
+    pub(crate) fn next_step(&self) -> Duration {
+        if self.has_inputs() { Duration::ZERO } else { self.due }
+    }
+
+    pub(crate) fn clients(&self) -> Option<GatewayStatus> {
+        self.gateway.as_ref().map(Gateway::status)
+    }
+
+    /// Closes the connections of all clients. The inputs that wait never reach the node.
+    pub(crate) fn stop(mut self, io: &mut Io) {
+        for (id, _) in self.requests {
+            io.outputs.push(Output::Rejected(id, Rejection::NotRunning));
+        }
+
+        if let Some(gateway) = &mut self.gateway {
+            gateway.close_all(&mut self.of_gateway);
+            io.outputs.extend(self.of_gateway.drain(..).map(Output::Client));
+        }
+    }
+}
+
+/// Closes the new connection of a client while no gateway runs.
+pub(crate) fn turn_away(input: &GatewayInput, io: &mut Io) {
+    if let GatewayInput::Opened(connection) = input {
+        io.outputs.push(Output::Client(GatewayOutput::Close(*connection, Goodbye::Unavailable)));
+    }
+}

@@ -1,0 +1,71 @@
+//! The problem that the last survey has found, and how it completes the status of the node.
+
+use hamok::{Problem, ProblemKind, Status};
+
+/// The problem that the last survey has found, if any.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct SurveyProblem(pub(crate) Option<Problem>);
+
+impl SurveyProblem {
+    /// Forgets a problem that is over once the node has had a leader.
+    pub(crate) fn on_leader(&mut self) {
+        self.0.take_if(|problem| ends_with_leader(problem));
+    }
+
+    /// Adds the problem to the status of the node.
+    pub(crate) fn complete(&self, status: &mut Status) {
+        let lasts = |problem: &Problem| {
+            status.leader.is_none()
+                || !ends_with_leader(problem)
+                || !status.ready && problem.kind() == ProblemKind::Waiting
+        };
+        let found = self.0.clone().filter(lasts);
+        status.problem = most_useful(status.problem.take(), found);
+    }
+}
+
+/// Whether a problem that a survey has found is over once the node has a leader.
+fn ends_with_leader(problem: &Problem) -> bool {
+    use ProblemKind::{CopiedData, SameAddress, SecondGroup, SlowNetwork};
+    !matches!(problem.kind(), CopiedData | SameAddress | SecondGroup | SlowNetwork)
+}
+
+/// Chooses between the problem of the core node and the one that a survey has found.
+fn most_useful(core: Option<Problem>, found: Option<Problem>) -> Option<Problem> {
+    // The survey detects a missing majority, too. It names addresses, and the commands of a server.
+    let core = core.filter(|problem| problem.kind() != ProblemKind::Waiting);
+    // The survey has the cause of what the core observes on the network, unless it only waits.
+    let rank = |problem: &Problem| {
+        let kind = problem.kind();
+        (
+            matches!(kind, ProblemKind::Removed | ProblemKind::SnapshotTooLarge),
+            kind != ProblemKind::Waiting,
+        )
+    };
+    // Of equal ones, this returns the last.
+    core.into_iter().chain(found).max_by_key(rank)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_core_does_not_hide_a_better_diagnosis_of_the_survey() {
+        use ProblemKind::*;
+        for (core, found, expected) in [
+            (Waiting, None, None),
+            (Waiting, Some(Waiting), Some("survey")),
+            (Waiting, Some(MajorityLost), Some("survey")),
+            (SecondGroup, Some(SecondGroup), Some("survey")),
+            (SlowNetwork, Some(CopiedData), Some("survey")),
+            (SlowNetwork, Some(Waiting), Some("core")),
+            (MessageTooLarge, None, Some("core")),
+            (Removed, Some(SecondGroup), Some("core")),
+        ] {
+            let found = found.map(|kind| Problem::new(kind, "survey"));
+            let chosen = most_useful(Some(Problem::new(core, "core")), found);
+            assert_eq!(chosen.map(|it| it.to_string()).as_deref(), expected, "{core:?}");
+        }
+    }
+}
