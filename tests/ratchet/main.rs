@@ -56,6 +56,67 @@ const SIMULATOR: &[&[&str]] = &[
     &["main"],
 ];
 
+/// The same for the server.
+const SERVER: &[&[&str]] = &[
+    &["address", "disk"],
+    &["error", "lobby", "os"],
+    &["settings"],
+    &["machine"],
+    &["health", "hosted"],
+    &["lib"],
+];
+
+/// Parts of the names that the server's machine must not use: clocks, locks, wakers, futures, threads and files.
+const IMPURE: &[&str] = &[
+    "Instant",
+    "SystemTime",
+    "Platform",
+    "Mutex",
+    "RwLock",
+    "Condvar",
+    "Atomic",
+    "mpsc",
+    "Waker",
+    "Future",
+    "futures_",
+    "async ",
+    ".await",
+    "event_listener",
+    "hamok_app",
+    "thread",
+    "std::fs",
+    "std::net::Tcp",
+    "std::env",
+    "os::",
+];
+
+#[test]
+fn the_server_imports_only_from_lower_layers() {
+    check_layers("server/src/", SERVER);
+}
+
+#[test]
+fn the_machine_has_no_clock_lock_waker_or_future() {
+    let mut files = sources();
+    files.retain(|(path, _)| path.starts_with("server/src/machine/"));
+    assert!(files.len() > 40, "the machine was not found: {}", files.len());
+
+    for (path, text) in files {
+        assert_eq!(impure_names(&text), [""; 0], "{path}");
+    }
+}
+
+#[test]
+fn an_impure_name_is_seen_in_code_but_not_in_a_comment() {
+    assert_eq!(impure_names("/// No Waker.\nuse std::sync::Mutex; // No Future.\n"), ["Mutex"]);
+}
+
+fn impure_names(text: &str) -> Vec<&'static str> {
+    let lines = lines_of_code(code_of(text));
+    let is_in = |line: &str, name| line.split("//").next().unwrap_or_default().contains(name);
+    IMPURE.iter().copied().filter(|name| lines.iter().any(|line| is_in(line, *name))).collect()
+}
+
 #[test]
 fn the_library_imports_only_from_lower_layers() {
     check_layers("src/", LIBRARY);
@@ -67,8 +128,8 @@ fn the_simulator_imports_only_from_lower_layers() {
 }
 
 #[test]
-fn the_application_layer_and_the_servers_have_no_circles_of_imports() {
-    for root in ["app/src/", "cli/src/", "server/src/", "tokio/src/"] {
+fn the_application_layer_and_the_adapters_have_no_circles_of_imports() {
+    for root in ["app/src/", "cli/src/", "tokio/src/"] {
         assert_eq!(cycle(&imports_in(root, &sources())), None, "{root}");
     }
 }
@@ -238,7 +299,7 @@ fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
 
 /// Whether a file is only compiled for tests, by its name or that of its folder.
 fn is_for_tests(path: &str) -> bool {
-    path.split('/').any(|part| part.trim_end_matches(".rs") == "testing")
+    path.split('/').any(|part| ["testing", "tests"].contains(&part.trim_end_matches(".rs")))
 }
 
 /// The code of a file without its tests.

@@ -116,6 +116,8 @@ mod start;
 mod stepper;
 mod storage;
 pub(crate) mod survey_problem;
+#[cfg(test)]
+mod tests;
 mod trace;
 
 pub use self::bare::Machine;
