@@ -16,3 +16,4 @@ mod page;
 mod reasons;
 mod regressions;
 mod servers;
+mod variants;

@@ -1,4 +1,4 @@
-//! Fails the build if a variant of a public error or event has no row in `REASONS.md`.
+//! Finds the variants of the public errors and events in the source code.
 //!
 //! A `match` cannot do that: in another crate, it needs a wildcard for each `non_exhaustive` enum.
 
@@ -23,21 +23,6 @@ const ENDINGS: [&str; 11] = [
     "ProblemKind",
     "server::Output",
 ];
-
-fn main() {
-    println!("cargo::rerun-if-changed=REASONS.md");
-    // A published package lacks the sources of the other crates.
-    if !Path::new("../sim/mutants").is_dir() {
-        return;
-    }
-    CRATES.iter().for_each(|(folder, _)| println!("cargo::rerun-if-changed={folder}"));
-    let table = fs::read_to_string("REASONS.md").expect("the table is readable");
-    for variant in without_row(all_variants(), &table) {
-        println!(
-            "cargo::error=`{variant}` has no row in sim/REASONS.md; add one that states its cause"
-        );
-    }
-}
 
 pub(crate) fn all_variants() -> Vec<String> {
     CRATES.iter().flat_map(|(folder, prefix)| variants(&read(Path::new(folder)), prefix)).collect()
