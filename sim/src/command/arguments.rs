@@ -57,7 +57,7 @@ pub(super) enum Command {
     /// Check whether a recorded history is linearizable
     #[command(after_help = "Example: hamok-sim check history.jsonl --kind queue")]
     Check(CheckArguments),
-    /// Check that the simulator uses each public item of the library, or that sim/USAGE.md has a reason
+    /// Check that the simulator uses each call and setting of the library, or that sim/USAGE.md has a reason
     Usage {
         /// Update the lists of items first. The counts remain
         #[arg(long)]
