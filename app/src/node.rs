@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::{
-    Call, Codec, Collection, Emitter, EncodeAs, Failure, Jobs, Lock, LockRequest, RunningNode,
-    Status, Ticks,
+    Call, Codec, Collection, Emitter, EncodeAs, Failure, Jobs, Lock, LockRequest, Reply, Request,
+    RunningNode, Status, Ticks,
 };
 
 use crate::changes::{Changes, EmittedEvents, Events, Observe};
@@ -112,6 +112,18 @@ impl AppNode {
     /// [too many bytes](crate::Settings::waiting_bytes) of other calls waiting.
     pub async fn retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
         self.measured(call, Persistence::Retry).await
+    }
+
+    /// Like [`call`](AppNode::call), but returns the whole reply, with its log index. Only for the simulator.
+    #[doc(hidden)]
+    pub async fn call_raw(&self, request: Request) -> Result<Reply, Failure> {
+        self.shared().request(request, Persistence::Once).await
+    }
+
+    /// Like [`retry`](AppNode::retry), but returns the whole reply. Only for the simulator.
+    #[doc(hidden)]
+    pub async fn retry_raw(&self, request: Request) -> Result<Reply, Failure> {
+        self.shared().request(request, Persistence::Retry).await
     }
 
     async fn measured<R>(&self, call: Call<R>, persistence: Persistence) -> Result<R, Failure> {

@@ -105,7 +105,11 @@ impl Shared {
         ticket.redeem(self.request(request, persistence).await?)
     }
 
-    async fn request(&self, request: Request, persistence: Persistence) -> Result<Reply, Failure> {
+    pub(crate) async fn request(
+        &self,
+        request: Request,
+        persistence: Persistence,
+    ) -> Result<Reply, Failure> {
         let (caller, reply) = oneshot::channel();
         if !self.post(|inbox| inbox.calls.push(Submitted { request, persistence, caller })) {
             yield_now().await;

@@ -66,8 +66,12 @@ impl Running {
             endpoint.connect(peer.id);
         }
         endpoint.context.io.trace(|| {
-            let stored = traced_data.unwrap_or_default();
-            Trace::Started(Box::new(NodeStart { config: config.clone(), stored, status }))
+            Trace::Started(Box::new(NodeStart {
+                config: config.clone(),
+                stored: traced_data.unwrap_or_default(),
+                status,
+                serves_clients: settings.clients.is_some(),
+            }))
         });
 
         let election_timeout = duration(config.election_timeout, settings);
@@ -125,7 +129,7 @@ impl Running {
         for id in endpoint.flush() {
             self.stepper().push(Input::PeerEnded(id));
             self.vacancies.on_peer_ended(id, &slot.status().configuration);
-            self.update_seats(slot, &endpoint.context);
+            self.update_seats(slot, &mut endpoint.context);
         }
         self.poll_probes(slot, &mut endpoint.context, storage);
         Ok(())
@@ -249,23 +253,26 @@ impl Running {
         for id in contacts {
             endpoint.connect(id);
         }
-        self.update_seats(slot, &endpoint.context);
+        self.update_seats(slot, &mut endpoint.context);
     }
 
     /// Marks the members whose seats are free when they are silent: those without a disk, and those
     /// whose address belongs to another member.
-    fn update_seats(&mut self, slot: &mut impl Slot, context: &Context) {
-        let Context { own, addresses, .. } = context;
+    fn update_seats(&mut self, slot: &mut impl Slot, context: &mut Context) {
+        let Context { own, addresses, io, .. } = context;
         let status = slot.status();
         let members = &status.configuration;
 
-        let replaceable = members.peers().filter_map(|peer| {
+        let mut replaceable = Vec::new();
+        for peer in members.peers() {
             // Servers of the first release do not report it. All usually run the same program.
             let has_disk = addresses.has_disk(peer.id).unwrap_or(own.profile.has_disk);
-            let expiry = self.vacancies.expiry(peer, has_disk, members);
-            (!has_disk || addresses.is_displaced(peer.id)).then_some((peer, expiry))
-        });
-        slot.node_mut().set_replaceable(replaceable);
+            if !has_disk || addresses.is_displaced(peer.id) {
+                replaceable.push((peer, self.vacancies.expiry(peer, has_disk, members)));
+            }
+        }
+        slot.node_mut().set_replaceable(replaceable.iter().copied());
+        io.trace(|| Trace::Replaceable(replaceable));
 
         // A program that removes silent members expects them to return. Replaced ones rarely do, and their
         // addresses belong to others, so a leader does not contact them.

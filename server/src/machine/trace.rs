@@ -1,9 +1,9 @@
 //! What a machine reports to the checkers of the simulator. Any version may change it.
 
-use hamok::{Config, Envelope, Input, Output, Status, Stored};
+use hamok::{Config, Envelope, Input, Output, Peer, Status, Stored, Ticks};
 
 /// Something that has happened inside a machine.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum Trace {
     /// The node has passed an envelope to its connections.
     Sent(Envelope),
@@ -11,12 +11,14 @@ pub enum Trace {
     Received(Envelope),
     /// A node is about to make its first step.
     Started(Box<NodeStart>),
+    /// The argument of [`Node::set_replaceable`](hamok::Node::set_replaceable), for the next steps.
+    Replaceable(Vec<(Peer, Ticks)>),
     /// The node has made a step.
     Stepped(Box<NodeStep>),
 }
 
 /// A node before its first step.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct NodeStart {
     /// Its configuration.
     pub config: Config,
@@ -24,10 +26,12 @@ pub struct NodeStart {
     pub stored: Stored,
     /// Its status.
     pub status: Status,
+    /// Whether its server has a gateway.
+    pub serves_clients: bool,
 }
 
 /// One call of [`Node::step_all`](hamok::Node::step_all).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct NodeStep {
     /// The inputs, in order.
     pub inputs: Vec<Input>,

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Entry, EntryId, Index, NodeId, Stored, Term};
+use hamok::{EntryId, Index, NodeId, Stored, Term};
 
+use super::by_index::ByIndex;
 use super::rule::Rule;
 use super::steps::{digest_of, writes};
 use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed, writes_its_log};
@@ -11,7 +12,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed, wri
 /// Compares the log of each node with all committed entries, from its start or its snapshot on.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct CommitImmutability {
-    committed: Vec<Committed>,
+    committed: ByIndex<Committed>,
     /// The last compared entry of each node since its start.
     compared: BTreeMap<NodeId, u64>,
 }
@@ -25,18 +26,15 @@ struct Committed {
 
 impl CommitImmutability {
     fn first(&self, index: Index) -> Option<&Committed> {
-        self.committed.get(usize::try_from(index.get().checked_sub(1)?).ok()?)
+        self.committed.get(index)
     }
 
     /// Adds the entries that this step is the first to commit.
     fn add_committed(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) {
-        let committed = |entry: &Entry| Committed {
-            term: entry.id().term,
-            digest: digest_of(entry),
-            first: step.node,
-        };
-        let more = newly_committed(cluster, step, self.committed.len() as u64);
-        self.committed.extend(more.map(committed));
+        for entry in newly_committed(cluster, step, self.committed.last_index()) {
+            let term = entry.id().term;
+            self.committed.push(Committed { term, digest: digest_of(entry), first: step.node });
+        }
     }
 
     fn compare(&self, log: &Stored, index: Index) -> Result<(), String> {
@@ -93,6 +91,13 @@ impl Rule for CommitImmutability {
         }
         self.compared.insert(step.node, committed);
         (from..committed).try_for_each(|index| self.compare(log, Index::new(index).next()))
+    }
+
+    fn on_recovered(&mut self, node: NodeId, stored: &Stored) {
+        let origin = stored.snapshot().expect("a recovered group begins with one");
+        // No log contains this entry, so nothing is compared with its digest.
+        let first = Committed { term: origin.last().term, digest: 0, first: node };
+        self.committed = ByIndex::starting_at(origin.last().index, first);
     }
 
     fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {

@@ -2,42 +2,55 @@
 
 use hamok::{Entry, EntryId, Index, Stored, Term};
 
+use super::by_index::ByIndex;
 use crate::observation::{Cluster, Step, newly_committed};
 
 /// All committed entries, as in the log of the first node that committed them. Each checker has its
 /// own copy.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct CommittedLog {
-    terms: Vec<Term>,
-    /// For each entry, the term of the leader that committed it. Never decreases.
-    committed_in: Vec<Term>,
+    entries: ByIndex<Committed>,
+}
+
+#[derive(Clone, Copy, Debug, Hash)]
+struct Committed {
+    term: Term,
+    /// The term of the leader that committed it. It never decreases from one entry to the next.
+    committed_in: Term,
 }
 
 impl CommittedLog {
     /// Adds the entries that this step is the first to commit.
     #[inline]
     pub(super) fn update(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) {
-        if step.after.committed.get() <= self.terms.len() as u64 {
+        if step.after.committed.get() <= self.entries.last_index() {
             return;
         }
-        let more = newly_committed(cluster, step, self.terms.len() as u64);
-        self.terms.extend(more.map(|entry| entry.id().term));
-        let committed_in =
-            self.committed_in.last().copied().unwrap_or_default().max(step.after.term);
-        self.committed_in.resize(self.terms.len(), committed_in);
+
+        // The first node of a recovered group begins with a snapshot.
+        let start = step.replaced.unwrap_or(&cluster.node(step.node).issued).start();
+        if self.entries.last().is_none() && start != EntryId::ZERO {
+            let first = Committed { term: start.term, committed_in: start.term };
+            self.entries = ByIndex::starting_at(start.index, first);
+        }
+
+        let earlier = self.entries.last().map(|last| last.committed_in).unwrap_or_default();
+        let committed_in = earlier.max(step.after.term);
+        for entry in newly_committed(cluster, step, self.entries.last_index()) {
+            self.entries.push(Committed { term: entry.id().term, committed_in });
+        }
     }
 
     /// Returns the committed entry at `index`.
     pub(super) fn committed(&self, index: Index) -> Option<EntryId> {
-        let place = usize::try_from(index.get().checked_sub(1)?).ok()?;
-        self.terms.get(place).map(|&term| EntryId::new(index, term))
+        self.entries.get(index).map(|entry| EntryId::new(index, entry.term))
     }
 
     /// Returns the last entry that leaders of earlier terms have committed. A later leader may
     /// commit entries of earlier terms (Raft §5.4.2, Figure 8).
     pub(super) fn last_before(&self, term: Term) -> EntryId {
-        let count = self.committed_in.partition_point(|committed| *committed < term);
-        self.committed(Index::new(count as u64)).unwrap_or(EntryId::ZERO)
+        let index = self.entries.last_where(|entry| entry.committed_in < term);
+        self.committed(index).unwrap_or(EntryId::ZERO)
     }
 
     /// Returns the entry at `index` in a log, or in the entries that its snapshot covers.
@@ -68,9 +81,12 @@ mod tests {
     #[test]
     fn entries_committed_by_later_leaders_are_excluded() {
         let [one, two, four] = [1, 2, 4].map(Term::new);
-        let (terms, committed_in) =
-            (vec![one, one, two, two, four], vec![one, one, two, four, four]);
-        let log = CommittedLog { terms, committed_in };
+        let mut log = CommittedLog::default();
+        for (term, committed_in) in [(one, one), (one, one), (two, two), (two, four), (four, four)]
+        {
+            log.entries.push(Committed { term, committed_in });
+        }
+
         assert_eq!(log.last_before(one), EntryId::ZERO);
         assert_eq!(log.last_before(two), EntryId::new(Index::new(2), one));
         let three = Term::new(3);

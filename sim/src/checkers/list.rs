@@ -6,37 +6,102 @@ use crate::observation::{Checker, Invariant};
 use crate::workload;
 use crate::world::{BACKLOGS, BACKUP, BUNDLES, PROMISE};
 
+/// Where a checker applies besides the world of nodes, and why not elsewhere.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Scope {
+    /// To each group of whole servers.
+    Servers,
+    /// Not to a recovered group. The checker follows the members or the data from the first entry on, and such a
+    /// group begins with a snapshot.
+    FromFirstEntry,
+    /// Not to a recovered group, and not to one with clients. The checker has a model of the sessions, which lacks
+    /// those of clients. EO, PV and RL judge the outcomes of their calls.
+    WithoutClients,
+    /// Not to servers. The checker judges a phase that only the world of nodes stages. Deployments have their own
+    /// rule LV, and require that slow links cause no election.
+    StagedPhase,
+    /// Not to servers. The checker needs the step that has sent each message, which a connection does not carry.
+    /// Deployments bound the steps per second (BM), and require that a large value is sent once (SO).
+    MessageOrigins,
+}
+
+struct Listed {
+    checker: Box<dyn Checker>,
+    scope: Scope,
+}
+
 /// Returns all checkers for one run.
 #[must_use]
 pub fn all() -> Vec<Box<dyn Checker>> {
-    let others: Vec<Box<dyn Checker>> = vec![
-        Box::new(super::snapshot_correctness::SnapshotCorrectness::default()),
-        Box::new(super::configuration_safety::ConfigurationSafety::default()),
-        Box::new(super::exactly_once::ExactlyOnce::default()),
-        Box::new(super::linearizability::Linearizability::default()),
-        Box::new(super::liveness::Liveness),
-        Box::new(super::leader_without_quorum::LeaderWithoutQuorum::default()),
-        Box::new(super::voter_caught_up::VoterCaughtUp::default()),
-        Box::new(super::rejoin_stability::RejoinStability),
-        Box::new(super::needless_elections::NeedlessElections::default()),
-        Box::new(super::leadership_transfer::LeadershipTransfer),
-        Box::new(super::follower_catch_up::FollowerCatchUp),
-        Box::new(super::bounded_exchanges::BoundedExchanges),
-        Box::new(super::repeated_parts::RepeatedParts::default()),
-        Box::new(super::heartbeat_rate::HeartbeatRate::default()),
-        Box::new(super::needless_snapshots::NeedlessSnapshots::default()),
-        Box::new(super::resource_limits::ResourceLimits::default()),
-        Box::new(super::administration::Administration::default()),
-        Box::new(super::admissions::Admissions::default()),
-        Box::new(super::answers::Answers::default()),
-        Box::new(super::election_timing::ElectionTiming::default()),
-        Box::new(super::group_time::GroupTime::default()),
-        Box::new(super::silent_members::SilentMembers::default()),
-        Box::new(super::stale_acknowledgements::StaleAcknowledgements),
-        Box::new(super::reasons::Events::default()),
-    ];
-    let first = for_exploration().into_iter().map(|it| it as Box<dyn Checker>);
-    first.chain(others).chain(collection_rules::checkers()).collect()
+    select(|_| true)
+}
+
+/// What decides which checkers apply to a group of whole servers.
+#[cfg(feature = "command")]
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ServerGroup {
+    /// Whether it began with the data of another group.
+    pub(crate) is_recovered: bool,
+    pub(crate) has_clients: bool,
+}
+
+/// Returns the checkers for a group of whole servers.
+#[cfg(feature = "command")]
+pub(crate) fn for_servers(group: ServerGroup) -> Vec<Box<dyn Checker>> {
+    select(|scope| match scope {
+        Scope::Servers => true,
+        Scope::FromFirstEntry => !group.is_recovered,
+        Scope::WithoutClients => !group.is_recovered && !group.has_clients,
+        Scope::StagedPhase | Scope::MessageOrigins => false,
+    })
+}
+
+fn select(applies: impl Fn(Scope) -> bool) -> Vec<Box<dyn Checker>> {
+    let selected = list().into_iter().filter(|listed| applies(listed.scope));
+    selected.map(|listed| listed.checker).collect()
+}
+
+fn list() -> Vec<Listed> {
+    use Scope::{FromFirstEntry, MessageOrigins, Servers, StagedPhase, WithoutClients};
+
+    fn listed<C: Checker + Default + 'static>(scope: Scope) -> Listed {
+        Listed { checker: Box::new(C::default()), scope }
+    }
+
+    let mut all = Vec::new();
+    for checker in for_exploration() {
+        all.push(Listed { checker, scope: Servers });
+    }
+    all.extend([
+        listed::<super::snapshot_correctness::SnapshotCorrectness>(Servers),
+        listed::<super::configuration_safety::ConfigurationSafety>(Servers),
+        listed::<super::exactly_once::ExactlyOnce>(Servers),
+        listed::<super::linearizability::Linearizability>(FromFirstEntry),
+        listed::<super::liveness::Liveness>(StagedPhase),
+        listed::<super::leader_without_quorum::LeaderWithoutQuorum>(Servers),
+        listed::<super::voter_caught_up::VoterCaughtUp>(FromFirstEntry),
+        listed::<super::rejoin_stability::RejoinStability>(StagedPhase),
+        listed::<super::needless_elections::NeedlessElections>(StagedPhase),
+        listed::<super::leadership_transfer::LeadershipTransfer>(StagedPhase),
+        listed::<super::follower_catch_up::FollowerCatchUp>(StagedPhase),
+        listed::<super::bounded_exchanges::BoundedExchanges>(MessageOrigins),
+        listed::<super::repeated_parts::RepeatedParts>(MessageOrigins),
+        listed::<super::heartbeat_rate::HeartbeatRate>(Servers),
+        listed::<super::needless_snapshots::NeedlessSnapshots>(MessageOrigins),
+        listed::<super::resource_limits::ResourceLimits>(Servers),
+        listed::<super::administration::Administration>(FromFirstEntry),
+        listed::<super::admissions::Admissions>(FromFirstEntry),
+        listed::<super::answers::Answers>(WithoutClients),
+        listed::<super::election_timing::ElectionTiming>(Servers),
+        listed::<super::group_time::GroupTime>(FromFirstEntry),
+        listed::<super::silent_members::SilentMembers>(FromFirstEntry),
+        listed::<super::stale_acknowledgements::StaleAcknowledgements>(Servers),
+        listed::<super::reasons::Events>(FromFirstEntry),
+    ]);
+    for checker in collection_rules::checkers() {
+        all.push(Listed { checker, scope: FromFirstEntry });
+    }
+    all
 }
 
 /// Returns the invariants that a run can [omit](crate::Settings::unchecked), ordered by code.

@@ -117,6 +117,14 @@ impl Rule for LogMatching {
         self.update(step.node, &cluster.node(step.node).issued, appended)
     }
 
+    fn on_recovered(&mut self, node: NodeId, stored: &Stored) {
+        let origin = stored.snapshot().expect("a recovered group begins with one");
+        // No log contains this entry, so nothing is compared with its content.
+        let EntryId { index, term } = origin.last();
+        let known = Known { digest: 0, previous: term, node };
+        self.entries.insert((index, term, stored.group()), known);
+    }
+
     /// Examines the whole log after a restart.
     fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.logs.remove(&node);

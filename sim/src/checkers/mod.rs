@@ -13,6 +13,7 @@ mod administration;
 mod admissions;
 mod answers;
 mod bounded_exchanges;
+mod by_index;
 mod collection_rules;
 mod commit_immutability;
 mod commit_quorum;
@@ -65,4 +66,6 @@ pub use determinism::same_trace;
 pub(crate) use fork::Fork;
 pub(crate) use linearizability::LINEARIZABLE;
 pub(crate) use list::for_exploration;
+#[cfg(feature = "command")]
+pub(crate) use list::{ServerGroup, for_servers};
 pub use list::{all, for_hostile_runs, invariants};

@@ -9,23 +9,27 @@
 //! hostile runs do not check it.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
-use hamok::{Config, Load, MAX_ENVELOPE_BYTES, Output};
+use hamok::clients::Gateway;
+use hamok::{Config, Load, MAX_ENVELOPE_BYTES, NodeId, Output, RequestId};
 
 use super::rule::Rule;
-use super::steps::{requests, stays_leader};
+use super::steps::{replies, requests, stays_leader};
 use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Compares the load in a node's status with its configuration, and measures its messages.
 #[derive(Debug, Default)]
 pub(super) struct ResourceLimits {
     hostile: bool,
+    /// The size of each pending request that a gateway has made.
+    of_clients: BTreeMap<NodeId, BTreeMap<RequestId, u64>>,
 }
 
 impl ResourceLimits {
     /// Returns the checker for a run with forged messages.
     pub(super) fn for_hostile_run() -> Self {
-        Self { hostile: true }
+        Self { hostile: true, ..Self::default() }
     }
 }
 
@@ -34,8 +38,15 @@ impl Rule for ResourceLimits {
         Invariant::new("BM", "queues, buffers and messages stay within their configured limits");
     const SUBJECTS: &[Subject] = &[Subject::EVERYTHING];
 
+    fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), String> {
+        self.of_clients.remove(&node);
+        Ok(())
+    }
+
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
-        let config = &*with_room_for_waiting(&cluster.node(step.node).config, step);
+        let mut config = with_room_for_waiting(&cluster.node(step.node).config, step);
+        self.add_room_for_clients(&mut config, step);
+        let config = &*config;
         let before = &step.before.load;
         let excess = check_limits(config, &step.after.load)
             .err()
@@ -48,6 +59,23 @@ impl Rule for ResourceLimits {
             .or_else(|| too_long_message(config, step.outputs));
         let Some((what, value, limit)) = excess else { return Ok(()) };
         Err(format!("{what}: {value}, the limit is {limit}"))
+    }
+}
+
+impl ResourceLimits {
+    /// Adds the requests of a gateway to the limits. The gateway limits them itself.
+    fn add_room_for_clients(&mut self, config: &mut Cow<'_, Config>, step: &Step<'_>) {
+        for (id, request) in requests(step).filter(|(id, _)| Gateway::owns(*id)) {
+            self.of_clients.entry(step.node).or_default().insert(id, request.demand().bytes);
+        }
+        let Some(pending) = self.of_clients.get_mut(&step.node) else { return };
+
+        let config = config.to_mut();
+        config.max_pending_requests += pending.len() as u64;
+        config.max_pending_bytes = config.max_pending_bytes.saturating_add(pending.values().sum());
+        for reply in replies(step) {
+            pending.remove(&reply.id());
+        }
     }
 }
 

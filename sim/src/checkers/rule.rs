@@ -1,6 +1,6 @@
 //! The short form of a checker.
 
-use hamok::NodeId;
+use hamok::{NodeId, Peer, Stored, Ticks};
 
 use crate::observation::{Checker, Cluster, EndOfRun, Invariant, Phase, Step, Subject, Violation};
 use crate::setup::Moment;
@@ -32,6 +32,10 @@ pub(super) trait Rule: Default {
             *self = Self::default();
         }
     }
+
+    fn on_recovered(&mut self, _: NodeId, _: &Stored) {}
+
+    fn on_replaceable(&mut self, _: NodeId, _: &[(Peer, Ticks)]) {}
 
     fn on_phase(&mut self, _: Phase) {}
 
@@ -68,6 +72,14 @@ impl<R: Rule> Checker for R {
 
     fn on_group_lost(&mut self) {
         Rule::on_group_lost(self);
+    }
+
+    fn on_recovered(&mut self, node: NodeId, stored: &Stored) {
+        Rule::on_recovered(self, node, stored);
+    }
+
+    fn on_replaceable(&mut self, node: NodeId, marks: &[(Peer, Ticks)]) {
+        Rule::on_replaceable(self, node, marks);
     }
 
     fn on_phase(&mut self, _: &Cluster<'_>, phase: Phase, _: Moment) {

@@ -20,6 +20,8 @@ pub(super) struct SilentMembers {
     versions: BTreeMap<Identity, (u8, u32)>,
     /// The nodes that an administrator has named as the next leader.
     named: BTreeSet<NodeId>,
+    /// The members that each server has marked as replaceable.
+    marks: BTreeMap<NodeId, Vec<(Peer, Ticks)>>,
 }
 
 /// A step of a leader.
@@ -28,6 +30,8 @@ struct Decision<'a> {
     config: &'a Config,
     leader: &'a Leader,
     earliest: u64,
+    /// `None` in the world of nodes.
+    marks: Option<&'a [(Peer, Ticks)]>,
 }
 
 impl Rule for SilentMembers {
@@ -40,6 +44,10 @@ impl Rule for SilentMembers {
         let versions = (node.config.newest_version, node.config.schema_version);
         self.versions.extend(node.status.as_ref().map(|status| (status.identity, versions)));
         Ok(())
+    }
+
+    fn on_replaceable(&mut self, node: NodeId, marks: &[(Peer, Ticks)]) {
+        self.marks.insert(node, marks.to_vec());
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
@@ -58,7 +66,8 @@ impl Rule for SilentMembers {
         let Some(leader) = self.contacts.update(cluster, step) else { return Ok(()) };
         let (before, after) = (&step.before.counters, &step.after.counters);
         let (config, earliest) = (&cluster.node(step.node).config, earliest_tick(cluster, step));
-        let decision = Decision { step, config, leader, earliest };
+        let marks = self.marks.get(&step.node).map(Vec::as_slice);
+        let decision = Decision { step, config, leader, earliest, marks };
         let mut mistake = None;
         if after.changes_started == before.changes_started + 1 {
             mistake = decision.early_upgrade(&self.versions);
@@ -93,9 +102,17 @@ impl Decision<'_> {
         self.leader.longest_silence(peer) < self.config.election_timeout.get()
     }
 
+    /// Returns the time with which the leader has marked a member as replaceable, if it has.
+    fn replaceable(&self, peer: Peer) -> Option<Ticks> {
+        match self.marks {
+            Some(marks) => marks.iter().find(|(marked, _)| *marked == peer).map(|(_, time)| *time),
+            None => replaceable(self.config, peer),
+        }
+    }
+
     /// Returns the silence after which a member is removed without a successor.
     fn removal_limit(&self, peer: Peer) -> Option<Ticks> {
-        let seat = replaceable(self.config, peer).map(|it| it.max(self.config.election_timeout));
+        let seat = self.replaceable(peer).map(|it| it.max(self.config.election_timeout));
         self.config.remove_after.into_iter().chain(seat).min()
     }
 
@@ -115,7 +132,7 @@ impl Decision<'_> {
             let limit = match role(new, peer) {
                 Some(Outgoing { next: NextRole::Absent }) if seats > 0 => {
                     seats -= 1;
-                    replaceable(self.config, peer).map(|_| self.config.election_timeout)
+                    self.replaceable(peer).map(|_| self.config.election_timeout)
                 }
                 Some(Outgoing { next: NextRole::Absent }) => {
                     self.removal_limit(peer).filter(|_| promoted.is_empty())
@@ -149,8 +166,7 @@ impl Decision<'_> {
                 return Some(format!("{new} has fewer than {} voters", self.config.min_voters));
             }
         }
-        let is_free =
-            |it: &Peer| role(new, *it) == Some(Voter) && replaceable(self.config, *it).is_some();
+        let is_free = |it: &Peer| role(new, *it) == Some(Voter) && self.replaceable(*it).is_some();
         let free = self.others().filter(is_free).find(|it| seats > 0 && self.is_silent(*it))?;
         Some(format!("no new voter of {new} takes the seat of the silent {free}"))
     }
@@ -160,7 +176,7 @@ impl Decision<'_> {
         let timeout = self.config.election_timeout.get();
         let is_false = |output: &&Output| match output {
             Output::Event(Event::PeerUnresponsive { peer }) => {
-                self.leader.is_active(*peer, timeout)
+                self.leader.is_active(*peer, timeout) && !self.replies_after_tick(*peer)
             }
             Output::Send(envelope) if envelope.kind() == "AdminReply" => {
                 envelope.to_string().contains("no majority")
@@ -173,6 +189,13 @@ impl Decision<'_> {
             | Output::Remote(_) => false,
         };
         self.step.outputs.iter().find(is_false).map(|it| format!("the members reply, but: {it}"))
+    }
+
+    /// Returns whether the step has a message of this member after a tick. The node has processed the tick first.
+    fn replies_after_tick(&self, peer: Peer) -> bool {
+        let inputs = self.step.inputs.iter();
+        let mut later = inputs.skip_while(|input| !matches!(input, hamok::Input::Tick(_)));
+        later.any(|input| matches!(input, hamok::Input::Receive(envelope) if envelope.from().peer == peer))
     }
 
     /// A requested change that only takes votes away could neither complete nor be reverted, if most

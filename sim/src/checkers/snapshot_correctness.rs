@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use hamok::{Configuration, EntryId, Event, Index, NodeId, SnapshotHead, Stored};
 
+use super::by_index::ByIndex;
 use super::rule::Rule;
 use super::steps::events;
 use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed};
@@ -15,8 +16,8 @@ use crate::observation::{Cluster, Invariant, Step, Subject, newly_committed};
 #[derive(Debug, Default)]
 pub(super) struct SnapshotCorrectness {
     /// The digest of the state after each entry.
-    digests: Vec<u64>,
-    /// The number of committed entries.
+    digests: ByIndex<u64>,
+    /// The index of the last committed entry.
     committed: u64,
     configurations: BTreeMap<Index, Configuration>,
     /// The last entry in the snapshot of each node.
@@ -33,7 +34,7 @@ impl SnapshotCorrectness {
         }
         for event in events(step) {
             if let Event::Applied { entry, digest, .. } = event
-                && entry.index == Index::new(self.digests.len() as u64).next()
+                && entry.index == Index::new(self.digests.last_index()).next()
             {
                 self.digests.push(*digest);
             }
@@ -41,8 +42,7 @@ impl SnapshotCorrectness {
     }
 
     fn digest(&self, index: Index) -> Option<u64> {
-        let place = usize::try_from(index.get().checked_sub(1)?).ok()?;
-        self.digests.get(place).copied()
+        self.digests.get(index).copied()
     }
 
     fn check_disk(&mut self, node: NodeId, image: &Stored) -> Result<(), String> {
@@ -112,6 +112,13 @@ impl Rule for SnapshotCorrectness {
         self.compare_loaded(step)
     }
 
+    fn on_recovered(&mut self, _: NodeId, stored: &Stored) {
+        let origin = stored.snapshot().expect("a recovered group begins with one");
+        self.digests = ByIndex::starting_at(origin.last().index, origin.digest());
+        self.committed = origin.last().index.get();
+        self.configurations.insert(origin.configuration_index(), origin.configuration().clone());
+    }
+
     fn on_start(&mut self, cluster: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.check_disk(node, &cluster.node(node).issued)
     }
@@ -159,7 +166,7 @@ mod tests {
         let head = head.snapshot().expect("the log is short");
         let last = head.last().index;
         let mut checker = SnapshotCorrectness {
-            digests: vec![head.digest(); usize::try_from(last.get()).expect("a small number")],
+            digests: ByIndex::starting_at(last, head.digest()),
             ..SnapshotCorrectness::default()
         };
         checker.configurations.insert(head.configuration_index(), head.configuration().clone());

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use hamok::{EntryId, Event, Index, NodeId, Status};
+use hamok::{EntryId, Event, Index, NodeId, Status, Stored};
 
+use super::by_index::ByIndex;
 use super::rule::Rule;
 use super::steps::{events, stops};
 use crate::observation::{Cluster, Invariant, Step, Subject};
@@ -13,7 +14,7 @@ use crate::observation::{Cluster, Invariant, Step, Subject};
 /// Remembers the effects of each entry on the first node that applied it. Needs verbose events.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct StateMachineSafety {
-    applied: Vec<Applied>,
+    applied: ByIndex<Applied>,
     /// The last entry that each node has applied since its start.
     positions: BTreeMap<NodeId, Index>,
 }
@@ -38,7 +39,7 @@ impl StateMachineSafety {
             return Err(format!("applied {index} after {done}"));
         }
         *done = index;
-        match self.applied.get_mut(position(index)) {
+        match self.applied.get_mut(index) {
             Some(first) => first.compare(&applied, events),
             None => {
                 self.applied.push(Applied { events: events.map(copies), ..applied });
@@ -50,7 +51,7 @@ impl StateMachineSafety {
     /// A snapshot replaces the entries that it covers.
     fn load(&mut self, node: NodeId, last: EntryId) -> Result<(), String> {
         let done = self.positions.entry(node).or_default();
-        let known = self.applied.get(position(last.index));
+        let known = self.applied.get(last.index);
         if last.index < *done {
             return Err(format!("loaded a snapshot up to {last} after {done}"));
         } else if known.is_none_or(|known| known.entry != last) {
@@ -66,9 +67,10 @@ impl StateMachineSafety {
         if status.applied != done {
             return Err(format!("reports {} as applied, but applied {done}", status.applied));
         }
-        match done {
-            Index::ZERO => Ok(()),
-            index => self.applied[position(index)].compare_state(node, status.digest),
+        match self.applied.get(done) {
+            Some(applied) => applied.compare_state(node, status.digest),
+            None if done == Index::ZERO => Ok(()),
+            None => unreachable!("each entry that a node has applied is recorded"),
         }
     }
 }
@@ -145,6 +147,14 @@ impl Rule for StateMachineSafety {
         self.compare_state(step.node, after)
     }
 
+    fn on_recovered(&mut self, first: NodeId, stored: &Stored) {
+        let origin = stored.snapshot().expect("a recovered group begins with one");
+        // No node applies this entry, so only its state is compared.
+        let entry = origin.last();
+        let applied = Applied { first, entry, digest: origin.digest(), outcome: 0, events: None };
+        self.applied = ByIndex::starting_at(entry.index, applied);
+    }
+
     fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.positions.remove(&node);
         Ok(())
@@ -163,11 +173,6 @@ fn is_effect(event: &Event) -> bool {
             | Event::CommandUnreadable { .. }
             | Event::VersionUnsupported { .. }
     )
-}
-
-/// Returns the position of an entry in `applied`.
-fn position(index: Index) -> usize {
-    usize::try_from(index.get() - 1).expect("an index in memory fits into usize")
 }
 
 #[cfg(test)]

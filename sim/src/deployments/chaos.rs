@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::deployment::{Deployment, Repair};
 use super::faults::Cut;
-use super::world::{Pid, World};
+use super::pid::Pid;
+use super::world::World;
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {

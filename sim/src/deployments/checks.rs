@@ -1,6 +1,6 @@
 //! The rules of a deployment, and the checks of those that hold after every step.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::observation::{Invariant, Violation};
 
 pub(super) const ONE_GROUP: Invariant =
     Invariant::new("OG", "a deployment has one group, or its members report a problem");
-pub(super) const DURABLE: Invariant = Invariant::new("AK", "acknowledged writes are never lost");
+pub(super) const DURABLE: Invariant = Invariant::new("AW", "acknowledged writes are never lost");
 pub(super) const READY: Invariant =
     Invariant::new("LV", "after the faults, every server is ready or reports why it cannot be");
 pub(super) const STOPS: Invariant = Invariant::new("SP", "a server only stops for a true reason");
@@ -64,6 +64,12 @@ impl Checks {
             workload.start(pid, process, &handle);
         }
         process.handle = Some(handle);
+    }
+
+    /// Forgets the acknowledged keys that a recovery may lose.
+    pub(super) fn keep_only(&self, surviving: &BTreeSet<u64>) {
+        let workload = self.workload.as_ref().expect("a deployment has one");
+        workload.ledger.borrow_mut().keys.retain(|key| surviving.contains(key));
     }
 
     /// Returns a process that has a guard.

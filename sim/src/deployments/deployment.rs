@@ -7,9 +7,10 @@ use hamok_server::Error;
 
 use super::checks::STOPS;
 use super::network::Link;
+use super::pid::Pid;
 use super::proxy::Dialect;
 use super::spec::{FolderId, Spec};
-use super::world::{Pid, World};
+use super::world::World;
 use crate::setup::Rng;
 
 pub(super) struct Deployment<'a> {

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::network::Outage;
-use super::world::{Pid, World};
+use super::pid::Pid;
+use super::world::World;
 
 /// Which packets of a host an outage affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! What the operator of a random deployment does: what the manual allows, and some mistakes.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hamok::{Peer, ProblemKind};
@@ -8,10 +9,10 @@ use hamok_server::{Command, Error, Input};
 use super::checks::COPIES;
 use super::deployment::{Deployment, Seeds};
 use super::faults::Cut;
+use super::pid::Pid;
 use super::proxy::Dialect;
 use super::spec::Spec;
 use super::workload::KEYS;
-use super::world::Pid;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Operation {
@@ -232,19 +233,16 @@ impl Deployment<'_> {
 
     /// Wipes all servers but the first, and recovers the group from that one. It keeps what it has applied.
     pub(super) fn recover_from_first(&mut self) {
-        let (pids, workload) = (self.pids(), self.world.checks.workload.as_ref());
-        let ledger = workload.expect("a deployment has one").ledger.clone();
-        let mut keys = ledger.borrow().keys.clone();
-        self.world
-            .node(pids[0])
-            .read(|it| keys.retain(|key| it.map(&KEYS).contains_key(key) == Ok(true)));
+        let pids = self.pids();
         self.world.note("the operator: recovers the group from its first server");
+        let survivor = self.applied_keys(&pids[..1]);
         self.world.stop(pids[0]);
         for machine in &mut self.machines[1..] {
             machine.pid.take().inspect(|pid| self.world.kill(*pid));
             machine.folder.inspect(|it| self.world.folders[it.0].wipe());
         }
-        (ledger.borrow_mut().keys, self.lost_group) = (keys, self.group.take());
+        self.world.checks.keep_only(&survivor);
+        self.lost_group = self.group.take();
         self.machines[0].is_voter = true;
     }
 
@@ -310,14 +308,27 @@ impl Deployment<'_> {
         self.machines.iter().filter_map(|it| it.pid).for_each(|pid| {
             self.world.report(pid, ProblemKind::MajorityLost);
         });
-        for pid in Vec::from_iter(self.machines.iter().filter_map(|it| it.pid)) {
+
+        // The survivors may lack acknowledged writes. The most recent log has all that any of them has applied.
+        let survivors = self.pids();
+        let applied = self.applied_keys(&survivors);
+        self.world.checks.keep_only(&applied);
+
+        for pid in survivors {
             self.world.note_of(pid, "recovers");
             self.world.spawn(pid, async |node| drop(node.recover().await.expect("it has data")));
             let time = self.time(1, 4_000);
             self.world.run_for(time);
         }
-        // The survivors may lack acknowledged writes.
-        self.world.checks.workload.iter().for_each(|it| it.ledger.borrow_mut().keys.clear());
         self.group = None;
+    }
+
+    /// Returns the keys that any of these processes has applied.
+    fn applied_keys(&self, pids: &[Pid]) -> BTreeSet<u64> {
+        let mut keys = BTreeSet::new();
+        for pid in pids {
+            self.world.node(*pid).read(|view| keys.extend(view.map(&KEYS).keys().flatten()));
+        }
+        keys
     }
 }

@@ -43,10 +43,13 @@ pub fn run(scenario: Scenario, seed: u64, is_verbose: bool) -> Run {
     world.is_verbose = is_verbose;
     let mut rng = Draws::new(seed, &[]).rng(Stream::Plan, 0, 0);
     let plan = Plan::draw(&mut rng);
-    let panic = catch_panic(|| match scenario {
-        Scenario::Deployments => Deployment::new(&mut world, rng, plan).run(),
-        Scenario::Clients => clients::run(&mut world, rng, plan, false),
-        Scenario::Rights => clients::run(&mut world, rng, plan, true),
+    let panic = catch_panic(|| {
+        match scenario {
+            Scenario::Deployments => Deployment::new(&mut world, rng, plan).run(),
+            Scenario::Clients => clients::run(&mut world, rng, plan, false),
+            Scenario::Rights => clients::run(&mut world, rng, plan, true),
+        }
+        world.finish();
     });
     let panic = panic.err();
     let panic = panic.map(|text| Invariant::NO_PANIC.violated(None, text));

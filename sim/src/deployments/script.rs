@@ -11,9 +11,10 @@ use super::checks::{READY, STOPS};
 use super::folder::{Folder, Timing};
 use super::names::Names;
 use super::network::{Host, Link};
+use super::pid::Pid;
 use super::spec::{FolderId, Spec};
 use super::workload::{self, KEYS, VALUES};
-use super::world::{Pid, World};
+use super::world::World;
 
 /// The longest time for which a world waits for anything.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
@@ -166,7 +167,7 @@ impl World {
 
     /// Lets all servers that start from now on write and lock. The checkers need that.
     pub fn run_workload(&mut self) {
-        self.checks.workload = Some(workload::Load::new(self.rng.fork()));
+        self.checks.workload = Some(workload::Load::new(self.calls.clone(), self.rng.fork()));
     }
 
     #[must_use]

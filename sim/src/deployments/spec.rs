@@ -29,8 +29,16 @@ impl Spec {
     pub fn new(address: &str, seeds: &[String]) -> Self {
         let mut settings = Settings::new(address);
         (settings.seeds, settings.listens_at) = (seeds.to_vec(), address.parse().ok());
-        let (listen, dialect) = (address.to_owned(), Dialect::Current);
-        Self { settings, listen, folder: None, frame: None, speed: 1_000, dialect }
+
+        let spec = Self {
+            settings,
+            listen: address.to_owned(),
+            folder: None,
+            frame: None,
+            speed: 1_000,
+            dialect: Dialect::Current,
+        };
+        spec.configure(|_| {})
     }
 
     #[must_use]
@@ -39,9 +47,14 @@ impl Spec {
         self
     }
 
+    /// Use this instead of [`Settings::configure`], since the checkers need verbose events.
     #[must_use]
-    pub fn configure(self, configure: impl FnOnce(&mut Config) + Send + 'static) -> Self {
-        self.with(|it| it.configure(configure))
+    pub fn configure(mut self, configure: impl FnOnce(&mut Config) + Send + 'static) -> Self {
+        self.settings.configure(|config| {
+            configure(config);
+            config.verbose = true;
+        });
+        self
     }
 
     #[must_use]

@@ -7,8 +7,8 @@ use hamok::ProblemKind;
 
 use super::checks::{DURABLE, ONE_GROUP, READY};
 use super::deployment::Deployment;
+use super::pid::Pid;
 use super::workload::KEYS;
-use super::world::Pid;
 
 /// The time in which servers are ready or report a problem.
 const BOUND: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! The application of each server: it writes keys, and takes turns at a lock.
+//! The application of each server: it writes keys, takes turns at a lock, and makes other [calls](super::calls).
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -9,10 +9,11 @@ use hamok::{GroupId, Lock, Map};
 use hamok_app::LockGuard;
 use hamok_server::Handle;
 
+use super::calls::Calls;
 use super::process::Process;
 use crate::setup::Rng;
 
-pub(super) const KEYS: Map<u64, ()> = Map::new("keys");
+pub(super) const KEYS: Map<u64, ()> = Map::new("acknowledged");
 pub(super) const VALUES: Map<u64, String> = Map::new("values");
 const TURN: Lock<()> = Lock::new("turn");
 
@@ -28,17 +29,22 @@ pub(super) struct Ledger {
 #[derive(Debug)]
 pub(super) struct Load {
     pub(super) ledger: Rc<RefCell<Ledger>>,
+    calls: Calls,
     rng: Rng,
 }
 
 impl Load {
-    pub(super) fn new(rng: Rng) -> Self {
-        Self { ledger: Rc::default(), rng }
+    pub(super) fn new(calls: Calls, rng: Rng) -> Self {
+        Self { ledger: Rc::default(), calls, rng }
     }
 
     pub(super) fn start(&mut self, pid: usize, process: &mut Process, node: &Handle) {
         process.spawn(write(node.clone(), pid as u64, Rc::clone(&self.ledger), self.rng.fork()));
         process.spawn(lock(node.clone(), pid, Rc::clone(&self.ledger), self.rng.fork()));
+
+        let handle = node.clone();
+        let goes_on = move || !handle.is_replaced();
+        process.spawn(self.calls.clone().make((**node).clone(), self.rng.fork(), 6_000, goes_on));
     }
 }
 

@@ -8,17 +8,21 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use hamok::clients::GatewayOutput;
+use hamok_server::machine::Trace;
 use hamok_server::{Error, Input, Level, Lookup, MemberReport, Output};
 use xxhash_rust::xxh3::Xxh3;
 
+use super::audit::Audit;
+use super::calls::Calls;
 use super::checks::Checks;
 use super::fleet_plan::FleetPlan;
 use super::folder::Folder;
 use super::network::Network;
+use super::pid::Pid;
 use super::process::Process;
 use super::spec::Spec;
 use crate::observation::{Invariant, Violation};
-use crate::setup::{Draws, Rng, Stream};
+use crate::setup::{Draws, Moment, Rng, SimTime, Stream};
 use crate::world::ExternalStore;
 
 /// Servers in simulated time. A violation causes a panic, which prints the trace.
@@ -27,6 +31,10 @@ pub struct World {
     pub(super) processes: Vec<Process>,
     pub(super) folders: Vec<Folder>,
     pub(super) checks: Checks,
+    audit: Audit,
+    /// The number of steps of all nodes.
+    steps: u64,
+    pub(super) calls: Calls,
     pub(super) rng: Rng,
     /// The notices of all servers, the faults and the actions of the operator.
     pub(super) trace: String,
@@ -45,10 +53,6 @@ pub struct World {
     pub(super) time: Arc<AtomicU64>,
     outputs: Vec<Output>,
 }
-
-/// Identifies one run of a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Pid(pub(super) usize);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Next {
@@ -73,11 +77,15 @@ impl World {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let draws = Draws::new(seed, &[]);
+        let time = Arc::default();
         Self {
             network: Network::new(draws.rng(Stream::Latency, 0, 0)),
             processes: Vec::new(),
             folders: Vec::new(),
             checks: Checks::default(),
+            audit: Audit::default(),
+            steps: 0,
+            calls: Calls::new(&time),
             rng: draws.rng(Stream::NodeSeed, 0, 0),
             trace: String::new(),
             is_verbose: false,
@@ -87,7 +95,7 @@ impl World {
             surveyed: None,
             fleet: None,
             store: ExternalStore::default(),
-            time: Arc::default(),
+            time,
             outputs: Vec::new(),
         }
     }
@@ -230,9 +238,12 @@ impl World {
             }
             Output::Remote(call) => {
                 let result = self.store.execute(&call, false);
+                let verdict = self.audit.on_remote_call(pid, &call, &result);
+                self.accept(pid, verdict);
                 self.pass(pid, Input::Remote(call.id(), result));
             }
             Output::Client(output) => self.with_fleet(|it, world| it.on_output(world, pid, output)),
+            Output::Trace(trace) => self.on_trace(pid, *trace),
             Output::Surveyed(reports) => self.surveyed = Some(reports),
             Output::Event(event) if self.is_verbose => {
                 self.add_line(pid, format_args!("{event:?}"))
@@ -258,6 +269,47 @@ impl World {
         }
     }
 
+    fn on_trace(&mut self, pid: Pid, trace: Trace) {
+        let verdict = match trace {
+            Trace::Started(start) => {
+                let folder = self.processes[pid.0].folder;
+                let is_copy = folder.is_some_and(|folder| self.folders[folder.0].is_copy());
+                self.audit.on_start(pid, *start, is_copy)
+            }
+            Trace::Stepped(_) | Trace::Replaceable(_) => {
+                self.steps += u64::from(matches!(trace, Trace::Stepped(_)));
+                self.audit.on_trace(pid, self.moment(), trace)
+            }
+            // The server has shown them to its observer.
+            Trace::Sent(_) | Trace::Received(_) => Ok(()),
+        };
+
+        for note in std::mem::take(&mut self.audit.notes) {
+            self.note(note);
+        }
+        self.accept(pid, verdict);
+    }
+
+    /// Fails if a checker has rejected what a process has done.
+    fn accept(&mut self, pid: Pid, verdict: Result<(), Violation>) {
+        if let Err(mut violation) = verdict {
+            write!(violation.text, " (process {})", pid.0).expect("a string has room");
+            self.fail(violation);
+        }
+    }
+
+    /// Lets the checkers judge the whole run. No further time may pass.
+    pub(super) fn finish(&mut self) {
+        if let Err(violation) = self.audit.finish(self.moment(), &self.calls.take_histories()) {
+            self.fail(violation);
+        }
+    }
+
+    fn moment(&self) -> Moment {
+        let at = SimTime::from_micros(self.now().as_micros() as u64);
+        Moment { at, step: self.steps }
+    }
+
     fn resolve(&mut self, pid: Pid, lookup: Lookup, address: &str) {
         let (now, process) = (self.now(), &mut self.processes[pid.0]);
         let is_name = address.starts_with(char::is_alphabetic);
@@ -276,6 +328,7 @@ impl World {
             return;
         }
         process.end();
+        self.audit.on_end(pid);
         self.with_fleet(|fleet, world| fleet.on_server_ended(world, pid, has_power));
         let process = &mut self.processes[pid.0];
         self.checks.on_end(pid.0);

@@ -1,6 +1,6 @@
 //! The interface of checkers.
 
-use hamok::{NodeId, RemoteCall, RemoteResult};
+use hamok::{NodeId, Peer, RemoteCall, RemoteResult, Stored, Ticks};
 
 use super::cluster::{Cluster, Step};
 use super::phase::{CatchUpResult, LivenessResult, Phase, RejoinResult, TransferResult};
@@ -59,6 +59,20 @@ pub trait Checker {
     /// No node has any data of the group, on disk or in memory. The next group is unrelated: its
     /// terms, entries and leaders must not be compared with earlier ones.
     fn on_group_lost(&mut self) {}
+
+    /// The group begins with the snapshot in `stored` instead of a first entry, because `node` has recovered it from another
+    /// group. It precedes all other calls.
+    #[doc(hidden)]
+    fn on_recovered(&mut self, node: NodeId, stored: &Stored) {
+        let _ = (node, stored);
+    }
+
+    /// The server of a node has [marked](hamok::Node::set_replaceable) these members. Without such a call, the node
+    /// has the marks of the world of nodes.
+    #[doc(hidden)]
+    fn on_replaceable(&mut self, node: NodeId, marks: &[(Peer, Ticks)]) {
+        let _ = (node, marks);
+    }
 
     /// The next phase of the run begins.
     fn on_phase(&mut self, cluster: &Cluster<'_>, phase: Phase, moment: Moment) {

@@ -41,7 +41,7 @@ pub struct Knobs {
 
 impl Knobs {
     /// Returns the defaults of [`Config`].
-    pub(super) fn new(nodes: u64) -> Self {
+    pub(crate) fn new(nodes: u64) -> Self {
         let defaults = Config::new(NodeId::new(nodes), Incarnation::new(0), Bootstrap::Found);
         Self {
             election_timeout: defaults.election_timeout.get(),

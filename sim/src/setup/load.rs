@@ -47,7 +47,7 @@ pub struct Load {
 }
 
 impl Load {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             think: (50_000, 1_850_000),
             timeout: 2_000_000,

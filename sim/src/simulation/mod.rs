@@ -20,6 +20,8 @@ mod transfer;
 
 pub use report::{Report, RunVerdict};
 pub use runner::Simulation;
+#[cfg(feature = "command")]
+pub(crate) use runner::judge;
 pub use schedule::{Expected, Schedule, ScheduleError};
 pub use shrink::{RunSize, SHRINK_STEPS, Shrunk, shrink};
 #[cfg(feature = "command")]

@@ -256,7 +256,7 @@ impl Simulation {
 }
 
 /// Searches for a linearization of the history.
-fn judge(history: Option<&History>, steps: u64) -> RunVerdict {
+pub(crate) fn judge(history: Option<&History>, steps: u64) -> RunVerdict {
     match history.map(|history| search(history, steps)) {
         None | Some(Verdict::Linearizable) => RunVerdict::Passed,
         Some(Verdict::Violation(text)) => RunVerdict::Violated(LINEARIZABLE.violated(None, text)),

@@ -50,4 +50,6 @@ pub(crate) use recorder::Recorder;
 pub(crate) use state::testing;
 pub(crate) use state::{ClientGate, StopReason, World};
 pub(crate) use step::check_torn_write;
+#[cfg(feature = "command")]
+pub(crate) use step::issue_writes;
 pub(crate) use transport::{BACKLOGS, BUNDLES};

@@ -309,7 +309,7 @@ impl World {
 }
 
 /// Adds the writes of a step to the state of its node. Returns the file that they replace, if any.
-fn issue_writes(
+pub(crate) fn issue_writes(
     state: &mut NodeState,
     outputs: &[Output],
 ) -> Result<Option<Box<Stored>>, Violation> {

@@ -11,7 +11,8 @@ use super::fleet::Fleet;
 use super::permits::{FORGER, MAIL, NOTES, notes};
 use super::rules::{BOUNDED, EXCLUSIVE, KEEPS, VIEWS};
 use super::workload::WORK;
-use crate::deployments::world::{Pid, World};
+use crate::deployments::pid::Pid;
+use crate::deployments::world::World;
 
 const CLIENT_LEASES: Leases<()> = Leases::new("\0clients");
 

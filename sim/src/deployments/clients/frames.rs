@@ -8,7 +8,8 @@ use hamok_server::Input;
 
 use super::fleet::Fleet;
 use super::links::{Delivery, Link, TOKEN};
-use crate::deployments::world::{Pid, World};
+use crate::deployments::pid::Pid;
+use crate::deployments::world::World;
 
 impl Fleet {
     pub(super) fn deliver(&mut self, world: &mut World) {

@@ -9,7 +9,8 @@ use super::fleet::Fleet;
 use super::process::ClientProcess;
 use super::workload;
 use crate::deployments::fleet_plan::FleetPlan;
-use crate::deployments::world::{Guests, Pid, World};
+use crate::deployments::pid::Pid;
+use crate::deployments::world::{Guests, World};
 
 impl Guests for Fleet {
     fn plan(&self) -> FleetPlan {
@@ -44,6 +45,9 @@ impl Guests for Fleet {
         for task in workload::of_member(&node, Owner::Member(pid.0), &self.book, &mut self.rng) {
             world.processes[pid.0].spawn(task);
         }
+
+        let calls = workload::recorded_calls(&node, &world.calls, &self.book, &mut self.rng);
+        world.processes[pid.0].spawn(calls);
     }
 
     fn on_server_ended(&mut self, world: &World, pid: Pid, has_power: bool) {

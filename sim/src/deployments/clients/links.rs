@@ -6,7 +6,7 @@ use std::time::Duration;
 use hamok::clients::{ClientInput, GatewayInput};
 
 use super::permits::Permit;
-use crate::deployments::world::Pid;
+use crate::deployments::pid::Pid;
 
 pub(super) const TOKEN: &str = "token";
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hamok::clients::{AtMost, Rights};
 use hamok::{Bytes, Emitter, Index, JobReceipt, Jobs, Lock, LockRequest, Map, MapPrefix, Queue};
 
-use crate::deployments::world::Pid;
+use crate::deployments::pid::Pid;
 use crate::setup::Rng;
 
 pub(super) const NOTES: Map<(u8, u64), String> = Map::new("notes");

@@ -13,7 +13,7 @@ pub(super) const CONTINUES: Invariant = Invariant::new(
 );
 
 pub(super) const FRESH: Invariant =
-    Invariant::new("CF", "a read sees the calls that have completed before it");
+    Invariant::new("CR", "a read sees the calls that have completed before it");
 
 pub(super) const ONCE: Invariant = Invariant::new(
     "EO",

@@ -75,6 +75,11 @@ impl Fleet {
                 &mut self.rng,
             );
             tasks.into_iter().for_each(|task| client.tasks.spawn(task));
+            if !client.is_unruly() {
+                let calls =
+                    workload::recorded_calls(&node, &world.calls, &self.book, &mut self.rng);
+                client.tasks.spawn(calls);
+            }
             client.node = Some(node);
         }
         client.tasks.run();

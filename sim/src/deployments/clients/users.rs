@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, Rights};
-use hamok::{Bytes, Index, JobState, Node};
+use hamok::{Bytes, Index, JobState, Map, Node, Queue};
 use hamok_app::Platform;
 use hamok_server::Input;
 
@@ -17,7 +17,9 @@ use super::permits::{
 };
 use super::rules::{CONFINED, HIDDEN, TYPED};
 use super::workload::{ONLINE, WORK};
-use crate::deployments::world::{Pid, World};
+use crate::collections::Kind;
+use crate::deployments::pid::Pid;
+use crate::deployments::world::World;
 
 impl Fleet {
     pub(super) fn draw_permits(&mut self) {
@@ -45,7 +47,7 @@ impl Fleet {
         }
         let rights = rights.lock(&SEAT, MANY).work(&WORK, MANY).push(&CALLS, MANY).read(&COUNTS);
         let rights = rights.push(&WORK.with_max_attempts(1_000), MANY).write(&ONLINE, MANY);
-        rights.configure(|it| it.rate = 2_000)
+        permit_recorded_calls(rights).configure(|it| it.rate = 2_000)
     }
 
     /// Takes some rights from a user. They end when they expire, unless all servers also disconnect the user.
@@ -169,18 +171,7 @@ impl Fleet {
             world.fail(TYPED.violated(None, "a stored key or value has another type"));
         };
         for (area, value) in &values {
-            let is_forged = !Area::ALL.iter().any(|it| value.as_bytes().starts_with(&it.marker()));
-            let is_permitted = users.values.get(value) == Some(area);
-            // Another client may have named a session of the forger, who then has repeated its frame.
-            let is_replayed = !is_permitted
-                && value.as_bytes().starts_with(&area.marker())
-                && users.replayed.iter().any(|it| find(it, value.as_bytes()).is_some());
-            let is_explained = is_permitted
-                || (is_forged || is_replayed)
-                    && users.first_permits[FORGER].allows((Verb::Write, *area));
-            if is_replayed {
-                world.note(format_args!("user {FORGER}  has written the overheard {value:?}"));
-            }
+            let is_explained = explains(users, *area, value);
             world.require(is_explained, CONFINED, format_args!("{area:?} contains {value:?}"));
         }
         for area in [0, 1, 2, 3].map(Area::Notes).into_iter().chain([Area::Vault]) {
@@ -188,7 +179,7 @@ impl Fleet {
             let is_kept = !users.is_prepared || values.iter().any(|it| it.0 == area);
             world.require(may_end || is_kept, CONFINED, format_args!("{area:?} is empty"));
         }
-        let unknown = node.collections().find(|it| !NAMES.split(' ').any(|name| name == it.name));
+        let unknown = node.collections().find(|collection| !is_known_collection(collection.name));
         world.require(unknown.is_none(), CONFINED, format_args!("the group has {unknown:?}"));
         for area in [Area::Tally, Area::Bin] {
             if values.iter().filter(|it| it.0 == area).count() as u64 >= QUOTA {
@@ -197,6 +188,38 @@ impl Fleet {
         }
         note_holdings(node, users);
     }
+}
+
+/// Returns whether a permitted call can have stored this value in this area.
+fn explains(users: &Users, area: Area, value: &str) -> bool {
+    if users.values.get(value) == Some(&area) {
+        return true;
+    }
+
+    let value = value.as_bytes();
+    let is_forged = !Area::ALL.iter().any(|area| value.starts_with(&area.marker()));
+    // Another client may have named a session of the forger, who then has repeated its frame.
+    let is_replayed = value.starts_with(&area.marker())
+        && users.replayed.iter().any(|frame| find(frame, value).is_some());
+    (is_forged || is_replayed) && users.first_permits[FORGER].allows((Verb::Write, area))
+}
+
+/// Permits most [recorded calls](crate::deployments::calls) on maps and queues. The others are denied, and must
+/// have no effect.
+fn permit_recorded_calls(mut rights: Rights) -> Rights {
+    for name in Kind::Map.names() {
+        rights = rights.write(&Map::<String, String>::new(name), MANY);
+    }
+    for name in Kind::Queue.names() {
+        let queue = Queue::<String>::new(name);
+        rights = rights.read(&queue).push(&queue, MANY).pop(&queue);
+    }
+    rights
+}
+
+fn is_known_collection(name: &str) -> bool {
+    let has_recorded_calls = Kind::ALL.iter().any(|kind| kind.names().contains(&name));
+    has_recorded_calls || NAMES.split(' ').any(|known| known == name)
 }
 
 /// Returns the time that a server has counted at least, during one of its steps. It leaves out its pauses.
@@ -253,3 +276,24 @@ fn number(bytes: &[u8]) -> Option<u64> {
 /// The collections that a trusted process or a right can create.
 const NAMES: &str = "notes seen tally vault mail bin tasks gate chat calls online work seat counts rooms line \
     profile passes news parcels \0clients";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_forger_may_write_an_overheard_value_only_with_its_own_rights() {
+        let area = Area::Notes(1);
+        let value = format!("{}7", String::from_utf8_lossy(&area.marker()));
+        let users = |forger: &[(Verb, Area)], replayed: &str| Users {
+            first_permits: vec![Permit(forger.iter().copied().collect()); FORGER + 1],
+            replayed: vec![format!("Call {replayed}").as_bytes().into()],
+            ..Users::default()
+        };
+
+        let may_write = [(Verb::Write, area)];
+        assert!(explains(&users(&may_write, &value), area, &value));
+        assert!(!explains(&users(&may_write, "another value"), area, &value));
+        assert!(!explains(&users(&[], &value), area, &value));
+    }
+}

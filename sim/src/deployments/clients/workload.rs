@@ -14,6 +14,7 @@ use super::changes::{self, NEWS};
 use super::parcels;
 use super::permits::POLITE;
 use super::rules::{EXCLUSIVE, ONCE};
+use crate::deployments::calls::Calls;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::setup::Rng;
 
@@ -32,6 +33,13 @@ pub(super) fn of_member(node: &AppNode, owner: Owner, book: &Book, rng: &mut Rng
     let has_users = !book.borrow().users.permits.is_empty();
     tasks.extend(has_users.then(|| Attempts::new(actor(), None).run().boxed_local()));
     tasks
+}
+
+/// Returns the task whose calls enter the history.
+pub(super) fn recorded_calls(node: &AppNode, calls: &Calls, book: &Book, rng: &mut Rng) -> Task {
+    let book = Rc::clone(book);
+    let goes_on = move || !book.borrow().is_over;
+    calls.clone().make(node.clone(), rng.fork(), 2_000, goes_on).boxed_local()
 }
 
 pub(super) fn of_client(

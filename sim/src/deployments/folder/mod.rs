@@ -24,6 +24,7 @@ pub(crate) struct Folder {
     /// The time at which the operation completes, or at which new jobs begin.
     due: Option<Duration>,
     is_hung: bool,
+    is_copy: bool,
     /// Whether the last operation was a sync that has failed.
     has_failed_sync: bool,
     slowness: Duration,
@@ -49,6 +50,7 @@ impl Folder {
             operation,
             due,
             is_hung,
+            is_copy: false,
             has_failed_sync: false,
             slowness,
             timing,
@@ -119,7 +121,12 @@ impl Folder {
 
     /// Returns a durable copy of the files, which no process uses.
     pub(crate) fn copy(&self, seed: u64) -> Self {
-        Self { files: self.files.copy(), ..Self::new(seed, self.timing.clone()) }
+        Self { files: self.files.copy(), is_copy: true, ..Self::new(seed, self.timing.clone()) }
+    }
+
+    /// Returns whether it began as a [copy](Self::copy).
+    pub(crate) fn is_copy(&self) -> bool {
+        self.is_copy
     }
 
     /// Flips a bit of the log. Returns false if there is none.

@@ -1,0 +1,218 @@
+//! The nodes of one group, as the checkers see them.
+
+use std::collections::BTreeMap;
+
+use hamok::{Input, NodeId, Output, Peer, RemoteCall, RemoteResult, Stored, Ticks, Write};
+use hamok_server::machine::{NodeStart, NodeStep};
+
+use crate::checkers::{ServerGroup, for_servers};
+use crate::deployments::checks::DURABLE;
+use crate::history::History;
+use crate::observation::{Checker, Cluster, EndOfRun, NodeState, Selection, Step, Violation};
+use crate::setup::{Moment, Settings};
+use crate::simulation::{RunVerdict, judge};
+use crate::world::issue_writes;
+
+/// The checkers of one group, and the state of its nodes.
+pub(super) struct Group {
+    nodes: BTreeMap<NodeId, NodeState>,
+    /// The writes of each node that its disk has not confirmed, in order.
+    unconfirmed: BTreeMap<NodeId, Vec<Write>>,
+    /// What was certainly durable when a node started, until its disk confirms a write. A start may read more
+    /// than that, from the cache of the system, and the first write makes it durable.
+    certain: BTreeMap<NodeId, Stored>,
+    checkers: Vec<Box<dyn Checker>>,
+    selection: Selection,
+    /// Whether it began with the data of another group.
+    pub(super) is_recovered: bool,
+}
+
+impl Group {
+    /// Returns the group of its first node. Returns `None` for a group that was recovered before format version 4.
+    /// Its log then continues that of another group, and changes the voters without a joint configuration.
+    pub(super) fn new(first: &NodeStart) -> Option<Self> {
+        let is_recovered = first.stored.group().is_some();
+        if is_recovered && !first.stored.entries().is_empty() {
+            return None;
+        }
+
+        let mut checkers =
+            for_servers(ServerGroup { is_recovered, has_clients: first.serves_clients });
+        if is_recovered {
+            for checker in &mut checkers {
+                checker.on_recovered(first.config.id, &first.stored);
+            }
+        }
+
+        Some(Self {
+            nodes: BTreeMap::new(),
+            unconfirmed: BTreeMap::new(),
+            certain: BTreeMap::new(),
+            selection: Selection::new(&checkers),
+            checkers,
+            is_recovered,
+        })
+    }
+
+    pub(super) fn is_up(&self, id: NodeId) -> bool {
+        self.nodes.get(&id).is_some_and(|node| node.up)
+    }
+
+    pub(super) fn on_start(&mut self, start: NodeStart) -> Result<(), Violation> {
+        let NodeStart { config, stored, status, .. } = start;
+        let id = config.id;
+        let mut certain = Stored::default();
+        if let Some(before) = self.nodes.remove(&id)
+            && before.confirmed.peer() == stored.peer()
+        {
+            check_confirmed_entries(&before, &stored)?;
+            certain = before.confirmed;
+        }
+
+        let state = NodeState {
+            id,
+            config,
+            up: true,
+            ticks: 0,
+            status: Some(status),
+            issued: stored.clone(),
+            confirmed: certain,
+        };
+        self.nodes.insert(id, state);
+        self.unconfirmed.insert(id, Vec::new());
+
+        let cluster = Cluster { nodes: &self.nodes };
+        for checker in &mut self.checkers {
+            checker.on_start(&cluster, id)?;
+        }
+
+        // The node counts what it has read as durable, and is silent until its first write is.
+        let certain = std::mem::replace(&mut self.state(id).confirmed, stored);
+        self.certain.insert(id, certain);
+        Ok(())
+    }
+
+    pub(super) fn on_step(&mut self, moment: Moment, step: NodeStep) -> Result<(), Violation> {
+        let NodeStep { inputs, outputs, after } = step;
+        let id = after.identity.peer.id;
+        let state = self.nodes.get_mut(&id).expect("a node starts before it steps");
+        let unconfirmed = self.unconfirmed.get_mut(&id).expect("a node starts before it steps");
+
+        for input in &inputs {
+            if let Input::Tick(ticks) = input {
+                state.ticks += ticks.get();
+            } else if let Input::Persisted(last) = input {
+                self.certain.remove(&id);
+                let count = unconfirmed.iter().position(|write| write.id() == *last);
+                for write in unconfirmed.drain(..count.map_or(0, |position| position + 1)) {
+                    state.confirmed.apply(&write).expect("writes are confirmed in order");
+                }
+            }
+        }
+
+        let is_sent = |output: &Output| matches!(output, Output::Send(_));
+        if self.certain.contains_key(&id)
+            && state.confirmed.peer().is_some()
+            && outputs.iter().any(is_sent)
+        {
+            let text = "it sends a message before its folder has confirmed what it has read";
+            return Err(DURABLE.violated(Some(id), text));
+        }
+
+        let replaced = issue_writes(state, &outputs)?;
+        for output in &outputs {
+            if let Output::Persist(write) = output {
+                unconfirmed.push(write.clone());
+            }
+        }
+        let before = state.status.replace(after).expect("a node that runs has a status");
+
+        let cluster = Cluster { nodes: &self.nodes };
+        let after = cluster.node(id).status.as_ref().expect("the status was just stored");
+        let step = Step {
+            moment,
+            node: id,
+            life: after.identity.life,
+            inputs: &inputs,
+            outputs: &outputs,
+            before: &before,
+            after,
+            replaced: replaced.as_deref(),
+            exchanged: 0,
+            sent: &vec![None; inputs.len()],
+        };
+        let kinds = self.selection.classify(&cluster, &step);
+        self.selection.check(&mut self.checkers, &cluster, &step, kinds)
+    }
+
+    pub(super) fn on_replaceable(&mut self, node: NodeId, marks: &[(Peer, Ticks)]) {
+        for checker in &mut self.checkers {
+            checker.on_replaceable(node, marks);
+        }
+    }
+
+    pub(super) fn on_remote_call(
+        &mut self,
+        call: &RemoteCall,
+        result: &RemoteResult,
+    ) -> Result<(), Violation> {
+        for checker in &mut self.checkers {
+            checker.on_call(call, result)?;
+        }
+        Ok(())
+    }
+
+    /// A node has ended, by a crash or by itself.
+    pub(super) fn on_end(&mut self, id: NodeId) {
+        if let Some(certain) = self.certain.remove(&id) {
+            self.state(id).confirmed = certain;
+        }
+
+        let cluster = Cluster { nodes: &self.nodes };
+        for checker in &mut self.checkers {
+            checker.on_crash(&cluster, id);
+        }
+        self.state(id).up = false;
+    }
+
+    /// Checks the calls of the whole run: by the order of the log, and then without the log.
+    pub(super) fn finish(&mut self, moment: Moment, history: &History) -> Result<(), Violation> {
+        let end = EndOfRun {
+            moment,
+            history,
+            liveness: None,
+            rejoin: None,
+            transfer: None,
+            catch_up: None,
+        };
+        let cluster = Cluster { nodes: &self.nodes };
+        for checker in &mut self.checkers {
+            checker.on_end(&cluster, &end)?;
+        }
+
+        match judge(Some(history), Settings::SEARCH_STEPS) {
+            RunVerdict::Violated(violation) => Err(violation),
+            // The order of the log has already shown a linearization.
+            RunVerdict::Passed | RunVerdict::Unknown(_) => Ok(()),
+        }
+    }
+
+    fn state(&mut self, id: NodeId) -> &mut NodeState {
+        self.nodes.get_mut(&id).expect("the node has started")
+    }
+}
+
+/// Checks that a node starts with the last entry that its folder has confirmed, unless a later write has removed it.
+fn check_confirmed_entries(before: &NodeState, stored: &Stored) -> Result<(), Violation> {
+    let last = before.confirmed.last();
+    let contains = |log: &Stored| {
+        last.index <= log.start().index
+            || log.entry(last.index).is_some_and(|entry| entry.id() == last)
+    };
+
+    if contains(&before.issued) && !contains(stored) {
+        let text = format!("its folder has confirmed {last}, but ends with {}", stored.last());
+        return Err(DURABLE.violated(Some(before.id), text));
+    }
+    Ok(())
+}

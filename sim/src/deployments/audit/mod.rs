@@ -1,0 +1,238 @@
+//! Passes the steps of the servers' nodes to the [checkers](crate::checkers) that the world of nodes has.
+//!
+//! A deployment can have several groups: strangers, a second group after a mistake, and recovered ones. Each has
+//! its own checkers. A node without a group is checked, from its start, by each group that gets its request to join.
+//!
+//! Raft assumes that a member exists once. A *twin* is a node that runs from a copied folder, or with the id of a
+//! node that still runs. Its steps are not checked, and it changes nothing for the checkers of the original. Only if
+//! it exchanges a message with the group do their checks end.
+
+mod group;
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use hamok::{Envelope, GroupId, Identity, Input, RemoteCall, RemoteResult};
+use hamok_server::machine::{NodeStart, NodeStep, Trace};
+
+use self::group::Group;
+use super::pid::Pid;
+use crate::history::History;
+use crate::observation::Violation;
+use crate::setup::Moment;
+
+#[derive(Default)]
+pub(super) struct Audit {
+    /// `None` for a group that is not checked.
+    groups: BTreeMap<GroupId, Option<Group>>,
+    /// The node of each process that has one.
+    nodes: BTreeMap<Pid, Node>,
+    /// They remain after their end, since their messages may still arrive.
+    twins: Vec<Identity>,
+    /// Lines for the trace of the run.
+    pub(super) notes: Vec<String>,
+}
+
+struct Node {
+    identity: Identity,
+    is_copy: bool,
+    /// The groups that get its steps. Once it has a group, that is the only one.
+    groups: Vec<GroupId>,
+    /// All that it has done, while it has no group.
+    past: Option<Past>,
+}
+
+#[derive(Clone)]
+struct Past {
+    start: NodeStart,
+    traces: Vec<(Moment, Trace)>,
+}
+
+impl Audit {
+    /// A process has a new node. `is_copy` is whether its folder is a copy of another one.
+    pub(super) fn on_start(
+        &mut self,
+        pid: Pid,
+        start: NodeStart,
+        is_copy: bool,
+    ) -> Result<(), Violation> {
+        // After the recovery of a lobby, it has had another one.
+        self.on_end(pid);
+
+        let identity = start.status.identity;
+        let group = start.status.group;
+        let past = Some(Past { start, traces: Vec::new() });
+        self.nodes.insert(pid, Node { identity, is_copy, groups: Vec::new(), past });
+        group.map_or(Ok(()), |group| self.settle(pid, group))
+    }
+
+    /// The node of a process has made a step, or has got new marks.
+    pub(super) fn on_trace(
+        &mut self,
+        pid: Pid,
+        moment: Moment,
+        trace: Trace,
+    ) -> Result<(), Violation> {
+        if let Trace::Stepped(step) = &trace
+            && let Some(group) = step.after.group
+        {
+            if self.nodes[&pid].past.is_some() {
+                self.settle(pid, group)?;
+            }
+            self.admit_applicants(group, step)?;
+        }
+
+        let node = self.nodes.get_mut(&pid).expect("a node starts before it steps");
+        let identity = node.identity;
+        let Some(past) = &mut node.past else {
+            let group = node.groups[0];
+            return self.pass(group, identity, moment, trace);
+        };
+
+        past.traces.push((moment, trace.clone()));
+        for group in node.groups.clone() {
+            self.pass(group, identity, moment, trace.clone())?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_remote_call(
+        &mut self,
+        pid: Pid,
+        call: &RemoteCall,
+        result: &RemoteResult,
+    ) -> Result<(), Violation> {
+        let node = &self.nodes[&pid];
+        if self.twins.contains(&node.identity) {
+            return Ok(());
+        }
+        let group = node.groups[0];
+        self.group(group).map_or(Ok(()), |group| group.on_remote_call(call, result))
+    }
+
+    /// The node of a process has ended, if it had one.
+    pub(super) fn on_end(&mut self, pid: Pid) {
+        let Some(node) = self.nodes.remove(&pid) else { return };
+        for group in node.groups {
+            self.leave(group, node.identity);
+        }
+    }
+
+    /// Checks the calls in each group. A model of the collections begins empty, so those of a recovered group
+    /// are left out.
+    pub(super) fn finish(
+        &mut self,
+        moment: Moment,
+        histories: &BTreeMap<GroupId, History>,
+    ) -> Result<(), Violation> {
+        let empty = History::new();
+        for (id, group) in &mut self.groups {
+            let Some(group) = group else { continue };
+            let history = histories.get(id).filter(|_| !group.is_recovered);
+            group.finish(moment, history.unwrap_or(&empty))?;
+        }
+        Ok(())
+    }
+
+    /// Shows a group the nodes whose requests to join it receives in this step.
+    fn admit_applicants(&mut self, group: GroupId, step: &NodeStep) -> Result<(), Violation> {
+        for envelope in received(step).filter(|envelope| envelope.kind() == "Join") {
+            let sender = self.nodes.iter().find(|(_, node)| node.identity == envelope.from());
+            if let Some((&pid, node)) = sender
+                && node.past.is_some()
+            {
+                self.admit(pid, group)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// A node has got its group, and leaves those that it has only asked.
+    fn settle(&mut self, pid: Pid, group: GroupId) -> Result<(), Violation> {
+        self.admit(pid, group)?;
+
+        let node = self.nodes.get_mut(&pid).expect("the process has a node");
+        node.past = None;
+        let identity = node.identity;
+        for other in std::mem::replace(&mut node.groups, vec![group]) {
+            if other != group {
+                self.leave(other, identity);
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes the past of a node to a group, unless the group has it.
+    fn admit(&mut self, pid: Pid, id: GroupId) -> Result<(), Violation> {
+        let node = self.nodes.get_mut(&pid).expect("the process has a node");
+        if node.groups.contains(&id) {
+            return Ok(());
+        }
+        node.groups.push(id);
+        let Node { identity, is_copy, .. } = *node;
+        let Past { start, traces } = node.past.clone().expect("it has no group yet");
+
+        if let Entry::Vacant(entry) = self.groups.entry(id)
+            && entry.insert(Group::new(&start)).is_none()
+        {
+            self.notes
+                .push(format!("group {id} was recovered with an old format, and is not checked"));
+        }
+        let Some(group) = self.group(id) else { return Ok(()) };
+        if is_copy || group.is_up(identity.peer.id) {
+            self.twins.push(identity);
+        } else {
+            group.on_start(start)?;
+        }
+
+        for (moment, trace) in traces {
+            self.pass(id, identity, moment, trace)?;
+        }
+        Ok(())
+    }
+
+    /// Passes what a node has done to the checkers of a group.
+    fn pass(
+        &mut self,
+        id: GroupId,
+        node: Identity,
+        moment: Moment,
+        trace: Trace,
+    ) -> Result<(), Violation> {
+        let is_twin = self.twins.contains(&node);
+        if let Trace::Stepped(step) = &trace
+            && received(step).any(|envelope| is_twin || self.twins.contains(&envelope.from()))
+            && let Some(Some(_)) = self.groups.insert(id, None)
+        {
+            self.notes
+                .push(format!("a member of group {id} exists twice, so it is no longer checked"));
+        }
+
+        let Some(group) = self.group(id).filter(|_| !is_twin) else { return Ok(()) };
+        match trace {
+            Trace::Stepped(step) => return group.on_step(moment, *step),
+            Trace::Replaceable(marks) => group.on_replaceable(node.peer.id, &marks),
+            Trace::Sent(_) | Trace::Received(_) | Trace::Started(_) => {}
+        }
+        Ok(())
+    }
+
+    fn leave(&mut self, group: GroupId, node: Identity) {
+        if !self.twins.contains(&node)
+            && let Some(group) = self.group(group)
+        {
+            group.on_end(node.peer.id);
+        }
+    }
+
+    fn group(&mut self, id: GroupId) -> Option<&mut Group> {
+        self.groups.get_mut(&id)?.as_mut()
+    }
+}
+
+fn received(step: &NodeStep) -> impl Iterator<Item = &Envelope> {
+    step.inputs.iter().filter_map(|input| {
+        let Input::Receive(envelope) = input else { return None };
+        Some(envelope)
+    })
+}

@@ -1,0 +1,128 @@
+//! Calls on maps, queues and records whose results are checked for linearizability.
+//!
+//! Members and clients make them through the application layer. They are those of the world of nodes.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use hamok::{Failure, GroupId, Outcome, Reply, Ticks};
+use hamok_app::AppNode;
+
+use crate::collections::{ClientOperation, Generator, LastValues};
+use crate::history::{CallId, CallOutcome, History};
+use crate::setup::{Knobs, Load, Moment, Rng, SimTime};
+
+/// The calls of all processes. Clones share them.
+#[derive(Clone, Debug)]
+pub(super) struct Calls {
+    records: Rc<RefCell<Records>>,
+    /// The time of the world, in nanoseconds.
+    time: Arc<AtomicU64>,
+}
+
+#[derive(Debug, Default)]
+struct Records {
+    histories: BTreeMap<GroupId, History>,
+    last_values: LastValues,
+    callers: u64,
+}
+
+impl Calls {
+    pub(super) fn new(time: &Arc<AtomicU64>) -> Self {
+        Self { records: Rc::default(), time: Arc::clone(time) }
+    }
+
+    pub(super) fn take_histories(&self) -> BTreeMap<GroupId, History> {
+        std::mem::take(&mut self.records.borrow_mut().histories)
+    }
+
+    /// Makes one call after the other, while `goes_on` holds. `longest_pause` is in milliseconds.
+    pub(super) async fn make(
+        self,
+        node: AppNode,
+        mut rng: Rng,
+        longest_pause: u64,
+        goes_on: impl Fn() -> bool,
+    ) {
+        let client = {
+            let mut records = self.records.borrow_mut();
+            records.callers += 1;
+            records.callers
+        };
+
+        let mut number = 0;
+        while goes_on() {
+            if let Some(group) = node.status().group {
+                number += 1;
+                self.call(&node, group, CallId { client, number }, &mut rng).await;
+            }
+            node.sleep(Duration::from_millis(rng.magnitude(20, longest_pause))).await;
+        }
+    }
+
+    async fn call(&self, node: &AppNode, group: GroupId, id: CallId, rng: &mut Rng) {
+        let drawn = self.draw(id, rng);
+        self.record(group, |history, moment| {
+            history.invoke(id, moment, drawn.name, drawn.operation.clone());
+        });
+
+        let request = drawn.call.request.clone();
+        let result = match rng.below(4) {
+            0 => node.retry_raw(request).await,
+            1 => node.call_raw(request.with_timeout(Ticks::new(rng.magnitude(1, 20)))).await,
+            _ => node.call_raw(request).await,
+        };
+
+        let outcome = outcome_of(&drawn, result);
+        if let CallOutcome::Done { result, .. } = &outcome
+            && let Some((key, value)) = drawn.operation.leaves(result)
+        {
+            self.records.borrow_mut().last_values.insert(drawn.name, key, value);
+        }
+        self.record(group, |history, moment| history.complete(id, moment, outcome));
+    }
+
+    fn draw(&self, id: CallId, rng: &mut Rng) -> ClientOperation {
+        // Few keys, so that the calls of a short run meet.
+        let load = Load { keys: 3, remote_maps: 0, oversized: 0, long_values: 0, ..Load::new() };
+        let generator = Generator {
+            load,
+            knobs: Knobs::new(1),
+            last_values: &self.records.borrow().last_values,
+            node: None,
+            label: id.to_string(),
+            rng: rng.fork(),
+        };
+        generator.draw()
+    }
+
+    fn record(&self, group: GroupId, add: impl FnOnce(&mut History, Moment)) {
+        // A history has only the time of its events.
+        let at = SimTime::from_micros(self.time.load(Ordering::Relaxed) / 1_000);
+        add(self.records.borrow_mut().histories.entry(group).or_default(), Moment { at, step: 0 });
+    }
+}
+
+fn outcome_of(drawn: &ClientOperation, result: Result<Reply, Failure>) -> CallOutcome {
+    let reply = match result {
+        Ok(reply) => reply,
+        Err(Failure::NotExecuted(_)) => return CallOutcome::NotExecuted,
+        Err(Failure::Unknown(_)) => return CallOutcome::Unknown,
+        Err(failure) => panic!("a request without a reply has failed with {failure:?}"),
+    };
+
+    match *reply.outcome() {
+        Outcome::Done { index, .. } => {
+            let result = drawn.call.redeem(reply).expect("the result is text");
+            CallOutcome::Done { index: Some(index.get()), result }
+        }
+        Outcome::Refused { index, .. } => CallOutcome::Refused { index: Some(index.get()) },
+        Outcome::NotExecuted(_) => CallOutcome::NotExecuted,
+        Outcome::Unknown(_) => CallOutcome::Unknown,
+        Outcome::Partial { .. } => unreachable!("no call has so many keys that it is split"),
+    }
+}
