@@ -185,3 +185,24 @@ fn the_client_in_python_continues_while_each_server_is_killed() {
         ran.ends(0, "");
     }
 }
+
+#[test]
+fn the_client_in_python_leaves_no_result_unless_it_is_killed() {
+    // Each `set` returns the value before it. Only the last client, whose result is the small one, is killed.
+    let commands = r#"
+        export PYTHONPATH=CLI/examples PYTHONDONTWRITEBYTECODE=1
+        fresh
+        for size in 50000 50000 1000; do
+            python3 -m hamok_client set 127.0.0.1:7501 texts a "\"$(printf "%${size}s")\"" >/dev/null
+        done
+        python3 CLI/tests/operation/killed.py 127.0.0.1:7501
+
+        kept() { curl -s 127.0.0.1:8401/metrics | grep -oP '^hamok_client_result_bytes \K\d+'; }
+        until [ $(kept) -ge 1000 ] && [ $(kept) -lt 2000 ]; do sleep 0.1; done"#;
+    if can("python3 -c 'import cbor2, websockets.asyncio.client; from typing import Self'")
+        && let Some(ran) =
+            script("bash", &commands.replace("CLI", concat!("'", env!("CARGO_MANIFEST_DIR"), "'")))
+    {
+        ran.ends(0, "");
+    }
+}
