@@ -277,7 +277,13 @@ impl Sessions {
                 None => drop(self.closed.pop()),
             }
         }
-        !self.closed.is_empty() || self.clients.iter_mut().any(|it| it.table.free_closed(budget))
+        !self.closed.is_empty() || !self.clients.is_empty() && self.free_closed_of_clients(budget)
+    }
+
+    /// It is separate, since a recursive function is not inlined.
+    #[inline(never)]
+    fn free_closed_of_clients(&mut self, budget: &mut u64) -> bool {
+        self.clients.iter_mut().any(|clients| clients.table.free_closed(budget))
     }
 
     pub(super) fn discard(mut self, discarded: &mut Discarded) {

@@ -35,14 +35,8 @@ impl HashIndex {
     pub(super) fn find(&self, key: &[u8], has_key: impl Fn(Place) -> bool) -> Option<Place> {
         let hash = self.hash(key);
         let table = self.tables.get(self.table_of(hash))?;
-
-        // `HashTable::find` takes its comparison as a trait object, which the compiler does not always inline.
-        for &(other, place) in table.iter_hash(spread(hash)) {
-            if other == hash && has_key(place) {
-                return Some(place);
-            }
-        }
-        None
+        let found = table.find(spread(hash), |(other, place)| *other == hash && has_key(*place));
+        found.map(|(_, place)| *place)
     }
 
     /// Returns the places of keys without comparing the keys. So a few places are wrong.

@@ -62,7 +62,8 @@ impl CollectionMut<'_> {
     #[inline]
     pub(crate) fn set_entries(&mut self, entries: &[KeyValue], expiry: Expiry) -> List<KeyValue> {
         if let [entry] = entries {
-            return self.set_entry(entry, expiry).map_or_else(List::new, |old| List::from([old]));
+            let old = self.write_and_report(entry, expiry);
+            return old.map_or_else(List::new, |old| List::from([old]));
         }
         entries.iter().filter_map(|entry| self.set_entry(entry, expiry)).collect()
     }
@@ -109,7 +110,14 @@ impl CollectionMut<'_> {
 
     /// Writes one entry. An existing key keeps its position. Returns the previous entry.
     pub(crate) fn set_entry(&mut self, entry: &KeyValue, expiry: Expiry) -> Option<KeyValue> {
-        let (old, new) = (self.write(entry.clone(), expiry), entry.clone());
+        self.write_and_report(entry, expiry)
+    }
+
+    /// It is inlined only for the most frequent command, which sets one entry.
+    #[inline(always)]
+    fn write_and_report(&mut self, entry: &KeyValue, expiry: Expiry) -> Option<KeyValue> {
+        let old = self.write(entry.clone(), expiry);
+        let new = entry.clone();
         self.report_entry(match &old {
             Some(old) => EntryChange::Update { old: old.clone(), new },
             None => EntryChange::Insert(new),

@@ -11,14 +11,21 @@ pub(super) fn reached_by_majority(mut voters: impl Iterator<Item = u64>) -> u64 
     let Some(next) = voters.next() else {
         return if count == 0 { 0 } else { few[majority(count) - 1] };
     };
+    reached_by_many(&few, &mut [next].into_iter().chain(voters))
+}
+
+/// Continues with the `others` of a large group. The `first` values are in descending order.
+#[cold]
+fn reached_by_many(first: &[u64], mut others: &mut dyn Iterator<Item = u64>) -> u64 {
     let mut values = [0; MAX_MEMBERS];
-    values[..count].copy_from_slice(&few);
-    let count = sort_into(&mut values, count, &mut [next].into_iter().chain(voters));
+    values[..first.len()].copy_from_slice(first);
+    let count = sort_into(&mut values, first.len(), &mut others);
     values[majority(count) - 1]
 }
 
 /// Adds values to the `count` ones in `sorted`, which are in descending order, until it is full.
 /// Returns their new number.
+#[inline(always)]
 fn sort_into(
     sorted: &mut [u64],
     mut count: usize,
