@@ -117,7 +117,7 @@ export class ClientSocket {
     const isValid =
       type < CLOSE
         ? (this.#fragments ? [CONTINUATION] : [TEXT, BINARY]).includes(type)
-        : type <= PONG && first >= FINAL && length <= MAX_CONTROL_BYTES;
+        : type <= PONG && first >= FINAL && short <= MAX_CONTROL_BYTES;
     if (!isValid || second < MASKED) return (this.close(PROTOCOL_ERROR), 0);
     const size = type < CLOSE ? length + (this.#fragments?.length ?? 0) : 0;
     if (size > this.#maxBytes) return (this.close(TOO_LARGE), 0);
@@ -129,7 +129,7 @@ export class ClientSocket {
   }
 
   #onFrame(type: number, isFinal: boolean, content: Uint8Array): void {
-    if (type === CLOSE) return this.close();
+    if (type === CLOSE) return this.close(replyToClose(content));
     if (this.limit[1] && (type > CLOSE || !isFinal)) {
       const second = Math.floor(performance.now() / 1000);
       if (this.#sideFrames.second !== second) this.#sideFrames = { second, count: 0 };
@@ -151,4 +151,16 @@ export class ClientSocket {
     if (head.length === 10) head.writeUInt32BE(length, 6);
     this.socket.write(Buffer.concat([head, content]), onWritten);
   }
+}
+
+/** Returns the code for the reply to a close frame: the client's own one, if it is valid (RFC 6455 §7.4). */
+function replyToClose(content: Uint8Array): number {
+  if (content.length === 0) return NORMAL;
+  if (content.length === 1) return PROTOCOL_ERROR;
+
+  const code = (content[0]! << 8) | content[1]!;
+  // 1004 is reserved, and 1005 and 1006 are never sent.
+  const isStandard = (code >= 1000 && code <= 1003) || (code >= 1007 && code <= 1014);
+  const isOfApplication = code >= 3000 && code <= 4999;
+  return isStandard || isOfApplication ? code : PROTOCOL_ERROR;
 }
