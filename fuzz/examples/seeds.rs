@@ -1,18 +1,21 @@
 //! Writes the seeds of all targets to `corpus/`.
 //!
-//! Envelopes and files come from short simulations. Scripts are random bytes.
+//! Envelopes and files come from short simulations, and the bytes of connections from real servers. Scripts are random bytes.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::path::Path;
 use std::rc::Rc;
 use std::{fs, io};
 
-use hamok::{NodeId, Output};
-use hamok_fuzz::{random, schedule};
+use hamok::{Jobs, Lock, Map, NodeId, Output, Queue};
+use hamok_fuzz::admin::{Decoder, backup_of};
+use hamok_fuzz::{connection, random, schedule};
+use hamok_server::FOR_OPERATORS;
 use hamok_sim::{Checker, Cluster, Invariant, Step, Violation};
 
-fn main() -> io::Result<()> {
+fn main() -> Result<(), Box<dyn Error>> {
     let collector = Collector::default();
     for seed in 0..RUNS {
         let schedule = schedule::small(seed);
@@ -26,16 +29,59 @@ fn main() -> io::Result<()> {
     for (kind, file) in &found.files {
         let damage = random::bytes(0, 8);
         write("stored", &format!("record-{kind}"), &[file.as_slice(), &damage].concat())?;
+        write_for_admin(Decoder::FileInBackup, &format!("record-{kind}"), &[file, &damage])?;
     }
     for seed in 0..SCRIPTS {
         let name = seed.to_string();
         let run = serde_json::to_vec(&schedule::small(seed))?;
         write("schedule", &name, &run)?;
-        for target in ["clients", "collections", "history", "step"] {
+        for target in ["clients", "collections", "history", "machine", "step"] {
             write(target, &name, &random::bytes(seed, SCRIPT_BYTES))?;
         }
     }
+    for (name, input) in connection::seeds() {
+        write("connection", &name, &input)?;
+    }
+    write_backups()?;
+    write_frames_of_operators()?;
+
+    let invitation = b"hamok:192.0.2.1:7401,[::1]:7401,\n a%20b%C3%A9/5f0c83a1d4e6b792";
+    write_for_admin(Decoder::Invitation, "invitation", &[invitation])?;
     Ok(())
+}
+
+fn write_backups() -> Result<(), Box<dyn Error>> {
+    let mut cluster = hamok::Cluster::new(1)?;
+    cluster.call_on(1, Map::<u8, u8>::new("map").set(1, 2))?;
+    cluster.call_on(1, Queue::<u8>::new("queue").push(3))?;
+    cluster.call_on(1, Jobs::<u8>::new("jobs").push(4))?;
+    cluster.call_on(1, Lock::<u8>::new("lock").acquire(5))?;
+
+    let image = cluster.node(1).image().ok_or("the node has no data")?;
+    let file: Vec<u8> = image.frames().flatten().collect();
+    write_for_admin(Decoder::Backup, "backup", &[&backup_of(&file, 256)])?;
+    write_for_admin(Decoder::FileInBackup, "image", &[&file, &random::bytes(0, 8)])?;
+    Ok(())
+}
+
+/// The types of the frames are private, so these are their encodings.
+fn write_frames_of_operators() -> io::Result<()> {
+    let frames: [(&str, &[u8]); 5] = [
+        ("request-status", b"\x01\x05hamok\x00"),
+        ("request-change", b"\x00\x02\x07\x01"),
+        ("request-clear", b"\x00\x05\x03map"),
+        ("rejection", b"\x01\x02\x05hamok"),
+        // One member, which leads. The later fields are missing, as in the reply of an older server.
+        ("status", b"\x00\x05hamok\x01\x09\x01\x07\x02\x08\x05\x00\x01\x07\x01\x03a:1\x01\x00"),
+    ];
+    for (name, frame) in frames {
+        write_for_admin(Decoder::Operator, name, &[FOR_OPERATORS, frame])?;
+    }
+    Ok(())
+}
+
+fn write_for_admin(decoder: Decoder, name: &str, parts: &[&[u8]]) -> io::Result<()> {
+    write("admin", name, &[vec![decoder as u8], parts.concat()].concat())
 }
 
 fn write(target: &str, name: &str, seed: &[u8]) -> io::Result<()> {

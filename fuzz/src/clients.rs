@@ -36,7 +36,7 @@ enum Action {
 }
 
 /// Replaces this number of bytes at a position of a frame.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Edit {
     at: usize,
     removed: usize,
@@ -73,7 +73,7 @@ impl Edit {
     }
 }
 
-fn bytes(u: &mut Unstructured<'_>, most: usize) -> Result<Vec<u8>> {
+pub(crate) fn bytes(u: &mut Unstructured<'_>, most: usize) -> Result<Vec<u8>> {
     let length = u.int_in_range(0..=most)?.min(u.len());
     u.bytes(length).map(<[u8]>::to_vec)
 }

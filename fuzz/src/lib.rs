@@ -3,11 +3,14 @@
 //! Each file in `fuzz_targets/` passes its input to the module with the same name. So the corpus
 //! can also be replayed by `cargo test`, on a stable toolchain.
 
+pub mod admin;
 pub mod clients;
 pub mod collections;
+pub mod connection;
 pub mod envelope;
 pub mod frames;
 pub mod history;
+pub mod machine;
 pub mod random;
 pub mod schedule;
 pub mod step;
@@ -18,6 +21,7 @@ mod calls;
 mod checked_node;
 mod models;
 mod operations;
+mod servers;
 #[path = "../../tests/support/store.rs"]
 #[expect(dead_code, reason = "the tests of the main workspace use more of it")]
 mod store;

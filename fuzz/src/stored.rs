@@ -45,14 +45,14 @@ fn decode(bytes: &[u8], piece: u8) -> Option<Stored> {
 }
 
 /// A file, and the positions at which its frames end.
-struct File {
-    bytes: Vec<u8>,
+pub(crate) struct File {
+    pub(crate) bytes: Vec<u8>,
     ends: Vec<usize>,
 }
 
 impl File {
     /// Reads the bytes as frames, and corrects their versions, lengths and checksums.
-    fn with_valid_checksums(bytes: &[u8]) -> Self {
+    pub(crate) fn with_valid_checksums(bytes: &[u8]) -> Self {
         let mut file = Self { bytes: bytes.to_vec(), ends: vec![0] };
         let mut rest = file.bytes.as_mut_slice();
         let mut end = 0;
@@ -94,7 +94,7 @@ fn checksum(bytes: &[u8]) -> [u8; 4] {
 }
 
 /// Returns a copy that is truncated, has up to 32 changed bits in a row, or contains zeros.
-fn damaged(bytes: &[u8], choice: u64) -> Vec<u8> {
+pub(crate) fn damaged(bytes: &[u8], choice: u64) -> Vec<u8> {
     let mut damaged = bytes.to_vec();
     let [kind, from, length, ..] = choice.to_le_bytes().map(usize::from);
     let from = (from * 257 + length) % (bytes.len() + 1);

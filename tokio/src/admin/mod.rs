@@ -47,6 +47,8 @@ pub use self::error::{AdminError, FileFault, Rejection};
 pub use self::folder::NewGroup;
 pub use self::inspection::{Inspection, inspect, inspect_stream};
 pub use self::local::{Admin, MemberAction};
+#[doc(hidden)]
+pub use self::protocol::{decode_status, reencode_request};
 pub use self::recovery::{Recovery, Survivor};
 pub use self::restoration::Restoration;
 pub use crate::health::group::{

@@ -8,7 +8,9 @@ use hamok::NodeId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::error::Rejection;
 use super::local::MemberAction;
+use crate::health::group::GroupStatus;
 use hamok_server::FOR_OPERATORS;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -30,6 +32,18 @@ pub(super) enum Task {
     Drop(String),
     SetLimit(Option<u64>),
     Snapshot,
+}
+
+/// Decodes a request as a server does, and encodes it again. Only for the fuzz targets.
+#[must_use]
+pub fn reencode_request(frame: &[u8]) -> Option<Vec<u8>> {
+    decode::<Request>(frame).map(|request| encode(&request))
+}
+
+/// Decodes the reply to a request for the status, as a client does. Only for the fuzz targets.
+#[must_use]
+pub fn decode_status(frame: &[u8]) -> Option<Result<GroupStatus, Rejection>> {
+    decode_padded(frame)
 }
 
 pub(super) fn encode(message: &impl Serialize) -> Vec<u8> {

@@ -1,0 +1,162 @@
+//! Changes the bytes between two servers. `docs/protocol.md` specifies them.
+
+use hamok::Envelope;
+use hamok_server::Cause;
+
+use crate::clients::Edit;
+
+/// A fault that waits for certain bytes.
+#[derive(Clone, Debug)]
+pub struct Trap {
+    pub place: Place,
+    /// The number of sends at that place that pass unchanged first.
+    pub skip: u8,
+    pub fault: Fault,
+    /// Whether the lengths and checksums are corrected after the fault.
+    pub repairs: bool,
+    /// The bytes from this position on arrive in a later step.
+    pub split: usize,
+}
+
+/// The part of a connection to which bytes belong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// The handshake of the server that has dialled.
+    Introduction,
+    /// The handshake of the server that has accepted.
+    Welcome,
+    /// What follows an introduction.
+    Messages,
+    /// What follows a welcome.
+    Acknowledgements,
+}
+
+/// What happens to the bytes of one send.
+#[derive(Clone, Debug)]
+pub enum Fault {
+    None,
+    Replace(Vec<u8>),
+    Edit(Edit),
+    Duplicate,
+    /// The adapter reports this number of bytes as sent.
+    Miscount(usize),
+    /// The connection ends after the bytes.
+    Close(Cause),
+}
+
+/// The features that the servers find in each other's handshakes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Dialect {
+    Plain = 0,
+    Streams = 1,
+    PlainBundles = 2,
+    #[default]
+    StreamBundles = 3,
+}
+
+impl Trap {
+    /// Returns the bytes that arrive in place of `sent`.
+    pub fn apply(&self, sent: &[u8], dialect: Dialect) -> Vec<u8> {
+        let mut bytes = sent.to_vec();
+        match &self.fault {
+            Fault::Replace(other) => bytes.clone_from(other),
+            Fault::Edit(edit) => edit.apply(&mut bytes),
+            Fault::Duplicate => bytes.extend(sent),
+            Fault::None | Fault::Miscount(_) | Fault::Close(_) => {}
+        }
+
+        if self.repairs {
+            match self.place {
+                Place::Introduction | Place::Welcome => repair_handshake(&mut bytes),
+                Place::Messages | Place::Acknowledgements => repair_frames(&mut bytes, dialect),
+            }
+        }
+        bytes
+    }
+}
+
+impl Place {
+    pub const ALL: [Self; 4] =
+        [Self::Introduction, Self::Welcome, Self::Messages, Self::Acknowledgements];
+
+    /// Returns the place of the next bytes in the same direction.
+    pub fn next(self) -> Self {
+        match self {
+            Self::Introduction | Self::Messages => Self::Messages,
+            Self::Welcome | Self::Acknowledgements => Self::Acknowledgements,
+        }
+    }
+}
+
+impl Dialect {
+    pub const ALL: [Self; 4] =
+        [Self::StreamBundles, Self::Streams, Self::PlainBundles, Self::Plain];
+
+    /// Removes the other features from a handshake. Other bytes, and a refusal, remain unchanged.
+    pub fn restrict(self, place: Place, bytes: &mut [u8]) {
+        type Introduction<'a> = (&'a str, u64, &'a str, u8);
+        type Welcome<'a> = (u64, &'a str, bool, Vec<(u64, &'a str)>);
+
+        let rest = match (place, bytes.get(HANDSHAKE_HEADER..)) {
+            (Place::Introduction, Some(body)) => {
+                postcard::take_from_bytes::<Introduction<'_>>(body).map(|(_, rest)| rest.len())
+            }
+            (Place::Welcome, Some([0, body @ ..])) => {
+                postcard::take_from_bytes::<Welcome<'_>>(body).map(|(_, rest)| rest.len())
+            }
+            _ => return,
+        };
+        if let Ok(rest @ 1..) = rest {
+            bytes[bytes.len() - rest] &= self as u8;
+        }
+    }
+
+    fn has_streams(self) -> bool {
+        matches!(self, Self::Streams | Self::StreamBundles)
+    }
+}
+
+/// Makes all bytes one frame.
+fn repair_handshake(bytes: &mut [u8]) {
+    if let Some((length, rest)) = bytes.split_first_chunk_mut() {
+        *length = (rest.len() as u32).to_be_bytes();
+    }
+}
+
+/// Shortens a frame that exceeds the bytes, and corrects what protects each frame against damage.
+fn repair_frames(mut bytes: &mut [u8], dialect: Dialect) {
+    while let Some((header, rest)) = bytes.split_first_chunk_mut() {
+        let length = u32::from_be_bytes(*header).min(rest.len() as u32);
+        *header = length.to_be_bytes();
+
+        let (frame, next) = rest.split_at_mut(length as usize);
+        if dialect.has_streams() {
+            repair_frame_of_stream(frame);
+        } else {
+            Envelope::update_checksum(frame);
+        }
+        bytes = next;
+    }
+}
+
+fn repair_frame_of_stream(frame: &mut [u8]) {
+    let [.., high, low] = frame.len().to_be_bytes();
+    let Some(([kind, check @ ..], content)) = frame.split_first_chunk_mut::<4>() else { return };
+    *check = [!high, !low, !*kind];
+
+    match *kind {
+        START | RECEIVED => {
+            for [number, inverse] in content.as_chunks_mut::<8>().0.as_chunks_mut().0 {
+                *inverse = number.map(|byte| !byte);
+            }
+        }
+        WHOLE => Envelope::update_checksum(content),
+        _ => {}
+    }
+}
+
+/// The length, `hamok` and the version.
+const HANDSHAKE_HEADER: usize = 10;
+const START: u8 = 0;
+const WHOLE: u8 = 1;
+const RECEIVED: u8 = 4;
