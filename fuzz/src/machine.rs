@@ -37,6 +37,8 @@ enum Action {
     Pass(Input),
     /// Passes an input for the connection at this position, or for an unknown one.
     OnConnection(usize, Event),
+    /// The adapter reports the connection at this position as accepted, although its id is in use.
+    AcceptAgain(usize),
     /// An unknown process connects, and sends these bytes.
     Visit(Option<Access>, Vec<u8>),
     Trap(Trap),
@@ -101,6 +103,11 @@ fn act(network: &mut Network, server: usize, action: &Action) {
             let connection = known.unwrap_or(Connection::new(*position as u64));
             network.push(server, event.on(connection));
         }
+        Action::AcceptAgain(position) => {
+            if let Some(connection) = network.connections(server).get(*position) {
+                network.push(server, Input::Accepted(*connection, "stranger".into()));
+            }
+        }
         Action::Visit(access, bytes) => {
             let connection = network.accept(server, "stranger");
             if let Some(access) = access {
@@ -162,7 +169,8 @@ impl<'a> Arbitrary<'a> for Script {
 fn action(u: &mut Unstructured<'_>) -> Result<Action> {
     Ok(match u.int_in_range(0..=31_u8)? {
         0..=6 => Action::Run(*u.choose(&[1, 1, 1, 2, 4, 8, 25, 110])?),
-        7 | 8 => Action::Step,
+        7 => Action::Step,
+        8 => Action::AcceptAgain(u.int_in_range(0..=3)?),
         9..=12 => Action::Request(request(u)?),
         13 => Action::RequestWithReservedId,
         14 => Action::RequestOfClient(request(u)?),
