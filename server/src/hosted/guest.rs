@@ -19,7 +19,7 @@ use crate::hosted::server::Server;
 use crate::machine;
 use crate::machine::identity::card::{Profile, Progress};
 use crate::machine::identity::own::Own;
-use crate::machine::network::{Context, Endpoint};
+use crate::machine::network::{Endpoint, Network};
 
 /// A server and its guests, which the adapter numbers.
 pub struct Relay {
@@ -69,9 +69,9 @@ impl Relay {
 
     /// Adds a guest, which the other servers reach at this address.
     pub fn open(&mut self, number: u64, peer: Peer, address: String) {
-        let host = &mut self.server.machine.endpoint.context;
-        let random = [(); 32].map(|()| host.io.random().to_le_bytes()[0]);
-        let mut context = Context::new(address, host.cluster.clone(), random);
+        let host = &mut self.server.machine.endpoint.network;
+        let random = [(); 32].map(|()| host.context.random().to_le_bytes()[0]);
+        let mut network = Network::new(address, host.cluster.clone(), random);
         let profile = Profile {
             // It is the same on each relay, so a guest that moves is not taken for a copy.
             process: peer.incarnation.get(),
@@ -83,10 +83,10 @@ impl Relay {
             group: host.own.profile.group,
             ..Profile::default()
         };
-        context.own = Own::new(peer.id, profile);
-        host.addresses.learn(&context.card());
+        network.own = Own::new(peer.id, profile);
+        host.addresses.learn(&network.card());
         host.bypass.local.insert(peer.id);
-        let (endpoint, (progress, inputs, outgoing)) = (Endpoint::new(context), Default::default());
+        let (endpoint, (progress, inputs, outgoing)) = (Endpoint::new(network), Default::default());
         self.guests.insert(number, Guest { endpoint, progress, inputs, outgoing });
         self.checked_at = None;
     }
@@ -94,7 +94,7 @@ impl Relay {
     /// Removes a guest. The adapter closes its connections.
     pub fn close(&mut self, number: u64) {
         if let Some(guest) = self.guests.remove(&number) {
-            self.server.machine.endpoint.context.bypass.local.remove(&guest.id());
+            self.server.machine.endpoint.network.bypass.local.remove(&guest.id());
         }
     }
 
@@ -115,7 +115,7 @@ impl Relay {
 
     /// Sends an envelope of a guest. The adapter has checked its sender.
     pub fn forward(&mut self, number: u64, envelope: Envelope) {
-        if envelope.to() == self.server.machine.endpoint.context.own.id {
+        if envelope.to() == self.server.machine.endpoint.network.own.id {
             self.push_to_node(hamok::Input::Receive(envelope));
         } else if let Some(receiver) = self.number_of(envelope.to()) {
             self.outputs.push(GuestOutput::Deliver(receiver, envelope));
@@ -137,10 +137,10 @@ impl Relay {
         for_guests: &mut Vec<GuestOutput>,
     ) -> Duration {
         let needs_copies = self.copies_envelopes || !self.guests.is_empty();
-        self.server.machine.endpoint.context.bypass.copies = needs_copies.then(Vec::new);
+        self.server.machine.endpoint.network.bypass.copies = needs_copies.then(Vec::new);
         let mut wait = self.server.step(inputs, outputs);
         for envelope in
-            self.server.machine.endpoint.context.bypass.copies.take().into_iter().flatten()
+            self.server.machine.endpoint.network.bypass.copies.take().into_iter().flatten()
         {
             self.outputs.extend(self.copies_envelopes.then(|| GuestOutput::Copy(envelope.clone())));
             let receiver = self.number_of(envelope.to());
@@ -149,7 +149,7 @@ impl Relay {
         let now = self.server.overview().now();
         let servers = self.check_members(now);
         for (number, guest) in &mut self.guests {
-            let host = &mut self.server.machine.endpoint.context;
+            let host = &mut self.server.machine.endpoint.network;
             wait = wait.min(guest.step(*number, now, host, &servers, &mut self.outputs));
         }
         for_guests.append(&mut self.outputs);
@@ -166,7 +166,7 @@ impl Relay {
         let is_due = self.checked_at.is_none_or(|at| now >= at + CHECK_INTERVAL);
         let Some(runner) = self.server.runner().filter(|_| is_due) else { return Vec::new() };
         let members = runner.node().status().configuration;
-        let Context { own, addresses, bypass, .. } = &mut self.server.machine.endpoint.context;
+        let Network { own, addresses, bypass, .. } = &mut self.server.machine.endpoint.network;
         let mut servers = Vec::new();
         bypass.unsurveyed.clear();
         for (peer, member) in members.members().filter(|(peer, _)| peer.id != own.id) {
@@ -187,7 +187,7 @@ impl Relay {
 
 impl Guest {
     fn id(&self) -> NodeId {
-        self.endpoint.context.own.id
+        self.endpoint.network.own.id
     }
 
     /// Advances the connections, with the addresses of the server. Returns the time until the next step.
@@ -195,25 +195,27 @@ impl Guest {
         &mut self,
         number: u64,
         now: Duration,
-        host: &mut Context,
+        host: &mut Network,
         servers: &[NodeId],
         outputs: &mut Vec<GuestOutput>,
     ) -> Duration {
         let Self { endpoint, progress, inputs, outgoing } = self;
-        mem::swap(&mut endpoint.context.addresses, &mut host.addresses);
-        endpoint.context.own.profile.has_leader = host.own.profile.has_leader;
-        endpoint.context.io.begin_step(now);
+        mem::swap(&mut endpoint.network.addresses, &mut host.addresses);
+        endpoint.network.own.profile.has_leader = host.own.profile.has_leader;
+        endpoint.network.context.begin_step(now);
         inputs.drain(..).for_each(|input| drop(endpoint.take_input(input.into())));
         endpoint.greet(&|| *progress);
         endpoint.receive(&mut |envelope| outputs.push(GuestOutput::Deliver(number, envelope)));
         servers.iter().for_each(|id| endpoint.connect(*id));
         outgoing.drain(..).for_each(|envelope| endpoint.send(&envelope, Ticks::ZERO));
         endpoint.flush();
-        let Context { io, addresses, .. } = &mut endpoint.context;
-        mem::swap(addresses, &mut host.addresses);
-        let wait = io.end_step(CHECK_INTERVAL);
+        let network = &mut endpoint.network;
+        mem::swap(&mut network.addresses, &mut host.addresses);
+        let wait = network.end_step(CHECK_INTERVAL);
         outputs.extend(
-            io.outputs
+            network
+                .context
+                .outputs
                 .drain(..)
                 .filter_map(for_adapter)
                 .map(|output| GuestOutput::Network(number, output)),

@@ -8,8 +8,8 @@ use hamok::{Config, Node, Ticker};
 use hamok_app::{AppNode, Backend, Runner};
 
 use super::overview::Overview;
+use crate::machine::context::SLICE;
 use crate::machine::io::Input;
-use crate::machine::network::SLICE;
 use crate::machine::slot::Slot;
 use crate::settings::Settings;
 

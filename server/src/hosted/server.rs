@@ -163,7 +163,7 @@ impl Server {
     #[doc(hidden)]
     pub fn observe(&mut self, observe: impl FnMut(&hamok::Envelope, bool) + Send + 'static) {
         self.observer = Some(Box::new(observe));
-        self.machine.endpoint.context.io.is_traced = true;
+        self.machine.endpoint.network.context.is_traced = true;
     }
 
     pub(super) fn overview(&self) -> &Arc<Overview> {
@@ -250,9 +250,9 @@ impl Server {
             state.problem = running.watch.problem.clone();
         }
 
-        let context = &mut endpoint.context;
-        if mem::take(&mut context.addresses.has_changed) {
-            let all = context.addresses.members().chain([(context.own.id, &*context.address)]);
+        let network = &mut endpoint.network;
+        if mem::take(&mut network.addresses.has_changed) {
+            let all = network.addresses.members().chain([(network.own.id, &*network.address)]);
             state.addresses = all.map(|(id, address)| (id, address.to_owned())).collect();
         }
     }

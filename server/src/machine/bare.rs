@@ -100,7 +100,7 @@ impl Machine {
     /// the server is not in a [lobby](hamok::manual::lobbies).
     #[must_use]
     pub fn invitation(&self) -> Option<Invitation> {
-        let members = self.lifecycle.endpoint.context.addresses.members();
+        let members = self.lifecycle.endpoint.network.addresses.members();
         Some(self.lifecycle.own_invitation()?.with_members(members.map(|(_, address)| address)))
     }
 

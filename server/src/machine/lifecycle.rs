@@ -21,7 +21,7 @@ use super::identity::survey::Survey;
 use super::io::{Command, Input, Level, Output, Rejection};
 use super::lobby::{Recovery, check_recovery};
 use super::members::MemberReport;
-use super::network::{Context, Endpoint, Probes};
+use super::network::{Endpoint, Network, Probes};
 use super::running::{Running, member_reports};
 use super::slot::Slot;
 use super::start::{self, Claim, Contents};
@@ -74,21 +74,21 @@ impl<S: Slot> Lifecycle<S> {
     pub(crate) fn new(mut settings: Settings, random: [u8; 32], slot: S) -> Result<Self, Error> {
         start::check(&mut settings)?;
 
-        let mut context = Context::new(settings.address.clone(), settings.cluster.clone(), random);
+        let mut network = Network::new(settings.address.clone(), settings.cluster.clone(), random);
         if let Some(lobby) = &mut settings.lobby {
             if lobby.is_new {
-                lobby.name = context.io.random();
+                lobby.name = network.context.random();
             }
             settings.cluster = lobby.invitation(&settings.address).name();
-            context.cluster.clone_from(&settings.cluster);
+            network.cluster.clone_from(&settings.cluster);
         }
 
         let mut storage = Storage::new(settings.has_disk);
-        storage.submit(&mut context.io, Job::Open);
+        storage.submit(&mut network.context, Job::Open);
         Ok(Self {
             settings,
             slot,
-            endpoint: Endpoint::new(context),
+            endpoint: Endpoint::new(network),
             storage,
             checks: Checks::default(),
             phase: Phase::Opening,
@@ -104,8 +104,8 @@ impl<S: Slot> Lifecycle<S> {
         inputs: &mut dyn Iterator<Item = Input>,
         outputs: &mut Vec<Output>,
     ) -> Duration {
-        self.endpoint.context.io.begin_step(clock);
-        let clock = self.endpoint.context.io.clock;
+        self.endpoint.network.context.begin_step(clock);
+        let clock = self.endpoint.network.context.clock;
         if let Some(Running { stepper: Some(stepper), .. }) = &mut self.running {
             stepper.tick(clock, &self.slot);
         }
@@ -119,9 +119,9 @@ impl<S: Slot> Lifecycle<S> {
         let ending = self.await_disk();
 
         let node_due = self.stepper().map_or(Duration::MAX, |stepper| stepper.next_step());
-        let io = &mut self.endpoint.context.io;
-        let wait = io.end_step(node_due.saturating_sub(clock).min(MAX_WAIT));
-        outputs.append(&mut io.outputs);
+        let network = &mut self.endpoint.network;
+        let wait = network.end_step(node_due.saturating_sub(clock).min(MAX_WAIT));
+        outputs.append(&mut network.context.outputs);
         outputs.extend(ending.map(Output::Stopped));
         clock.saturating_add(wait)
     }
@@ -138,17 +138,17 @@ impl<S: Slot> Lifecycle<S> {
         }
 
         if let Some(running) = &mut self.running {
-            running.stop(&mut self.endpoint.context.io);
+            running.stop(&mut self.endpoint.network.context);
             running.probes.clear();
         }
         self.endpoint.close();
 
         // The locks end first, since the next process may start as soon as this one has closed the folder.
-        let io = &mut self.endpoint.context.io;
-        io.outputs.push(Output::Stopping);
+        let context = &mut self.endpoint.network.context;
+        context.outputs.push(Output::Stopping);
         let has_left = matches!(self.phase, Phase::Leaving { .. });
-        self.storage.submit(io, Job::Close { has_left });
-        self.phase = Phase::Closing { result, until: io.now + MAX_CLOSE_TIME };
+        self.storage.submit(context, Job::Close { has_left });
+        self.phase = Phase::Closing { result, until: context.now + MAX_CLOSE_TIME };
     }
 
     /// Returns the stepper while a node runs.
@@ -165,15 +165,16 @@ impl<S: Slot> Lifecycle<S> {
             Input::Slept => self.push_to_node(hamok::Input::Resumed),
             Input::Node(input) => self.push_to_node(input),
             Input::Client(input) => {
-                let io = &mut self.endpoint.context.io;
+                let context = &mut self.endpoint.network.context;
                 match &mut self.running {
-                    Some(Running { stepper: Some(stepper), .. }) => stepper.accept(input, io),
-                    Some(_) | None => turn_away(&input, io),
+                    Some(Running { stepper: Some(stepper), .. }) => stepper.accept(input, context),
+                    Some(_) | None => turn_away(&input, context),
                 }
             }
             Input::DiskSpace(space) => self.checks.measured.space = Some(space),
             Input::Certificates(certificates) => {
-                self.checks.measured.certificates = (certificates, self.endpoint.context.io.clock);
+                self.checks.measured.certificates =
+                    (certificates, self.endpoint.network.context.clock);
             }
             Input::Command(Command::Survey) => self.begin_survey(),
             Input::Command(Command::Stop) => self.close(Ok(())),
@@ -202,11 +203,11 @@ impl<S: Slot> Lifecycle<S> {
             None => Rejection::NotRunning,
             Some(stepper) => return stepper.request(id, request),
         };
-        self.endpoint.context.io.outputs.push(Output::Rejected(id, rejection));
+        self.endpoint.network.context.outputs.push(Output::Rejected(id, rejection));
     }
 
     fn on_disk(&mut self, outcome: Outcome) {
-        let io = &mut self.endpoint.context.io;
+        let context = &mut self.endpoint.network.context;
         match outcome {
             Outcome::Opened { path, id, log, can_append } => {
                 self.storage.path = path;
@@ -217,11 +218,11 @@ impl<S: Slot> Lifecycle<S> {
             }
             Outcome::Finished => self.storage.on_finished(),
             Outcome::Persisted { id, .. } => {
-                self.storage.on_persisted(id, io.now);
+                self.storage.on_persisted(id, context.now);
                 self.push_to_node(hamok::Input::Persisted(id));
             }
-            Outcome::Warning(text) => io.log(Level::Warn, text),
-            Outcome::Debug(text) => io.log(Level::Debug, text),
+            Outcome::Warning(text) => context.log(Level::Warn, text),
+            Outcome::Debug(text) => context.log(Level::Debug, text),
             Outcome::Failed(error) => self.close(Err(Error::Disk(error))),
             Outcome::Closed => self.storage.on_closed(),
         }
@@ -231,14 +232,14 @@ impl<S: Slot> Lifecycle<S> {
         if let Some(running) = &mut self.running
             && matches!(self.phase, Phase::Running | Phase::Claiming(_))
         {
-            running.probes.push_back(Probes::new(&mut self.endpoint.context));
+            running.probes.push_back(Probes::new(&mut self.endpoint.network));
         }
     }
 
     fn begin_to_leave(&mut self) {
         match self.phase {
             Phase::Running => {
-                let until = self.endpoint.context.io.now + MAX_LEAVE_TIME;
+                let until = self.endpoint.network.context.now + MAX_LEAVE_TIME;
                 self.phase = Phase::Leaving { until };
             }
             // No node has left, so the log remains.
@@ -259,7 +260,7 @@ impl<S: Slot> Lifecycle<S> {
 
         self.wants_recovery = result.is_ok();
         if let Err(error) = result {
-            self.endpoint.context.io.outputs.push(Output::RecoveryRefused(error));
+            self.endpoint.network.context.outputs.push(Output::RecoveryRefused(error));
         }
     }
 
@@ -267,7 +268,7 @@ impl<S: Slot> Lifecycle<S> {
     fn claim(&mut self, contents: Contents) -> Result<(), Error> {
         if let Phase::Opening = self.phase {
             let Self { endpoint, storage, settings, .. } = self;
-            let claim = Claim::new(&mut endpoint.context, storage, settings, contents)?;
+            let claim = Claim::new(&mut endpoint.network, storage, settings, contents)?;
             self.phase = Phase::Claiming(Box::new(claim));
         }
         Ok(())
@@ -281,7 +282,7 @@ impl<S: Slot> Lifecycle<S> {
 
         if let Phase::Claiming(claim) = &mut self.phase {
             self.endpoint.greet(&Progress::default);
-            match claim.poll(&mut self.endpoint.context, &mut self.storage)? {
+            match claim.poll(&mut self.endpoint.network, &mut self.storage)? {
                 Some(survey) => self.start_node(&survey),
                 None => self.endpoint.receive(&mut drop),
             }
@@ -296,7 +297,7 @@ impl<S: Slot> Lifecycle<S> {
             Phase::Leaving { until } => {
                 self.step_running()?;
                 let is_done = self.slot.status().role != Role::Leader && self.endpoint.is_drained();
-                if is_done || self.endpoint.context.io.is_due(until) {
+                if is_done || self.endpoint.network.context.is_due(until) {
                     self.close(Ok(()));
                 }
             }
@@ -333,10 +334,10 @@ impl<S: Slot> Lifecycle<S> {
     /// It needs no timer, since the surveys cause a step each second.
     fn check_health(&mut self) {
         let running = self.running.as_ref().expect("a node runs in this phase");
-        let io = &self.endpoint.context.io;
-        let now = io.now;
+        let context = &self.endpoint.network.context;
+        let now = context.now;
         let is_due = self.checks.is_due(now);
-        let is_oversized = io.outputs.iter().any(|output| {
+        let is_oversized = context.outputs.iter().any(|output| {
             matches!(output, Output::Event(Event::SnapshotTaken { bytes, .. })
                 if *bytes > running.config.max_snapshot_bytes)
         });
@@ -346,14 +347,14 @@ impl<S: Slot> Lifecycle<S> {
 
         let facts = self.facts(running);
         let clients = self.clients().map(|gateway| gateway.clients);
-        self.endpoint.context.own.condition = Some(self.checks.condition(&facts, clients));
+        self.endpoint.network.own.condition = Some(self.checks.condition(&facts, clients));
 
         if is_due {
             self.checks.measured.record_disk_wait(self.storage.take_longest_wait(now));
         }
         if is_due || is_oversized {
-            let lines = self.checks.lines(&facts, &self.members(), &self.endpoint.context);
-            self.endpoint.context.io.outputs.extend(lines);
+            let lines = self.checks.lines(&facts, &self.members(), &self.endpoint.network);
+            self.endpoint.network.context.outputs.extend(lines);
         }
     }
 
@@ -370,7 +371,7 @@ impl<S: Slot> Lifecycle<S> {
         match verdict {
             Ok(recovery) => self.recover(recovery),
             Err(error) => {
-                self.endpoint.context.io.outputs.push(Output::RecoveryRefused(error));
+                self.endpoint.network.context.outputs.push(Output::RecoveryRefused(error));
                 Ok(())
             }
         }
@@ -381,7 +382,7 @@ impl<S: Slot> Lifecycle<S> {
         let Self { running, slot, endpoint, storage, settings, .. } = self;
         let running = running.as_mut().expect("a node runs in this phase");
 
-        let mut contents = Contents { id: Some(endpoint.context.own.id), ..Contents::default() };
+        let mut contents = Contents { id: Some(endpoint.network.own.id), ..Contents::default() };
         if recovery == Recovery::Found {
             let stored = slot.node().stored();
             let me = stored.peer();
@@ -390,25 +391,25 @@ impl<S: Slot> Lifecycle<S> {
             contents.log = Some(Ok(Box::new(recovered)));
         }
 
-        running.stop(&mut endpoint.context.io);
+        running.stop(&mut endpoint.network.context);
         endpoint.close();
-        let context = &mut endpoint.context;
-        context.io.outputs.push(Output::Recovering);
+        let network = &mut endpoint.network;
+        network.context.outputs.push(Output::Recovering);
         let text = match recovery {
             Recovery::Found => "founding a new group with the data of this player",
             Recovery::Join => "discarding the data of this player, to join the recovered lobby",
         };
-        context.io.log(Level::Warn, text.into());
+        network.context.log(Level::Warn, text.into());
 
-        add_former_members_to_seeds(context, settings);
+        add_former_members_to_seeds(network, settings);
         if let Some(lobby) = &mut settings.lobby {
             lobby.is_new = false;
         }
         let config = running.config.clone();
         settings.configure(move |new| *new = config);
 
-        self.phase = Phase::Claiming(Box::new(Claim::new(context, storage, settings, contents)?));
-        context.io.step_again();
+        self.phase = Phase::Claiming(Box::new(Claim::new(network, storage, settings, contents)?));
+        network.context.step_again();
         Ok(())
     }
 
@@ -418,7 +419,7 @@ impl<S: Slot> Lifecycle<S> {
 
         let mut result = result.clone();
         if self.storage.is_busy() {
-            if !self.endpoint.context.io.is_due(*until) {
+            if !self.endpoint.network.context.is_due(*until) {
                 return None;
             }
             result = result.and(Err(self.storage.timeout_error()));
@@ -441,8 +442,8 @@ impl<S: Slot> Lifecycle<S> {
     }
 
     pub(crate) fn address_of(&self, id: NodeId) -> Option<&str> {
-        let context = &self.endpoint.context;
-        if id == context.own.id { Some(&context.address) } else { context.addresses.get(id) }
+        let network = &self.endpoint.network;
+        if id == network.own.id { Some(&network.address) } else { network.addresses.get(id) }
     }
 
     /// Returns an invitation with only the address of this server, if it is in a lobby.
@@ -455,28 +456,28 @@ impl<S: Slot> Lifecycle<S> {
         if self.running.is_none() {
             return Vec::new();
         }
-        let context = &self.endpoint.context;
-        member_reports(&self.slot, context, &self.storage, context.own.survey.cards())
+        let network = &self.endpoint.network;
+        member_reports(&self.slot, network, &self.storage, network.own.survey.cards())
     }
 
     pub(crate) fn findings(&self, members: &[MemberReport]) -> Vec<Finding> {
         let Some(running) = &self.running else { return Vec::new() };
-        self.checks.findings(&self.facts(running), members, &self.endpoint.context)
+        self.checks.findings(&self.facts(running), members, &self.endpoint.network)
     }
 
     fn facts(&self, running: &Running) -> Facts {
         let status = running.status(&self.slot);
-        Facts::new(status, &self.endpoint.context, &self.settings, &running.config)
+        Facts::new(status, &self.endpoint.network, &self.settings, &running.config)
     }
 }
 
 /// Lets the surveys of a recovered lobby ask the former members, so that a second group is reported.
-fn add_former_members_to_seeds(context: &mut Context, settings: &mut Settings) {
-    let addresses = mem::take(&mut context.addresses);
+fn add_former_members_to_seeds(network: &mut Network, settings: &mut Settings) {
+    let addresses = mem::take(&mut network.addresses);
     for (_, address) in addresses.members() {
         settings.seeds.push(address.to_owned());
     }
-    for visitor in context.own.visitors(context.io.now) {
+    for visitor in network.own.visitors(network.context.now) {
         settings.seeds.push(visitor.address.clone());
     }
 

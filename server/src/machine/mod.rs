@@ -101,6 +101,7 @@
 // disk, and `stepper.rs` to its ticks and its clients. `tests/ratchet` keeps clocks, locks and futures out of this folder.
 
 mod bare;
+pub(crate) mod context;
 pub(crate) mod finding;
 pub(crate) mod health;
 pub(crate) mod identity;

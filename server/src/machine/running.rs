@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use hamok::{Config, Envelope, Event, Input, NodeId, RemoteResult, Role, Status, Ticks};
 
+use super::context::Context;
 use super::identity::card::{Card, Progress};
 use super::identity::seats::Vacancies;
 use super::identity::survey::Survey;
 use super::io::Output;
 use super::lobby::{Observer, rank_of_log};
 use super::members::{self, MemberReport};
-use super::network::{Context, Endpoint, Io, Probes, Watch};
+use super::network::{Endpoint, Network, Probes, Watch};
 use super::slot::Slot;
 use super::start::Claim;
 use super::stepper::Stepper;
@@ -58,14 +59,14 @@ impl Running {
         let mut stepper = Stepper::new(&mut node, &config, settings);
         let status = node.status();
         slot.start(node, &config, settings);
-        stepper.tick(endpoint.context.io.clock, slot);
+        stepper.tick(endpoint.network.context.clock, slot);
 
-        endpoint.context.own.leaderless_since = begun;
+        endpoint.network.own.leaderless_since = begun;
         // This server may have a new address.
         for peer in status.configuration.peers() {
             endpoint.connect(peer.id);
         }
-        endpoint.context.io.trace(|| {
+        endpoint.network.context.trace(|| {
             Trace::Started(Box::new(NodeStart {
                 config: config.clone(),
                 stored: traced_data.unwrap_or_default(),
@@ -92,9 +93,9 @@ impl Running {
             has_remote_store: settings.has_remote_store,
             outputs: Vec::new(),
         };
-        let contacts = running.watch.on_survey(&mut endpoint.context, slot, survey);
+        let contacts = running.watch.on_survey(&mut endpoint.network, slot, survey);
         running.on_surveyed(slot, endpoint, contacts);
-        endpoint.context.io.outputs.push(Output::Started);
+        endpoint.network.context.outputs.push(Output::Started);
         running
     }
 
@@ -105,16 +106,18 @@ impl Running {
         endpoint: &mut Endpoint,
         storage: &mut Storage,
     ) -> Result<(), Error> {
-        let is_disk_hung = storage.is_hung(endpoint.context.io.now);
+        let is_disk_hung = storage.is_hung(endpoint.network.context.now);
         endpoint.greet(&|| progress(slot, is_disk_hung));
         endpoint.receive(&mut |envelope| self.stepper().push(Input::Receive(envelope)));
-        if let Some(contacts) = self.watch.poll(&mut endpoint.context, slot) {
+        if let Some(contacts) = self.watch.poll(&mut endpoint.network, slot) {
             self.on_surveyed(slot, endpoint, contacts);
         }
 
         // Another disk may take longer, for example to write a large snapshot. But no node can take over
         // from this leader, and the group would reject all changes.
-        if storage.has_timed_out(&mut endpoint.context.io) && slot.status().role == Role::Leader {
+        if storage.has_timed_out(&mut endpoint.network.context)
+            && slot.status().role == Role::Leader
+        {
             return Err(storage.timeout_error());
         }
 
@@ -124,21 +127,21 @@ impl Running {
                 break;
             }
         }
-        self.stepper().flush(slot, &mut endpoint.context.io);
+        self.stepper().flush(slot, &mut endpoint.network.context);
 
         for id in endpoint.flush() {
             self.stepper().push(Input::PeerEnded(id));
             self.vacancies.on_peer_ended(id, &slot.status().configuration);
-            self.update_seats(slot, &mut endpoint.context);
+            self.update_seats(slot, &mut endpoint.network);
         }
-        self.poll_probes(slot, &mut endpoint.context, storage);
+        self.poll_probes(slot, &mut endpoint.network, storage);
         Ok(())
     }
 
     /// Ends the node, its clients and its regular survey.
-    pub(crate) fn stop(&mut self, io: &mut Io) {
+    pub(crate) fn stop(&mut self, context: &mut Context) {
         if let Some(stepper) = self.stepper.take() {
-            stepper.stop(io);
+            stepper.stop(context);
         }
         self.watch.stop();
     }
@@ -169,24 +172,24 @@ impl Running {
         drop(node);
 
         let mut outputs = mem::take(&mut self.outputs);
-        self.stepper().step(slot, &mut endpoint.context.io, &mut outputs);
+        self.stepper().step(slot, &mut endpoint.network.context, &mut outputs);
 
         let mut has_lost_data = false;
         for output in outputs.drain(..) {
-            let io = &mut endpoint.context.io;
+            let context = &mut endpoint.network.context;
             match output {
-                hamok::Output::Reply(reply) => io.outputs.push(Output::Reply(reply)),
+                hamok::Output::Reply(reply) => context.outputs.push(Output::Reply(reply)),
                 hamok::Output::Event(event) => {
                     has_lost_data |=
                         matches!(event, Event::StorageLost { .. } | Event::StorageOutdated { .. });
-                    self.on_event(slot, &mut endpoint.context, &event);
-                    endpoint.context.io.outputs.push(Output::Event(event));
+                    self.on_event(slot, &mut endpoint.network, &event);
+                    endpoint.network.context.outputs.push(Output::Event(event));
                 }
                 // The server is about to stop.
                 hamok::Output::Persist(_) | hamok::Output::Send(_) | hamok::Output::Remote(_)
                     if has_lost_data => {}
                 hamok::Output::Persist(write) => {
-                    if let Some(durable) = storage.persist(io, write) {
+                    if let Some(durable) = storage.persist(context, write) {
                         self.stepper().push(Input::Persisted(durable));
                     }
                 }
@@ -196,7 +199,7 @@ impl Running {
                     }
                 }
                 hamok::Output::Remote(call) if self.has_remote_store => {
-                    io.outputs.push(Output::Remote(call));
+                    context.outputs.push(Output::Remote(call));
                 }
                 hamok::Output::Remote(call) => {
                     self.stepper().push(Input::Remote(call.id(), RemoteResult::Unanswered));
@@ -215,32 +218,32 @@ impl Running {
         !greets_replaced && !is_superseded
     }
 
-    fn on_event(&mut self, slot: &mut impl Slot, context: &mut Context, event: &Event) {
+    fn on_event(&mut self, slot: &mut impl Slot, network: &mut Network, event: &Event) {
         if let Event::GroupFounded { group } | Event::GroupJoined { group } = event {
-            context.own.profile.group = Some(*group);
+            network.own.profile.group = Some(*group);
         } else if let Event::GroupExists { .. } = event {
             self.watch.begin_to_join(slot);
         } else if let Event::LeaderChanged { leader, .. } = event {
-            self.on_leader_changed(slot, context, leader.is_some());
+            self.on_leader_changed(slot, network, leader.is_some());
         } else if let Event::MembersChanged { configuration } = event {
-            context.addresses.members_changed(configuration);
-            self.update_seats(slot, context);
+            network.addresses.members_changed(configuration);
+            self.update_seats(slot, network);
         }
     }
 
-    fn on_leader_changed(&mut self, slot: &mut impl Slot, context: &mut Context, has_leader: bool) {
-        if has_leader || context.own.profile.has_leader {
+    fn on_leader_changed(&mut self, slot: &mut impl Slot, network: &mut Network, has_leader: bool) {
+        if has_leader || network.own.profile.has_leader {
             self.watch.problem.on_leader();
         }
         if has_leader && let Some(lobby) = &mut self.watch.lobby {
             lobby.on_leader();
         }
 
-        context.own.on_leader_changed(has_leader, context.io.now);
-        if let Some(last_entry) = &mut context.own.profile.last_entry {
+        network.own.on_leader_changed(has_leader, network.context.now);
+        if let Some(last_entry) = &mut network.own.profile.last_entry {
             *last_entry = rank_of_log(&slot.status());
         }
-        self.update_seats(slot, context);
+        self.update_seats(slot, network);
     }
 
     /// `contacts` are the nodes that must learn the address of this one.
@@ -253,13 +256,13 @@ impl Running {
         for id in contacts {
             endpoint.connect(id);
         }
-        self.update_seats(slot, &mut endpoint.context);
+        self.update_seats(slot, &mut endpoint.network);
     }
 
     /// Marks the members whose seats are free when they are silent: those without a disk, and those
     /// whose address belongs to another member.
-    fn update_seats(&mut self, slot: &mut impl Slot, context: &mut Context) {
-        let Context { own, addresses, io, .. } = context;
+    fn update_seats(&mut self, slot: &mut impl Slot, network: &mut Network) {
+        let Network { own, addresses, context, .. } = network;
         let status = slot.status();
         let members = &status.configuration;
 
@@ -272,7 +275,7 @@ impl Running {
             }
         }
         slot.node_mut().set_replaceable(replaceable.iter().copied());
-        io.trace(|| Trace::Replaceable(replaceable));
+        context.trace(|| Trace::Replaceable(replaceable));
 
         // A program that removes silent members expects them to return. Replaced ones rarely do, and their
         // addresses belong to others, so a leader does not contact them.
@@ -284,16 +287,16 @@ impl Running {
         }
     }
 
-    fn poll_probes(&mut self, slot: &impl Slot, context: &mut Context, storage: &Storage) {
+    fn poll_probes(&mut self, slot: &impl Slot, network: &mut Network, storage: &Storage) {
         for probes in &mut self.probes {
-            probes.poll(context);
+            probes.poll(network);
         }
 
         while self.probes.front().is_some_and(Probes::is_complete)
             && let Some(probes) = self.probes.pop_front()
         {
-            let members = member_reports(slot, context, storage, probes.replies.iter());
-            context.io.outputs.push(Output::Surveyed(members));
+            let members = member_reports(slot, network, storage, probes.replies.iter());
+            network.context.outputs.push(Output::Surveyed(members));
         }
     }
 }
@@ -301,13 +304,13 @@ impl Running {
 /// Returns the state of the members, from the replies to a survey.
 pub(crate) fn member_reports<'a>(
     slot: &impl Slot,
-    context: &Context,
+    network: &Network,
     storage: &Storage,
     replies: impl Iterator<Item = &'a Card> + Clone,
 ) -> Vec<MemberReport> {
-    let now = context.io.now;
-    let me = context.card_with(progress(slot, storage.is_hung(now)));
-    members::reports((&me, &context.own), &slot.status().configuration, replies, now)
+    let now = network.context.now;
+    let me = network.card_with(progress(slot, storage.is_hung(now)));
+    members::reports((&me, &network.own), &slot.status().configuration, replies, now)
 }
 
 fn progress(slot: &impl Slot, is_disk_hung: bool) -> Progress {

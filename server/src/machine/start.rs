@@ -18,7 +18,7 @@ use crate::machine::identity::survey::Survey;
 use crate::machine::identity::{claims, diagnosis};
 use crate::machine::io::Level;
 use crate::machine::lobby::rank_of_log;
-use crate::machine::network::{Context, Round, Seeds};
+use crate::machine::network::{Network, Round, Seeds};
 use crate::machine::storage::Storage;
 use crate::settings::Settings;
 
@@ -102,26 +102,26 @@ fn is_alone(settings: &Settings) -> bool {
 impl Claim {
     /// Creates the node from its stored data, or a new one.
     pub(crate) fn new(
-        context: &mut Context,
+        network: &mut Network,
         storage: &mut Storage,
         settings: &mut Settings,
         Contents { id, log, can_append }: Contents,
     ) -> Result<Self, Error> {
-        let mut folder = Folder { context, storage, settings };
+        let mut folder = Folder { network, storage, settings };
         let stored = match log.transpose() {
             Ok(stored) => stored.map(|stored| folder.recover(*stored)).transpose()?,
             Err(error) => folder.set_aside(error).map(|()| None)?,
         };
         let logged = stored.as_ref().and_then(Stored::peer).map(|peer| peer.id);
         if let (None, Some(id)) = (id, logged) {
-            folder.storage.submit(&mut folder.context.io, Job::StoreId(id));
+            folder.storage.submit(&mut folder.network.context, Job::StoreId(id));
         }
         let stored = folder.check_lobby(stored)?;
         let config = folder.config(id.or(logged));
         let is_restored =
             stored.as_ref().is_some_and(|it| it.group().is_some() && it.life().number() == 0);
         let mut has_begun_to_join = stored.as_ref().is_some_and(Stored::forbids_founding);
-        let mut traced_data = stored.as_ref().filter(|_| folder.context.io.is_traced).cloned();
+        let mut traced_data = stored.as_ref().filter(|_| folder.network.context.is_traced).cloned();
         let restart = if can_append { Node::resume } else { Node::restore };
         let node = match stored.map(|stored| restart(config.clone(), stored)) {
             Some(Ok(node)) => node,
@@ -138,7 +138,7 @@ impl Claim {
             max_servers: settings.max_servers,
             is_forwarded: settings.is_forwarded,
         };
-        let (is_new, begun) = (id.or(logged).is_none(), context.io.now);
+        let (is_new, begun) = (id.or(logged).is_none(), network.context.now);
         let stage = Stage::Waiting(begun);
         Ok(Self {
             node,
@@ -158,20 +158,20 @@ impl Claim {
     /// the node can run.
     pub(crate) fn poll(
         &mut self,
-        context: &mut Context,
+        network: &mut Network,
         storage: &mut Storage,
     ) -> Result<Option<Survey>, Error> {
         loop {
             self.stage = match &mut self.stage {
-                Stage::Waiting(until) if context.io.is_due(*until) => {
-                    Stage::Surveying(Box::new(Round::new(context, &self.seeds)))
+                Stage::Waiting(until) if network.context.is_due(*until) => {
+                    Stage::Surveying(Box::new(Round::new(network, &self.seeds)))
                 }
-                Stage::Surveying(round) => match round.poll(context) {
-                    Some(survey) => self.on_survey(context, storage, survey)?,
+                Stage::Surveying(round) => match round.poll(network) {
+                    Some(survey) => self.on_survey(network, storage, survey)?,
                     None => return Ok(None),
                 },
                 Stage::Storing(survey) if !storage.is_busy() => {
-                    let own = &mut context.own;
+                    let own = &mut network.own;
                     (own.id, own.profile.group) = (self.config.id, self.node.status().group);
                     own.profile.is_running = true;
                     return Ok(Some(std::mem::take(survey)));
@@ -183,11 +183,11 @@ impl Claim {
 
     fn on_survey(
         &mut self,
-        context: &mut Context,
+        network: &mut Network,
         storage: &mut Storage,
         survey: Survey,
     ) -> Result<Stage, Error> {
-        let (me, now) = (context.card(), context.io.now);
+        let (me, now) = (network.card(), network.context.now);
         let second_group = diagnosis::of_restored(&me, &survey).filter(|_| self.is_restored);
         if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
             // A handshake has no checksum, so one flipped bit can look like a conflict.
@@ -207,7 +207,7 @@ impl Claim {
                 self.config.id = id;
                 self.node = Node::new(self.config.clone()).map_err(Error::Config)?;
             }
-            storage.submit(&mut context.io, Job::StoreId(self.config.id));
+            storage.submit(&mut network.context, Job::StoreId(self.config.id));
         }
         Ok(Stage::Storing(survey))
     }
@@ -215,7 +215,7 @@ impl Claim {
 
 /// What is needed to turn the contents of a folder into a node.
 struct Folder<'a> {
-    context: &'a mut Context,
+    network: &'a mut Network,
     storage: &'a mut Storage,
     settings: &'a mut Settings,
 }
@@ -231,7 +231,7 @@ impl Folder<'_> {
         let recovered =
             Node::recover(stored, me).map_err(|error| Error::Restore { path, error })?;
         let text = format!("founding a new group with the data of this server lost={lost}");
-        self.context.io.log(Level::Warn, text);
+        self.network.context.log(Level::Warn, text);
         Ok(recovered)
     }
 
@@ -248,7 +248,7 @@ impl Folder<'_> {
 
     /// Moves a log aside if it is damaged, and the group can replace it.
     fn set_aside(&mut self, error: RestoreError) -> Result<(), Error> {
-        let (io, path) = (&mut self.context.io, self.storage.path.clone());
+        let (context, path) = (&mut self.network.context, self.storage.path.clone());
         if !is_damage(error) {
             return Err(Error::Restore { path, error });
         }
@@ -256,21 +256,22 @@ impl Folder<'_> {
             return Err(Error::Damaged { path, error });
         }
         let text = format!("the log is damaged; this node rejoins without its data error={error}");
-        io.log(Level::Warn, text);
-        self.storage.submit(io, Job::SetAside);
+        context.log(Level::Warn, text);
+        self.storage.submit(context, Job::SetAside);
         Ok(())
     }
 
     fn config(&mut self, id: Option<NodeId>) -> Config {
-        let (io, settings) = (&mut self.context.io, &mut *self.settings);
-        let (id, random) = (id.unwrap_or(NodeId::new(io.random())), io.random());
+        let (context, settings) = (&mut self.network.context, &mut *self.settings);
+        let (id, random) = (id.unwrap_or(NodeId::new(context.random())), context.random());
         let incarnation = settings.lobby.map_or(Incarnation::new(random), |it| it.mark(random));
         // A configuration needs a contact. No node has this one; surveys provide the real ones.
-        let join = Bootstrap::Join { contacts: vec![io.random().into()], voter: settings.is_voter };
+        let join =
+            Bootstrap::Join { contacts: vec![context.random().into()], voter: settings.is_voter };
         let bootstrap = if is_alone(settings) { Bootstrap::Found } else { join };
         let mut config = Config::latest(id, incarnation, bootstrap.clone());
         // With a known seed, a client could choose keys whose hashes collide.
-        config.seed = io.random();
+        config.seed = context.random();
         settings.lobby.inspect(|_| Lobby::set_timeouts(&mut config));
         if settings.clients.is_some() {
             // Snapshots are then rarer, and after a restart the history for clients reaches further back.
@@ -291,7 +292,7 @@ impl Folder<'_> {
         // The invitations of players differ, and servers distrust a group that lists other seeds.
         let seeds = settings.seeds.iter().filter(|_| settings.lobby.is_none());
         let profile = Profile {
-            process: self.context.io.random(),
+            process: self.network.context.random(),
             pid: settings.pid,
             data: Some(status.identity.peer.incarnation),
             starts: status.identity.life.number(),
@@ -303,8 +304,8 @@ impl Folder<'_> {
             last_entry: settings.lobby.map(|_| rank_of_log(&status)),
             ..Profile::default()
         };
-        self.context.own = Own::new(status.identity.peer.id, profile);
-        self.context.addresses.members_changed(&status.configuration);
+        self.network.own = Own::new(status.identity.peer.id, profile);
+        self.network.addresses.members_changed(&status.configuration);
     }
 }
 
@@ -331,10 +332,10 @@ mod tests {
 
     /// Returns why a server with this id cannot start with this log.
     fn failure(id: u64, log: &[u8]) -> Option<Error> {
-        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let network = &mut Network::new("a".into(), "hamok".into(), [0; 32]);
         let log = Some(Stored::decode(log).map(Box::new));
         let contents = Contents { id: Some(NodeId::new(id)), log, can_append: false };
-        Claim::new(context, &mut Storage::new(true), &mut Settings::new("a"), contents).err()
+        Claim::new(network, &mut Storage::new(true), &mut Settings::new("a"), contents).err()
     }
 
     #[test]

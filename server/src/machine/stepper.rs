@@ -11,8 +11,8 @@ use std::time::Duration;
 use hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewayStatus, Goodbye};
 use hamok::{Config, Node, Request, RequestId, Ticker};
 
+use super::context::Context;
 use super::io::{Output, Rejection};
-use super::network::Io;
 use super::slot::Slot;
 use super::trace::{NodeStep, Trace};
 use crate::settings::Settings;
@@ -70,10 +70,10 @@ impl Stepper {
         self.requests.push((id, request));
     }
 
-    pub(crate) fn accept(&mut self, input: GatewayInput, io: &mut Io) {
+    pub(crate) fn accept(&mut self, input: GatewayInput, context: &mut Context) {
         match &mut self.gateway {
-            Some(gateway) => gateway.accept(io.now, input),
-            None => turn_away(&input, io),
+            Some(gateway) => gateway.accept(context.now, input),
+            None => turn_away(&input, context),
         }
     }
 
@@ -81,7 +81,7 @@ impl Stepper {
     pub(crate) fn step(
         &mut self,
         slot: &mut impl Slot,
-        io: &mut Io,
+        context: &mut Context,
         outputs: &mut Vec<hamok::Output>,
     ) {
         if let Some(gateway) = &mut self.gateway {
@@ -91,11 +91,11 @@ impl Stepper {
             self.inputs.push(hamok::Input::Request(id, request));
         }
 
-        let traced_inputs = (io.is_traced && self.has_inputs()).then(|| self.inputs.clone());
+        let traced_inputs = (context.is_traced && self.has_inputs()).then(|| self.inputs.clone());
         self.due = slot.step(&mut self.ticker, &mut self.inputs, &mut self.of_node);
         if let Some(inputs) = traced_inputs {
             let step = NodeStep { inputs, outputs: self.of_node.clone(), after: slot.status() };
-            io.trace(|| Trace::Stepped(Box::new(step)));
+            context.trace(|| Trace::Stepped(Box::new(step)));
         }
 
         match &mut self.gateway {
@@ -107,13 +107,13 @@ impl Stepper {
     }
 
     /// Sends the results and the changes of the last steps to the clients.
-    pub(crate) fn flush(&mut self, slot: &mut impl Slot, io: &mut Io) {
+    pub(crate) fn flush(&mut self, slot: &mut impl Slot, context: &mut Context) {
         let Some(gateway) = &mut self.gateway else { return };
 
-        let next = gateway.flush(io.now, &mut slot.node_mut(), &mut self.of_gateway);
-        io.outputs.extend(self.of_gateway.drain(..).map(Output::Client));
-        if io.is_due(next) {
-            io.step_again();
+        let next = gateway.flush(context.now, &mut slot.node_mut(), &mut self.of_gateway);
+        context.outputs.extend(self.of_gateway.drain(..).map(Output::Client));
+        if context.is_due(next) {
+            context.step_again();
         }
     }
 
@@ -131,21 +131,23 @@ impl Stepper {
     }
 
     /// Closes the connections of all clients. The inputs that wait never reach the node.
-    pub(crate) fn stop(mut self, io: &mut Io) {
+    pub(crate) fn stop(mut self, context: &mut Context) {
         for (id, _) in self.requests {
-            io.outputs.push(Output::Rejected(id, Rejection::NotRunning));
+            context.outputs.push(Output::Rejected(id, Rejection::NotRunning));
         }
 
         if let Some(gateway) = &mut self.gateway {
             gateway.close_all(&mut self.of_gateway);
-            io.outputs.extend(self.of_gateway.drain(..).map(Output::Client));
+            context.outputs.extend(self.of_gateway.drain(..).map(Output::Client));
         }
     }
 }
 
 /// Closes the new connection of a client while no gateway runs.
-pub(crate) fn turn_away(input: &GatewayInput, io: &mut Io) {
+pub(crate) fn turn_away(input: &GatewayInput, context: &mut Context) {
     if let GatewayInput::Opened(connection) = input {
-        io.outputs.push(Output::Client(GatewayOutput::Close(*connection, Goodbye::Unavailable)));
+        context
+            .outputs
+            .push(Output::Client(GatewayOutput::Close(*connection, Goodbye::Unavailable)));
     }
 }

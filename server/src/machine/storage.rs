@@ -10,8 +10,8 @@ use hamok::{Write, WriteId};
 
 use crate::disk::{DiskError, DiskJob, Job};
 use crate::error::Error;
+use crate::machine::context::Context;
 use crate::machine::io::{Level, Output};
-use crate::machine::network::Io;
 
 #[derive(Debug, Default)]
 pub(crate) struct Storage {
@@ -40,20 +40,21 @@ impl Storage {
     }
 
     /// Requests a job other than a write, if there is a disk.
-    pub(crate) fn submit(&mut self, io: &mut Io, job: Job) {
+    pub(crate) fn submit(&mut self, context: &mut Context, job: Job) {
         if self.has_disk {
             self.awaited += 1;
-            io.outputs.push(Output::Disk(DiskJob(job)));
+            context.outputs.push(Output::Disk(DiskJob(job)));
         }
     }
 
     /// Requests a write. Returns its id if it needs no confirmation from the disk.
-    pub(crate) fn persist(&mut self, io: &mut Io, write: Write) -> Option<WriteId> {
+    pub(crate) fn persist(&mut self, context: &mut Context, write: Write) -> Option<WriteId> {
         if !self.has_disk {
             return Some(write.id());
         }
-        self.unconfirmed = Some((write.id(), self.unconfirmed.map_or(io.now, |(_, since)| since)));
-        io.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
+        self.unconfirmed =
+            Some((write.id(), self.unconfirmed.map_or(context.now, |(_, since)| since)));
+        context.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
         None
     }
 
@@ -81,13 +82,13 @@ impl Storage {
     }
 
     /// Returns whether the disk has failed to respond. Logs a warning long before that.
-    pub(crate) fn has_timed_out(&mut self, io: &mut Io) -> bool {
+    pub(crate) fn has_timed_out(&mut self, context: &mut Context) -> bool {
         let Some((_, since)) = self.unconfirmed else { return false };
-        if io.is_due(since + SLOW_WRITE_TIME) && !mem::replace(&mut self.has_warned, true) {
+        if context.is_due(since + SLOW_WRITE_TIME) && !mem::replace(&mut self.has_warned, true) {
             let path = self.path.display();
-            io.log(Level::Warn, format!("the disk does not respond; check it path={path}"));
+            context.log(Level::Warn, format!("the disk does not respond; check it path={path}"));
         }
-        io.is_due(since + MAX_WRITE_TIME)
+        context.is_due(since + MAX_WRITE_TIME)
     }
 
     pub(crate) fn timeout_error(&self) -> Error {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hamok::{Config, Problem, ProblemKind, Status};
 
-use crate::machine::network::Context;
+use crate::machine::network::Network;
 use crate::settings::Settings;
 
 /// The state of a running server at one moment.
@@ -35,7 +35,7 @@ pub(super) struct Case {
 impl Facts {
     pub(crate) fn new(
         status: Status,
-        context: &Context,
+        network: &Network,
         settings: &Settings,
         config: &Config,
     ) -> Self {
@@ -44,9 +44,9 @@ impl Facts {
         let behind_names = settings.max_servers.map(|most| most.saturating_sub(1));
         Self {
             status,
-            now: context.io.now,
-            clock: context.io.clock,
-            address: context.address.clone(),
+            now: network.context.now,
+            clock: network.context.clock,
+            address: network.address.clone(),
             max_snapshot_bytes: config.max_snapshot_bytes,
             expected_servers: behind_names.unwrap_or(0).max(settings.seeds.len()),
             is_lobby: settings.lobby.is_some(),

@@ -7,7 +7,7 @@ use hamok::{Configuration, MemberRole, Membership, Peer, ProblemKind};
 use super::facts::{Case, Facts};
 use crate::machine::identity::survey::Reason;
 use crate::machine::members::MemberReport;
-use crate::machine::network::Context;
+use crate::machine::network::Network;
 
 /// What is known about a member that does not reply.
 #[derive(PartialEq, Eq)]
@@ -34,21 +34,21 @@ pub fn is_changing(members: &Configuration) -> bool {
     members.is_joint() || members.members().any(|(_, it)| is_promoted(it.role))
 }
 
-pub(super) fn cases(facts: &Facts, members: &[MemberReport], context: &Context) -> Vec<Case> {
+pub(super) fn cases(facts: &Facts, members: &[MemberReport], network: &Network) -> Vec<Case> {
     let status = &facts.status;
     if status.leader.is_none() {
         // The problem of any other node explains more.
         let is_member = matches!(status.membership, Membership::Voter | Membership::Learner);
         let applies = is_member || status.problem.is_none();
-        return Vec::from_iter(applies.then(|| no_leader(facts, members, context)));
+        return Vec::from_iter(applies.then(|| no_leader(facts, members, network)));
     }
-    let bypass = &context.bypass;
+    let bypass = &network.bypass;
     let is_surveyed = |member: &&MemberReport| {
         !bypass.local.contains(&member.peer.id)
             && member.address.as_ref().is_none_or(|it| !bypass.unsurveyed.contains(it))
     };
     let case = |member: &MemberReport| match member.missing_for {
-        Some(time) => missing(facts, (member, time), members, context),
+        Some(time) => missing(facts, (member, time), members, network),
         None => {
             let text =
                 format!("{} answers, but is not ready; check its log and its disk", name(member));
@@ -62,13 +62,13 @@ pub(super) fn cases(facts: &Facts, members: &[MemberReport], context: &Context) 
     members.iter().filter(|it| !it.is_ready).filter(is_surveyed).map(case).chain(changing).collect()
 }
 
-fn no_leader(facts: &Facts, members: &[MemberReport], context: &Context) -> Case {
+fn no_leader(facts: &Facts, members: &[MemberReport], network: &Network) -> Case {
     let configuration = &facts.status.configuration;
     let voters = || members.iter().filter(|it| configuration.is_voter(it.peer));
     let absent = || voters().filter_map(|it| Some((it, it.missing_for?)));
     let (all, present) = (voters().count(), voters().count() - absent().count());
     let spare = spare(configuration, members, |it| it.missing_for.is_none());
-    let answering = absent().find_map(|(member, _)| match absence(member, context) {
+    let answering = absent().find_map(|(member, _)| match absence(member, network) {
         Absence::Answers(reason) => Some(answers(member, &reason)),
         Absence::Silent | Absence::Unclear => None,
     });
@@ -86,7 +86,7 @@ fn no_leader(facts: &Facts, members: &[MemberReport], context: &Context) -> Case
             facts.advice(recovery, "recover the group")
         ),
     };
-    let age = facts.now.saturating_sub(context.own.leaderless_since);
+    let age = facts.now.saturating_sub(network.own.leaderless_since);
     let text = format!(
         "no leader for {} s: {present} of {all} voters answer, and {} are needed; {advice}{}",
         age.as_secs(),
@@ -100,10 +100,10 @@ fn missing(
     facts: &Facts,
     (member, age): (&MemberReport, Duration),
     members: &[MemberReport],
-    context: &Context,
+    network: &Network,
 ) -> Case {
     let spare = spare(&facts.status.configuration, members, |it| it.is_ready);
-    let absence = absence(member, context);
+    let absence = absence(member, network);
     // The command refuses an address that several members have.
     let is_shared = members.iter().any(|it| it.peer != member.peer && it.address == member.address);
     let target = if is_shared { member.peer.id.to_string() } else { name(member) };
@@ -125,13 +125,13 @@ fn missing(
     Case { age, ..Case::new(ProblemKind::MemberMissing, text).about(subject) }
 }
 
-fn absence(member: &MemberReport, context: &Context) -> Absence {
-    let (own, survey) = (&context.own, &context.own.survey);
+fn absence(member: &MemberReport, network: &Network) -> Absence {
+    let (own, survey) = (&network.own, &network.own.survey);
     if !own.missing_since.contains_key(&member.peer) {
         return Absence::Unclear;
     }
     let Some(address) = &member.address else { return Absence::Silent };
-    let has_connected = own.visitors(context.io.now).any(|card| card.address == *address)
+    let has_connected = own.visitors(network.context.now).any(|card| card.address == *address)
         || survey.cards().any(|card| card.reports(|it| it.contacts.contains(address)));
     match survey.failures.get(address) {
         _ if survey.count_at(address) > 0 => Absence::Answers("it has other data".into()),

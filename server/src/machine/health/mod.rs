@@ -23,7 +23,7 @@ use crate::machine::finding::Finding;
 use crate::machine::identity::card::Condition;
 use crate::machine::io::Output;
 use crate::machine::members::MemberReport;
-use crate::machine::network::Context;
+use crate::machine::network::Network;
 
 /// Applies the rules of this folder.
 #[derive(Debug, Default)]
@@ -52,9 +52,9 @@ impl Checks {
         &self,
         facts: &Facts,
         members: &[MemberReport],
-        context: &Context,
+        network: &Network,
     ) -> Vec<Finding> {
-        let of_group = of_group(facts, members, context);
+        let of_group = of_group(facts, members, network);
         let others = members.iter().filter(|it| it.peer != facts.status.identity.peer);
         let all =
             self.own_findings(facts).chain(of_group.map(|it| Finding::new(&it.problem, None)));
@@ -66,9 +66,9 @@ impl Checks {
         &mut self,
         facts: &Facts,
         members: &[MemberReport],
-        context: &Context,
+        network: &Network,
     ) -> Vec<Output> {
-        let cases = self.measured.cases(facts).chain(of_group(facts, members, context));
+        let cases = self.measured.cases(facts).chain(of_group(facts, members, network));
         self.due = facts.now + INTERVAL;
         self.log.lines(cases.collect(), facts.now, facts.election_timeout)
     }
@@ -84,10 +84,10 @@ impl Checks {
 fn of_group(
     facts: &Facts,
     members: &[MemberReport],
-    context: &Context,
+    network: &Network,
 ) -> impl Iterator<Item = Case> {
-    let cases = members::cases(facts, members, context).into_iter();
-    cases.chain(outsiders::cases(facts, context)).chain(state::cases(facts, members))
+    let cases = members::cases(facts, members, network).into_iter();
+    cases.chain(outsiders::cases(facts, network)).chain(state::cases(facts, members))
 }
 
 fn sorted(mut findings: Vec<Finding>) -> impl Iterator<Item = Finding> {
@@ -105,10 +105,10 @@ mod tests {
 
     #[test]
     fn only_the_gravest_problems_are_sent_above_the_limit() {
-        let context = Context::new("a".into(), "hamok".into(), [0; 32]);
+        let network = Network::new("a".into(), "hamok".into(), [0; 32]);
         let config = Config::latest(1.into(), 1.into(), Bootstrap::Found);
         let status = Cluster::new(1).expect("it is valid").node(1).status();
-        let facts = Facts::new(status, &context, &Settings::new("a"), &config);
+        let facts = Facts::new(status, &network, &Settings::new("a"), &config);
         let certificate = |now| Certificate::new(CertificateRole::Own, "CN=a".into(), (0, 90), now);
         for (count, expected) in
             [(MAX_SENT - 1, MAX_SENT - 1), (MAX_SENT, MAX_SENT), (MAX_SENT + 1, MAX_SENT)]

@@ -6,28 +6,28 @@ use hamok::{Membership, ProblemKind};
 
 use super::facts::{Case, Facts};
 use crate::machine::identity::card::Card;
-use crate::machine::network::Context;
+use crate::machine::network::Network;
 
 /// The fewest members of which one may fail.
 const REDUNDANT: usize = 3;
 /// How long surveys must find a server outside of the group. Servers that leave or join take less.
 const GRACE: Duration = Duration::from_secs(4);
 
-pub(super) fn cases(facts: &Facts, context: &Context) -> Vec<Case> {
+pub(super) fn cases(facts: &Facts, network: &Network) -> Vec<Case> {
     let status = &facts.status;
     let is_member = matches!(status.membership, Membership::Voter | Membership::Learner);
     // Players come and go. A server that lags may have former members.
     if facts.is_lobby || !is_member || !status.ready || status.leader.is_none() {
         return Vec::new();
     }
-    let (me, survey) = (context.card(), &context.own.survey);
+    let (me, survey) = (network.card(), &network.own.survey);
     let is_outside = |card: &&Card| {
         // The pages of a relay have no seeds.
         let is_deployed = survey.at_seeds(&me).any(|it| it == *card)
             || card.reports(|it| !it.seeds.is_empty())
                 && (card.is_in_group_of(&me) || card.is_deployed_with(&me));
         is_deployed
-            && context.own.outsiders.get(&card.address).is_some_and(|age| *age >= GRACE)
+            && network.own.outsiders.get(&card.address).is_some_and(|age| *age >= GRACE)
             && !status.configuration.peers().any(|peer| card.is_of(peer))
     };
     let mut cases: Vec<Case> = survey.cards().filter(is_outside).map(outsider).collect();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::sockets::Io;
+use crate::machine::context::Context;
 
 /// Delays that double with each attempt. Each is random within its half, so that nodes that lost
 /// their connections together do not return together.
@@ -23,10 +23,10 @@ impl Backoff {
         self.next = FIRST;
     }
 
-    pub(crate) fn next(&mut self, io: &mut Io) -> Duration {
+    pub(crate) fn next(&mut self, context: &mut Context) -> Duration {
         let delay = self.next;
         self.next = (delay * 2).min(self.limit);
-        delay / 2048 * (1024 + (io.random() % 1024) as u32)
+        delay / 2048 * (1024 + (context.random() % 1024) as u32)
     }
 }
 
@@ -36,12 +36,13 @@ mod tests {
 
     #[test]
     fn delays_grow_up_to_the_limit() {
-        let (mut backoff, mut io) = (Backoff::new(Duration::from_millis(300)), Io::new([0; 32]));
+        let (mut backoff, mut context) =
+            (Backoff::new(Duration::from_millis(300)), Context::new([0; 32]));
         for longest in [50, 100, 200, 300, 300] {
-            let delay = backoff.next(&mut io).as_millis();
+            let delay = backoff.next(&mut context).as_millis();
             assert!((longest / 2..=longest).contains(&delay), "{delay} of {longest} ms");
         }
         backoff.reset();
-        assert!(backoff.next(&mut io) <= FIRST);
+        assert!(backoff.next(&mut context) <= FIRST);
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use hamok::NodeId;
 
 use super::backoff::Backoff;
-use super::context::Context;
 use super::handshake::{self, HandshakeError, Purpose};
 use super::routes::Route;
+use super::shared::Network;
 use super::sockets::{Query, Socket, timed_out};
 use crate::machine::identity::card::Card;
 use crate::machine::io::Cause;
@@ -78,42 +78,42 @@ const MIN_DELAY: Duration = Duration::from_millis(20);
 
 impl Attempt {
     pub(super) fn new(
-        context: &mut Context,
+        network: &mut Network,
         (address, target): (&str, String),
         purpose: Purpose,
         deadline: Duration,
     ) -> Self {
-        let socket = context.io.connect(address, &target);
+        let socket = network.sockets.connect(&mut network.context, address, &target);
         Self { socket, target, purpose, deadline, introduced_at: None }
     }
 
-    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
-        self.try_poll(context).transpose()
+    pub(super) fn poll(&mut self, network: &mut Network) -> Option<Dialed> {
+        self.try_poll(network).transpose()
     }
 
-    fn try_poll(&mut self, context: &mut Context) -> Result<Option<Greeted>, HandshakeError> {
+    fn try_poll(&mut self, network: &mut Network) -> Result<Option<Greeted>, HandshakeError> {
         let socket = &self.socket;
-        if self.introduced_at.is_none() && context.io.access(socket).is_some() {
-            handshake::introduce(context, socket, self.purpose);
-            self.introduced_at = Some(context.io.now);
+        if self.introduced_at.is_none() && network.sockets.access(socket).is_some() {
+            handshake::introduce(network, socket, self.purpose);
+            self.introduced_at = Some(network.context.now);
         }
         if let Some(begun) = self.introduced_at
-            && let Some(frame) = context.io.take_frame(socket)?
+            && let Some(frame) = network.sockets.take_frame(socket)?
         {
-            let (card, features) = handshake::read_welcome(context, &frame, self.purpose)?;
-            let round_trip = context.io.now - begun;
+            let (card, features) = handshake::read_welcome(network, &frame, self.purpose)?;
+            let round_trip = network.context.now - begun;
             return Ok(Some(Greeted { socket: socket.clone(), card, features, round_trip }));
         }
-        context.io.check(socket)?;
-        if context.io.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(None) }
+        network.sockets.check(socket)?;
+        if network.context.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(None) }
     }
 }
 
 impl Dial {
     /// Only checks which process replies at an address.
-    pub(super) fn probe(context: &mut Context, address: &str, limit: Duration) -> Self {
-        let lookup = Some(context.io.resolve(address, false));
-        Self { lookup, ..Self::new(address.to_owned(), None, context.io.now + limit) }
+    pub(super) fn probe(network: &mut Network, address: &str, limit: Duration) -> Self {
+        let lookup = Some(network.sockets.resolve(&mut network.context, address, false));
+        Self { lookup, ..Self::new(address.to_owned(), None, network.context.now + limit) }
     }
 
     fn new(address: String, expected: Option<NodeId>, deadline: Duration) -> Self {
@@ -136,37 +136,39 @@ impl Dial {
             (None, route.attempt_delay(), route.targets.into());
     }
 
-    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
+    pub(super) fn poll(&mut self, network: &mut Network) -> Option<Dialed> {
         if let Some(query) = &self.lookup {
-            match context.io.take_targets(query) {
+            match network.sockets.take_targets(query) {
                 Some(Ok(targets)) => {
-                    self.follow(context.routes.on_resolved(&self.address, targets))
+                    self.follow(network.routes.on_resolved(&self.address, targets))
                 }
                 Some(Err(cause)) => return Some(Err(cause.into())),
-                None => return context.io.is_due(self.deadline).then(|| Err(timed_out().into())),
+                None => {
+                    return network.context.is_due(self.deadline).then(|| Err(timed_out().into()));
+                }
             }
         }
-        while let Some((attempt, result)) = take_ready(&mut self.attempts, |it| it.poll(context)) {
-            match result.and_then(|greeted| self.accept(context, &attempt.target, greeted)) {
+        while let Some((attempt, result)) = take_ready(&mut self.attempts, |it| it.poll(network)) {
+            match result.and_then(|greeted| self.accept(network, &attempt.target, greeted)) {
                 Ok(greeted) => return Some(Ok(greeted)),
                 Err(error) => self.on_failure(error),
             }
         }
-        while !self.targets.is_empty() && context.io.is_due(self.next_at) {
+        while !self.targets.is_empty() && network.context.is_due(self.next_at) {
             let target = (self.address.as_str(), self.targets.pop_front()?);
-            self.attempts.push(Attempt::new(context, target, self.purpose, self.deadline));
-            self.next_at = context.io.now + self.delay;
+            self.attempts.push(Attempt::new(network, target, self.purpose, self.deadline));
+            self.next_at = network.context.now + self.delay;
         }
         let none = || Cause::Unreachable("the name has no address".into()).into();
         self.attempts.is_empty().then(|| Err(self.error.take().unwrap_or_else(none)))
     }
 
-    fn accept(&self, context: &mut Context, target: &str, greeted: Greeted) -> Dialed {
+    fn accept(&self, network: &mut Network, target: &str, greeted: Greeted) -> Dialed {
         let Some(expected) = self.expected else { return Ok(greeted) };
         if greeted.card.id != expected {
             return Err(HandshakeError::OtherNode { expected, found: greeted.card.id });
         }
-        context.routes.on_connected(&self.address, target, greeted.round_trip);
+        network.routes.on_connected(&self.address, target, greeted.round_trip);
         Ok(greeted)
     }
 
@@ -180,43 +182,46 @@ impl Dial {
 
 impl Redial {
     /// Begins with the targets that are known.
-    pub(super) fn new(context: &Context, id: NodeId) -> Self {
-        let (now, backoff) = (context.io.now, Backoff::new(REDIAL_PAUSE));
-        let last = (now, context.arrivals);
+    pub(super) fn new(network: &Network, id: NodeId) -> Self {
+        let (now, backoff) = (network.context.now, Backoff::new(REDIAL_PAUSE));
+        let last = (now, network.arrivals);
         Self { id, dials: Vec::new(), next_at: now, last, backoff, lookup: None, looked_up: None }
     }
 
     /// Begins with a lookup, so that a new connection follows a name that has changed.
-    pub(super) fn with_lookup(context: &mut Context, id: NodeId) -> Self {
-        let (address, now) = (context.address_of(id), context.io.now);
-        let next_at = now + context.routes.known(&address).attempt_delay();
-        let lookup = Some(context.io.resolve(&address, false));
+    pub(super) fn with_lookup(network: &mut Network, id: NodeId) -> Self {
+        let (address, now) = (network.address_of(id), network.context.now);
+        let next_at = now + network.routes.known(&address).attempt_delay();
+        let lookup = Some(network.sockets.resolve(&mut network.context, &address, false));
         let dials = vec![Dial { lookup, ..Dial::new(address, Some(id), now + CONNECT_TIMEOUT) }];
-        Self { dials, next_at, ..Self::new(context, id) }
+        Self { dials, next_at, ..Self::new(network, id) }
     }
 
     /// Returns the result of each dial. The others continue after a failure.
-    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
-        self.poll_lookup(context);
-        if let Some((_, result)) = take_ready(&mut self.dials, |dial| dial.poll(context)) {
+    pub(super) fn poll(&mut self, network: &mut Network) -> Option<Dialed> {
+        self.poll_lookup(network);
+        if let Some((_, result)) = take_ready(&mut self.dials, |dial| dial.poll(network)) {
             if let Err(error) = &result {
-                let retry = context.io.now + self.backoff.next(&mut context.io);
+                let retry = network.context.now + self.backoff.next(&mut network.context);
                 self.next_at = if error.is_refusal() { retry } else { retry.min(self.next_at) };
             }
             return Some(result);
         }
-        if self.dials.is_empty() && self.last.1 != context.arrivals {
+        if self.dials.is_empty() && self.last.1 != network.arrivals {
             self.next_at = self.next_at.min(self.last.0 + MIN_DELAY);
         }
-        if !context.io.is_due(self.next_at) {
+        if !network.context.is_due(self.next_at) {
             return None;
         }
-        let (address, now) = (context.address_of(self.id), context.io.now);
-        let route = context.routes.known(&address);
-        (self.next_at, self.last) = (now + route.attempt_delay(), (now, context.arrivals));
+        let (address, now) = (network.address_of(self.id), network.context.now);
+        let route = network.routes.known(&address);
+        (self.next_at, self.last) = (now + route.attempt_delay(), (now, network.arrivals));
         let pause = if self.lookup.is_some() { CONNECT_TIMEOUT } else { REDIAL_PAUSE };
         if self.looked_up.as_ref().is_none_or(|(last, at)| *last != address || now >= *at + pause) {
-            self.lookup = Some((address.clone(), context.io.resolve(&address, false)));
+            self.lookup = Some((
+                address.clone(),
+                network.sockets.resolve(&mut network.context, &address, false),
+            ));
             self.looked_up = Some((address.clone(), now));
         }
         if !route.targets.is_empty() {
@@ -224,18 +229,18 @@ impl Redial {
             dial.follow(route);
             self.dials.push(dial);
         }
-        self.poll(context)
+        self.poll(network)
     }
 
-    fn poll_lookup(&mut self, context: &mut Context) {
+    fn poll_lookup(&mut self, network: &mut Network) {
         let Some((address, query)) = &self.lookup else { return };
-        let Some(result) = context.io.take_targets(query) else { return };
+        let Some(result) = network.sockets.take_targets(query) else { return };
         // After a failure, the earlier result remains.
         if let Ok(targets) = result {
-            if context.routes.known(address).targets.is_empty() && !targets.is_empty() {
+            if network.routes.known(address).targets.is_empty() && !targets.is_empty() {
                 self.next_at = Duration::ZERO;
             }
-            context.routes.on_resolved(address, targets);
+            network.routes.on_resolved(address, targets);
         }
         self.lookup = None;
     }

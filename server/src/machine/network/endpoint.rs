@@ -4,28 +4,28 @@ use std::collections::BTreeMap;
 
 use hamok::{Envelope, NodeId, Ticks};
 
-use super::context::Context;
 use super::incoming::Incoming;
 use super::outgoing::Link;
+use super::shared::Network;
 use super::visits::Visits;
 use crate::machine::identity::card::Progress;
 use crate::machine::io::Input;
 use crate::machine::trace::Trace;
 
-/// Each step begins with [`Io::begin_step`](super::Io::begin_step), passes the inputs, calls
+/// Each step begins with [`Context::begin_step`](crate::machine::context::Context::begin_step), passes the inputs, calls
 /// [`greet`](Self::greet), [`receive`](Self::receive), [`send`](Self::send) and [`flush`](Self::flush), and
-/// ends with [`Io::end_step`](super::Io::end_step).
+/// ends with [`Network::end_step`].
 pub(crate) struct Endpoint {
-    pub(crate) context: Context,
+    pub(crate) network: Network,
     visits: Visits,
     incoming: Incoming,
     links: BTreeMap<NodeId, Link>,
 }
 
 impl Endpoint {
-    pub(crate) fn new(context: Context) -> Self {
+    pub(crate) fn new(network: Network) -> Self {
         Self {
-            context,
+            network,
             visits: Visits::default(),
             incoming: Incoming::default(),
             links: BTreeMap::new(),
@@ -34,14 +34,14 @@ impl Endpoint {
 
     /// Stores an input about the network. Returns any other input.
     pub(crate) fn take_input(&mut self, input: Input) -> Option<Input> {
-        let io = &mut self.context.io;
+        let Network { context, sockets, .. } = &mut self.network;
         match input {
-            Input::Resolved(lookup, targets) => io.on_resolved(lookup, targets),
-            Input::Accepted(id, from) => self.visits.accept(&mut self.context, id, from),
-            Input::Opened(id, access) => io.on_opened(id, access),
-            Input::Received(id, bytes) => io.on_received(id, &bytes),
-            Input::Sent(id, count) => io.on_sent(id, count),
-            Input::Closed(id, cause) => io.on_closed(id, cause),
+            Input::Resolved(lookup, targets) => sockets.on_resolved(lookup, targets),
+            Input::Accepted(id, from) => self.visits.accept(&mut self.network, id, from),
+            Input::Opened(id, access) => sockets.on_opened(id, access),
+            Input::Received(id, bytes) => sockets.on_received(id, &bytes),
+            Input::Sent(id, count) => sockets.on_sent(id, count, context.now),
+            Input::Closed(id, cause) => sockets.on_closed(id, cause),
             Input::Wakeup
             | Input::Request(..)
             | Input::Disk(_)
@@ -66,14 +66,14 @@ impl Endpoint {
 
     /// Replies to the handshakes of other servers.
     pub(crate) fn greet(&mut self, progress: &dyn Fn() -> Progress) {
-        self.visits.poll(&mut self.context, &mut self.incoming, progress);
+        self.visits.poll(&mut self.network, &mut self.incoming, progress);
     }
 
     /// Passes the messages that have arrived to `deliver`.
     pub(crate) fn receive(&mut self, deliver: &mut dyn FnMut(Envelope)) {
-        let is_traced = self.context.io.is_traced;
+        let is_traced = self.network.context.is_traced;
         let mut copies = Vec::new();
-        self.incoming.poll(&mut self.context, &mut |envelope| {
+        self.incoming.poll(&mut self.network, &mut |envelope| {
             if is_traced {
                 copies.push(envelope.clone());
             }
@@ -81,31 +81,31 @@ impl Endpoint {
         });
 
         for envelope in copies {
-            self.context.io.trace(|| Trace::Received(envelope));
+            self.network.context.trace(|| Trace::Received(envelope));
         }
     }
 
     /// Queues an envelope that the node has sent after this uptime. It is dropped if its receiver is slow
     /// or has no known address. The node repeats what is still needed.
     pub(crate) fn send(&mut self, envelope: &Envelope, uptime: Ticks) {
-        self.context.bypass.copies.iter_mut().for_each(|copies| copies.push(envelope.clone()));
-        self.context.io.trace(|| Trace::Sent(envelope.clone()));
+        self.network.bypass.copies.iter_mut().for_each(|copies| copies.push(envelope.clone()));
+        self.network.context.trace(|| Trace::Sent(envelope.clone()));
         self.connect(envelope.to());
         if let Some(link) = self.links.get_mut(&envelope.to()) {
-            link.queue.add(&mut self.context.io, envelope, uptime);
+            link.queue.add(&mut self.network.context, envelope, uptime);
         }
     }
 
     /// Opens a connection to a node, if its address is known and there is none yet.
     pub(crate) fn connect(&mut self, id: NodeId) {
-        let Context { own, addresses, address, io, bypass, .. } = &self.context;
+        let Network { own, addresses, address, context, bypass, .. } = &self.network;
         // This server may have the former address of another one.
         if !self.links.contains_key(&id)
             && id != own.id
             && !bypass.local.contains(&id)
             && addresses.get(id).is_some_and(|other| other != address)
         {
-            self.links.insert(id, Link::new(id, io.now));
+            self.links.insert(id, Link::new(id, context.now));
         }
     }
 
@@ -114,7 +114,7 @@ impl Endpoint {
         self.hold_displaced();
         let mut ended = Vec::new();
         self.links.retain(|id, link| {
-            !self.context.bypass.local.contains(id) && link.poll(&mut self.context, &mut ended)
+            !self.network.bypass.local.contains(id) && link.poll(&mut self.network, &mut ended)
         });
         ended
     }
@@ -125,12 +125,12 @@ impl Endpoint {
         if !self.links.values().any(Link::is_refused) {
             return;
         }
-        let Context { addresses, io, .. } = &self.context;
-        let used = self.links.iter().filter(|(_, link)| link.is_in_use(io.now));
+        let Network { addresses, context, .. } = &self.network;
+        let used = self.links.iter().filter(|(_, link)| link.is_in_use(context.now));
         let used: Vec<_> = used.map(|(id, _)| addresses.get(*id)).collect();
         for (id, link) in &mut self.links {
             if link.is_refused() && used.contains(&addresses.get(*id)) {
-                link.hold(io.now);
+                link.hold(context.now);
             }
         }
     }
@@ -142,7 +142,7 @@ impl Endpoint {
 
     /// Whether no message waits or is on its way.
     pub(crate) fn is_drained(&self) -> bool {
-        self.links.values().all(|link| link.is_drained(&self.context.io))
+        self.links.values().all(|link| link.is_drained(&self.network.sockets))
     }
 
     /// Ends all connections.

@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use super::context::Context;
 use super::dialing::Dial;
 use super::handshake::{HandshakeError, Hello, Purpose};
+use super::shared::Network;
 use crate::machine::identity::claims::{competes, has_seat_of};
 
 /// A server that has introduced itself, and waits for the reply.
@@ -27,30 +27,30 @@ impl Gate {
         Self { hello, probe: None }
     }
 
-    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Verdict> {
+    pub(super) fn poll(&mut self, network: &mut Network) -> Option<Verdict> {
         let Some(probe) = &mut self.probe else {
-            return self.check_identity(context).or_else(|| self.check_seat(context, None));
+            return self.check_identity(network).or_else(|| self.check_seat(network, None));
         };
-        if let Ok(other) = probe.poll(context)?.map(|greeted| greeted.card)
+        if let Ok(other) = probe.poll(network)?.map(|greeted| greeted.card)
             && other.is_running()
             && has_seat_of(&other, &self.hello.card)
             && !other.is_same_process(&self.hello.card)
-            && !other.is_foreign_to(&context.card())
+            && !other.is_foreign_to(&network.card())
         {
             return Some(Err(HandshakeError::SeatTaken { by: other.to_string() }));
         }
         // Another process may have taken the seat during the probe.
         let silent = self.probe.take().map(|probe| probe.address);
-        self.check_seat(context, silent)
+        self.check_seat(network, silent)
     }
 
     /// Returns the verdict, unless it depends on the former process of the seat.
-    fn check_identity(&self, context: &mut Context) -> Option<Verdict> {
-        let (me, Hello { card: visitor, purpose, .. }) = (context.card(), &self.hello);
+    fn check_identity(&self, network: &mut Network) -> Option<Verdict> {
+        let (me, Hello { card: visitor, purpose, .. }) = (network.card(), &self.hello);
         if visitor.is_foreign_to(&me) {
             // The deployment may have two groups. Surveys then reach the other one, and report it.
             if me.reports(|it| !it.seeds.is_empty()) {
-                context.has_news |= context.own.record_visit(visitor, context.io.now);
+                network.has_news |= network.own.record_visit(visitor, network.context.now);
             }
             return Some(Err(HandshakeError::OtherGroup));
         }
@@ -60,9 +60,9 @@ impl Gate {
             return Some(Ok(()));
         }
         if competes(&me, visitor) {
-            context.own.record_claim(visitor);
+            network.own.record_claim(visitor);
         }
-        context.has_news |= context.own.record_visit(visitor, context.io.now) && !me.has_group;
+        network.has_news |= network.own.record_visit(visitor, network.context.now) && !me.has_group;
         // Two processes that are starting compare their cards.
         let is_taken = me.is_running() || *purpose == Purpose::Messages;
         let refusal = || Err(HandshakeError::SeatTaken { by: me.to_string() });
@@ -70,16 +70,16 @@ impl Gate {
     }
 
     /// Accepts the visitor, or asks the process that may run in its seat. None has replied at `silent`.
-    fn check_seat(&mut self, context: &mut Context, silent: Option<String>) -> Option<Verdict> {
+    fn check_seat(&mut self, network: &mut Network, silent: Option<String>) -> Option<Verdict> {
         let Hello { card: visitor, purpose, .. } = &self.hello;
-        let holder = context.addresses.other_holder(visitor);
+        let holder = network.addresses.other_holder(visitor);
         if let Some(holder) = holder.filter(|it| Some(it) != silent.as_ref()) {
-            self.probe = Some(Dial::probe(context, &holder, PROBE_TIMEOUT));
-            return self.poll(context);
+            self.probe = Some(Dial::probe(network, &holder, PROBE_TIMEOUT));
+            return self.poll(network);
         }
-        let is_member = visitor.is_running() && visitor.is_in_group_of(&context.card());
+        let is_member = visitor.is_running() && visitor.is_in_group_of(&network.card());
         if *purpose == Purpose::Messages || is_member {
-            context.addresses.learn(visitor);
+            network.addresses.learn(visitor);
         }
         Some(Ok(()))
     }

@@ -8,8 +8,8 @@ use std::fmt;
 use hamok::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::context::Context;
 use super::link::FEATURES;
+use super::shared::Network;
 use super::sockets::{Socket, TooLong, write_frame};
 use crate::address::MAX_ADDRESS_BYTES;
 use crate::machine::identity::card::{Card, Profile, Progress};
@@ -98,16 +98,16 @@ pub(super) enum HandshakeError {
 }
 
 /// Introduces this node to the one that accepted the connection.
-pub(super) fn introduce(context: &mut Context, socket: &Socket, purpose: Purpose) {
-    let (Card { id, address, profile, .. }, is_probe) = (context.card(), purpose == Purpose::Probe);
+pub(super) fn introduce(network: &mut Network, socket: &Socket, purpose: Purpose) {
+    let (Card { id, address, profile, .. }, is_probe) = (network.card(), purpose == Purpose::Probe);
     let purpose = if is_probe { Purpose::Search } else { purpose };
-    let introduction = Introduction { cluster: context.cluster.clone(), id, address, purpose };
-    send(context, socket, &introduction, Extension { profile, is_probe });
+    let introduction = Introduction { cluster: network.cluster.clone(), id, address, purpose };
+    send(network, socket, &introduction, Extension { profile, is_probe });
 }
 
 /// Reads the reply to an introduction. Returns the card and the features of the other side.
 pub(super) fn read_welcome(
-    context: &Context,
+    network: &Network,
     frame: &[u8],
     purpose: Purpose,
 ) -> Result<(Card, u64), HandshakeError> {
@@ -119,7 +119,7 @@ pub(super) fn read_welcome(
     }
     welcome.members.retain(|(_, address)| address.len() <= MAX_ADDRESS_BYTES);
     if purpose == Purpose::Messages {
-        if welcome.is_foreign_to(&context.card()) {
+        if welcome.is_foreign_to(&network.card()) {
             return Err(HandshakeError::OtherGroup);
         }
         if let Some(by) = welcome.profile.as_mut().and_then(|profile| profile.rival.take()) {
@@ -131,22 +131,22 @@ pub(super) fn read_welcome(
 
 /// Reads the first frame of a connection, and refuses other versions and clusters.
 pub(super) fn read_hello(
-    context: &mut Context,
+    network: &mut Network,
     socket: &Socket,
     frame: &[u8],
 ) -> Result<Hello, HandshakeError> {
     let decoded = decode::<Introduction>(frame);
     if let Err(HandshakeError::OtherVersion { .. }) = decoded {
         // The start of each handshake contains the version.
-        send(context, socket, &(), Extension::default());
+        send(network, socket, &(), Extension::default());
     }
     let (Introduction { cluster, id, address, purpose }, features, extension) = decoded?;
     if address.len() > MAX_ADDRESS_BYTES {
         return Err(HandshakeError::NotHamok);
     }
-    if cluster != context.cluster {
-        let refusal = Refusal::OtherCluster { expected: context.cluster.clone(), found: cluster };
-        send(context, socket, &Err::<Welcome, _>(&refusal), Extension::default());
+    if cluster != network.cluster {
+        let refusal = Refusal::OtherCluster { expected: network.cluster.clone(), found: cluster };
+        send(network, socket, &Err::<Welcome, _>(&refusal), Extension::default());
         return Err(HandshakeError::Refused(refusal));
     }
     let Extension { profile, is_probe } = extension;
@@ -157,22 +157,22 @@ pub(super) fn read_hello(
 
 /// Replies with the card of this server. A server that the gate refuses finds the reason there.
 pub(super) fn welcome(
-    context: &mut Context,
+    network: &mut Network,
     socket: &Socket,
     progress: Progress,
     refusal: Option<&HandshakeError>,
 ) {
-    let mut card = context.card_with(progress);
+    let mut card = network.card_with(progress);
     let mut profile = card.profile.take();
     if let (Some(HandshakeError::SeatTaken { by }), Some(profile)) = (refusal, &mut profile) {
         profile.rival = Some(by.clone());
     }
-    send(context, socket, &Ok::<_, Refusal>(card), Extension { profile, is_probe: false });
+    send(network, socket, &Ok::<_, Refusal>(card), Extension { profile, is_probe: false });
 }
 
-fn send<T: Serialize>(context: &mut Context, socket: &Socket, message: &T, extension: Extension) {
+fn send<T: Serialize>(network: &mut Network, socket: &Socket, message: &T, extension: Extension) {
     let frame = encode(message, extension);
-    context.io.send(socket, |output| write_frame(&frame, output));
+    network.sockets.send(&mut network.context, socket, |output| write_frame(&frame, output));
 }
 
 fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use hamok::{Bundle, Envelope, NodeId};
 
-use super::context::Context;
 use super::link::plain;
 use super::link::receiver::{Receiver, Stream};
+use super::shared::Network;
 use super::sockets::MAX_STALL;
 use crate::machine::identity::card::Card;
 use crate::machine::io::{Cause, Level};
@@ -39,20 +39,20 @@ const MAX_CONNECTIONS: usize = 256;
 
 impl Incoming {
     /// Receives the messages of a node on this connection, in place of the former one.
-    pub(super) fn admit(&mut self, context: &mut Context, card: &Card, source: Source) {
+    pub(super) fn admit(&mut self, network: &mut Network, card: &Card, source: Source) {
         if matches!(&source, Source::Stream(it) if self.ended.contains(&it.id)) {
             return;
         }
         let stream = self.senders.remove(&card.id).map(|former| former.stream).unwrap_or_default();
         if self.senders.len() < MAX_CONNECTIONS {
             let address = card.address.clone();
-            context.io.log(Level::Debug, format!("accepted a connection peer={address}"));
+            network.context.log(Level::Debug, format!("accepted a connection peer={address}"));
             self.senders.insert(card.id, Sender { address, source: Ok(source), stream });
         }
     }
 
     /// Passes the messages that have arrived to `deliver`.
-    pub(super) fn poll(&mut self, context: &mut Context, deliver: &mut dyn FnMut(Envelope)) {
+    pub(super) fn poll(&mut self, network: &mut Network, deliver: &mut dyn FnMut(Envelope)) {
         self.senders.retain(|id, Sender { address, source, stream }| {
             let mut on_message = |bytes: &[u8]| {
                 let envelopes =
@@ -70,23 +70,28 @@ impl Incoming {
                 false
             };
             let result = match source {
-                Ok(Source::Stream(it)) => it.poll(&mut context.io, stream, &mut on_message),
-                Ok(Source::Plain(it)) => {
-                    it.poll(&mut context.io, context.reconnected_at, &mut on_message)
+                Ok(Source::Stream(it)) => {
+                    it.poll(&mut network.context, &mut network.sockets, stream, &mut on_message)
                 }
-                Err(until) => return !context.io.is_due(*until) || end(stream),
+                Ok(Source::Plain(it)) => it.poll(
+                    &mut network.context,
+                    &mut network.sockets,
+                    network.reconnected_at,
+                    &mut on_message,
+                ),
+                Err(until) => return !network.context.is_due(*until) || end(stream),
             };
             let Err(cause) = result else { return true };
             if matches!(cause, Cause::Incompatible(_)) {
-                context
-                    .io
+                network
+                    .context
                     .log(Level::Warn, format!("closed a connection peer={address} error={cause}"));
                 return end(stream);
             }
-            context
-                .io
+            network
+                .context
                 .log(Level::Debug, format!("a connection ended peer={address} error={cause}"));
-            *source = Err(context.io.now + MAX_STALL);
+            *source = Err(network.context.now + MAX_STALL);
             true
         });
     }
@@ -98,35 +103,35 @@ mod tests {
     use crate::machine::io::{Connection, Output};
 
     /// Admits a connection of this node. Returns the connections that the server then closes.
-    fn admit(incoming: &mut Incoming, context: &mut Context, node: u64, number: u64) -> Vec<u64> {
-        let card = Card { id: NodeId::new(node), ..context.card() };
-        let socket = context.io.adopt(Connection::new(number));
-        incoming.admit(context, &card, Source::Plain(plain::Receiver::new(socket, Duration::ZERO)));
-        context.io.end_step(Duration::ZERO);
+    fn admit(incoming: &mut Incoming, network: &mut Network, node: u64, number: u64) -> Vec<u64> {
+        let card = Card { id: NodeId::new(node), ..network.card() };
+        let socket = network.sockets.adopt(Connection::new(number));
+        incoming.admit(network, &card, Source::Plain(plain::Receiver::new(socket, Duration::ZERO)));
+        network.end_step(Duration::ZERO);
         let closed = |output| if let Output::Close(it) = output { Some(it.get()) } else { None };
-        context.io.outputs.drain(..).filter_map(closed).collect()
+        network.context.outputs.drain(..).filter_map(closed).collect()
     }
 
     #[test]
     fn at_the_limit_a_further_node_is_refused_until_one_has_left() {
-        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let network = &mut Network::new("a".into(), "hamok".into(), [0; 32]);
         let incoming = &mut Incoming::default();
         for node in 1..=MAX_CONNECTIONS as u64 {
-            assert_eq!(admit(incoming, context, node, node), [0; 0]);
+            assert_eq!(admit(incoming, network, node, node), [0; 0]);
         }
-        assert_eq!(admit(incoming, context, 1000, 1000), [1000]);
-        assert_eq!(admit(incoming, context, 1, 1001), [1], "a node can replace its connection");
-        context.io.on_closed(Connection::new(2), Cause::Unreachable("ended".into()));
+        assert_eq!(admit(incoming, network, 1000, 1000), [1000]);
+        assert_eq!(admit(incoming, network, 1, 1001), [1], "a node can replace its connection");
+        network.sockets.on_closed(Connection::new(2), Cause::Unreachable("ended".into()));
         for now in [Duration::ZERO, MAX_STALL] {
-            context.io.now = now;
-            incoming.poll(context, &mut drop);
+            network.context.now = now;
+            incoming.poll(network, &mut drop);
         }
-        assert_eq!(admit(incoming, context, 1000, 1002), [0; 0]);
+        assert_eq!(admit(incoming, network, 1000, 1002), [0; 0]);
     }
 
     #[test]
     fn the_oldest_ended_stream_is_forgotten_above_the_limit() {
-        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let network = &mut Network::new("a".into(), "hamok".into(), [0; 32]);
         let mut incoming = Incoming::default();
         for later in 0..=MAX_CONNECTIONS + 1 {
             let mut sender = Sender {
@@ -136,7 +141,7 @@ mod tests {
             };
             sender.stream.id = later as u64;
             incoming.senders.insert(NodeId::new(1), sender);
-            incoming.poll(context, &mut drop);
+            incoming.poll(network, &mut drop);
             assert_eq!(incoming.ended.contains(&0), later <= MAX_CONNECTIONS, "{later}");
         }
     }

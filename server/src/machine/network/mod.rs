@@ -16,11 +16,11 @@
 //! | `seeds.rs` | asks the seeds and the members who they are |
 //! | `watch.rs` | acts on the replies: founds, joins, finds moved members, reports problems |
 //! | `addresses.rs` | where the other nodes are |
-//! | `context.rs`, `sockets.rs` | what all state machines share, and how they are polled |
+//! | `shared.rs` | what all state machines share |
+//! | `sockets.rs` | the bytes of connections, and the results of lookups |
 
 mod addresses;
 mod backoff;
-mod context;
 mod dialing;
 mod endpoint;
 mod gate;
@@ -30,13 +30,13 @@ mod link;
 mod outgoing;
 mod routes;
 mod seeds;
+mod shared;
 mod sockets;
 mod visits;
 mod watch;
 
-pub(crate) use self::context::Context;
 pub(crate) use self::endpoint::Endpoint;
 pub use self::handshake::FOR_OPERATORS;
 pub(crate) use self::seeds::{Probes, Round, Seeds};
-pub(crate) use self::sockets::{Io, SLICE};
+pub(crate) use self::shared::Network;
 pub(crate) use self::watch::Watch;

@@ -5,13 +5,13 @@ use std::time::Duration;
 use hamok::{NodeId, Ticks};
 
 use super::backoff::Backoff;
-use super::context::Context;
 use super::dialing::{Greeted, Redial};
 use super::link::queue::Queue;
 use super::link::sender::Sender;
 use super::link::{BUNDLES, STREAMS, plain};
 use super::routes::ATTEMPT_DELAY;
-use super::sockets::{Io, Socket};
+use super::shared::Network;
+use super::sockets::{Socket, Sockets};
 use crate::machine::io::{Cause, Level};
 
 /// The messages for one node, and their connection.
@@ -71,11 +71,11 @@ impl Link {
     }
 
     /// Whether all messages have arrived, as far as the connection shows that.
-    pub(super) fn is_drained(&self, io: &Io) -> bool {
+    pub(super) fn is_drained(&self, sockets: &Sockets) -> bool {
         self.queue.is_empty()
             && match &self.state {
                 State::Paused(_) | State::Opening(_) => true,
-                State::Plain(socket) => io.unsent(socket) == 0,
+                State::Plain(socket) => sockets.unsent(socket) == 0,
                 State::Stream { sender, .. } => sender.is_acknowledged(),
             }
     }
@@ -99,56 +99,56 @@ impl Link {
 
     /// Sends what the connection allows. Adds the node to `ended` if its process has ended. Returns whether
     /// the link is still needed.
-    pub(super) fn poll(&mut self, context: &mut Context, ended: &mut Vec<NodeId>) -> bool {
-        self.queue.end_bundle(&mut context.io);
+    pub(super) fn poll(&mut self, network: &mut Network, ended: &mut Vec<NodeId>) -> bool {
+        self.queue.end_bundle(&mut network.context);
         if let State::Paused(until) = self.state
-            && context.io.is_due(until)
+            && network.context.is_due(until)
         {
-            self.state = State::Opening(Redial::with_lookup(context, self.id));
+            self.state = State::Opening(Redial::with_lookup(network, self.id));
         }
-        self.open(context, ended);
-        if let Err(cause) = self.send(context) {
-            let (id, now) = (self.id, context.io.now);
-            context.io.log(Level::Debug, format!("a connection ended id={id} error={cause}"));
+        self.open(network, ended);
+        if let Err(cause) = self.send(network) {
+            let (id, now) = (self.id, network.context.now);
+            network.context.log(Level::Debug, format!("a connection ended id={id} error={cause}"));
             self.queue.drop_backlog();
             self.state = if self.connected_at.is_some_and(|at| now - at > SHORT_CONNECTION) {
                 // No pause: if the process has ended, all nodes should detect it at the same time.
                 self.backoff.reset();
                 State::Paused(now)
             } else {
-                State::Paused(now + self.backoff.next(&mut context.io))
+                State::Paused(now + self.backoff.next(&mut network.context))
             };
-            return self.poll(context, ended);
+            return self.poll(network, ended);
         }
         let is_connected = matches!(self.state, State::Plain(_) | State::Stream { .. });
-        !context.io.is_due(self.queue.used_at + MAX_IDLE)
-            || is_connected && !self.is_drained(&context.io)
+        !network.context.is_due(self.queue.used_at + MAX_IDLE)
+            || is_connected && !self.is_drained(&network.sockets)
     }
 
-    fn open(&mut self, context: &mut Context, ended: &mut Vec<NodeId>) {
+    fn open(&mut self, network: &mut Network, ended: &mut Vec<NodeId>) {
         while let State::Opening(redial) = &mut self.state
-            && let Some(result) = redial.poll(context)
+            && let Some(result) = redial.poll(network)
         {
             let error = match result {
-                Ok(greeted) => return self.on_connected(context, greeted),
+                Ok(greeted) => return self.on_connected(network, greeted),
                 Err(error) => error,
             };
-            let (address, problem) = (context.address_of(self.id), error.to_string());
+            let (address, problem) = (network.address_of(self.id), error.to_string());
             let is_new = error.is_refusal() && problem != self.refusal;
             let level = if is_new { Level::Warn } else { Level::Debug };
-            context.io.log(level, format!("cannot connect to {address}: {problem}"));
+            network.context.log(level, format!("cannot connect to {address}: {problem}"));
             if is_new {
                 self.refusal = problem;
             }
             if error.is_from_ended_process() && self.connected_at.take().is_some() {
                 ended.push(self.id);
             }
-            self.queue.drop_older_than(context.io.now.saturating_sub(2 * ATTEMPT_DELAY));
+            self.queue.drop_older_than(network.context.now.saturating_sub(2 * ATTEMPT_DELAY));
         }
     }
 
-    fn on_connected(&mut self, context: &mut Context, greeted: Greeted) {
-        let (now, features) = (context.io.now, greeted.features);
+    fn on_connected(&mut self, network: &mut Network, greeted: Greeted) {
+        let (now, features) = (network.context.now, greeted.features);
         // Messages from the time of an outage would only delay later ones. The handshakes of TCP, TLS and
         // the servers need three round trips.
         let age = 2 * ATTEMPT_DELAY + 5 * greeted.round_trip;
@@ -156,44 +156,61 @@ impl Link {
         self.queue.splits_bundles = features & BUNDLES == 0;
         (self.connected_at, self.refusal) = (Some(now), String::new());
         self.state = if features & STREAMS == 0 {
-            context.reconnected_at = now;
+            network.reconnected_at = now;
             State::Plain(greeted.socket)
         } else {
-            let sender = Box::new(Sender::new(&mut context.io, greeted.socket, greeted.round_trip));
+            let sender = Box::new(Sender::new(
+                &mut network.context,
+                &mut network.sockets,
+                greeted.socket,
+                greeted.round_trip,
+            ));
             State::Stream { sender, features, replacement: Replacement::Unneeded }
         };
     }
 
-    fn send(&mut self, context: &mut Context) -> Result<(), Cause> {
+    fn send(&mut self, network: &mut Network) -> Result<(), Cause> {
         let (sender, features, replacement) = match &mut self.state {
             State::Paused(_) | State::Opening(_) => return Ok(()),
-            State::Plain(socket) => return plain::send(&mut context.io, socket, &mut self.queue),
+            State::Plain(socket) => {
+                return plain::send(
+                    &mut network.context,
+                    &mut network.sockets,
+                    socket,
+                    &mut self.queue,
+                );
+            }
             State::Stream { sender, features, replacement } => (sender, *features, replacement),
         };
-        if sender.poll(&mut context.io, &mut self.queue)?.is_flowing() {
+        if sender.poll(&mut network.context, &mut network.sockets, &mut self.queue)?.is_flowing() {
             *replacement = Replacement::Unneeded;
             return Ok(());
         }
         if let Replacement::Unneeded = replacement {
-            context.io.log(Level::Debug, format!("a connection is silent id={}", self.id));
-            *replacement = Replacement::Opening(Redial::new(context, self.id));
+            network.context.log(Level::Debug, format!("a connection is silent id={}", self.id));
+            *replacement = Replacement::Opening(Redial::new(network, self.id));
         }
         while let Replacement::Opening(redial) = replacement
-            && let Some(result) = redial.poll(context)
+            && let Some(result) = redial.poll(network)
         {
             if let Ok(greeted) = result {
-                *replacement = Replacement::Ready(Box::new(greeted), context.io.now + GRACE);
+                *replacement = Replacement::Ready(Box::new(greeted), network.context.now + GRACE);
             }
         }
         if let Replacement::Ready(greeted, at) = replacement
-            && context.io.is_due(*at)
+            && network.context.is_due(*at)
         {
             if greeted.features != features {
                 return Err(Cause::Unreachable(
                     "the node has restarted with another version".into(),
                 ));
             }
-            sender.continue_on(&mut context.io, greeted.socket.clone(), greeted.round_trip);
+            sender.continue_on(
+                &mut network.context,
+                &mut network.sockets,
+                greeted.socket.clone(),
+                greeted.round_trip,
+            );
             *replacement = Replacement::Unneeded;
         }
         Ok(())

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::mem;
 use std::time::Duration;
 
-use super::context::Context;
 use super::dialing::{Attempt, Dial, take_ready};
 use super::handshake::{HandshakeError, Purpose};
+use super::shared::Network;
 use super::sockets::Query;
 use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::Survey;
@@ -57,54 +57,54 @@ const SAMPLES: usize = 6;
 const MAX_ADDRESSES: usize = 256;
 
 impl Round {
-    pub(crate) fn new(context: &mut Context, seeds: &Seeds) -> Self {
-        let me = context.card();
+    pub(crate) fn new(network: &mut Network, seeds: &Seeds) -> Self {
+        let me = network.card();
         let mut round = Self {
             me: me.clone(),
-            begun: context.io.now,
+            begun: network.context.now,
             asked: BTreeSet::new(),
             lookups: Vec::new(),
             questions: Vec::new(),
             survey: Survey { seeds: seeds.addresses.clone(), ..Survey::default() },
         };
         if seeds.is_forwarded {
-            round.ask(context, &me.address);
+            round.ask(network, &me.address);
         } else {
             round.asked.insert(me.address.clone());
             round.survey.own.insert(me.address.clone());
         }
-        seeds.addresses.iter().for_each(|seed| round.ask(context, seed));
-        round.follow(context, &me);
+        seeds.addresses.iter().for_each(|seed| round.ask(network, seed));
+        round.follow(network, &me);
         round
     }
 
-    pub(crate) fn poll(&mut self, context: &mut Context) -> Option<Survey> {
+    pub(crate) fn poll(&mut self, network: &mut Network) -> Option<Survey> {
         while let Some(((address, _), result)) =
-            take_ready(&mut self.lookups, |(_, query)| context.io.take_targets(query))
+            take_ready(&mut self.lookups, |(_, query)| network.sockets.take_targets(query))
         {
             self.survey.targets.insert(address.clone(), result.as_ref().map_or(0, Vec::len));
             match result {
                 // A load balancer has at most one address for each version of IP.
                 Ok(targets) => targets.iter().take(MAX_ADDRESSES).for_each(|target| {
-                    self.dial(context, &address, target, targets.len() <= 2);
+                    self.dial(network, &address, target, targets.len() <= 2);
                 }),
                 Err(cause) => self.on_failure(address, &cause.into()),
             }
         }
         while let Some((question, result)) =
-            take_ready(&mut self.questions, |it| it.attempt.poll(context))
+            take_ready(&mut self.questions, |it| it.attempt.poll(network))
         {
             match result {
                 Ok(greeted) => {
                     self.survey.round_trips.insert(greeted.card.id, greeted.round_trip);
-                    self.on_reply(context, question, greeted.card);
+                    self.on_reply(network, question, greeted.card);
                 }
                 Err(error) => self.on_failure(question.address, &error),
             }
         }
         let is_complete = self.lookups.is_empty() && self.questions.is_empty();
-        (is_complete || context.io.is_due(self.begun + self.limit())).then(|| {
-            let visitors = context.own.visitors(context.io.now).cloned().collect();
+        (is_complete || network.context.is_due(self.begun + self.limit())).then(|| {
+            let visitors = network.own.visitors(network.context.now).cloned().collect();
             Survey { visitors, ..mem::take(&mut self.survey) }
         })
     }
@@ -124,14 +124,14 @@ impl Round {
         self.survey.failures.insert(address, (error.reason(), error.to_string()));
     }
 
-    fn on_reply(&mut self, context: &mut Context, question: Question, card: Card) {
+    fn on_reply(&mut self, network: &mut Network, question: Question, card: Card) {
         let Question { address, attempt: Attempt { target, .. }, may_repeat } = question;
         let is_seed = self.survey.seeds.contains(&address);
         if may_repeat
             && (is_seed && card.address != address && card.address != target
                 || address == self.me.address && !self.me.is_running())
         {
-            (0..SAMPLES).for_each(|_| self.dial(context, &address, &target, false));
+            (0..SAMPLES).for_each(|_| self.dial(network, &address, &target, false));
         }
         if card.is_same_process(&self.me) {
             self.survey.own.insert(address);
@@ -139,44 +139,48 @@ impl Round {
         }
         let is_related = is_seed || card.has_seeds_of(&self.me) || card.is_in_group_of(&self.me);
         if is_related && !card.is_foreign_to(&self.me) {
-            self.follow(context, &card);
+            self.follow(network, &card);
         }
         self.survey.record(address, card);
     }
 
     /// Asks the servers that a card names.
-    fn follow(&mut self, context: &mut Context, card: &Card) {
+    fn follow(&mut self, network: &mut Network, card: &Card) {
         let members = card.members.iter().map(|(_, address)| address);
         let contacts = card.profile.iter().flat_map(|profile| &profile.contacts);
-        members.chain(contacts).for_each(|address| self.ask(context, address));
+        members.chain(contacts).for_each(|address| self.ask(network, address));
     }
 
-    fn ask(&mut self, context: &mut Context, address: &String) {
-        let is_asked = !context.bypass.unsurveyed.contains(address);
+    fn ask(&mut self, network: &mut Network, address: &String) {
+        let is_asked = !network.bypass.unsurveyed.contains(address);
         if is_asked && self.asked.len() < MAX_ADDRESSES && self.asked.insert(address.clone()) {
-            let query = context.io.resolve(address, self.survey.seeds.contains(address));
+            let query = network.sockets.resolve(
+                &mut network.context,
+                address,
+                self.survey.seeds.contains(address),
+            );
             self.lookups.push((address.clone(), query));
         }
     }
 
-    fn dial(&mut self, context: &mut Context, address: &str, target: &str, may_repeat: bool) {
+    fn dial(&mut self, network: &mut Network, address: &str, target: &str, may_repeat: bool) {
         let limit = if address == self.me.address { OWN_TIMEOUT } else { LONG_TIMEOUT };
-        let (place, deadline) = ((address, target.to_owned()), context.io.now + limit);
-        let attempt = Attempt::new(context, place, Purpose::Search, deadline);
+        let (place, deadline) = ((address, target.to_owned()), network.context.now + limit);
+        let attempt = Attempt::new(network, place, Purpose::Search, deadline);
         self.questions.push(Question { address: address.to_owned(), attempt, may_repeat });
     }
 }
 
 impl Probes {
-    pub(crate) fn new(context: &mut Context) -> Self {
-        let me = context.card();
+    pub(crate) fn new(network: &mut Network) -> Self {
+        let me = network.card();
         let others = me.members.iter().filter(|(id, _)| *id != me.id);
-        let dials = others.map(|(_, address)| Dial::probe(context, address, 2 * TIMEOUT)).collect();
+        let dials = others.map(|(_, address)| Dial::probe(network, address, 2 * TIMEOUT)).collect();
         Self { dials, replies: Vec::new() }
     }
 
-    pub(crate) fn poll(&mut self, context: &mut Context) {
-        while let Some((_, result)) = take_ready(&mut self.dials, |dial| dial.poll(context)) {
+    pub(crate) fn poll(&mut self, network: &mut Network) {
+        while let Some((_, result)) = take_ready(&mut self.dials, |dial| dial.poll(network)) {
             self.replies.extend(result.map(|greeted| greeted.card));
         }
     }
@@ -195,9 +199,9 @@ mod tests {
         (0..count).map(|number| format!("host{number}")).collect()
     }
 
-    fn begin(seeds: usize) -> (Round, Context) {
-        let mut context = Context::new("a".into(), "hamok".into(), [0; 32]);
-        (Round::new(&mut context, &Seeds { addresses: names(seeds), ..Seeds::default() }), context)
+    fn begin(seeds: usize) -> (Round, Network) {
+        let mut network = Network::new("a".into(), "hamok".into(), [0; 32]);
+        (Round::new(&mut network, &Seeds { addresses: names(seeds), ..Seeds::default() }), network)
     }
 
     #[test]
@@ -205,7 +209,7 @@ mod tests {
         // The address of this server counts, and needs no lookup.
         let most = MAX_ADDRESSES - 1;
         for (seeds, expected) in [(most - 1, most - 1), (most, most), (most + 1, most)] {
-            let outputs = begin(seeds).1.io.outputs;
+            let outputs = begin(seeds).1.context.outputs;
             assert_eq!(
                 outputs.iter().filter(|it| matches!(it, Output::Resolve(..))).count(),
                 expected
@@ -217,13 +221,14 @@ mod tests {
     fn a_survey_omits_the_targets_above_the_limit() {
         let most = MAX_ADDRESSES;
         for (targets, expected) in [(most - 1, most - 1), (most, most), (most + 1, most)] {
-            let (mut round, mut context) = begin(1);
-            let Some(Output::Resolve(lookup, _)) = context.io.outputs.pop() else {
+            let (mut round, mut network) = begin(1);
+            let Some(Output::Resolve(lookup, _)) = network.context.outputs.pop() else {
                 panic!("no lookup")
             };
-            context.io.on_resolved(lookup, Ok(names(targets)));
-            round.poll(&mut context);
-            let dials = context.io.outputs.iter().filter(|it| matches!(it, Output::Connect { .. }));
+            network.sockets.on_resolved(lookup, Ok(names(targets)));
+            round.poll(&mut network);
+            let dials =
+                network.context.outputs.iter().filter(|it| matches!(it, Output::Connect { .. }));
             assert_eq!(dials.count(), expected);
         }
     }

@@ -1,8 +1,7 @@
-//! Connections, lookups and the time, as the state machines of the network use them.
+//! Connections and lookups, as the state machines of the network use them.
 //!
-//! Inputs are only stored here. Each step then polls all state machines. Each takes what has arrived for
-//! it, and names its deadlines with [`Io::is_due`]. So no timer is ever set or cancelled. A state machine
-//! closes a connection by dropping its [`Socket`].
+//! Inputs are only stored here. Each step then polls all state machines, and each takes what has arrived for
+//! it. A state machine closes a connection by dropping its [`Socket`].
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -10,31 +9,17 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, BytesMut};
 use hamok::MAX_ENVELOPE_BYTES;
-use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{Rng, SeedableRng};
 
-use crate::machine::io::{Access, Cause, Connection, Level, Lookup, Output};
-use crate::machine::trace::Trace;
+use crate::machine::context::Context;
+use crate::machine::io::{Access, Cause, Connection, Lookup, Output};
 
-/// What the state machines have received, and what they emit.
-pub(crate) struct Io {
-    /// The time for which this process has run. It does not include pauses, since a process that was
-    /// paused must not conclude that another one has ended.
-    pub(crate) now: Duration,
-    /// The time that the adapter has passed to this step. It includes pauses.
-    pub(crate) clock: Duration,
-    /// The earliest deadline that was named in this step.
-    alarm: Duration,
-    /// The time from the last step until the next one. `None` before the first step.
-    wait: Option<Duration>,
-    pub(crate) outputs: Vec<Output>,
-    /// Whether the outputs include [traces](Trace).
-    pub(crate) is_traced: bool,
-    random: ChaCha8Rng,
+/// The connections and the lookups of one endpoint.
+#[derive(Default)]
+pub(crate) struct Sockets {
     last_id: u64,
-    sockets: BTreeMap<Connection, State>,
-    lookups: BTreeMap<Lookup, (Weak<()>, Option<Targets>)>,
-    /// The memory for the bytes of outputs.
+    connections: BTreeMap<Connection, SocketState>,
+    lookups: BTreeMap<Lookup, QueryState>,
+    /// The memory for the bytes of outputs. It is empty between two calls.
     buffer: BytesMut,
 }
 
@@ -55,12 +40,13 @@ pub(crate) struct Query {
 type Targets = Result<Vec<String>, Cause>;
 
 #[derive(Default)]
-struct State {
+struct SocketState {
     owner: Weak<()>,
     /// `None` until the connection is open.
     access: Option<Access>,
     /// The bytes that were received and not used yet.
     input: BytesMut,
+    /// The number of bytes that the adapter has, and the system has not taken.
     unsent: usize,
     /// When the system last took bytes, or had none to take.
     sent_at: Duration,
@@ -68,6 +54,16 @@ struct State {
     /// Set once the adapter does not have the connection.
     failure: Option<Cause>,
 }
+
+struct QueryState {
+    owner: Weak<()>,
+    /// The result, from its arrival until it is taken.
+    targets: Option<Targets>,
+}
+
+/// The length of a frame exceeds the limit.
+#[derive(Debug)]
+pub(super) struct TooLong;
 
 /// A connection fails if the other side accepts no bytes for twice this time.
 pub(super) const MAX_STALL: Duration = Duration::from_secs(5);
@@ -78,110 +74,70 @@ pub(super) const MAX_SILENCE: Duration = Duration::from_secs(180);
 const MAX_HANDSHAKE_BYTES: usize = 64 << 10;
 /// The memory of an empty buffer that is kept for the next frames.
 const KEPT_BYTES: usize = 256 << 10;
-/// The longest time between two steps while there is a connection, and the longest delay of a step that
-/// counts. So a pause of any length counts as at most twice this time.
-pub(crate) const SLICE: Duration = Duration::from_millis(100);
+/// The size of the length with which each frame begins.
+pub(super) const LENGTH_BYTES: usize = 4;
 
-impl Io {
-    pub(crate) fn new(random: [u8; 32]) -> Self {
-        Self {
-            now: Duration::ZERO,
-            clock: Duration::ZERO,
-            alarm: Duration::MAX,
-            wait: None,
-            outputs: Vec::new(),
-            is_traced: false,
-            random: ChaCha8Rng::from_seed(random),
-            last_id: 0,
-            sockets: BTreeMap::new(),
-            lookups: BTreeMap::new(),
-            buffer: BytesMut::new(),
-        }
-    }
+impl Sockets {
+    /// Closes the connections that were dropped or have failed, and forgets the lookups that were dropped.
+    pub(super) fn end_step(&mut self, context: &mut Context) {
+        self.lookups.retain(|_, query| query.owner.strong_count() > 0);
 
-    /// Begins a step at this time of the adapter. A time before that of the last step counts as that time.
-    pub(crate) fn begin_step(&mut self, clock: Duration) {
-        if let Some(wait) = self.wait {
-            self.now += clock.saturating_sub(self.clock).min(wait.saturating_add(SLICE));
-        }
-        self.clock = self.clock.max(clock);
-        self.alarm = Duration::MAX;
-        self.wait.get_or_insert_default();
-    }
-
-    /// Closes the connections that were dropped or have failed. Returns the time until the next step,
-    /// which is at most `limit`.
-    pub(crate) fn end_step(&mut self, limit: Duration) -> Duration {
-        self.lookups.retain(|_, (owner, _)| owner.strong_count() > 0);
-        self.sockets.retain(|id, state| {
-            let is_owned = state.owner.strong_count() > 0;
-            let is_stalled = state.unsent > 0 && self.now - state.sent_at > 2 * MAX_STALL;
-            let is_flooded = !state.has_envelopes && state.input.len() > 4 + MAX_HANDSHAKE_BYTES;
+        for (id, state) in &mut self.connections {
+            let is_owned = state.is_owned();
+            let is_stalled = state.unsent > 0 && context.now - state.sent_at > 2 * MAX_STALL;
+            let is_flooded =
+                !state.has_envelopes && state.input.len() > LENGTH_BYTES + MAX_HANDSHAKE_BYTES;
             if state.failure.is_none() && (!is_owned || is_stalled || is_flooded) {
                 state.failure = Some(timed_out());
-                self.outputs.push(Output::Close(*id));
+                context.outputs.push(Output::Close(*id));
             }
-            is_owned
-        });
-        let is_idle = self.sockets.is_empty() && self.lookups.is_empty();
-        let wait = self.alarm.saturating_sub(self.now).min(limit);
-        let wait = if is_idle { wait } else { wait.min(SLICE) };
-        self.wait = Some(wait);
-        wait
-    }
-
-    /// Returns whether a deadline has passed. Otherwise there is a step when it does.
-    pub(crate) fn is_due(&mut self, deadline: Duration) -> bool {
-        if deadline > self.now {
-            self.alarm = self.alarm.min(deadline);
         }
-        deadline <= self.now
+        self.connections.retain(|_, state| state.is_owned());
     }
 
-    /// Requests another step at once, because a state machine that was already polled may have work.
-    pub(crate) fn step_again(&mut self) {
-        self.alarm = Duration::ZERO;
+    pub(super) fn is_empty(&self) -> bool {
+        self.connections.is_empty() && self.lookups.is_empty()
     }
 
-    pub(crate) fn random(&mut self) -> u64 {
-        self.random.next_u64()
-    }
+    pub(super) fn resolve(
+        &mut self,
+        context: &mut Context,
+        address: &str,
+        is_for_seed: bool,
+    ) -> Query {
+        // `Lookup::is_for_seed` reads the lowest bit.
+        let id = Lookup(self.next_id() | u64::from(is_for_seed));
+        let owner = Arc::new(());
+        self.lookups.insert(id, QueryState { owner: Arc::downgrade(&owner), targets: None });
 
-    pub(crate) fn log(&mut self, level: Level, text: String) {
-        self.outputs.push(Output::Notice(level, text));
-    }
-
-    pub(crate) fn trace(&mut self, trace: impl FnOnce() -> Trace) {
-        if self.is_traced {
-            self.outputs.push(Output::Trace(Box::new(trace())));
-        }
-    }
-
-    pub(super) fn resolve(&mut self, address: &str, is_for_seed: bool) -> Query {
-        let (id, owner) = (Lookup(self.next_id() | u64::from(is_for_seed)), Arc::new(()));
-        self.lookups.insert(id, (Arc::downgrade(&owner), None));
-        self.outputs.push(Output::Resolve(id, address.to_owned()));
+        context.outputs.push(Output::Resolve(id, address.to_owned()));
         Query { id, _owner: owner }
     }
 
-    pub(crate) fn on_resolved(&mut self, id: Lookup, targets: Targets) {
-        self.lookups.entry(id).and_modify(|(_, result)| *result = Some(targets));
+    pub(super) fn on_resolved(&mut self, id: Lookup, targets: Targets) {
+        if let Some(query) = self.lookups.get_mut(&id) {
+            query.targets = Some(targets);
+        }
     }
 
     pub(super) fn take_targets(&mut self, query: &Query) -> Option<Targets> {
-        self.lookups.get_mut(&query.id)?.1.take()
+        self.lookups.get_mut(&query.id)?.targets.take()
     }
 
-    pub(super) fn connect(&mut self, address: &str, target: &str) -> Socket {
+    pub(super) fn connect(&mut self, context: &mut Context, address: &str, target: &str) -> Socket {
         let connection = Connection(self.next_id());
-        let (address, target) = (address.to_owned(), target.to_owned());
-        self.outputs.push(Output::Connect { connection, address, target });
+        context.outputs.push(Output::Connect {
+            connection,
+            address: address.to_owned(),
+            target: target.to_owned(),
+        });
         self.adopt(connection)
     }
 
     pub(super) fn adopt(&mut self, id: Connection) -> Socket {
         let owner = Arc::new(());
-        self.sockets.insert(id, State { owner: Arc::downgrade(&owner), ..State::default() });
+        let state = SocketState { owner: Arc::downgrade(&owner), ..SocketState::default() };
+        self.connections.insert(id, state);
         Socket { id, _owner: owner }
     }
 
@@ -191,24 +147,33 @@ impl Io {
         socket.id
     }
 
-    pub(crate) fn on_opened(&mut self, id: Connection, access: Access) {
-        self.sockets.entry(id).and_modify(|state| state.access = Some(access));
+    pub(super) fn on_opened(&mut self, id: Connection, access: Access) {
+        if let Some(state) = self.connections.get_mut(&id) {
+            state.access = Some(access);
+        }
     }
 
-    pub(crate) fn on_received(&mut self, id: Connection, bytes: &[u8]) {
-        if let Some(state) = self.sockets.get_mut(&id).filter(|state| state.failure.is_none()) {
+    pub(super) fn on_received(&mut self, id: Connection, bytes: &[u8]) {
+        if let Some(state) = self.connections.get_mut(&id)
+            && state.failure.is_none()
+        {
             state.input.extend_from_slice(bytes);
         }
     }
 
-    pub(crate) fn on_sent(&mut self, id: Connection, count: usize) {
-        if let Some(state) = self.sockets.get_mut(&id).filter(|_| count > 0) {
-            (state.unsent, state.sent_at) = (state.unsent.saturating_sub(count), self.now);
+    pub(super) fn on_sent(&mut self, id: Connection, count: usize, now: Duration) {
+        if let Some(state) = self.connections.get_mut(&id)
+            && count > 0
+        {
+            state.unsent = state.unsent.saturating_sub(count);
+            state.sent_at = now;
         }
     }
 
-    pub(crate) fn on_closed(&mut self, id: Connection, cause: Cause) {
-        self.sockets.entry(id).and_modify(|state| _ = state.failure.get_or_insert(cause));
+    pub(super) fn on_closed(&mut self, id: Connection, cause: Cause) {
+        if let Some(state) = self.connections.get_mut(&id) {
+            state.failure.get_or_insert(cause);
+        }
     }
 
     /// Returns the access of the other side, once the connection is open.
@@ -218,7 +183,10 @@ impl Io {
 
     /// Fails if the connection has ended. Its input may still contain frames.
     pub(super) fn check(&mut self, socket: &Socket) -> Result<(), Cause> {
-        self.state(socket).failure.clone().map_or(Ok(()), Err)
+        match &self.state(socket).failure {
+            Some(cause) => Err(cause.clone()),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn input(&mut self, socket: &Socket) -> &mut BytesMut {
@@ -226,7 +194,7 @@ impl Io {
     }
 
     pub(super) fn unsent(&self, socket: &Socket) -> usize {
-        self.sockets.get(&socket.id).map_or(0, |state| state.unsent)
+        self.connections.get(&socket.id).map_or(0, |state| state.unsent)
     }
 
     /// Allows frames that are large enough for envelopes.
@@ -236,40 +204,51 @@ impl Io {
 
     /// Returns the next frame that consists of a length of four bytes, and as many bytes.
     pub(super) fn take_frame(&mut self, socket: &Socket) -> Result<Option<BytesMut>, TooLong> {
-        let State { input, has_envelopes, .. } = self.state(socket);
+        let SocketState { input, has_envelopes, .. } = self.state(socket);
         let Some(length) = input.first_chunk().copied().map(u32::from_be_bytes) else {
             release_memory(input);
             return Ok(None);
         };
+
         let limit = if *has_envelopes { MAX_ENVELOPE_BYTES } else { MAX_HANDSHAKE_BYTES as u64 };
         if u64::from(length) > limit {
             return Err(TooLong);
         }
-        Ok((input.len() - 4 >= length as usize).then(|| {
-            input.advance(4);
-            input.split_to(length as usize)
-        }))
+        if input.len() - LENGTH_BYTES < length as usize {
+            return Ok(None);
+        }
+
+        input.advance(LENGTH_BYTES);
+        Ok(Some(input.split_to(length as usize)))
     }
 
     /// Sends the bytes that `write` appends.
-    pub(super) fn send(&mut self, socket: &Socket, write: impl FnOnce(&mut BytesMut)) {
+    pub(super) fn send(
+        &mut self,
+        context: &mut Context,
+        socket: &Socket,
+        write: impl FnOnce(&mut BytesMut),
+    ) {
+        debug_assert!(self.buffer.is_empty(), "no bytes of another connection remain");
         write(&mut self.buffer);
-        let (bytes, now) = (self.buffer.split().freeze(), self.now);
+        let bytes = self.buffer.split().freeze();
         if bytes.len() > KEPT_BYTES {
             self.buffer = BytesMut::new();
         }
+
         let state = self.state(socket);
-        if state.failure.is_none() && !bytes.is_empty() {
-            if state.unsent == 0 {
-                state.sent_at = now;
-            }
-            state.unsent += bytes.len();
-            self.outputs.push(Output::Send(socket.id, bytes));
+        if state.failure.is_some() || bytes.is_empty() {
+            return;
         }
+        if state.unsent == 0 {
+            state.sent_at = context.now;
+        }
+        state.unsent += bytes.len();
+        context.outputs.push(Output::Send(socket.id, bytes));
     }
 
-    fn state(&mut self, socket: &Socket) -> &mut State {
-        self.sockets.get_mut(&socket.id).expect("a connection remains while it is owned")
+    fn state(&mut self, socket: &Socket) -> &mut SocketState {
+        self.connections.get_mut(&socket.id).expect("a connection remains while it is owned")
     }
 
     /// Returns an even number, since accepted connections have the odd ones.
@@ -279,11 +258,13 @@ impl Io {
     }
 }
 
-/// The length of a frame exceeds the limit.
-#[derive(Debug)]
-pub(super) struct TooLong;
+impl SocketState {
+    fn is_owned(&self) -> bool {
+        self.owner.strong_count() > 0
+    }
+}
 
-/// Appends a frame for [`Io::take_frame`].
+/// Appends a frame for [`Sockets::take_frame`].
 pub(super) fn write_frame(content: &[u8], output: &mut BytesMut) {
     output.put_u32(u32::try_from(content.len()).unwrap_or(u32::MAX));
     output.put_slice(content);
@@ -306,22 +287,31 @@ mod tests {
 
     #[test]
     fn frames_arrive_in_parts_and_only_those_of_a_handshake_are_small() {
-        let sizes = [MAX_HANDSHAKE_BYTES, KEPT_BYTES].into_iter().flat_map(|it| it - 5..it + 2);
-        for (size, has_envelopes) in sizes.flat_map(|size| [(size, false), (size, true)]) {
-            let (mut io, mut bytes) = (Io::new([0; 32]), BytesMut::new());
-            let socket = io.adopt(Connection(1));
-            io.state(&socket).has_envelopes = has_envelopes;
-            write_frame(&vec![7; size], &mut bytes);
-            let is_allowed = has_envelopes || size <= MAX_HANDSHAKE_BYTES;
-            for _ in 0..2 {
-                io.on_received(Connection(1), &bytes[..size + 3]);
-                assert_eq!(io.take_frame(&socket).ok(), is_allowed.then_some(None), "{size}");
-                io.on_received(Connection(1), &[7]);
-                io.end_step(SLICE);
-                assert_eq!(io.check(&socket).is_ok(), is_allowed, "{size}");
-                let frame = io.take_frame(&socket).ok().flatten();
-                assert!(frame.as_deref() == is_allowed.then_some(&bytes[4..]), "{size}");
+        for limit in [MAX_HANDSHAKE_BYTES, KEPT_BYTES] {
+            for size in limit - 5..limit + 2 {
+                receive_two_frames(size, false);
+                receive_two_frames(size, true);
             }
+        }
+    }
+
+    fn receive_two_frames(size: usize, has_envelopes: bool) {
+        let mut sockets = Sockets::default();
+        let socket = sockets.adopt(Connection(1));
+        sockets.state(&socket).has_envelopes = has_envelopes;
+        let mut bytes = BytesMut::new();
+        write_frame(&vec![7; size], &mut bytes);
+        let is_allowed = has_envelopes || size <= MAX_HANDSHAKE_BYTES;
+
+        for _ in 0..2 {
+            sockets.on_received(Connection(1), &bytes[..size + 3]);
+            assert_eq!(sockets.take_frame(&socket).ok(), is_allowed.then_some(None), "{size}");
+
+            sockets.on_received(Connection(1), &[7]);
+            sockets.end_step(&mut Context::new([0; 32]));
+            assert_eq!(sockets.check(&socket).is_ok(), is_allowed, "{size}");
+            let frame = sockets.take_frame(&socket).ok().flatten();
+            assert!(frame.as_deref() == is_allowed.then_some(&bytes[4..]), "{size}");
         }
     }
 }

@@ -5,12 +5,12 @@ use std::collections::btree_map::Entry;
 use std::mem;
 use std::time::Duration;
 
-use super::context::Context;
 use super::gate::Gate;
 use super::handshake::{self, FOR_OPERATORS, HandshakeError, Purpose};
 use super::incoming::{Incoming, Source};
 use super::link::receiver::Receiver;
 use super::link::{STREAMS, plain};
+use super::shared::Network;
 use super::sockets::{MAX_STALL, Socket, timed_out};
 use crate::machine::identity::card::Progress;
 use crate::machine::io::{Access, Connection, Level, Output};
@@ -40,11 +40,12 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60 * 60);
 const MAX_WARNINGS: usize = 256;
 
 impl Visits {
-    pub(super) fn accept(&mut self, context: &mut Context, connection: Connection, from: String) {
+    pub(super) fn accept(&mut self, network: &mut Network, connection: Connection, from: String) {
         if self.open.len() == MAX_VISITS {
             self.open.remove(0);
         }
-        let (socket, deadline) = (context.io.adopt(connection), context.io.now + HANDSHAKE_TIMEOUT);
+        let (socket, deadline) =
+            (network.sockets.adopt(connection), network.context.now + HANDSHAKE_TIMEOUT);
         self.open.push(Visit { socket, from, deadline, gate: None, is_welcome: false });
     }
 
@@ -56,15 +57,15 @@ impl Visits {
     /// Advances the handshakes, and passes the connections for messages to `incoming`.
     pub(super) fn poll(
         &mut self,
-        context: &mut Context,
+        network: &mut Network,
         incoming: &mut Incoming,
         progress: &dyn Fn() -> Progress,
     ) {
         for mut visit in mem::take(&mut self.open) {
-            match visit.poll(context, incoming, progress) {
+            match visit.poll(network, incoming, progress) {
                 Ok(true) => self.open.push(visit),
                 Ok(false) => self.open.retain(|older| !visit.supersedes(older)),
-                Err(error) => report(&mut self.refused, context, &error, &visit.from),
+                Err(error) => report(&mut self.refused, network, &error, &visit.from),
             }
         }
     }
@@ -83,63 +84,64 @@ impl Visit {
     /// Returns whether the visit continues.
     fn poll(
         &mut self,
-        context: &mut Context,
+        network: &mut Network,
         incoming: &mut Incoming,
         progress: &dyn Fn() -> Progress,
     ) -> Result<bool, HandshakeError> {
         let socket = &self.socket;
         if self.gate.is_none()
-            && let Some(frame) = context.io.take_frame(socket)?
+            && let Some(frame) = network.sockets.take_frame(socket)?
         {
             if frame.starts_with(FOR_OPERATORS) {
-                context.io.check(socket)?;
-                let connection = context.io.release(socket);
-                context.io.outputs.push(Output::Operator(connection, frame.freeze()));
+                network.sockets.check(socket)?;
+                let connection = network.sockets.release(socket);
+                network.context.outputs.push(Output::Operator(connection, frame.freeze()));
                 return Ok(false);
             }
-            if context.io.access(socket) != Some(Access::Member) {
+            if network.sockets.access(socket) != Some(Access::Member) {
                 return Err(HandshakeError::Operator);
             }
-            self.gate = Some(Gate::new(handshake::read_hello(context, socket, &frame)?));
+            self.gate = Some(Gate::new(handshake::read_hello(network, socket, &frame)?));
         }
         if let Some(gate) = self.gate.as_mut().filter(|_| !self.is_welcome)
-            && let Some(verdict) = gate.poll(context)
+            && let Some(verdict) = gate.poll(network)
         {
-            handshake::welcome(context, socket, progress(), verdict.as_ref().err());
+            handshake::welcome(network, socket, progress(), verdict.as_ref().err());
             if gate.hello.purpose != Purpose::Messages {
-                context.arrivals += 1;
+                network.arrivals += 1;
                 return Ok(false);
             }
             verdict?;
-            context.arrivals += 1;
-            context.io.allow_envelopes(socket);
-            (self.is_welcome, self.deadline) = (true, context.io.now + MAX_STALL);
+            network.arrivals += 1;
+            network.sockets.allow_envelopes(socket);
+            (self.is_welcome, self.deadline) = (true, network.context.now + MAX_STALL);
         }
         if let Some(Gate { hello, .. }) = self.gate.as_ref().filter(|_| self.is_welcome) {
             // The sender of a stream may open several connections, and uses only one.
             let source = if hello.features & STREAMS == 0 {
-                Some(Source::Plain(plain::Receiver::new(socket.clone(), context.io.now)))
+                Some(Source::Plain(plain::Receiver::new(socket.clone(), network.context.now)))
             } else {
-                Receiver::start(&mut context.io, socket)?.map(Source::Stream)
+                Receiver::start(&mut network.context, &mut network.sockets, socket)?
+                    .map(Source::Stream)
             };
             if let Some(source) = source {
-                incoming.admit(context, &hello.card, source);
+                incoming.admit(network, &hello.card, source);
                 return Ok(false);
             }
         }
-        context.io.check(socket)?;
-        if context.io.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(true) }
+        network.sockets.check(socket)?;
+        if network.context.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(true) }
     }
 }
 
 /// Logs each reason to refuse a host once as a warning, and then only for debugging.
 fn report(
     refused: &mut BTreeMap<(String, String), Duration>,
-    context: &mut Context,
+    network: &mut Network,
     error: &HandshakeError,
     from: &str,
 ) {
-    let (now, mut level) = (context.io.now, Level::Debug);
+    let (now, mut level) = (network.context.now, Level::Debug);
     refused.retain(|_, logged| now - *logged < WARNING_INTERVAL);
     let host = from.rsplit_once(':').map_or(from, |(host, _)| host);
     if error.is_refusal()
@@ -149,7 +151,7 @@ fn report(
         entry.insert(now);
         level = Level::Warn;
     }
-    context.io.log(level, format!("refused a connection: {error} from={from}"));
+    network.context.log(level, format!("refused a connection: {error} from={from}"));
 }
 
 #[cfg(test)]
@@ -158,13 +160,13 @@ mod tests {
 
     #[test]
     fn a_stream_that_starts_closes_the_older_connections_of_its_process() {
-        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let network = &mut Network::new("a".into(), "hamok".into(), [0; 32]);
         let mut visits = Visits::default();
         for (number, process) in [(0, 7), (1, 8), (2, 7), (3, 7)] {
-            let mut card = context.card();
+            let mut card = network.card();
             card.profile.get_or_insert_default().process = process;
             let hello = handshake::Hello { card, purpose: Purpose::Messages, features: STREAMS };
-            visits.accept(context, Connection::accepted(number), number.to_string());
+            visits.accept(network, Connection::accepted(number), number.to_string());
             let visit = visits.open.last_mut().expect("it was accepted");
             visit.gate = Some(Gate::new(hello));
             visit.is_welcome = true;
@@ -173,8 +175,8 @@ mod tests {
         // The first frame of the stream 5, at position 0.
         let mut start = vec![0, 0, 0, 36, 0, !0, !36, !0];
         start.extend([5, !5, 0, !0].map(u64::to_be_bytes).concat());
-        context.io.on_received(Connection::accepted(2), &start);
-        visits.poll(context, &mut Incoming::default(), &Progress::default);
+        network.sockets.on_received(Connection::accepted(2), &start);
+        visits.poll(network, &mut Incoming::default(), &Progress::default);
 
         let open: Vec<&str> = visits.open.iter().map(|visit| visit.from.as_str()).collect();
         assert_eq!(open, ["1", "3"]);
@@ -182,13 +184,13 @@ mod tests {
 
     #[test]
     fn a_visit_above_the_limit_closes_the_oldest_one() {
-        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let network = &mut Network::new("a".into(), "hamok".into(), [0; 32]);
         let mut visits = Visits::default();
         let mut accept = |number| {
-            visits.accept(context, Connection::accepted(number), "b:1".into());
-            context.io.end_step(Duration::ZERO);
+            visits.accept(network, Connection::accepted(number), "b:1".into());
+            network.end_step(Duration::ZERO);
             let closed = |output| if let Output::Close(it) = output { Some(it) } else { None };
-            Vec::from_iter(context.io.outputs.drain(..).filter_map(closed))
+            Vec::from_iter(network.context.outputs.drain(..).filter_map(closed))
         };
         (0..MAX_VISITS as u64).for_each(|number| assert_eq!(accept(number), []));
         assert_eq!(accept(1000), [Connection::accepted(0)]);
@@ -197,12 +199,12 @@ mod tests {
 
     #[test]
     fn refusals_above_the_limit_are_no_warnings_until_earlier_ones_expire() {
-        let context = &mut Context::new("a".into(), "hamok".into(), [0; 32]);
+        let network = &mut Network::new("a".into(), "hamok".into(), [0; 32]);
         let mut refused = BTreeMap::new();
         let mut level = |host: usize, now| {
-            context.io.now = now;
-            report(&mut refused, context, &HandshakeError::NotHamok, &format!("host{host}:1"));
-            let Some(Output::Notice(level, _)) = context.io.outputs.pop() else {
+            network.context.now = now;
+            report(&mut refused, network, &HandshakeError::NotHamok, &format!("host{host}:1"));
+            let Some(Output::Notice(level, _)) = network.context.outputs.pop() else {
                 panic!("no line")
             };
             level

@@ -7,8 +7,9 @@ use hamok::Envelope;
 
 use super::frame::damaged;
 use super::queue::Queue;
+use crate::machine::context::Context;
 use crate::machine::io::Cause;
-use crate::machine::network::sockets::{Io, MAX_SILENCE, Socket, timed_out, write_frame};
+use crate::machine::network::sockets::{MAX_SILENCE, Socket, Sockets, timed_out, write_frame};
 
 pub(crate) struct Receiver {
     socket: Socket,
@@ -26,13 +27,18 @@ const PROGRESS_BYTES: usize = 8 << 10;
 const PROGRESS_TIME: Duration = Duration::from_secs(2);
 
 /// Sends the messages for which the connection has room.
-pub(crate) fn send(io: &mut Io, socket: &Socket, queue: &mut Queue) -> Result<(), Cause> {
-    io.check(socket)?;
-    if !io.input(socket).is_empty() {
+pub(crate) fn send(
+    context: &mut Context,
+    sockets: &mut Sockets,
+    socket: &Socket,
+    queue: &mut Queue,
+) -> Result<(), Cause> {
+    sockets.check(socket)?;
+    if !sockets.input(socket).is_empty() {
         return Err(damaged());
     }
-    let room = MAX_UNSENT.saturating_sub(io.unsent(socket));
-    io.send(socket, |output| {
+    let room = MAX_UNSENT.saturating_sub(sockets.unsent(socket));
+    sockets.send(context, socket, |output| {
         while output.len() < room
             && let Some(message) = queue.take()
         {
@@ -42,7 +48,7 @@ pub(crate) fn send(io: &mut Io, socket: &Socket, queue: &mut Queue) -> Result<()
     });
     if room > 0 && !queue.is_empty() {
         // An adapter that writes everything at once only reports that with the next step.
-        io.step_again();
+        context.step_again();
     }
     Ok(())
 }
@@ -58,29 +64,30 @@ impl Receiver {
     /// would wait for its retransmission timer, but it replaces a closed connection at once.
     pub(crate) fn poll(
         &mut self,
-        io: &mut Io,
+        context: &mut Context,
+        sockets: &mut Sockets,
         reconnected_at: Duration,
         deliver: &mut dyn FnMut(&[u8]) -> Result<(), Cause>,
     ) -> Result<(), Cause> {
-        let (socket, now) = (&self.socket, io.now);
-        while let Some(frame) = io.take_frame(socket).map_err(|_| damaged())? {
+        let (socket, now) = (&self.socket, context.now);
+        while let Some(frame) = sockets.take_frame(socket).map_err(|_| damaged())? {
             deliver(&frame)?;
-            (self.since, self.checked) = (now, (now, io.input(socket).len()));
+            (self.since, self.checked) = (now, (now, sockets.input(socket).len()));
         }
-        io.check(socket)?;
-        let bytes = io.input(socket).len();
+        sockets.check(socket)?;
+        let bytes = sockets.input(socket).len();
         if bytes == 0 {
             let is_late = reconnected_at >= self.since + PROGRESS_TIME;
             self.checked = (now, 0);
-            return if is_late || io.is_due(self.since + MAX_SILENCE) {
+            return if is_late || context.is_due(self.since + MAX_SILENCE) {
                 Err(timed_out())
             } else {
                 Ok(())
             };
         }
         let (checked_at, before) = self.checked;
-        if io.is_due(checked_at + PROGRESS_TIME) {
-            if has_flipped_length(io.input(socket)) {
+        if context.is_due(checked_at + PROGRESS_TIME) {
+            if has_flipped_length(sockets.input(socket)) {
                 return Err(damaged());
             }
             if before > 0 && bytes < before + PROGRESS_BYTES {
@@ -107,9 +114,10 @@ mod tests {
 
     #[test]
     fn messages_wait_while_the_unsent_bytes_are_at_the_limit() {
-        let (mut io, mut queue) = (Io::new([0; 32]), queue(2, 0));
-        let socket = io.adopt(Connection(1));
-        io.send(&socket, |output| output.resize(MAX_UNSENT + 1, 0));
+        let (mut context, mut queue) = (Context::new([0; 32]), queue(2, 0));
+        let mut sockets = Sockets::default();
+        let socket = sockets.adopt(Connection(1));
+        sockets.send(&mut context, &socket, |output| output.resize(MAX_UNSENT + 1, 0));
         // The bytes that the system takes, whether a message follows, and whether one still waits.
         for (taken, sends, waits) in [
             (0, false, true),
@@ -118,10 +126,10 @@ mod tests {
             (1, false, true),
             (MAX_UNSENT, true, false),
         ] {
-            io.outputs.clear();
-            io.on_sent(Connection(1), taken);
-            assert_eq!(send(&mut io, &socket, &mut queue), Ok(()));
-            assert_eq!((!io.outputs.is_empty(), !queue.is_empty()), (sends, waits));
+            context.outputs.clear();
+            sockets.on_sent(Connection(1), taken, context.now);
+            assert_eq!(send(&mut context, &mut sockets, &socket, &mut queue), Ok(()));
+            assert_eq!((!context.outputs.is_empty(), !queue.is_empty()), (sends, waits));
         }
     }
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use hamok::{Bundle, Envelope, Ticks};
 
+use crate::machine::context::Context;
 use crate::machine::io::Output;
-use crate::machine::network::sockets::Io;
 
 pub(crate) struct Queue {
     /// The last envelopes, to which more may be added, and the uptime of the node before it sent them.
@@ -60,29 +60,29 @@ impl Queue {
     }
 
     /// Adds an envelope. It waits for [`end_bundle`](Self::end_bundle), so that later ones can join it.
-    pub(crate) fn add(&mut self, io: &mut Io, envelope: &Envelope, uptime: Ticks) {
+    pub(crate) fn add(&mut self, context: &mut Context, envelope: &Envelope, uptime: Ticks) {
         if !self.bundle.as_mut().is_some_and(|(bundle, _)| bundle.add(envelope)) {
-            self.end_bundle(io);
+            self.end_bundle(context);
             let buffer = self.spare.pop().unwrap_or_default();
             self.bundle = Some((Bundle::with_buffer(envelope, buffer), uptime));
         }
     }
 
     /// Queues the last envelopes, or drops them if the queue is full.
-    pub(crate) fn end_bundle(&mut self, io: &mut Io) {
+    pub(crate) fn end_bundle(&mut self, context: &mut Context) {
         let Some((bundle, uptime)) = self.bundle.take() else { return };
         let (may_overtake, mut bytes) = (bundle.may_overtake(), bundle.into_bytes());
         let kind = usize::from(may_overtake);
-        self.used_at = io.now;
+        self.used_at = context.now;
         if self.bytes[kind] > 0 && self.bytes[kind] + bytes.len() > MAX_BYTES[kind] {
-            return io.outputs.push(Output::MessageDropped);
+            return context.outputs.push(Output::MessageDropped);
         }
         // The unused bytes of a buffer do not count, so only a few messages may keep them.
         if self.waiting.len() + self.backlog.len() > MAX_SPARE {
             bytes.shrink_to_fit();
         }
         self.bytes[kind] += bytes.len();
-        self.waiting.push_back(Queued { bytes, may_overtake, uptime, queued_at: io.now });
+        self.waiting.push_back(Queued { bytes, may_overtake, uptime, queued_at: context.now });
     }
 
     /// Returns the next message for the connection. Pass it to [`on_written`](Self::on_written) later.
@@ -154,12 +154,12 @@ pub(super) mod tests {
 
     /// Queues messages, each of which finds a spare buffer of this size.
     pub(crate) fn queue(messages: usize, capacity: usize) -> Queue {
-        let (mut queue, mut io, envelope) =
-            (Queue::new(Duration::ZERO), Io::new([0; 32]), envelope());
+        let (mut queue, mut context, envelope) =
+            (Queue::new(Duration::ZERO), Context::new([0; 32]), envelope());
         for _ in 0..messages {
             queue.spare.push(Vec::with_capacity(capacity));
-            queue.add(&mut io, &envelope, Ticks::ZERO);
-            queue.end_bundle(&mut io);
+            queue.add(&mut context, &envelope, Ticks::ZERO);
+            queue.end_bundle(&mut context);
         }
         queue
     }
@@ -181,7 +181,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_full_queue_drops_messages_until_one_is_written() {
-        let (mut io, envelope) = (Io::new([0; 32]), envelope());
+        let (mut context, envelope) = (Context::new([0; 32]), envelope());
         let bundle = Bundle::with_buffer(&envelope, Vec::new());
         let (may_overtake, size) = (bundle.may_overtake(), bundle.into_bytes().len());
         let kind = usize::from(may_overtake);
@@ -192,11 +192,14 @@ pub(super) mod tests {
             queue.bytes[kind] -= room;
             for dropped in [5 - accepted, 4] {
                 for _ in 0..5 {
-                    queue.add(&mut io, &envelope, Ticks::ZERO);
-                    queue.end_bundle(&mut io);
+                    queue.add(&mut context, &envelope, Ticks::ZERO);
+                    queue.end_bundle(&mut context);
                 }
-                assert!(io.outputs.iter().all(|it| matches!(it, Output::MessageDropped)));
-                assert_eq!((queue.waiting.len(), io.outputs.drain(..).len()), (accepted, dropped));
+                assert!(context.outputs.iter().all(|it| matches!(it, Output::MessageDropped)));
+                assert_eq!(
+                    (queue.waiting.len(), context.outputs.drain(..).len()),
+                    (accepted, dropped)
+                );
                 let message = queue.take().expect("some are waiting");
                 queue.on_written(message);
             }

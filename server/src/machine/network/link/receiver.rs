@@ -6,8 +6,9 @@ use hamok::MAX_ENVELOPE_BYTES;
 
 use super::frame::{Frame, Kind, damaged};
 use super::window::{MIN_BYTES, Window};
+use crate::machine::context::Context;
 use crate::machine::io::Cause;
-use crate::machine::network::sockets::{Io, MAX_SILENCE, Socket, release_memory, timed_out};
+use crate::machine::network::sockets::{MAX_SILENCE, Socket, Sockets, release_memory, timed_out};
 
 /// What has arrived of a stream. It outlasts a connection that is replaced.
 #[derive(Debug, Default)]
@@ -42,17 +43,22 @@ const SPARE_BYTES: usize = 64 << 10;
 
 impl Receiver {
     /// Returns a receiver once the sender uses this connection.
-    pub(crate) fn start(io: &mut Io, socket: &Socket) -> Result<Option<Self>, Cause> {
-        let Some(frame) = Frame::take(io.input(socket))? else { return Ok(None) };
+    pub(crate) fn start(
+        context: &mut Context,
+        sockets: &mut Sockets,
+        socket: &Socket,
+    ) -> Result<Option<Self>, Cause> {
+        let Some(frame) = Frame::take(sockets.input(socket))? else { return Ok(None) };
         let ([id, position], socket) = (frame.numbers(Kind::Start)?, socket.clone());
         let (acknowledged, window) = (position, Window::new(Duration::ZERO));
-        Ok(Some(Self { socket, id, position, acknowledged, window, due: None, since: io.now }))
+        Ok(Some(Self { socket, id, position, acknowledged, window, due: None, since: context.now }))
     }
 
     /// Passes each message that has arrived to `deliver`.
     pub(crate) fn poll(
         &mut self,
-        io: &mut Io,
+        context: &mut Context,
+        sockets: &mut Sockets,
         stream: &mut Stream,
         deliver: &mut dyn FnMut(&[u8]) -> Result<(), Cause>,
     ) -> Result<(), Cause> {
@@ -62,7 +68,7 @@ impl Receiver {
         if self.position > stream.position {
             return Err(Cause::Unreachable("it continues a stream whose start is missing".into()));
         }
-        let (now, input) = (io.now, io.input(&self.socket));
+        let (now, input) = (context.now, sockets.input(&self.socket));
         while let Some(frame) = Frame::take(input)? {
             self.position += frame.size();
             self.since = now;
@@ -74,17 +80,19 @@ impl Receiver {
             }
         }
         release_memory(input);
-        io.check(&self.socket)?;
+        sockets.check(&self.socket)?;
         let open = usize::try_from(self.position - self.acknowledged).unwrap_or(usize::MAX);
         // Below this, no sender waits for an acknowledgement.
         let is_much = open >= (self.window.size(now) / 4).clamp(MIN_BYTES, MAX_OPEN_BYTES);
-        if self.due.take_if(|due| is_much || io.is_due(*due)).is_some() {
-            io.send(&self.socket, |output| Kind::Received.write_numbers([self.position], output));
+        if self.due.take_if(|due| is_much || context.is_due(*due)).is_some() {
+            sockets.send(context, &self.socket, |output| {
+                Kind::Received.write_numbers([self.position], output)
+            });
             self.acknowledged = self.position;
             self.window.on_arrived(open, now);
         }
         // The sender detects a frame that makes no progress, and replaces the connection.
-        if io.is_due(self.since + MAX_SILENCE) { Err(timed_out()) } else { Ok(()) }
+        if context.is_due(self.since + MAX_SILENCE) { Err(timed_out()) } else { Ok(()) }
     }
 }
 
@@ -120,21 +128,25 @@ mod tests {
 
     #[test]
     fn acknowledgements_become_rarer_and_never_block_the_sender() {
-        let (mut io, mut stream) = (Io::new([0; 32]), Stream::default());
-        let socket = io.adopt(Connection(1));
-        Kind::Start.write_numbers([7, 0], io.input(&socket));
-        let mut receiver = Receiver::start(&mut io, &socket).ok().flatten().expect("it starts");
+        let (mut context, mut stream) = (Context::new([0; 32]), Stream::default());
+        let mut sockets = Sockets::default();
+        let socket = sockets.adopt(Connection(1));
+        Kind::Start.write_numbers([7, 0], sockets.input(&socket));
+        let mut receiver =
+            Receiver::start(&mut context, &mut sockets, &socket).ok().flatten().expect("it starts");
         let mut of_sender = Window::new(Duration::ZERO);
         for _ in 0..2 {
-            io.now += Duration::from_secs(1);
+            context.now += Duration::from_secs(1);
             let (mut open, mut acknowledged) = (0, Vec::new());
             while acknowledged.len() < 20 {
-                assert!(open < of_sender.size(io.now), "{acknowledged:?}");
-                Kind::Whole.write(&[0; 4088], io.input(&socket));
+                assert!(open < of_sender.size(context.now), "{acknowledged:?}");
+                Kind::Whole.write(&[0; 4088], sockets.input(&socket));
                 open += 4096;
-                receiver.poll(&mut io, &mut stream, &mut |_| Ok(())).expect("it is intact");
-                if io.outputs.pop().is_some() {
-                    of_sender.on_arrived(open, io.now);
+                receiver
+                    .poll(&mut context, &mut sockets, &mut stream, &mut |_| Ok(()))
+                    .expect("it is intact");
+                if context.outputs.pop().is_some() {
+                    of_sender.on_arrived(open, context.now);
                     acknowledged.push(std::mem::take(&mut open));
                 }
             }

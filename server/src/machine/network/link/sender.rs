@@ -8,8 +8,9 @@ use bytes::{Buf, BytesMut};
 use super::frame::{Frame, Kind, MAX_CONTENT, damaged, ends_with_frame};
 use super::queue::Queue;
 use super::window::{self, Window};
+use crate::machine::context::Context;
 use crate::machine::io::Cause;
-use crate::machine::network::sockets::{Io, MAX_STALL, Socket, release_memory, timed_out};
+use crate::machine::network::sockets::{MAX_STALL, Socket, Sockets, release_memory, timed_out};
 
 /// Sends the messages of a queue.
 pub(crate) struct Sender {
@@ -52,37 +53,48 @@ impl State {
 }
 
 impl Sender {
-    pub(crate) fn new(io: &mut Io, socket: Socket, round_trip: Duration) -> Self {
+    pub(crate) fn new(
+        context: &mut Context,
+        sockets: &mut Sockets,
+        socket: Socket,
+        round_trip: Duration,
+    ) -> Self {
         let mut sender = Self {
             socket,
-            id: io.random(),
+            id: context.random(),
             acknowledged: 0,
             unacknowledged: BytesMut::new(),
             written: 0,
             window: Window::new(round_trip),
-            waiting_since: io.now,
+            waiting_since: context.now,
             measures_round_trip: false,
             patience: SILENCE,
             blocked: None,
         };
-        sender.start(io);
+        sender.start(context, sockets);
         sender
     }
 
     /// Continues the stream on another connection.
-    pub(crate) fn continue_on(&mut self, io: &mut Io, socket: Socket, round_trip: Duration) {
+    pub(crate) fn continue_on(
+        &mut self,
+        context: &mut Context,
+        sockets: &mut Sockets,
+        socket: Socket,
+        round_trip: Duration,
+    ) {
         (self.socket, self.window) = (socket, Window::new(round_trip));
         self.patience = (2 * self.patience).min(MAX_STALL);
-        self.start(io);
+        self.start(context, sockets);
     }
 
-    fn start(&mut self, io: &mut Io) {
-        io.allow_envelopes(&self.socket);
-        io.send(&self.socket, |output| {
+    fn start(&mut self, context: &mut Context, sockets: &mut Sockets) {
+        sockets.allow_envelopes(&self.socket);
+        sockets.send(context, &self.socket, |output| {
             Kind::Start.write_numbers([self.id, self.acknowledged], output);
             output.extend_from_slice(&self.unacknowledged);
         });
-        self.waiting_since = io.now;
+        self.waiting_since = context.now;
     }
 
     pub(crate) fn is_acknowledged(&self) -> bool {
@@ -90,34 +102,43 @@ impl Sender {
     }
 
     /// Reads the acknowledgements, and writes what the window allows.
-    pub(crate) fn poll(&mut self, io: &mut Io, queue: &mut Queue) -> Result<State, Cause> {
-        self.read_acknowledgements(io)?;
-        io.check(&self.socket)?;
-        self.write(io, queue);
+    pub(crate) fn poll(
+        &mut self,
+        context: &mut Context,
+        sockets: &mut Sockets,
+        queue: &mut Queue,
+    ) -> Result<State, Cause> {
+        self.read_acknowledgements(context, sockets)?;
+        sockets.check(&self.socket)?;
+        self.write(context, sockets, queue);
         let overdue = self.waiting_since + self.patience + 2 * self.window.round_trip();
-        if self.is_acknowledged() || !io.is_due(overdue) {
-            return self.check_progress(io, queue).map(|()| State::Flowing);
+        if self.is_acknowledged() || !context.is_due(overdue) {
+            return self.check_progress(context, queue).map(|()| State::Flowing);
         }
         self.blocked = None;
-        if io.is_due(overdue + MAX_STALL) { Err(timed_out()) } else { Ok(State::Silent) }
+        if context.is_due(overdue + MAX_STALL) { Err(timed_out()) } else { Ok(State::Silent) }
     }
 
     /// Fails if acknowledgements arrive, but do not open the window. The receiver then counts fewer bytes
     /// than were sent, because something on the way has removed frames.
-    fn check_progress(&mut self, io: &mut Io, queue: &Queue) -> Result<(), Cause> {
+    fn check_progress(&mut self, context: &mut Context, queue: &Queue) -> Result<(), Cause> {
         let open = self.unacknowledged.len();
         self.blocked
             .take_if(|(_, before)| queue.backlog.is_empty() || open + MAX_CONTENT <= *before);
         if !queue.backlog.is_empty()
-            && io.is_due(self.blocked.get_or_insert((io.now, open)).0 + MAX_STALL)
+            && context.is_due(self.blocked.get_or_insert((context.now, open)).0 + MAX_STALL)
         {
             return Err(Cause::Unreachable("its data makes no progress".into()));
         }
         Ok(())
     }
 
-    fn read_acknowledgements(&mut self, io: &mut Io) -> Result<(), Cause> {
-        let (now, input) = (io.now, io.input(&self.socket));
+    fn read_acknowledgements(
+        &mut self,
+        context: &mut Context,
+        sockets: &mut Sockets,
+    ) -> Result<(), Cause> {
+        let (now, input) = (context.now, sockets.input(&self.socket));
         while let Some(frame) = Frame::take(input)? {
             let [position] = frame.numbers(Kind::Received)?;
             let bytes = position.checked_sub(self.acknowledged).and_then(|it| it.try_into().ok());
@@ -138,11 +159,11 @@ impl Sender {
     }
 
     /// Writes what the window allows. A message overtakes only those that remain in the backlog.
-    fn write(&mut self, io: &mut Io, queue: &mut Queue) {
+    fn write(&mut self, context: &mut Context, sockets: &mut Sockets, queue: &mut Queue) {
         if queue.is_empty() {
             return;
         }
-        let (before, window) = (self.unacknowledged.len(), self.window.size(io.now));
+        let (before, window) = (self.unacknowledged.len(), self.window.size(context.now));
         self.write_pieces(queue, window);
         while self.unacknowledged.len() < 2 * window::MAX_BYTES
             && let Some(message) = queue.take()
@@ -155,9 +176,11 @@ impl Sender {
                 self.write_pieces(queue, window);
             }
         }
-        io.send(&self.socket, |output| output.extend_from_slice(&self.unacknowledged[before..]));
+        sockets.send(context, &self.socket, |output| {
+            output.extend_from_slice(&self.unacknowledged[before..])
+        });
         if before == 0 {
-            (self.waiting_since, self.measures_round_trip) = (io.now, true);
+            (self.waiting_since, self.measures_round_trip) = (context.now, true);
         }
     }
 

@@ -7,13 +7,15 @@ use hamok::{Envelope, NodeId};
 
 use super::addresses::Addresses;
 use super::routes::Routes;
-use super::sockets::Io;
+use super::sockets::Sockets;
+use crate::machine::context::{Context, SLICE};
 use crate::machine::identity::card::{Card, Profile, Progress};
 use crate::machine::identity::own::Own;
 
 /// What the state machines of the network share.
-pub(crate) struct Context {
-    pub(crate) io: Io,
+pub(crate) struct Network {
+    pub(crate) context: Context,
+    pub(super) sockets: Sockets,
     pub(crate) own: Own,
     /// The address at which other servers reach this one.
     pub(crate) address: String,
@@ -40,10 +42,11 @@ pub(crate) struct Bypass {
     pub(crate) unsurveyed: BTreeSet<String>,
 }
 
-impl Context {
+impl Network {
     pub(crate) fn new(address: String, cluster: String, random: [u8; 32]) -> Self {
         Self {
-            io: Io::new(random),
+            context: Context::new(random),
+            sockets: Sockets::default(),
             own: Own::new(NodeId::new(0), Profile::default()),
             address,
             cluster,
@@ -56,12 +59,21 @@ impl Context {
         }
     }
 
+    /// Closes the connections that were dropped or have failed. Returns the time until the next step,
+    /// which is at most `limit`.
+    pub(crate) fn end_step(&mut self, limit: Duration) -> Duration {
+        self.sockets.end_step(&mut self.context);
+
+        let limit = if self.sockets.is_empty() { limit } else { limit.min(SLICE) };
+        self.context.end_step(limit)
+    }
+
     /// Returns how this server describes itself.
     pub(crate) fn card(&self) -> Card {
         let Self { addresses, own, .. } = self;
         let members = addresses.members().map(|(id, address)| (id, address.to_owned())).collect();
         let disks = addresses.members().filter_map(|(id, _)| Some((id, addresses.has_disk(id)?)));
-        let contacts = own.visitors(self.io.now).map(|card| card.address.clone()).collect();
+        let contacts = own.visitors(self.context.now).map(|card| card.address.clone()).collect();
         let profile = Profile { contacts, disks: disks.collect(), ..own.profile.clone() };
         let (address, has_group) = (self.address.clone(), profile.group.is_some());
         Card { id: own.id, address, has_group, members, profile: Some(profile) }
