@@ -8,10 +8,24 @@ use crate::machine::io::Level;
 
 #[derive(Debug, Default)]
 pub(crate) struct Problems {
-    /// What the latest surveys have found, and since when.
-    suspected: Option<(ProblemKind, Duration)>,
-    /// The last line, its time, and the time until it is repeated.
-    logged: Option<(Problem, Duration, Duration)>,
+    suspected: Option<Suspicion>,
+    logged: Option<Line>,
+}
+
+/// What the latest surveys have found.
+#[derive(Debug)]
+struct Suspicion {
+    kind: ProblemKind,
+    since: Duration,
+}
+
+/// The last line in the log.
+#[derive(Debug)]
+struct Line {
+    problem: Problem,
+    at: Duration,
+    /// The time until it is repeated.
+    delay: Duration,
 }
 
 /// How long a problem must last. Servers that start or elect a leader pass through some.
@@ -29,8 +43,11 @@ impl Problems {
     ) -> Option<Problem> {
         let before = self.suspected.take();
         let kind = found.as_ref()?.kind();
-        let since = before.filter(|it| it.0 == kind).map_or(now, |it| it.1);
-        self.suspected = Some((kind, since));
+        let since = match before {
+            Some(before) if before.kind == kind => before.since,
+            Some(_) | None => now,
+        };
+        self.suspected = Some(Suspicion { kind, since });
         let is_certain = matches!(kind, ProblemKind::SecondGroup | ProblemKind::CopiedData)
             || kind == ProblemKind::Waiting && is_founding;
         found.filter(|_| is_certain || now - since >= GRACE)
@@ -42,21 +59,32 @@ impl Problems {
         problem: Option<Problem>,
         now: Duration,
     ) -> Option<(Level, Problem)> {
-        let before = self.logged.take();
-        let problem = problem?;
-        let delay = match &before {
-            Some((last, at, delay)) if last.kind() == problem.kind() => {
-                if now - *at < if *last == problem { *delay } else { GRACE } {
-                    self.logged = before;
-                    return None;
-                }
-                if *last == problem { MAX_REPETITION.min(*delay * 2) } else { *delay }
-            }
-            Some(_) | None => FIRST_REPETITION,
+        let Some(problem) = problem else {
+            self.logged = None;
+            return None;
         };
-        self.logged = Some((problem.clone(), now, delay));
-        let waiting = if delay > FIRST_REPETITION { Level::Warn } else { Level::Info };
-        Some((if problem.kind() == ProblemKind::Waiting { waiting } else { Level::Error }, problem))
+
+        let mut delay = FIRST_REPETITION;
+        if let Some(last) = &self.logged
+            && last.problem.kind() == problem.kind()
+        {
+            let is_repetition = last.problem == problem;
+            let pause = if is_repetition { last.delay } else { GRACE };
+            if now - last.at < pause {
+                return None;
+            }
+            delay = if is_repetition { MAX_REPETITION.min(last.delay * 2) } else { last.delay };
+        }
+        self.logged = Some(Line { problem: problem.clone(), at: now, delay });
+
+        let level = if problem.kind() != ProblemKind::Waiting {
+            Level::Error
+        } else if delay > FIRST_REPETITION {
+            Level::Warn
+        } else {
+            Level::Info
+        };
+        Some((level, problem))
     }
 }
 

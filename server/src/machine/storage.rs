@@ -20,13 +20,20 @@ pub(crate) struct Storage {
     pub(crate) path: PathBuf,
     /// The number of jobs without a result, not counting writes.
     awaited: u32,
-    /// The last write, and the time since which the disk has confirmed none. `None` if all writes are
-    /// durable.
-    unconfirmed: Option<(WriteId, Duration)>,
+    /// `None` if all writes are durable.
+    unconfirmed: Option<Unconfirmed>,
     /// Whether it was logged that the disk is late with its next confirmation.
     has_warned: bool,
     /// The longest wait that has ended since it was last taken.
     longest_wait: Duration,
+}
+
+/// The writes that the disk has not confirmed.
+#[derive(Clone, Copy, Debug)]
+struct Unconfirmed {
+    last: WriteId,
+    /// The time since which the disk has confirmed none.
+    since: Duration,
 }
 
 /// A write that takes longer causes a warning, and the server does not count as ready.
@@ -52,8 +59,8 @@ impl Storage {
         if !self.has_disk {
             return Some(write.id());
         }
-        self.unconfirmed =
-            Some((write.id(), self.unconfirmed.map_or(context.now, |(_, since)| since)));
+        let since = self.unconfirmed.map_or(context.now, |earlier| earlier.since);
+        self.unconfirmed = Some(Unconfirmed { last: write.id(), since });
         context.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
         None
     }
@@ -64,13 +71,22 @@ impl Storage {
     }
 
     pub(crate) fn on_persisted(&mut self, id: WriteId, now: Duration) {
-        (self.longest_wait, self.has_warned) = (self.longest_wait.max(self.wait(now)), false);
-        self.unconfirmed = self.unconfirmed.filter(|it| it.0 != id).map(|(last, _)| (last, now));
+        self.longest_wait = self.longest_wait.max(self.wait(now));
+        self.has_warned = false;
+
+        let Some(unconfirmed) = &mut self.unconfirmed else { return };
+        if unconfirmed.last == id {
+            self.unconfirmed = None;
+        } else {
+            // The disk makes progress, so the later writes get the full time.
+            unconfirmed.since = now;
+        }
     }
 
     /// A disk that has failed ignores some jobs, but not the last one.
     pub(crate) fn on_closed(&mut self) {
-        (self.awaited, self.unconfirmed) = (0, None);
+        self.awaited = 0;
+        self.unconfirmed = None;
     }
 
     pub(crate) fn is_busy(&self) -> bool {
@@ -83,8 +99,10 @@ impl Storage {
 
     /// Returns whether the disk has failed to respond. Logs a warning long before that.
     pub(crate) fn has_timed_out(&mut self, context: &mut Context) -> bool {
-        let Some((_, since)) = self.unconfirmed else { return false };
-        if context.is_due(since + SLOW_WRITE_TIME) && !mem::replace(&mut self.has_warned, true) {
+        let Some(Unconfirmed { since, .. }) = self.unconfirmed else { return false };
+
+        if context.is_due(since + SLOW_WRITE_TIME) && !self.has_warned {
+            self.has_warned = true;
             let path = self.path.display();
             context.log(Level::Warn, format!("the disk does not respond; check it path={path}"));
         }
@@ -102,6 +120,6 @@ impl Storage {
     }
 
     fn wait(&self, now: Duration) -> Duration {
-        self.unconfirmed.map_or(Duration::ZERO, |(_, since)| now - since)
+        self.unconfirmed.map_or(Duration::ZERO, |unconfirmed| now - unconfirmed.since)
     }
 }

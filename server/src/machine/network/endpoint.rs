@@ -88,7 +88,9 @@ impl Endpoint {
     /// Queues an envelope that the node has sent after this uptime. It is dropped if its receiver is slow
     /// or has no known address. The node repeats what is still needed.
     pub(crate) fn send(&mut self, envelope: &Envelope, uptime: Ticks) {
-        self.network.bypass.copies.iter_mut().for_each(|copies| copies.push(envelope.clone()));
+        if let Some(copies) = &mut self.network.bypass.copies {
+            copies.push(envelope.clone());
+        }
         self.network.context.trace(|| Trace::Sent(envelope.clone()));
         self.connect(envelope.to());
         if let Some(link) = self.links.get_mut(&envelope.to()) {
@@ -112,10 +114,10 @@ impl Endpoint {
     /// Writes the queued messages. Returns the nodes whose processes were found to have ended.
     pub(crate) fn flush(&mut self) -> Vec<NodeId> {
         self.hold_displaced();
+        self.links.retain(|id, _| !self.network.bypass.local.contains(id));
+
         let mut ended = Vec::new();
-        self.links.retain(|id, link| {
-            !self.network.bypass.local.contains(id) && link.poll(&mut self.network, &mut ended)
-        });
+        self.links.retain(|_, link| link.poll(&mut self.network, &mut ended));
         ended
     }
 
@@ -147,6 +149,8 @@ impl Endpoint {
 
     /// Ends all connections.
     pub(crate) fn close(&mut self) {
-        (self.visits, self.incoming, self.links) = Default::default();
+        self.visits = Visits::default();
+        self.incoming = Incoming::default();
+        self.links.clear();
     }
 }

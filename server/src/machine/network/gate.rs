@@ -46,34 +46,46 @@ impl Gate {
 
     /// Returns the verdict, unless it depends on the former process of the seat.
     fn check_identity(&self, network: &mut Network) -> Option<Verdict> {
-        let (me, Hello { card: visitor, purpose, .. }) = (network.card(), &self.hello);
+        let me = network.card();
+        let Hello { card: visitor, purpose, .. } = &self.hello;
         if visitor.is_foreign_to(&me) {
             // The deployment may have two groups. Surveys then reach the other one, and report it.
-            if me.reports(|it| !it.seeds.is_empty()) {
+            if me.reports(|profile| !profile.seeds.is_empty()) {
                 network.has_news |= network.own.record_visit(visitor, network.context.now);
             }
             return Some(Err(HandshakeError::OtherGroup));
         }
+
         // In the first release, a node that searches for its group may not have its final id.
         let is_anonymous = visitor.profile.is_none() && *purpose == Purpose::Search;
         if *purpose == Purpose::Probe || is_anonymous || visitor.is_same_process(&me) {
             return Some(Ok(()));
         }
+
         if competes(&me, visitor) {
             network.own.record_claim(visitor);
         }
-        network.has_news |= network.own.record_visit(visitor, network.context.now) && !me.has_group;
+        let is_news = network.own.record_visit(visitor, network.context.now);
+        if is_news && !me.has_group {
+            network.has_news = true;
+        }
+
+        if visitor.id != me.id {
+            return None;
+        }
+        if me.is_running() || *purpose == Purpose::Messages {
+            return Some(Err(HandshakeError::SeatTaken { by: me.to_string() }));
+        }
         // Two processes that are starting compare their cards.
-        let is_taken = me.is_running() || *purpose == Purpose::Messages;
-        let refusal = || Err(HandshakeError::SeatTaken { by: me.to_string() });
-        (visitor.id == me.id).then(|| if is_taken { refusal() } else { Ok(()) })
+        Some(Ok(()))
     }
 
     /// Accepts the visitor, or asks the process that may run in its seat. None has replied at `silent`.
     fn check_seat(&mut self, network: &mut Network, silent: Option<String>) -> Option<Verdict> {
         let Hello { card: visitor, purpose, .. } = &self.hello;
-        let holder = network.addresses.other_holder(visitor);
-        if let Some(holder) = holder.filter(|it| Some(it) != silent.as_ref()) {
+        if let Some(holder) = network.addresses.other_holder(visitor)
+            && silent.as_ref() != Some(&holder)
+        {
             self.probe = Some(Dial::probe(network, &holder, PROBE_TIMEOUT));
             return self.poll(network);
         }

@@ -44,7 +44,10 @@ enum Replacement {
     Unneeded,
     Opening(Redial),
     /// It is used from this time on.
-    Ready(Box<Greeted>, Duration),
+    Ready {
+        greeted: Box<Greeted>,
+        at: Duration,
+    },
 }
 
 /// The time after which an unused link is closed.
@@ -58,9 +61,14 @@ const GRACE: Duration = Duration::from_millis(30);
 
 impl Link {
     pub(super) fn new(id: NodeId, now: Duration) -> Self {
-        let (queue, state, backoff) =
-            (Queue::new(now), State::Paused(now), Backoff::new(MAX_PAUSE));
-        Self { id, queue, state, connected_at: None, backoff, refusal: String::new() }
+        Self {
+            id,
+            queue: Queue::new(now),
+            state: State::Paused(now),
+            connected_at: None,
+            backoff: Backoff::new(MAX_PAUSE),
+            refusal: String::new(),
+        }
     }
 
     /// Returns the uptime at which the node sent the oldest message that waits for a working link.
@@ -107,8 +115,10 @@ impl Link {
             self.state = State::Opening(Redial::with_lookup(network, self.id));
         }
         self.open(network, ended);
+
         if let Err(cause) = self.send(network) {
-            let (id, now) = (self.id, network.context.now);
+            let id = self.id;
+            let now = network.context.now;
             network.context.log(Level::Debug, format!("a connection ended id={id} error={cause}"));
             self.queue.drop_backlog();
             self.state = if self.connected_at.is_some_and(|at| now - at > SHORT_CONNECTION) {
@@ -133,14 +143,16 @@ impl Link {
                 Ok(greeted) => return self.on_connected(network, greeted),
                 Err(error) => error,
             };
-            let (address, problem) = (network.address_of(self.id), error.to_string());
+            let address = network.address_of(self.id);
+            let problem = error.to_string();
             let is_new = error.is_refusal() && problem != self.refusal;
             let level = if is_new { Level::Warn } else { Level::Debug };
             network.context.log(level, format!("cannot connect to {address}: {problem}"));
             if is_new {
                 self.refusal = problem;
             }
-            if error.is_from_ended_process() && self.connected_at.take().is_some() {
+            if error.is_from_ended_process() && self.connected_at.is_some() {
+                self.connected_at = None;
                 ended.push(self.id);
             }
             self.queue.drop_older_than(network.context.now.saturating_sub(2 * ATTEMPT_DELAY));
@@ -148,13 +160,16 @@ impl Link {
     }
 
     fn on_connected(&mut self, network: &mut Network, greeted: Greeted) {
-        let (now, features) = (network.context.now, greeted.features);
+        let now = network.context.now;
+        let features = greeted.features;
         // Messages from the time of an outage would only delay later ones. The handshakes of TCP, TLS and
         // the servers need three round trips.
         let age = 2 * ATTEMPT_DELAY + 5 * greeted.round_trip;
         self.queue.drop_older_than(now.saturating_sub(age));
         self.queue.splits_bundles = features & BUNDLES == 0;
-        (self.connected_at, self.refusal) = (Some(now), String::new());
+        self.connected_at = Some(now);
+        self.refusal.clear();
+
         self.state = if features & STREAMS == 0 {
             network.reconnected_at = now;
             State::Plain(greeted.socket)
@@ -194,10 +209,14 @@ impl Link {
             && let Some(result) = redial.poll(network)
         {
             if let Ok(greeted) = result {
-                *replacement = Replacement::Ready(Box::new(greeted), network.context.now + GRACE);
+                *replacement = Replacement::Ready {
+                    greeted: Box::new(greeted),
+                    at: network.context.now + GRACE,
+                };
             }
         }
-        if let Replacement::Ready(greeted, at) = replacement
+
+        if let Replacement::Ready { greeted, at } = replacement
             && network.context.is_due(*at)
         {
             if greeted.features != features {

@@ -43,7 +43,8 @@ impl Routes {
 
     pub(super) fn on_connected(&mut self, address: &str, target: &str, round_trip: Duration) {
         if let Some(route) = self.0.get_mut(address) {
-            (route.used, route.round_trip) = (Some(target.into()), round_trip.min(MAX_ROUND_TRIP));
+            route.used = Some(target.into());
+            route.round_trip = round_trip.min(MAX_ROUND_TRIP);
         }
     }
 }

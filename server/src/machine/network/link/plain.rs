@@ -15,8 +15,10 @@ pub(crate) struct Receiver {
     socket: Socket,
     /// When the last message arrived.
     since: Duration,
-    /// When the progress of a frame was last checked, and its bytes at that time.
-    checked: (Duration, usize),
+    /// When the progress of a frame was last checked.
+    checked_at: Duration,
+    /// The bytes of that frame at that time.
+    checked_bytes: usize,
 }
 
 /// Further messages wait in the queue while the system has not taken this many bytes.
@@ -55,7 +57,7 @@ pub(crate) fn send(
 
 impl Receiver {
     pub(crate) fn new(socket: Socket, now: Duration) -> Self {
-        Self { socket, since: now, checked: (now, 0) }
+        Self { socket, since: now, checked_at: now, checked_bytes: 0 }
     }
 
     /// Passes each message that has arrived to `deliver`.
@@ -69,33 +71,36 @@ impl Receiver {
         reconnected_at: Duration,
         deliver: &mut dyn FnMut(&[u8]) -> Result<(), Cause>,
     ) -> Result<(), Cause> {
-        let (socket, now) = (&self.socket, context.now);
-        while let Some(frame) = sockets.take_frame(socket).map_err(|_| damaged())? {
+        let now = context.now;
+        while let Some(frame) = sockets.take_frame(&self.socket).map_err(|_| damaged())? {
             deliver(&frame)?;
-            (self.since, self.checked) = (now, (now, sockets.input(socket).len()));
+            self.since = now;
+            self.record_progress(now, sockets.input(&self.socket).len());
         }
-        sockets.check(socket)?;
-        let bytes = sockets.input(socket).len();
-        if bytes == 0 {
+        sockets.check(&self.socket)?;
+
+        let incomplete = sockets.input(&self.socket);
+        if incomplete.is_empty() {
+            self.record_progress(now, 0);
             let is_late = reconnected_at >= self.since + PROGRESS_TIME;
-            self.checked = (now, 0);
-            return if is_late || context.is_due(self.since + MAX_SILENCE) {
-                Err(timed_out())
-            } else {
-                Ok(())
-            };
-        }
-        let (checked_at, before) = self.checked;
-        if context.is_due(checked_at + PROGRESS_TIME) {
-            if has_flipped_length(sockets.input(socket)) {
-                return Err(damaged());
-            }
-            if before > 0 && bytes < before + PROGRESS_BYTES {
+            if is_late || context.is_due(self.since + MAX_SILENCE) {
                 return Err(timed_out());
             }
-            self.checked = (now, bytes);
+        } else if context.is_due(self.checked_at + PROGRESS_TIME) {
+            if has_flipped_length(incomplete) {
+                return Err(damaged());
+            }
+            if self.checked_bytes > 0 && incomplete.len() < self.checked_bytes + PROGRESS_BYTES {
+                return Err(timed_out());
+            }
+            self.record_progress(now, incomplete.len());
         }
         Ok(())
+    }
+
+    fn record_progress(&mut self, now: Duration, bytes: usize) {
+        self.checked_at = now;
+        self.checked_bytes = bytes;
     }
 }
 
@@ -103,7 +108,9 @@ impl Receiver {
 fn has_flipped_length(frame: &[u8]) -> bool {
     let Some((length, content)) = frame.split_first_chunk() else { return false };
     let lengths = (0..u32::BITS).map(|bit| (u32::from_be_bytes(*length) & !(1 << bit)) as usize);
-    lengths.filter_map(|length| content.get(..length)).any(|it| Envelope::decode(it).is_ok())
+    lengths
+        .filter_map(|length| content.get(..length))
+        .any(|message| Envelope::decode(message).is_ok())
 }
 
 #[cfg(test)]

@@ -49,9 +49,17 @@ impl Receiver {
         socket: &Socket,
     ) -> Result<Option<Self>, Cause> {
         let Some(frame) = Frame::take(sockets.input(socket))? else { return Ok(None) };
-        let ([id, position], socket) = (frame.numbers(Kind::Start)?, socket.clone());
-        let (acknowledged, window) = (position, Window::new(Duration::ZERO));
-        Ok(Some(Self { socket, id, position, acknowledged, window, due: None, since: context.now }))
+        let [id, position] = frame.numbers(Kind::Start)?;
+
+        Ok(Some(Self {
+            socket: socket.clone(),
+            id,
+            position,
+            acknowledged: position,
+            window: Window::new(Duration::ZERO),
+            due: None,
+            since: context.now,
+        }))
     }
 
     /// Passes each message that has arrived to `deliver`.
@@ -68,7 +76,9 @@ impl Receiver {
         if self.position > stream.position {
             return Err(Cause::Unreachable("it continues a stream whose start is missing".into()));
         }
-        let (now, input) = (context.now, sockets.input(&self.socket));
+
+        let now = context.now;
+        let input = sockets.input(&self.socket);
         while let Some(frame) = Frame::take(input)? {
             self.position += frame.size();
             self.since = now;
@@ -80,19 +90,30 @@ impl Receiver {
             }
         }
         release_memory(input);
+
         sockets.check(&self.socket)?;
+        self.acknowledge(context, sockets);
+
+        // The sender detects a frame that makes no progress, and replaces the connection.
+        if context.is_due(self.since + MAX_SILENCE) { Err(timed_out()) } else { Ok(()) }
+    }
+
+    /// Acknowledges the frames that have arrived, if they are many or have waited long enough.
+    fn acknowledge(&mut self, context: &mut Context, sockets: &mut Sockets) {
         let open = usize::try_from(self.position - self.acknowledged).unwrap_or(usize::MAX);
+        debug_assert_eq!(self.due.is_some(), open > 0, "exactly the open frames have a deadline");
         // Below this, no sender waits for an acknowledgement.
-        let is_much = open >= (self.window.size(now) / 4).clamp(MIN_BYTES, MAX_OPEN_BYTES);
-        if self.due.take_if(|due| is_much || context.is_due(*due)).is_some() {
+        let is_much = open >= (self.window.size(context.now) / 4).clamp(MIN_BYTES, MAX_OPEN_BYTES);
+
+        let Some(due) = self.due else { return };
+        if is_much || context.is_due(due) {
             sockets.send(context, &self.socket, |output| {
                 Kind::Received.write_numbers([self.position], output)
             });
             self.acknowledged = self.position;
-            self.window.on_arrived(open, now);
+            self.due = None;
+            self.window.on_arrived(open, context.now);
         }
-        // The sender detects a frame that makes no progress, and replaces the connection.
-        if context.is_due(self.since + MAX_SILENCE) { Err(timed_out()) } else { Ok(()) }
     }
 }
 

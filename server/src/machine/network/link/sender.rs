@@ -1,6 +1,5 @@
 //! The sending end of a stream.
 
-use std::mem;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
@@ -31,8 +30,15 @@ pub(crate) struct Sender {
     /// The time for an acknowledgement. It doubles with each replacement that brings no progress,
     /// since a link may need longer for a single frame.
     patience: Duration,
-    /// Since when the backlog waits for the window, and the unacknowledged bytes at that time.
-    blocked: Option<(Duration, usize)>,
+    blocked: Option<Blocked>,
+}
+
+/// The moment since which the backlog waits for the window.
+#[derive(Clone, Copy)]
+struct Blocked {
+    since: Duration,
+    /// The unacknowledged bytes at that time.
+    open: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,7 +89,8 @@ impl Sender {
         socket: Socket,
         round_trip: Duration,
     ) {
-        (self.socket, self.window) = (socket, Window::new(round_trip));
+        self.socket = socket;
+        self.window = Window::new(round_trip);
         self.patience = (2 * self.patience).min(MAX_STALL);
         self.start(context, sockets);
     }
@@ -111,10 +118,13 @@ impl Sender {
         self.read_acknowledgements(context, sockets)?;
         sockets.check(&self.socket)?;
         self.write(context, sockets, queue);
+
         let overdue = self.waiting_since + self.patience + 2 * self.window.round_trip();
         if self.is_acknowledged() || !context.is_due(overdue) {
-            return self.check_progress(context, queue).map(|()| State::Flowing);
+            self.check_progress(context, queue)?;
+            return Ok(State::Flowing);
         }
+
         self.blocked = None;
         if context.is_due(overdue + MAX_STALL) { Err(timed_out()) } else { Ok(State::Silent) }
     }
@@ -122,12 +132,20 @@ impl Sender {
     /// Fails if acknowledgements arrive, but do not open the window. The receiver then counts fewer bytes
     /// than were sent, because something on the way has removed frames.
     fn check_progress(&mut self, context: &mut Context, queue: &Queue) -> Result<(), Cause> {
+        if queue.backlog.is_empty() {
+            self.blocked = None;
+            return Ok(());
+        }
+
         let open = self.unacknowledged.len();
-        self.blocked
-            .take_if(|(_, before)| queue.backlog.is_empty() || open + MAX_CONTENT <= *before);
-        if !queue.backlog.is_empty()
-            && context.is_due(self.blocked.get_or_insert((context.now, open)).0 + MAX_STALL)
-        {
+        let blocked = match self.blocked {
+            // Less than one piece has arrived since then.
+            Some(before) if open + MAX_CONTENT > before.open => before,
+            Some(_) | None => Blocked { since: context.now, open },
+        };
+        self.blocked = Some(blocked);
+
+        if context.is_due(blocked.since + MAX_STALL) {
             return Err(Cause::Unreachable("its data makes no progress".into()));
         }
         Ok(())
@@ -138,22 +156,29 @@ impl Sender {
         context: &mut Context,
         sockets: &mut Sockets,
     ) -> Result<(), Cause> {
-        let (now, input) = (context.now, sockets.input(&self.socket));
+        let now = context.now;
+        let input = sockets.input(&self.socket);
         while let Some(frame) = Frame::take(input)? {
             let [position] = frame.numbers(Kind::Received)?;
-            let bytes = position.checked_sub(self.acknowledged).and_then(|it| it.try_into().ok());
+            let bytes = position.checked_sub(self.acknowledged).ok_or_else(damaged)?;
+            let bytes = usize::try_from(bytes).map_err(|_| damaged())?;
             // A position within a frame shows that the receiver has missed others.
-            let bytes =
-                bytes.filter(|it| self.unacknowledged.get(..*it).is_some_and(ends_with_frame));
-            let bytes = bytes.ok_or_else(damaged)?;
+            let is_valid = self.unacknowledged.get(..bytes).is_some_and(ends_with_frame);
+            if !is_valid {
+                return Err(damaged());
+            }
+
             self.unacknowledged.advance(bytes);
             self.acknowledged = position;
+            release_memory(&mut self.unacknowledged);
+
             self.window.on_arrived(bytes, now);
-            if mem::take(&mut self.measures_round_trip) && bytes > 0 {
+            if self.measures_round_trip && bytes > 0 {
                 self.window.on_round_trip(now - self.waiting_since);
             }
-            (self.waiting_since, self.patience) = (now, SILENCE);
-            release_memory(&mut self.unacknowledged);
+            self.measures_round_trip = false;
+            self.waiting_since = now;
+            self.patience = SILENCE;
         }
         Ok(())
     }
@@ -163,7 +188,8 @@ impl Sender {
         if queue.is_empty() {
             return;
         }
-        let (before, window) = (self.unacknowledged.len(), self.window.size(context.now));
+        let before = self.unacknowledged.len();
+        let window = self.window.size(context.now);
         self.write_pieces(queue, window);
         while self.unacknowledged.len() < 2 * window::MAX_BYTES
             && let Some(message) = queue.take()
@@ -180,7 +206,8 @@ impl Sender {
             output.extend_from_slice(&self.unacknowledged[before..])
         });
         if before == 0 {
-            (self.waiting_since, self.measures_round_trip) = (context.now, true);
+            self.waiting_since = context.now;
+            self.measures_round_trip = true;
         }
     }
 

@@ -11,9 +11,15 @@ use std::time::Duration;
 pub(super) struct Window {
     /// The shortest round trip so far.
     round_trip: Duration,
-    arrivals: VecDeque<(Duration, usize)>,
+    arrivals: VecDeque<Arrival>,
     /// The sum of `arrivals`.
     arrived: usize,
+}
+
+#[derive(Debug)]
+struct Arrival {
+    at: Duration,
+    bytes: usize,
 }
 
 const DELAY: Duration = Duration::from_millis(50);
@@ -34,17 +40,22 @@ impl Window {
     }
 
     pub(super) fn on_arrived(&mut self, bytes: usize, now: Duration) {
-        self.arrivals.push_back((now, bytes));
+        self.arrivals.push_back(Arrival { at: now, bytes });
         self.arrived += bytes;
     }
 
     pub(super) fn size(&mut self, now: Duration) -> usize {
-        while let Some(&(at, bytes)) = self.arrivals.front()
+        while let Some(&Arrival { at, bytes }) = self.arrivals.front()
             && now - at > self.round_trip + DELAY
         {
             self.arrivals.pop_front();
             self.arrived -= bytes;
         }
+        debug_assert!(
+            !self.arrivals.is_empty() || self.arrived == 0,
+            "`arrived` is the sum of `arrivals`"
+        );
+
         (MIN_BYTES + self.arrived).min(MAX_BYTES)
     }
 }
