@@ -61,7 +61,8 @@ impl Log {
         };
         // A killed process may have left it, and it may fill the disk.
         files.attempt(Operation::Remove(File::NewLog)).await;
-        let (mut reader, mut offset) = (FileReader::new(), 0);
+        let mut reader = FileReader::new();
+        let mut offset = 0;
         loop {
             let piece = files.read(File::Log, offset, PART_BYTES).await?;
             if piece.is_empty() {
@@ -78,7 +79,9 @@ impl Log {
         if let Err(error @ RestoreError::IncompleteSnapshot) = reader.check_end() {
             return Ok(Some(Err(error)));
         }
-        (self.state, self.bytes) = (state, reader.outline().valid_bytes);
+
+        self.state = state;
+        self.bytes = reader.outline().valid_bytes;
         Ok(reader.into_stored().map(|stored| Ok(Box::new(stored))))
     }
 
@@ -111,11 +114,15 @@ impl Log {
                 write.encode_to(&mut self.buffer);
             }
             match files.jobs.pop_front() {
-                Some(Job::Write(next)) if count < MAX_BATCH => (write, count) = (next, count + 1),
-                other => {
-                    other.into_iter().for_each(|job| files.jobs.push_front(job));
+                Some(Job::Write(next)) if count < MAX_BATCH => {
+                    write = next;
+                    count += 1;
+                }
+                Some(other) => {
+                    files.jobs.push_front(other);
                     break id;
                 }
+                None => break id,
             }
         };
         if !self.buffer.is_empty() {
@@ -261,7 +268,8 @@ impl Replacement {
         size: u64,
         end: u64,
     ) -> io::Result<bool> {
-        let (limit, mut is_complete) = (self.bytes.saturating_add(size), false);
+        let limit = self.bytes.saturating_add(size);
+        let mut is_complete = false;
         while self.bytes < limit && !is_complete {
             let mut piece = self.frames.next().unwrap_or_default();
             while piece.len() < MIN_WRITE_BYTES

@@ -86,8 +86,13 @@ impl Relay {
         network.own = Own::new(peer.id, profile);
         host.addresses.learn(&network.card());
         host.bypass.local.insert(peer.id);
-        let (endpoint, (progress, inputs, outgoing)) = (Endpoint::new(network), Default::default());
-        self.guests.insert(number, Guest { endpoint, progress, inputs, outgoing });
+        let guest = Guest {
+            endpoint: Endpoint::new(network),
+            progress: Progress::default(),
+            inputs: Vec::new(),
+            outgoing: Vec::new(),
+        };
+        self.guests.insert(number, guest);
         self.checked_at = None;
     }
 
@@ -100,12 +105,16 @@ impl Relay {
 
     /// Records the last entry that a guest has applied, and whether it is ready.
     pub fn set_progress(&mut self, number: u64, index: u64, is_ready: bool) {
-        self.guests.entry(number).and_modify(|it| it.progress = Progress { index, is_ready });
+        if let Some(guest) = self.guests.get_mut(&number) {
+            guest.progress = Progress { index, is_ready };
+        }
     }
 
     /// Adds an input about the connections of a guest.
     pub fn push(&mut self, number: u64, input: Input) {
-        self.guests.entry(number).and_modify(|guest| guest.inputs.push(input));
+        if let Some(guest) = self.guests.get_mut(&number) {
+            guest.inputs.push(input);
+        }
     }
 
     /// Adds an input for the node of the server.
@@ -139,13 +148,17 @@ impl Relay {
         let needs_copies = self.copies_envelopes || !self.guests.is_empty();
         self.server.machine.endpoint.network.bypass.copies = needs_copies.then(Vec::new);
         let mut wait = self.server.step(inputs, outputs);
-        for envelope in
-            self.server.machine.endpoint.network.bypass.copies.take().into_iter().flatten()
-        {
-            self.outputs.extend(self.copies_envelopes.then(|| GuestOutput::Copy(envelope.clone())));
-            let receiver = self.number_of(envelope.to());
-            self.outputs.extend(receiver.map(|number| GuestOutput::Deliver(number, envelope)));
+        let copies = self.server.machine.endpoint.network.bypass.copies.take();
+
+        for envelope in copies.unwrap_or_default() {
+            if self.copies_envelopes {
+                self.outputs.push(GuestOutput::Copy(envelope.clone()));
+            }
+            if let Some(number) = self.number_of(envelope.to()) {
+                self.outputs.push(GuestOutput::Deliver(number, envelope));
+            }
         }
+
         let now = self.server.overview().now();
         let servers = self.check_members(now);
         for (number, guest) in &mut self.guests {
@@ -203,11 +216,18 @@ impl Guest {
         mem::swap(&mut endpoint.network.addresses, &mut host.addresses);
         endpoint.network.own.profile.has_leader = host.own.profile.has_leader;
         endpoint.network.context.begin_step(now);
-        inputs.drain(..).for_each(|input| drop(endpoint.take_input(input.into())));
+        for input in inputs.drain(..) {
+            endpoint.take_input(input.into());
+        }
         endpoint.greet(&|| *progress);
         endpoint.receive(&mut |envelope| outputs.push(GuestOutput::Deliver(number, envelope)));
-        servers.iter().for_each(|id| endpoint.connect(*id));
-        outgoing.drain(..).for_each(|envelope| endpoint.send(&envelope, Ticks::ZERO));
+
+        for id in servers {
+            endpoint.connect(*id);
+        }
+        for envelope in outgoing.drain(..) {
+            endpoint.send(&envelope, Ticks::ZERO);
+        }
         endpoint.flush();
         let network = &mut endpoint.network;
         mem::swap(&mut network.addresses, &mut host.addresses);

@@ -39,25 +39,26 @@ pub(crate) type Verdict = Result<Option<Recovery>, RecoverError>;
 
 impl Observer {
     pub(crate) fn new(election_timeout: Duration, lock_timeout: Duration, now: Duration) -> Self {
-        let (was_first, had_leader, is_superseded) = Default::default();
         Self {
             election_timeout,
             lock_timeout,
             had_majority_at: now,
-            was_first,
-            had_leader,
-            is_superseded,
+            was_first: false,
+            had_leader: false,
+            is_superseded: false,
         }
     }
 
     pub(crate) fn on_leader(&mut self) {
-        (self.had_leader, self.is_superseded) = (true, false);
+        self.had_leader = true;
+        self.is_superseded = false;
     }
 
     /// Returns the problem of a server that has a group, and how it would recover.
     pub(crate) fn on_survey(
         &mut self,
-        (me, status): (&Card, &Status),
+        me: &Card,
+        status: &Status,
         survey: &Survey,
         now: Duration,
     ) -> (Option<Problem>, Verdict) {
@@ -68,8 +69,12 @@ impl Observer {
         let successor = survey.cards().find(|card| card.is_foreign_to(me) && has_leader(card));
         let is_led = status.leader.is_some() || diagnosis::has_leader(me, survey);
         self.is_superseded = successor.is_some() && !is_led && !self.had_leader;
-        if is_led || !self.is_superseded && !voters.is_empty() && voters.is_quorum(is_present) {
-            (self.had_majority_at, self.was_first) = (now, false);
+
+        let has_majority =
+            !self.is_superseded && !voters.is_empty() && voters.is_quorum(is_present);
+        if is_led || has_majority {
+            self.had_majority_at = now;
+            self.was_first = false;
             let problem = successor.map(second_group).or_else(|| self.slow_network(status, survey));
             let problem = problem.or_else(|| diagnosis::delay(me, status, survey));
             return (problem, Err(RecoverError::HasMajority));
@@ -82,7 +87,8 @@ impl Observer {
             return (Some(Problem::new(ProblemKind::MajorityLost, text)), Ok(Some(Recovery::Join)));
         }
         // A recovered log outranks the one that it was made from, also before its group has a leader.
-        let first = survey.cards().filter(|card| rank(card) > rank(me)).max_by_key(|it| rank(it));
+        let first =
+            survey.cards().filter(|card| rank(card) > rank(me)).max_by_key(|card| rank(card));
         // One survey may miss a survivor, which closes its connections when it recovers.
         let was_first = std::mem::replace(&mut self.was_first, first.is_none());
         let verdict = match first {
@@ -119,8 +125,9 @@ impl Observer {
         let own = |peer| (peer == status.identity.peer).then_some(Duration::ZERO);
         let round_trip = |peer: Peer| own(peer).or(survey.round_trips.get(&peer.id).copied());
         let voters = &status.configuration;
-        let suffices =
-            |limit: &Duration| voters.is_quorum(|it| round_trip(it).is_some_and(|it| it <= *limit));
+        let suffices = |limit: &Duration| {
+            voters.is_quorum(|peer| round_trip(peer).is_some_and(|time| time <= *limit))
+        };
         let time = voters.voters().filter_map(round_trip).filter(suffices).min()?;
         (time > self.election_timeout / 2).then(|| {
             // Rounded, since a changed text is logged again.

@@ -32,7 +32,8 @@ pub struct MemberReport {
 
 /// Combines the card of this server with the replies of the others.
 pub(crate) fn reports<'a>(
-    (me, own): (&Card, &Own),
+    me: &Card,
+    own: &Own,
     members: &Configuration,
     replies: impl Iterator<Item = &'a Card> + Clone,
     now: Duration,
@@ -48,11 +49,11 @@ pub(crate) fn reports<'a>(
             peer,
             address: card.map(|card| &card.address).or(known).cloned(),
             missing_for: card.is_none().then(|| now - since),
-            is_ready: card.is_some() && progress.is_none_or(|it| it.is_ready),
-            index: progress.map(|it| it.index),
-            max_snapshot_bytes: condition.map(|it| it.max_snapshot_bytes),
-            clients: condition.and_then(|it| it.clients),
-            findings: condition.map_or_else(Vec::new, |it| it.findings.clone()),
+            is_ready: card.is_some() && progress.is_none_or(|progress| progress.is_ready),
+            index: progress.map(|progress| progress.index),
+            max_snapshot_bytes: condition.map(|condition| condition.max_snapshot_bytes),
+            clients: condition.and_then(|condition| condition.clients),
+            findings: condition.map_or_else(Vec::new, |condition| condition.findings.clone()),
         }
     };
     members.peers().map(report).collect()

@@ -310,7 +310,7 @@ pub(crate) fn member_reports<'a>(
 ) -> Vec<MemberReport> {
     let now = network.context.now;
     let me = network.card_with(progress(slot, storage.is_hung(now)));
-    members::reports((&me, &network.own), &slot.status().configuration, replies, now)
+    members::reports(&me, &network.own, &slot.status().configuration, replies, now)
 }
 
 fn progress(slot: &impl Slot, is_disk_hung: bool) -> Progress {

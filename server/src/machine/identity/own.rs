@@ -53,26 +53,33 @@ impl Own {
 
     pub(crate) fn record_survey(
         &mut self,
-        (me, survey): (&Card, &Survey),
+        me: &Card,
+        survey: &Survey,
         members: &Configuration,
         now: Duration,
     ) {
-        let replies = |peer| survey.cards().any(|card| card.is_of(peer) && !card.is_foreign_to(me));
-        let missing = members.peers().filter(|peer| !replies(*peer));
-        let since = |peer| self.missing_since.get(&peer).copied().unwrap_or(now);
-        self.missing_since = missing.map(|peer| (peer, since(peer))).collect();
-        let is_outside = |card: &&Card| {
-            card.is_running()
-                && !card.is_foreign_to(me)
-                && !members.peers().any(|it| card.is_of(it))
-        };
-        let age = |card: &Card| {
-            let before = self.outsiders.get(&card.address);
-            before.map_or(Duration::ZERO, |age| *age + (now - self.surveyed_at))
-        };
-        let outsiders = survey.cards().filter(is_outside);
-        self.outsiders = outsiders.map(|card| (card.address.clone(), age(card))).collect();
-        (self.survey, self.surveyed_at) = (survey.clone(), now);
+        let related = || survey.cards().filter(|card| !card.is_foreign_to(me));
+
+        let mut missing_since = BTreeMap::new();
+        for peer in members.peers() {
+            if !related().any(|card| card.is_of(peer)) {
+                missing_since.insert(peer, self.missing_since.get(&peer).copied().unwrap_or(now));
+            }
+        }
+        self.missing_since = missing_since;
+
+        let mut outsiders = BTreeMap::new();
+        for card in related() {
+            if card.is_running() && !members.peers().any(|peer| card.is_of(peer)) {
+                let before = self.outsiders.get(&card.address);
+                let age = before.map_or(Duration::ZERO, |age| *age + (now - self.surveyed_at));
+                outsiders.insert(card.address.clone(), age);
+            }
+        }
+        self.outsiders = outsiders;
+
+        self.survey = survey.clone();
+        self.surveyed_at = now;
     }
 
     /// Records that a server has connected. Returns whether it is new, or has made progress towards
@@ -83,7 +90,9 @@ impl Own {
         self.visitors.push_front((card.clone(), now));
         self.visitors.truncate(MAX_VISITORS);
         let progress = |card: &Card| {
-            card.profile.as_ref().map(|it| (it.is_running, it.group, it.founders.clone()))
+            card.profile
+                .as_ref()
+                .map(|profile| (profile.is_running, profile.group, profile.founders.clone()))
         };
         before.is_none_or(|(before, _)| progress(&before) != progress(card))
     }
@@ -91,7 +100,8 @@ impl Own {
     pub(crate) fn on_leader_changed(&mut self, has_leader: bool, now: Duration) {
         if has_leader || self.profile.has_leader {
             self.claimants.clear();
-            (self.profile.has_lost_majority, self.leaderless_since) = (false, now);
+            self.profile.has_lost_majority = false;
+            self.leaderless_since = now;
         }
         self.profile.has_leader = has_leader;
     }

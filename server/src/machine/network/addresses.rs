@@ -33,17 +33,23 @@ impl Addresses {
     pub(crate) fn learn(&mut self, card: &Card) {
         self.set(card.id, card.address.clone());
         self.processes.insert(card.id, card.process());
-        card.members.iter().for_each(|(id, address)| self.add(*id, address.clone()));
+        for (id, address) in &card.members {
+            self.add(*id, address.clone());
+        }
+
         let Some(profile) = &card.profile else { return };
         self.disks.insert(card.id, profile.has_disk);
-        for (id, has_disk) in profile.disks.iter().filter(|(id, _)| self.known.contains_key(id)) {
-            self.disks.entry(*id).or_insert(*has_disk);
+        for (id, has_disk) in &profile.disks {
+            if self.known.contains_key(id) {
+                self.disks.entry(*id).or_insert(*has_disk);
+            }
         }
     }
 
     /// Returns the address at which another process may run in the seat of this one.
     pub(super) fn other_holder(&self, card: &Card) -> Option<String> {
-        let is_other = self.processes.get(&card.id).is_some_and(|it| *it != card.process());
+        let is_other =
+            self.processes.get(&card.id).is_some_and(|process| *process != card.process());
         self.known.get(&card.id).filter(|address| is_other || **address != card.address).cloned()
     }
 
@@ -89,7 +95,8 @@ impl Addresses {
                 self.known.insert(*id, address.clone());
             }
         }
-        (self.members, self.has_changed) = (members, true);
+        self.members = members;
+        self.has_changed = true;
     }
 
     /// Returns the members whose addresses are known.

@@ -57,12 +57,19 @@ pub(super) struct Redial {
     id: NodeId,
     dials: Vec<Dial>,
     next_at: Duration,
-    /// When the last dial began, and the number of arrivals before it.
-    last: (Duration, u64),
+    /// When the last dial began.
+    dialed_at: Duration,
+    /// The number of arrivals before that dial.
+    arrivals: u64,
     backoff: Backoff,
-    lookup: Option<(String, Query)>,
-    /// The address of the last lookup, and when that began.
-    looked_up: Option<(String, Duration)>,
+    last_lookup: Option<LastLookup>,
+}
+
+struct LastLookup {
+    address: String,
+    begun: Duration,
+    /// `None` once its result has arrived.
+    query: Option<Query>,
 }
 
 pub(super) type Dialed = Result<Greeted, HandshakeError>;
@@ -79,7 +86,8 @@ const MIN_DELAY: Duration = Duration::from_millis(20);
 impl Attempt {
     pub(super) fn new(
         network: &mut Network,
-        (address, target): (&str, String),
+        address: &str,
+        target: String,
         purpose: Purpose,
         deadline: Duration,
     ) -> Self {
@@ -132,8 +140,9 @@ impl Dial {
     }
 
     fn follow(&mut self, route: Route) {
-        (self.lookup, self.delay, self.targets) =
-            (None, route.attempt_delay(), route.targets.into());
+        self.lookup = None;
+        self.delay = route.attempt_delay();
+        self.targets = route.targets.into();
     }
 
     pub(super) fn poll(&mut self, network: &mut Network) -> Option<Dialed> {
@@ -148,19 +157,33 @@ impl Dial {
                 }
             }
         }
-        while let Some((attempt, result)) = take_ready(&mut self.attempts, |it| it.poll(network)) {
+        // A failure lets the next target begin at once.
+        while let Some((attempt, result)) =
+            take_ready(&mut self.attempts, |attempt| attempt.poll(network))
+        {
             match result.and_then(|greeted| self.accept(network, &attempt.target, greeted)) {
                 Ok(greeted) => return Some(Ok(greeted)),
                 Err(error) => self.on_failure(error),
             }
         }
+
         while !self.targets.is_empty() && network.context.is_due(self.next_at) {
-            let target = (self.address.as_str(), self.targets.pop_front()?);
-            self.attempts.push(Attempt::new(network, target, self.purpose, self.deadline));
+            let target = self.targets.pop_front().expect("a target remains");
+            self.attempts.push(Attempt::new(
+                network,
+                &self.address,
+                target,
+                self.purpose,
+                self.deadline,
+            ));
             self.next_at = network.context.now + self.delay;
         }
-        let none = || Cause::Unreachable("the name has no address".into()).into();
-        self.attempts.is_empty().then(|| Err(self.error.take().unwrap_or_else(none)))
+        if !self.attempts.is_empty() {
+            return None;
+        }
+
+        let no_address = || Cause::Unreachable("the name has no address".into()).into();
+        Some(Err(self.error.take().unwrap_or_else(no_address)))
     }
 
     fn accept(&self, network: &mut Network, target: &str, greeted: Greeted) -> Dialed {
@@ -175,7 +198,9 @@ impl Dial {
     fn on_failure(&mut self, error: HandshakeError) {
         // The reply of a server explains most, then that of its host.
         let rank = |error: &HandshakeError| (error.is_refusal(), error.is_from_ended_process());
-        self.error = self.error.take().into_iter().chain([error]).max_by_key(rank);
+        if self.error.as_ref().is_none_or(|earlier| rank(&error) >= rank(earlier)) {
+            self.error = Some(error);
+        }
         self.next_at = Duration::ZERO;
     }
 }
@@ -183,14 +208,22 @@ impl Dial {
 impl Redial {
     /// Begins with the targets that are known.
     pub(super) fn new(network: &Network, id: NodeId) -> Self {
-        let (now, backoff) = (network.context.now, Backoff::new(REDIAL_PAUSE));
-        let last = (now, network.arrivals);
-        Self { id, dials: Vec::new(), next_at: now, last, backoff, lookup: None, looked_up: None }
+        let now = network.context.now;
+        Self {
+            id,
+            dials: Vec::new(),
+            next_at: now,
+            dialed_at: now,
+            arrivals: network.arrivals,
+            backoff: Backoff::new(REDIAL_PAUSE),
+            last_lookup: None,
+        }
     }
 
     /// Begins with a lookup, so that a new connection follows a name that has changed.
     pub(super) fn with_lookup(network: &mut Network, id: NodeId) -> Self {
-        let (address, now) = (network.address_of(id), network.context.now);
+        let address = network.address_of(id);
+        let now = network.context.now;
         let next_at = now + network.routes.known(&address).attempt_delay();
         let lookup = Some(network.sockets.resolve(&mut network.context, &address, false));
         let dials = vec![Dial { lookup, ..Dial::new(address, Some(id), now + CONNECT_TIMEOUT) }];
@@ -207,42 +240,56 @@ impl Redial {
             }
             return Some(result);
         }
-        if self.dials.is_empty() && self.last.1 != network.arrivals {
-            self.next_at = self.next_at.min(self.last.0 + MIN_DELAY);
+
+        // A server that has connected meanwhile may be the one that was not reachable.
+        if self.dials.is_empty() && self.arrivals != network.arrivals {
+            self.next_at = self.next_at.min(self.dialed_at + MIN_DELAY);
         }
         if !network.context.is_due(self.next_at) {
             return None;
         }
-        let (address, now) = (network.address_of(self.id), network.context.now);
+
+        self.dial(network);
+        self.poll(network)
+    }
+
+    /// Begins a dial with the targets that are known, and a lookup if one is due.
+    fn dial(&mut self, network: &mut Network) {
+        let now = network.context.now;
+        let address = network.address_of(self.id);
         let route = network.routes.known(&address);
-        (self.next_at, self.last) = (now + route.attempt_delay(), (now, network.arrivals));
-        let pause = if self.lookup.is_some() { CONNECT_TIMEOUT } else { REDIAL_PAUSE };
-        if self.looked_up.as_ref().is_none_or(|(last, at)| *last != address || now >= *at + pause) {
-            self.lookup = Some((
-                address.clone(),
-                network.sockets.resolve(&mut network.context, &address, false),
-            ));
-            self.looked_up = Some((address.clone(), now));
+        self.next_at = now + route.attempt_delay();
+        self.dialed_at = now;
+        self.arrivals = network.arrivals;
+
+        let needs_lookup = self.last_lookup.as_ref().is_none_or(|last| {
+            let pause = if last.query.is_some() { CONNECT_TIMEOUT } else { REDIAL_PAUSE };
+            last.address != address || now >= last.begun + pause
+        });
+        if needs_lookup {
+            let query = Some(network.sockets.resolve(&mut network.context, &address, false));
+            self.last_lookup = Some(LastLookup { address: address.clone(), begun: now, query });
         }
+
         if !route.targets.is_empty() {
             let mut dial = Dial::new(address, Some(self.id), now + REDIAL_TIMEOUT);
             dial.follow(route);
             self.dials.push(dial);
         }
-        self.poll(network)
     }
 
     fn poll_lookup(&mut self, network: &mut Network) {
-        let Some((address, query)) = &self.lookup else { return };
+        let Some(lookup) = &mut self.last_lookup else { return };
+        let Some(query) = &lookup.query else { return };
         let Some(result) = network.sockets.take_targets(query) else { return };
+        lookup.query = None;
+
         // After a failure, the earlier result remains.
-        if let Ok(targets) = result {
-            if network.routes.known(address).targets.is_empty() && !targets.is_empty() {
-                self.next_at = Duration::ZERO;
-            }
-            network.routes.on_resolved(address, targets);
+        let Ok(targets) = result else { return };
+        if network.routes.known(&lookup.address).targets.is_empty() && !targets.is_empty() {
+            self.next_at = Duration::ZERO;
         }
-        self.lookup = None;
+        network.routes.on_resolved(&lookup.address, targets);
     }
 }
 
@@ -251,7 +298,10 @@ pub(super) fn take_ready<T, R>(
     items: &mut Vec<T>,
     mut poll: impl FnMut(&mut T) -> Option<R>,
 ) -> Option<(T, R)> {
-    let mut all = items.iter_mut().enumerate();
-    let (position, result) = all.find_map(|(position, item)| Some((position, poll(item)?)))?;
-    Some((items.remove(position), result))
+    for position in 0..items.len() {
+        if let Some(result) = poll(&mut items[position]) {
+            return Some((items.remove(position), result));
+        }
+    }
+    None
 }

@@ -99,7 +99,8 @@ pub(super) enum HandshakeError {
 
 /// Introduces this node to the one that accepted the connection.
 pub(super) fn introduce(network: &mut Network, socket: &Socket, purpose: Purpose) {
-    let (Card { id, address, profile, .. }, is_probe) = (network.card(), purpose == Purpose::Probe);
+    let Card { id, address, profile, .. } = network.card();
+    let is_probe = purpose == Purpose::Probe;
     let purpose = if is_probe { Purpose::Search } else { purpose };
     let introduction = Introduction { cluster: network.cluster.clone(), id, address, purpose };
     send(network, socket, &introduction, Extension { profile, is_probe });
@@ -176,14 +177,21 @@ fn send<T: Serialize>(network: &mut Network, socket: &Socket, message: &T, exten
 }
 
 fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
-    // Nodes ignore the bytes after those that they can decode.
-    let progress = extension.profile.as_ref().and_then(|profile| profile.progress);
+    let profile = extension.profile.as_ref();
+    let progress = profile.and_then(|profile| profile.progress);
     let start = [MAGIC, &[VERSION]].concat();
-    let end = extension.profile.as_ref().map(|it| (it.last_entry, it.condition.clone()));
-    let end = end.filter(|end| *end != (None, None));
-    let frame = postcard::to_extend(&(message, FEATURES, extension, progress), start);
-    let frame = end.iter().fold(frame, |frame, it| postcard::to_extend(it, frame?));
-    frame.expect("it is plain data")
+    let frame = postcard::to_extend(&(message, FEATURES, &extension, progress), start)
+        .expect("it is plain data");
+
+    // Nodes ignore the bytes after those that they can decode.
+    match profile {
+        Some(Profile { last_entry, condition, .. })
+            if last_entry.is_some() || condition.is_some() =>
+        {
+            postcard::to_extend(&(last_entry, condition), frame).expect("it is plain data")
+        }
+        Some(_) | None => frame,
+    }
 }
 
 fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<(T, u64, Extension), HandshakeError> {
@@ -202,7 +210,8 @@ fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<(T, u64, Extension
     if let Some(profile) = &mut extension.profile {
         let (progress, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
         let (last_entry, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
-        (profile.progress, profile.last_entry) = (progress, last_entry);
+        profile.progress = progress;
+        profile.last_entry = last_entry;
         profile.condition = postcard::from_bytes(rest).unwrap_or(None);
     }
     Ok((message, features, extension))

@@ -23,9 +23,16 @@ pub(super) struct Incoming {
 
 struct Sender {
     address: String,
-    /// Once the connection has ended: until when a replacement may continue the stream.
-    source: Result<Source, Duration>,
+    state: State,
     stream: Stream,
+}
+
+enum State {
+    Connected(Source),
+    /// The connection has ended. Until this time, a replacement may continue the stream.
+    Interrupted {
+        until: Duration,
+    },
 }
 
 /// A connection on which messages arrive.
@@ -40,61 +47,80 @@ const MAX_CONNECTIONS: usize = 256;
 impl Incoming {
     /// Receives the messages of a node on this connection, in place of the former one.
     pub(super) fn admit(&mut self, network: &mut Network, card: &Card, source: Source) {
-        if matches!(&source, Source::Stream(it) if self.ended.contains(&it.id)) {
+        if let Source::Stream(receiver) = &source
+            && self.ended.contains(&receiver.id)
+        {
             return;
         }
+
         let stream = self.senders.remove(&card.id).map(|former| former.stream).unwrap_or_default();
         if self.senders.len() < MAX_CONNECTIONS {
             let address = card.address.clone();
             network.context.log(Level::Debug, format!("accepted a connection peer={address}"));
-            self.senders.insert(card.id, Sender { address, source: Ok(source), stream });
+            self.senders
+                .insert(card.id, Sender { address, state: State::Connected(source), stream });
         }
     }
 
     /// Passes the messages that have arrived to `deliver`.
     pub(super) fn poll(&mut self, network: &mut Network, deliver: &mut dyn FnMut(Envelope)) {
-        self.senders.retain(|id, Sender { address, source, stream }| {
-            let mut on_message = |bytes: &[u8]| {
-                let envelopes =
-                    Bundle::decode(bytes).map_err(|it| Cause::Incompatible(it.to_string()))?;
-                // The gate has only checked this seat.
-                if envelopes.iter().any(|envelope| envelope.from().peer.id != *id) {
-                    return Err(Cause::Incompatible("a message has another sender".into()));
-                }
-                envelopes.into_iter().for_each(&mut *deliver);
-                Ok(())
-            };
-            let mut end = |stream: &Stream| {
+        self.senders.retain(|id, sender| {
+            let remains = sender.poll(network, *id, deliver);
+            if !remains {
                 self.ended.truncate(MAX_CONNECTIONS);
-                self.ended.push_front(stream.id);
-                false
-            };
-            let result = match source {
-                Ok(Source::Stream(it)) => {
-                    it.poll(&mut network.context, &mut network.sockets, stream, &mut on_message)
-                }
-                Ok(Source::Plain(it)) => it.poll(
-                    &mut network.context,
-                    &mut network.sockets,
-                    network.reconnected_at,
-                    &mut on_message,
-                ),
-                Err(until) => return !network.context.is_due(*until) || end(stream),
-            };
-            let Err(cause) = result else { return true };
-            if matches!(cause, Cause::Incompatible(_)) {
-                network
-                    .context
-                    .log(Level::Warn, format!("closed a connection peer={address} error={cause}"));
-                return end(stream);
+                self.ended.push_front(sender.stream.id);
             }
-            network
-                .context
-                .log(Level::Debug, format!("a connection ended peer={address} error={cause}"));
-            *source = Err(network.context.now + MAX_STALL);
-            true
+            remains
         });
     }
+}
+
+impl Sender {
+    /// Delivers the messages of the node `id`. Returns whether its stream may continue.
+    fn poll(
+        &mut self,
+        network: &mut Network,
+        id: NodeId,
+        deliver: &mut dyn FnMut(Envelope),
+    ) -> bool {
+        let Network { context, sockets, reconnected_at, .. } = network;
+        let mut on_message = |bytes: &[u8]| {
+            for envelope in decode(bytes, id)? {
+                deliver(envelope);
+            }
+            Ok(())
+        };
+        let result = match &mut self.state {
+            State::Connected(Source::Stream(receiver)) => {
+                receiver.poll(context, sockets, &mut self.stream, &mut on_message)
+            }
+            State::Connected(Source::Plain(receiver)) => {
+                receiver.poll(context, sockets, *reconnected_at, &mut on_message)
+            }
+            State::Interrupted { until } => return !context.is_due(*until),
+        };
+        let Err(cause) = result else { return true };
+
+        let address = &self.address;
+        if matches!(cause, Cause::Incompatible(_)) {
+            context.log(Level::Warn, format!("closed a connection peer={address} error={cause}"));
+            return false;
+        }
+        context.log(Level::Debug, format!("a connection ended peer={address} error={cause}"));
+        self.state = State::Interrupted { until: context.now + MAX_STALL };
+        true
+    }
+}
+
+/// Returns the envelopes in a message of the node `id`.
+fn decode(bytes: &[u8], id: NodeId) -> Result<impl IntoIterator<Item = Envelope>, Cause> {
+    let envelopes =
+        Bundle::decode(bytes).map_err(|error| Cause::Incompatible(error.to_string()))?;
+    // The gate has only checked this seat.
+    if envelopes.iter().any(|envelope| envelope.from().peer.id != id) {
+        return Err(Cause::Incompatible("a message has another sender".into()));
+    }
+    Ok(envelopes)
 }
 
 #[cfg(test)]
@@ -136,7 +162,7 @@ mod tests {
         for later in 0..=MAX_CONNECTIONS + 1 {
             let mut sender = Sender {
                 address: "b".into(),
-                source: Err(Duration::ZERO),
+                state: State::Interrupted { until: Duration::ZERO },
                 stream: Stream::default(),
             };
             sender.stream.id = later as u64;

@@ -25,9 +25,14 @@ pub(crate) struct Round {
     me: Card,
     begun: Duration,
     asked: BTreeSet<String>,
-    lookups: Vec<(String, Query)>,
+    lookups: Vec<PendingLookup>,
     questions: Vec<Question>,
     survey: Survey,
+}
+
+struct PendingLookup {
+    address: String,
+    query: Query,
 }
 
 struct Question {
@@ -67,32 +72,39 @@ impl Round {
             questions: Vec::new(),
             survey: Survey { seeds: seeds.addresses.clone(), ..Survey::default() },
         };
+
         if seeds.is_forwarded {
             round.ask(network, &me.address);
         } else {
             round.asked.insert(me.address.clone());
             round.survey.own.insert(me.address.clone());
         }
-        seeds.addresses.iter().for_each(|seed| round.ask(network, seed));
+        for seed in &seeds.addresses {
+            round.ask(network, seed);
+        }
         round.follow(network, &me);
         round
     }
 
     pub(crate) fn poll(&mut self, network: &mut Network) -> Option<Survey> {
-        while let Some(((address, _), result)) =
-            take_ready(&mut self.lookups, |(_, query)| network.sockets.take_targets(query))
+        while let Some((lookup, result)) =
+            take_ready(&mut self.lookups, |lookup| network.sockets.take_targets(&lookup.query))
         {
-            self.survey.targets.insert(address.clone(), result.as_ref().map_or(0, Vec::len));
+            self.survey.targets.insert(lookup.address.clone(), result.as_ref().map_or(0, Vec::len));
             match result {
-                // A load balancer has at most one address for each version of IP.
-                Ok(targets) => targets.iter().take(MAX_ADDRESSES).for_each(|target| {
-                    self.dial(network, &address, target, targets.len() <= 2);
-                }),
-                Err(cause) => self.on_failure(address, &cause.into()),
+                Ok(targets) => {
+                    // A load balancer has at most one address for each version of IP.
+                    let may_repeat = targets.len() <= 2;
+                    for target in targets.iter().take(MAX_ADDRESSES) {
+                        self.dial(network, &lookup.address, target, may_repeat);
+                    }
+                }
+                Err(cause) => self.on_failure(lookup.address, &cause.into()),
             }
         }
+
         while let Some((question, result)) =
-            take_ready(&mut self.questions, |it| it.attempt.poll(network))
+            take_ready(&mut self.questions, |question| question.attempt.poll(network))
         {
             match result {
                 Ok(greeted) => {
@@ -102,11 +114,13 @@ impl Round {
                 Err(error) => self.on_failure(question.address, &error),
             }
         }
+
         let is_complete = self.lookups.is_empty() && self.questions.is_empty();
-        (is_complete || network.context.is_due(self.begun + self.limit())).then(|| {
-            let visitors = network.own.visitors(network.context.now).cloned().collect();
-            Survey { visitors, ..mem::take(&mut self.survey) }
-        })
+        if !is_complete && !network.context.is_due(self.begun + self.limit()) {
+            return None;
+        }
+        self.survey.visitors = network.own.visitors(network.context.now).cloned().collect();
+        Some(mem::take(&mut self.survey))
     }
 
     fn limit(&self) -> Duration {
@@ -114,7 +128,7 @@ impl Round {
             return LOBBY_TIMEOUT;
         }
         let is_blocked = self.me.is_running()
-            && !self.me.reports(|it| it.has_leader)
+            && !self.me.reports(|profile| profile.has_leader)
             && self.survey.silent_seeds(&self.me).any(|seed| self.survey.reason(seed).is_none())
             && !self.survey.cards().any(|card| card.has_group);
         if is_blocked { LONG_TIMEOUT } else { TIMEOUT }
@@ -127,11 +141,12 @@ impl Round {
     fn on_reply(&mut self, network: &mut Network, question: Question, card: Card) {
         let Question { address, attempt: Attempt { target, .. }, may_repeat } = question;
         let is_seed = self.survey.seeds.contains(&address);
-        if may_repeat
-            && (is_seed && card.address != address && card.address != target
-                || address == self.me.address && !self.me.is_running())
-        {
-            (0..SAMPLES).for_each(|_| self.dial(network, &address, &target, false));
+        let is_indirect = is_seed && card.address != address && card.address != target;
+        let is_claimed = address == self.me.address && !self.me.is_running();
+        if may_repeat && (is_indirect || is_claimed) {
+            for _ in 0..SAMPLES {
+                self.dial(network, &address, &target, false);
+            }
         }
         if card.is_same_process(&self.me) {
             self.survey.own.insert(address);
@@ -146,27 +161,33 @@ impl Round {
 
     /// Asks the servers that a card names.
     fn follow(&mut self, network: &mut Network, card: &Card) {
-        let members = card.members.iter().map(|(_, address)| address);
-        let contacts = card.profile.iter().flat_map(|profile| &profile.contacts);
-        members.chain(contacts).for_each(|address| self.ask(network, address));
+        for (_, address) in &card.members {
+            self.ask(network, address);
+        }
+        if let Some(profile) = &card.profile {
+            for address in &profile.contacts {
+                self.ask(network, address);
+            }
+        }
     }
 
     fn ask(&mut self, network: &mut Network, address: &String) {
-        let is_asked = !network.bypass.unsurveyed.contains(address);
-        if is_asked && self.asked.len() < MAX_ADDRESSES && self.asked.insert(address.clone()) {
-            let query = network.sockets.resolve(
-                &mut network.context,
-                address,
-                self.survey.seeds.contains(address),
-            );
-            self.lookups.push((address.clone(), query));
+        let is_omitted =
+            network.bypass.unsurveyed.contains(address) || self.asked.len() >= MAX_ADDRESSES;
+        if is_omitted || self.asked.contains(address) {
+            return;
         }
+
+        self.asked.insert(address.clone());
+        let is_seed = self.survey.seeds.contains(address);
+        let query = network.sockets.resolve(&mut network.context, address, is_seed);
+        self.lookups.push(PendingLookup { address: address.clone(), query });
     }
 
     fn dial(&mut self, network: &mut Network, address: &str, target: &str, may_repeat: bool) {
         let limit = if address == self.me.address { OWN_TIMEOUT } else { LONG_TIMEOUT };
-        let (place, deadline) = ((address, target.to_owned()), network.context.now + limit);
-        let attempt = Attempt::new(network, place, Purpose::Search, deadline);
+        let deadline = network.context.now + limit;
+        let attempt = Attempt::new(network, address, target.to_owned(), Purpose::Search, deadline);
         self.questions.push(Question { address: address.to_owned(), attempt, may_repeat });
     }
 }
@@ -181,7 +202,9 @@ impl Probes {
 
     pub(crate) fn poll(&mut self, network: &mut Network) {
         while let Some((_, result)) = take_ready(&mut self.dials, |dial| dial.poll(network)) {
-            self.replies.extend(result.map(|greeted| greeted.card));
+            if let Ok(greeted) = result {
+                self.replies.push(greeted.card);
+            }
         }
     }
 

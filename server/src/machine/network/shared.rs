@@ -75,7 +75,8 @@ impl Network {
         let disks = addresses.members().filter_map(|(id, _)| Some((id, addresses.has_disk(id)?)));
         let contacts = own.visitors(self.context.now).map(|card| card.address.clone()).collect();
         let profile = Profile { contacts, disks: disks.collect(), ..own.profile.clone() };
-        let (address, has_group) = (self.address.clone(), profile.group.is_some());
+        let address = self.address.clone();
+        let has_group = profile.group.is_some();
         Card { id: own.id, address, has_group, members, profile: Some(profile) }
     }
 
@@ -83,7 +84,8 @@ impl Network {
     pub(crate) fn card_with(&self, progress: Progress) -> Card {
         let mut card = self.card();
         if let Some(profile) = &mut card.profile {
-            (profile.progress, profile.condition) = (Some(progress), self.own.condition.clone());
+            profile.progress = Some(progress);
+            profile.condition.clone_from(&self.own.condition);
         }
         card
     }

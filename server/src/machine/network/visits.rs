@@ -20,7 +20,13 @@ pub(super) struct Visits {
     /// The oldest is first.
     open: Vec<Visit>,
     /// When each reason to refuse a host was logged as a warning.
-    refused: BTreeMap<(String, String), Duration>,
+    refused: BTreeMap<Refused, Duration>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Refused {
+    host: String,
+    reason: String,
 }
 
 struct Visit {
@@ -44,8 +50,10 @@ impl Visits {
         if self.open.len() == MAX_VISITS {
             self.open.remove(0);
         }
-        let (socket, deadline) =
-            (network.sockets.adopt(connection), network.context.now + HANDSHAKE_TIMEOUT);
+        debug_assert!(self.open.len() < MAX_VISITS, "only this function adds visits");
+
+        let socket = network.sockets.adopt(connection);
+        let deadline = network.context.now + HANDSHAKE_TIMEOUT;
         self.open.push(Visit { socket, from, deadline, gate: None, is_welcome: false });
     }
 
@@ -103,7 +111,9 @@ impl Visit {
             }
             self.gate = Some(Gate::new(handshake::read_hello(network, socket, &frame)?));
         }
-        if let Some(gate) = self.gate.as_mut().filter(|_| !self.is_welcome)
+
+        if !self.is_welcome
+            && let Some(gate) = &mut self.gate
             && let Some(verdict) = gate.poll(network)
         {
             handshake::welcome(network, socket, progress(), verdict.as_ref().err());
@@ -114,9 +124,13 @@ impl Visit {
             verdict?;
             network.arrivals += 1;
             network.sockets.allow_envelopes(socket);
-            (self.is_welcome, self.deadline) = (true, network.context.now + MAX_STALL);
+            self.is_welcome = true;
+            self.deadline = network.context.now + MAX_STALL;
         }
-        if let Some(Gate { hello, .. }) = self.gate.as_ref().filter(|_| self.is_welcome) {
+
+        if self.is_welcome
+            && let Some(Gate { hello, .. }) = &self.gate
+        {
             // The sender of a stream may open several connections, and uses only one.
             let source = if hello.features & STREAMS == 0 {
                 Some(Source::Plain(plain::Receiver::new(socket.clone(), network.context.now)))
@@ -136,17 +150,20 @@ impl Visit {
 
 /// Logs each reason to refuse a host once as a warning, and then only for debugging.
 fn report(
-    refused: &mut BTreeMap<(String, String), Duration>,
+    refused: &mut BTreeMap<Refused, Duration>,
     network: &mut Network,
     error: &HandshakeError,
     from: &str,
 ) {
-    let (now, mut level) = (network.context.now, Level::Debug);
+    let now = network.context.now;
     refused.retain(|_, logged| now - *logged < WARNING_INTERVAL);
+
     let host = from.rsplit_once(':').map_or(from, |(host, _)| host);
+    let key = Refused { host: host.to_owned(), reason: error.to_string() };
+    let mut level = Level::Debug;
     if error.is_refusal()
         && refused.len() < MAX_WARNINGS
-        && let Entry::Vacant(entry) = refused.entry((host.to_owned(), error.to_string()))
+        && let Entry::Vacant(entry) = refused.entry(key)
     {
         entry.insert(now);
         level = Level::Warn;

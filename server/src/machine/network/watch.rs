@@ -92,7 +92,9 @@ impl Watch {
         network: &mut Network,
         slot: &mut impl Slot,
     ) -> Option<Vec<NodeId>> {
-        if let Some(lobby) = self.lobby.as_mut().filter(|_| network.own.profile.has_leader) {
+        if network.own.profile.has_leader
+            && let Some(lobby) = &mut self.lobby
+        {
             lobby.had_majority_at = network.context.now;
         }
         if self.round.is_none() && self.needs_survey(network, slot) {
@@ -139,15 +141,15 @@ impl Watch {
     fn plan_check(&mut self, network: &mut Network, mut status: Status) {
         let now = network.context.now;
         self.problem.complete(&mut status);
-        let line = self.problems.line(status.problem, now);
-        network
-            .context
-            .outputs
-            .extend(line.map(|(level, problem)| Output::Problem(level, problem)));
+        if let Some((level, problem)) = self.problems.line(status.problem, now) {
+            network.context.outputs.push(Output::Problem(level, problem));
+        }
+
         self.check_at = now + MIN_DELAY + self.backoff.next(&mut network.context);
         if now < self.listens_until {
             self.check_at = self.check_at.min(self.listens_until);
         }
+        // This only requests a step at that time.
         network.context.is_due(if network.has_news { now + MIN_DELAY } else { self.check_at });
     }
 
@@ -158,7 +160,9 @@ impl Watch {
         slot: &mut impl Slot,
         survey: &Survey,
     ) -> Vec<NodeId> {
-        let (me, now, status) = (network.card(), network.context.now, slot.status());
+        let me = network.card();
+        let now = network.context.now;
+        let status = slot.status();
         let conflict = claims::conflict(&me, survey);
         let plan = match &conflict {
             _ if me.has_group => self.plan_as_member(network, &me, &status, survey),
@@ -172,16 +176,23 @@ impl Watch {
         if !me.has_group || !contacts.is_empty() {
             slot.node_mut().set_contacts(&contacts, plan.may_found);
         }
-        let (problem, profile) = (conflict.or(plan.problem), &mut network.own.profile);
+
+        let problem = conflict.or(plan.problem);
+        let profile = &mut network.own.profile;
         if profile.founders != plan.founders {
-            (profile.founders, self.founders_since, network.has_news) = (plan.founders, now, true);
+            profile.founders = plan.founders;
+            self.founders_since = now;
+            network.has_news = true;
         }
         profile.has_lost_majority = me.has_group
-            && problem.as_ref().is_some_and(|it| it.kind() == ProblemKind::MajorityLost);
+            && problem.as_ref().is_some_and(|problem| problem.kind() == ProblemKind::MajorityLost);
+
         let is_founding = !me.has_group && contacts.is_empty();
+        let confirmed = self.problems.confirm(problem.clone(), is_founding, now);
         // A lobby has already waited for a lock timeout.
-        let lost = problem.clone().filter(|_| self.lobby.is_some() && profile.has_lost_majority);
-        self.problem = SurveyProblem(self.problems.confirm(problem, is_founding, now).or(lost));
+        let is_certain = self.lobby.is_some() && profile.has_lost_majority;
+        self.problem = SurveyProblem(if is_certain { problem } else { confirmed });
+
         self.log_refusals(network, survey);
         self.surveyed_at = now;
         self.plan_check(network, status);
@@ -195,12 +206,14 @@ impl Watch {
         status: &Status,
         survey: &Survey,
     ) -> Plan {
-        network.own.record_survey((me, survey), &status.configuration, network.context.now);
-        let problem;
-        (problem, self.verdict) = match &mut self.lobby {
-            Some(lobby) => lobby.on_survey((me, status), survey, network.context.now),
+        let now = network.context.now;
+        network.own.record_survey(me, survey, &status.configuration, now);
+        let (problem, verdict) = match &mut self.lobby {
+            Some(lobby) => lobby.on_survey(me, status, survey, now),
             None => (diagnosis::of_member(me, status, survey, &network.own.claimants), Ok(None)),
         };
+        self.verdict = verdict;
+
         // A founder enters the group with its first message from another one.
         let is_invited = |card: &Card| {
             let is_listed = |incarnation| {
@@ -253,8 +266,8 @@ impl Watch {
             return Err(Problem::new(ProblemKind::Waiting, text));
         }
 
-        let (founders, now) =
-            (founding::founders(me, survey, self.seeds.max_servers)?, network.context.now);
+        let founders = founding::founders(me, survey, self.seeds.max_servers)?;
+        let now = network.context.now;
         if now < self.listens_until {
             let text =
                 "waiting for two election timeouts, in case members of a former group connect";
@@ -278,10 +291,9 @@ impl Watch {
     fn log_refusals(&mut self, network: &mut Network, survey: &Survey) {
         self.refusals.retain(|seed, _| survey.failures.contains_key(seed));
         for (seed, (reason, text)) in &survey.failures {
-            if matches!(reason, Reason::OtherCluster | Reason::Incompatible)
-                && survey.seeds.contains(seed)
-                && self.refusals.insert(seed.clone(), text.clone()).as_ref() != Some(text)
-            {
+            let is_refusal = matches!(reason, Reason::OtherCluster | Reason::Incompatible);
+            if is_refusal && survey.seeds.contains(seed) && self.refusals.get(seed) != Some(text) {
+                self.refusals.insert(seed.clone(), text.clone());
                 network.context.log(Level::Warn, format!("cannot connect to {seed}: {text}"));
             }
         }
