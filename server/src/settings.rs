@@ -104,7 +104,8 @@ impl Settings {
     ///
     /// The start fails if the folder contains data. A host that returns calls [`join`](Settings::join).
     pub fn host(&mut self) {
-        (self.lobby, self.seeds) = (Some(Lobby { name: 0, is_new: true }), Vec::new());
+        self.lobby = Some(Lobby { name: 0, is_new: true });
+        self.seeds = Vec::new();
     }
 
     /// Joins a [lobby](hamok::manual::lobbies), or returns to it. The server never founds a group.

@@ -91,7 +91,10 @@ impl Folder {
 
     fn poll(&mut self) {
         let mut context = Context::from_waker(Waker::noop());
-        self.task.take_if(|task| task.as_mut().poll(&mut context).is_ready());
+        let Some(task) = &mut self.task else { return };
+        if task.as_mut().poll(&mut context).is_ready() {
+            self.task = None;
+        }
     }
 }
 

@@ -87,7 +87,8 @@ impl<H: Host> Worker<H> {
         let id = self.load_id().await.map_err(|error| self.error(File::Id, error))?;
         let log = self.log.load(&mut self.files).await;
         let log = log.map_err(|error| self.error(File::Log, error))?;
-        let (path, can_append) = (self.path.join(File::Log.name()), self.log.can_append());
+        let path = self.path.join(File::Log.name());
+        let can_append = self.log.can_append();
         Ok(Outcome::Opened { path, id, log, can_append })
     }
 

@@ -148,7 +148,8 @@ impl Server {
 
     /// Sets the certificates of the transport, so that their expiry is reported. Call it after each renewal.
     pub fn set_certificates(&mut self, certificates: Vec<Certificate>) {
-        self.machine.checks.measured.certificates = (certificates, self.overview().now());
+        self.machine.checks.measured.certificates = certificates;
+        self.machine.checks.measured.certificates_set_at = self.overview().now();
     }
 
     /// Returns whether the server has stopped, and the application has dropped its handles. Until then,

@@ -124,7 +124,7 @@ fn decode(address: &str) -> Option<String> {
         bytes.push(hexadecimal(digits, 2)?.try_into().ok()?);
         bytes.extend(rest.bytes());
     }
-    String::from_utf8(bytes).ok().filter(|it| (1..=MAX_ADDRESS_BYTES).contains(&it.len()))
+    String::from_utf8(bytes).ok().filter(|text| (1..=MAX_ADDRESS_BYTES).contains(&text.len()))
 }
 
 fn hexadecimal(text: &str, digits: usize) -> Option<u64> {

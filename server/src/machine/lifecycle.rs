@@ -173,8 +173,8 @@ impl<S: Slot> Lifecycle<S> {
             }
             Input::DiskSpace(space) => self.checks.measured.space = Some(space),
             Input::Certificates(certificates) => {
-                self.checks.measured.certificates =
-                    (certificates, self.endpoint.network.context.clock);
+                self.checks.measured.certificates = certificates;
+                self.checks.measured.certificates_set_at = self.endpoint.network.context.clock;
             }
             Input::Command(Command::Survey) => self.begin_survey(),
             Input::Command(Command::Stop) => self.close(Ok(())),

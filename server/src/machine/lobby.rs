@@ -161,7 +161,10 @@ pub(crate) fn group_to_join<'a>(me: &Card, survey: &'a Survey) -> Result<&'a Car
     led.max_by_key(|card| card.members.len()).ok_or_else(|| {
         let seeds: Vec<&str> = survey.other_seeds(me).collect();
         let is_foreign = |seed: &&str| survey.reason(seed) == Some(Reason::OtherCluster);
-        let (kind, text) = if survey.cards().any(|card| card.reports(|it| it.has_lost_majority)) {
+        let (kind, text) = if survey
+            .cards()
+            .any(|card| card.reports(|profile| profile.has_lost_majority))
+        {
             let text =
                 "the lobby has lost its majority; this player joins once the others call `recover`";
             (ProblemKind::MajorityLost, text.to_owned())
@@ -189,11 +192,11 @@ pub(crate) fn rank_of_log(status: &Status) -> (u64, u64) {
 }
 
 fn rank(card: &Card) -> impl Ord {
-    (card.has_group, card.profile.as_ref().and_then(|it| it.last_entry), card.id)
+    (card.has_group, card.profile.as_ref().and_then(|profile| profile.last_entry), card.id)
 }
 
 fn has_leader(card: &Card) -> bool {
-    card.has_group && card.reports(|it| it.has_leader)
+    card.has_group && card.reports(|profile| profile.has_leader)
 }
 
 fn second_group(other: &Card) -> Problem {

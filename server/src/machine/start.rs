@@ -73,27 +73,37 @@ pub(crate) fn check(settings: &mut Settings) -> Result<(), Error> {
     {
         settings.address = format!("{host}:{}", socket.port());
     }
+
     settings.seeds.sort_unstable();
     settings.seeds.dedup();
+
     let is_alone = is_alone(settings);
-    let mut addresses = settings
-        .seeds
-        .iter()
-        .chain((!is_alone || settings.lobby.is_some()).then_some(&settings.address));
-    if let Some(invalid) = addresses.find(|it| address::split(it).is_none())
-        && settings.listens_at.is_some()
-    {
-        return Err(Error::InvalidAddress { address: address::shown(invalid).into() });
+    if settings.listens_at.is_some() {
+        for seed in &settings.seeds {
+            check_address(seed)?;
+        }
+        if !is_alone || settings.lobby.is_some() {
+            check_address(&settings.address)?;
+        }
     }
+
     let needs_others = settings.max_servers.is_some_and(|most| most > 1) || !settings.is_voter;
     if is_alone && needs_others { Err(Error::NoSeeds) } else { Ok(()) }
+}
+
+fn check_address(address: &str) -> Result<(), Error> {
+    match address::split(address) {
+        Some(_) => Ok(()),
+        None => Err(Error::InvalidAddress { address: address::shown(address).into() }),
+    }
 }
 
 /// Whether the program asks for a group of one.
 fn is_alone(settings: &Settings) -> bool {
     let Settings { address, seeds, max_servers, listens_at, resolves_to, .. } = settings;
     let is_own = |seed: &String| {
-        seed == address || listens_at.is_some_and(|it| address::is_own(seed, it, *resolves_to))
+        seed == address
+            || listens_at.is_some_and(|local| address::is_own(seed, local, *resolves_to))
     };
     let is_only_seed = max_servers.is_none_or(|most| most <= 1) && seeds.iter().all(is_own);
     settings.lobby.map_or(seeds.is_empty() || is_only_seed, |lobby| lobby.is_new)
@@ -108,29 +118,35 @@ impl Claim {
         Contents { id, log, can_append }: Contents,
     ) -> Result<Self, Error> {
         let mut folder = Folder { network, storage, settings };
-        let stored = match log.transpose() {
-            Ok(stored) => stored.map(|stored| folder.recover(*stored)).transpose()?,
-            Err(error) => folder.set_aside(error).map(|()| None)?,
-        };
+        let stored = folder.usable_data(log)?;
+
+        // The log repeats the id, so it can restore a missing file.
         let logged = stored.as_ref().and_then(Stored::peer).map(|peer| peer.id);
-        if let (None, Some(id)) = (id, logged) {
-            folder.storage.submit(&mut folder.network.context, Job::StoreId(id));
+        if id.is_none()
+            && let Some(logged) = logged
+        {
+            folder.storage.submit(&mut folder.network.context, Job::StoreId(logged));
         }
+        let id = id.or(logged);
+
         let stored = folder.check_lobby(stored)?;
-        let config = folder.config(id.or(logged));
-        let is_restored =
-            stored.as_ref().is_some_and(|it| it.group().is_some() && it.life().number() == 0);
+        let config = folder.config(id);
+        let is_restored = stored
+            .as_ref()
+            .is_some_and(|stored| stored.group().is_some() && stored.life().number() == 0);
         let mut has_begun_to_join = stored.as_ref().is_some_and(Stored::forbids_founding);
         let mut traced_data = stored.as_ref().filter(|_| folder.network.context.is_traced).cloned();
         let restart = if can_append { Node::resume } else { Node::restore };
+
         let node = match stored.map(|stored| restart(config.clone(), stored)) {
             Some(Ok(node)) => node,
-            unusable => {
-                unusable.and_then(Result::err).map_or(Ok(()), |error| folder.set_aside(error))?;
+            Some(Err(error)) => {
+                folder.set_aside(error)?;
                 has_begun_to_join = false;
                 traced_data = None;
                 Node::new(config.clone()).map_err(Error::Config)?
             }
+            None => Node::new(config.clone()).map_err(Error::Config)?,
         };
         folder.describe(&node);
         let seeds = Seeds {
@@ -138,7 +154,9 @@ impl Claim {
             max_servers: settings.max_servers,
             is_forwarded: settings.is_forwarded,
         };
-        let (is_new, begun) = (id.or(logged).is_none(), network.context.now);
+
+        let is_new = id.is_none();
+        let begun = network.context.now;
         let stage = Stage::Waiting(begun);
         Ok(Self {
             node,
@@ -172,7 +190,8 @@ impl Claim {
                 },
                 Stage::Storing(survey) if !storage.is_busy() => {
                     let own = &mut network.own;
-                    (own.id, own.profile.group) = (self.config.id, self.node.status().group);
+                    own.id = self.config.id;
+                    own.profile.group = self.node.status().group;
                     own.profile.is_running = true;
                     return Ok(Some(std::mem::take(survey)));
                 }
@@ -187,13 +206,15 @@ impl Claim {
         storage: &mut Storage,
         survey: Survey,
     ) -> Result<Stage, Error> {
-        let (me, now) = (network.card(), network.context.now);
+        let me = network.card();
+        let now = network.context.now;
         let second_group = diagnosis::of_restored(&me, &survey).filter(|_| self.is_restored);
         if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
             // A handshake has no checksum, so one flipped bit can look like a conflict.
-            if std::mem::replace(&mut self.had_conflict, true) {
+            if self.had_conflict {
                 return Err(Error::Conflict(problem));
             }
+            self.had_conflict = true;
             return Ok(Stage::Waiting(now));
         }
         // A competitor may have completed its survey before this process listened, or missed this survey.
@@ -221,13 +242,29 @@ struct Folder<'a> {
 }
 
 impl Folder<'_> {
+    /// Returns the data in the log, unless that is missing or was set aside.
+    fn usable_data(
+        &mut self,
+        log: Option<Result<Box<Stored>, RestoreError>>,
+    ) -> Result<Option<Stored>, Error> {
+        match log {
+            Some(Ok(stored)) => self.recover(*stored).map(Some),
+            Some(Err(error)) => {
+                self.set_aside(error)?;
+                Ok(None)
+            }
+            None => Ok(None),
+        }
+    }
+
     /// Makes the node the only member of a new group, if the settings name its group as lost. The first
     /// write of the node stores that.
     fn recover(&mut self, stored: Stored) -> Result<Stored, Error> {
         let Some(lost) = self.settings.recover.filter(|lost| stored.group() == Some(*lost)) else {
             return Ok(stored);
         };
-        let (me, path) = (stored.peer(), self.storage.path.clone());
+        let me = stored.peer();
+        let path = self.storage.path.clone();
         let recovered =
             Node::recover(stored, me).map_err(|error| Error::Restore { path, error })?;
         let text = format!("founding a new group with the data of this server lost={lost}");
@@ -248,7 +285,8 @@ impl Folder<'_> {
 
     /// Moves a log aside if it is damaged, and the group can replace it.
     fn set_aside(&mut self, error: RestoreError) -> Result<(), Error> {
-        let (context, path) = (&mut self.network.context, self.storage.path.clone());
+        let context = &mut self.network.context;
+        let path = self.storage.path.clone();
         if !is_damage(error) {
             return Err(Error::Restore { path, error });
         }
@@ -262,9 +300,15 @@ impl Folder<'_> {
     }
 
     fn config(&mut self, id: Option<NodeId>) -> Config {
-        let (context, settings) = (&mut self.network.context, &mut *self.settings);
-        let (id, random) = (id.unwrap_or(NodeId::new(context.random())), context.random());
-        let incarnation = settings.lobby.map_or(Incarnation::new(random), |it| it.mark(random));
+        let context = &mut self.network.context;
+        let settings = &mut *self.settings;
+
+        let random_id = NodeId::new(context.random());
+        let id = id.unwrap_or(random_id);
+        let random = context.random();
+        let incarnation =
+            settings.lobby.map_or(Incarnation::new(random), |lobby| lobby.mark(random));
+
         // A configuration needs a contact. No node has this one; surveys provide the real ones.
         let join =
             Bootstrap::Join { contacts: vec![context.random().into()], voter: settings.is_voter };
@@ -272,22 +316,30 @@ impl Folder<'_> {
         let mut config = Config::latest(id, incarnation, bootstrap.clone());
         // With a known seed, a client could choose keys whose hashes collide.
         config.seed = context.random();
-        settings.lobby.inspect(|_| Lobby::set_timeouts(&mut config));
+        if settings.lobby.is_some() {
+            Lobby::set_timeouts(&mut config);
+        }
         if settings.clients.is_some() {
             // Snapshots are then rarer, and after a restart the history for clients reaches further back.
-            (config.max_log_bytes, config.max_log_entries) = (64 << 20, 1 << 19);
+            config.max_log_bytes = 64 << 20;
+            config.max_log_entries = 1 << 19;
         }
         if let Some(configure) = settings.configure.take() {
             configure(&mut config);
         }
-        (config.id, config.incarnation, config.bootstrap) = (id, incarnation, bootstrap);
+
+        // The program cannot change the identity.
+        config.id = id;
+        config.incarnation = incarnation;
+        config.bootstrap = bootstrap;
         config.metadata = settings.address.as_bytes().into();
         config
     }
 
     /// Sets how this process describes itself.
     fn describe(&mut self, node: &Node) {
-        let (status, settings) = (node.status(), &*self.settings);
+        let status = node.status();
+        let settings = &*self.settings;
         let stored = status.configuration.member(status.identity.peer);
         // The invitations of players differ, and servers distrust a group that lists other seeds.
         let seeds = settings.seeds.iter().filter(|_| settings.lobby.is_none());
@@ -297,7 +349,7 @@ impl Folder<'_> {
             data: Some(status.identity.peer.incarnation),
             starts: status.identity.life.number(),
             is_at_stored_address: stored
-                .is_some_and(|it| *it.metadata == *settings.address.as_bytes()),
+                .is_some_and(|member| *member.metadata == *settings.address.as_bytes()),
             has_disk: settings.has_disk,
             group: status.group,
             seeds: seeds.map(|seed| fingerprint(seed)).collect(),

@@ -19,7 +19,7 @@ pub(crate) struct Storage {
     /// The log, once the folder is open.
     pub(crate) path: PathBuf,
     /// The number of jobs without a result, not counting writes.
-    awaited: u32,
+    open_jobs: u32,
     /// `None` if all writes are durable.
     unconfirmed: Option<Unconfirmed>,
     /// Whether it was logged that the disk is late with its next confirmation.
@@ -49,7 +49,7 @@ impl Storage {
     /// Requests a job other than a write, if there is a disk.
     pub(crate) fn submit(&mut self, context: &mut Context, job: Job) {
         if self.has_disk {
-            self.awaited += 1;
+            self.open_jobs += 1;
             context.outputs.push(Output::Disk(DiskJob(job)));
         }
     }
@@ -67,7 +67,7 @@ impl Storage {
 
     /// A job other than a write has completed.
     pub(crate) fn on_finished(&mut self) {
-        self.awaited = self.awaited.saturating_sub(1);
+        self.open_jobs = self.open_jobs.saturating_sub(1);
     }
 
     pub(crate) fn on_persisted(&mut self, id: WriteId, now: Duration) {
@@ -85,12 +85,12 @@ impl Storage {
 
     /// A disk that has failed ignores some jobs, but not the last one.
     pub(crate) fn on_closed(&mut self) {
-        self.awaited = 0;
+        self.open_jobs = 0;
         self.unconfirmed = None;
     }
 
     pub(crate) fn is_busy(&self) -> bool {
-        self.awaited > 0 || self.unconfirmed.is_some()
+        self.open_jobs > 0 || self.unconfirmed.is_some()
     }
 
     pub(crate) fn is_hung(&self, now: Duration) -> bool {

@@ -61,7 +61,8 @@ pub fn explain(error: io::Error, path: &Path) -> io::Error {
         let user = rustix::process::geteuid().as_raw();
         let found = path.ancestors().find_map(|path| Some((path, fs::metadata(path).ok()?.uid())));
         if let Some((path, owner)) = found.filter(|&(_, owner)| owner != user) {
-            let (path, root) = (path.display(), if owner == 0 { " (root)" } else { "" });
+            let path = path.display();
+            let root = if owner == 0 { " (root)" } else { "" };
             let text = format!(
                 "{error}; {path} belongs to user {owner}{root}, and this process runs as user {user}; \
                  give the data folder to the server's user with `chown -R`, and let that user enter its parents"

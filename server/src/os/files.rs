@@ -67,13 +67,7 @@ impl Handles {
             Operation::Truncate { file, length } => self.files[&file].set_len(length)?,
             Operation::Sync(file) => self.files[&file].sync_data()?,
             Operation::Close(file) => drop(self.files.remove(&file)),
-            Operation::Rename { from, to } => {
-                let replaced = self.files.remove(&to).filter(is_large);
-                fs::rename(self.path.join(from.name()), self.path.join(to.name()))?;
-                let handle = self.files.remove(&from);
-                self.files.extend(handle.map(|handle| (to, handle)));
-                replaced.into_iter().for_each(close_in_background);
-            }
+            Operation::Rename { from, to } => self.rename(from, to)?,
             Operation::Remove(file) => {
                 self.files.remove(&file);
                 fs::remove_file(self.path.join(file.name()))?;
@@ -82,9 +76,12 @@ impl Handles {
             Operation::SyncParents => sync_parents(&self.path)?,
             Operation::Wait(time) => thread::sleep(time),
             Operation::Unlock => {
-                (self.files, self.folder) = Default::default();
+                self.files.clear();
+                self.folder = None;
                 // Closing is not enough while another thread starts a process, which inherits it.
-                self.lock.take().map_or(Ok(()), |lock| lock.unlock())?;
+                if let Some(lock) = self.lock.take() {
+                    lock.unlock()?;
+                }
             }
         }
         Ok(Reply::Done)
@@ -96,6 +93,19 @@ impl Handles {
         #[cfg(target_os = "linux")]
         if file == File::Log && !self.files.contains_key(&File::NewLog) {
             release_cache(&self.files[&file], offset, bytes.len());
+        }
+        Ok(())
+    }
+
+    fn rename(&mut self, from: File, to: File) -> io::Result<()> {
+        let replaced = self.files.remove(&to).filter(is_large);
+        fs::rename(self.path.join(from.name()), self.path.join(to.name()))?;
+
+        if let Some(handle) = self.files.remove(&from) {
+            self.files.insert(to, handle);
+        }
+        if let Some(replaced) = replaced {
+            close_in_background(replaced);
         }
         Ok(())
     }
@@ -113,8 +123,9 @@ impl Handles {
 #[cfg(target_os = "linux")]
 fn release_cache(log: &fs::File, offset: u64, appended: usize) {
     const PART: u64 = 1 << 20;
-    let [start, end] =
-        [offset, offset + appended as u64].map(|it| (it / PART).saturating_sub(1) * PART);
+    let part_before = |position: u64| (position / PART).saturating_sub(1) * PART;
+    let start = part_before(offset);
+    let end = part_before(offset + appended as u64);
     if let length @ Some(_) = std::num::NonZero::new(end - start) {
         // It is only advice.
         let _ = rustix::fs::fadvise(log, start, length, rustix::fs::Advice::DontNeed);
@@ -123,7 +134,7 @@ fn release_cache(log: &fs::File, offset: u64, appended: usize) {
 
 /// Returns whether it takes longer to free a file than to sync a write.
 fn is_large(file: &fs::File) -> bool {
-    cfg!(unix) && file.metadata().is_ok_and(|it| it.len() > 4 << 20)
+    cfg!(unix) && file.metadata().is_ok_and(|metadata| metadata.len() > 4 << 20)
 }
 
 /// The system frees a replaced file when its last handle is closed. Writes should not wait for that.
@@ -150,10 +161,14 @@ pub fn sync_folder(folder: &Path) -> io::Result<()> {
 pub fn sync_parents(folder: &Path) -> io::Result<()> {
     use ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
     let impossible = [PermissionDenied, ReadOnlyFilesystem, InvalidInput, Unsupported];
-    fs::canonicalize(folder)?.ancestors().skip(1).try_for_each(|parent| {
-        sync_folder(parent)
-            .or_else(|it| if impossible.contains(&it.kind()) { Ok(()) } else { Err(it) })
-    })
+    for parent in fs::canonicalize(folder)?.ancestors().skip(1) {
+        if let Err(error) = sync_folder(parent)
+            && !impossible.contains(&error.kind())
+        {
+            return Err(error);
+        }
+    }
+    Ok(())
 }
 
 #[cfg(unix)]

@@ -16,8 +16,18 @@ pub(super) struct Log {
     logged: BTreeMap<Key, Duration>,
 }
 
-/// The name of a kind, and the subject of a case.
-type Key = (&'static str, String);
+/// Identifies a case over time.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    kind: &'static str,
+    subject: String,
+}
+
+impl Key {
+    fn of(case: &Case) -> Self {
+        Self { kind: case.problem.kind().name(), subject: case.subject.clone() }
+    }
+}
 
 const REPETITION: Duration = Duration::from_secs(60);
 
@@ -29,24 +39,31 @@ impl Log {
         now: Duration,
         election_timeout: Duration,
     ) -> Vec<Output> {
-        let key = |case: &Case| (case.problem.kind().name(), case.subject.clone());
-        let since = |case: &Case| self.since.get(&key(case)).copied().unwrap_or(now);
-        self.since = cases.iter().map(|case| (key(case), since(case))).collect();
+        let since = |case: &Case| self.since.get(&Key::of(case)).copied().unwrap_or(now);
+        self.since = cases.iter().map(|case| (Key::of(case), since(case))).collect();
         self.logged.retain(|key, at| now - *at < REPETITION || self.since.contains_key(key));
-        let line = |case: Case| {
-            let (kind, key) = (case.problem.kind(), key(&case));
+
+        let mut lines = Vec::new();
+        for case in cases {
+            let key = Key::of(&case);
+            let kind = case.problem.kind();
             let age = case.age.max(now - self.since[&key]);
-            let (patience, is_notice) = (patience(kind), kind.severity() == Severity::Notice);
+            let patience = patience(kind);
+            if age < election_timeout.saturating_mul(patience) {
+                continue;
+            }
+
+            let is_notice = kind.severity() == Severity::Notice;
             // The patience limits the lines about a case that comes and goes.
             let has_returned = |at: &Duration| patience > 0 && now - *at > age;
             let is_due = |at: &Duration| has_returned(at) || !is_notice && now - *at >= REPETITION;
-            let has_lasted = age >= election_timeout.saturating_mul(patience);
-            (has_lasted && self.logged.get(&key).is_none_or(is_due)).then(|| {
+            if self.logged.get(&key).is_none_or(is_due) {
                 self.logged.insert(key, now);
-                Output::Problem(if is_notice { Level::Info } else { Level::Warn }, case.problem)
-            })
-        };
-        cases.into_iter().filter_map(line).collect()
+                let level = if is_notice { Level::Info } else { Level::Warn };
+                lines.push(Output::Problem(level, case.problem));
+            }
+        }
+        lines
     }
 }
 

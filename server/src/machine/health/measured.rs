@@ -43,8 +43,9 @@ pub enum CertificateRole {
 #[derive(Debug, Default)]
 pub(crate) struct Measured {
     pub(crate) space: Option<DiskSpace>,
-    /// With the time of the adapter at which they were set.
-    pub(crate) certificates: (Vec<Certificate>, Duration),
+    pub(crate) certificates: Vec<Certificate>,
+    /// The time of the adapter at which the certificates were set.
+    pub(crate) certificates_set_at: Duration,
     pub(crate) disk_wait: Duration,
     /// Each bit is set for a second with a slow write. The lowest is the latest.
     slow_seconds: u16,
@@ -87,16 +88,18 @@ impl Measured {
     }
 
     pub(super) fn cases(&self, facts: &Facts) -> impl Iterator<Item = Case> + use<> {
-        let text = "this server has halted, since it cannot read the data of its group; start it \
-            with the newer program";
-        let halted = facts.status.halted.then(|| Case::new(ProblemKind::Halted, text.into()));
-        let (certificates, set_at) = &self.certificates;
-        let elapsed = facts.clock.saturating_sub(*set_at).as_secs().try_into().unwrap_or(i64::MAX);
-        let of_disk = [self.space.and_then(full_disk), self.slow_disk(facts)];
-        halted
-            .into_iter()
-            .chain(of_disk.into_iter().flatten())
-            .chain(expiring(certificates, elapsed))
+        let mut cases = Vec::new();
+        if facts.status.halted {
+            let text = "this server has halted, since it cannot read the data of its group; start it \
+                with the newer program";
+            cases.push(Case::new(ProblemKind::Halted, text.into()));
+        }
+        cases.extend(self.space.and_then(full_disk));
+        cases.extend(self.slow_disk(facts));
+
+        let elapsed = facts.clock.saturating_sub(self.certificates_set_at).as_secs();
+        cases.extend(expiring(&self.certificates, elapsed.try_into().unwrap_or(i64::MAX)));
+        cases.into_iter()
     }
 
     fn slow_disk(&self, facts: &Facts) -> Option<Case> {
@@ -114,7 +117,8 @@ impl Measured {
 
 fn full_disk(space: DiskSpace) -> Option<Case> {
     (space.free < space.needed()).then(|| {
-        let (free, needed) = (space.free >> 20, space.needed().div_ceil(1 << 20));
+        let free = space.free >> 20;
+        let needed = space.needed().div_ceil(1 << 20);
         let text = format!(
             "the disk is nearly full: {free} MiB are free, and {needed} MiB should be; free or add \
              space, since the node stops when a write fails"
@@ -124,19 +128,21 @@ fn full_disk(space: DiskSpace) -> Option<Case> {
 }
 
 fn expiring(all: &[Certificate], elapsed: i64) -> Vec<Case> {
-    let left = |it: &Certificate| it.seconds_left.saturating_sub(elapsed);
-    let case = |it: &Certificate| {
-        let (name, is_authority) = match it.role {
+    let left = |certificate: &Certificate| certificate.seconds_left.saturating_sub(elapsed);
+    let case = |certificate: &Certificate| {
+        let (name, is_authority) = match certificate.role {
             CertificateRole::Own => ("certificate of this server", false),
             CertificateRole::Intermediate => ("intermediate certificate", false),
             CertificateRole::Authority => ("certificate of the servers' authority", true),
             CertificateRole::Operators => ("certificate of the operators' authority", true),
         };
-        let subject: String = it.subject.chars().take(100).collect();
+        let subject: String = certificate.subject.chars().take(100).collect();
         let name = format!("the {name} {subject:?}");
         // While an authority is changed, its file also contains the next one.
-        let has_successor = all.iter().any(|other| other.role == it.role && left(other) >= 0);
-        let (time, has_expired) = (span(left(it).unsigned_abs()), left(it) < 0);
+        let has_successor =
+            all.iter().any(|other| other.role == certificate.role && left(other) >= 0);
+        let time = span(left(certificate).unsigned_abs());
+        let has_expired = left(certificate) < 0;
         let remedy = match is_authority {
             true => "replace it, or remove it if nothing uses it",
             false => "renew it, since new connections need it",
@@ -157,7 +163,10 @@ fn expiring(all: &[Certificate], elapsed: i64) -> Vec<Case> {
         };
         case.about(name)
     };
-    all.iter().filter(|it| left(it) <= (it.lifetime / 3).clamp(0, 30 * DAY)).map(case).collect()
+    all.iter()
+        .filter(|certificate| left(certificate) <= (certificate.lifetime / 3).clamp(0, 30 * DAY))
+        .map(case)
+        .collect()
 }
 
 fn span(seconds: u64) -> String {

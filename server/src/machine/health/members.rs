@@ -22,16 +22,22 @@ enum Absence {
 
 /// Returns by how many the working voters exceed a majority. Each item shows whether a voter works.
 pub fn spare_voters(voters: impl Iterator<Item = bool>) -> i64 {
-    let (all, working) =
-        voters.fold((0, 0), |(all, working), it| (all + 1, working + i64::from(it)));
-    working - (all / 2 + 1)
+    let mut all = 0;
+    let mut working = 0;
+    for works in voters {
+        all += 1;
+        working += i64::from(works);
+    }
+
+    let majority = all / 2 + 1;
+    working - majority
 }
 
 /// Returns whether the voters are changing, or a learner is about to become one.
 #[must_use]
 pub fn is_changing(members: &Configuration) -> bool {
     let is_promoted = |role| matches!(role, MemberRole::Learner { promote: true, .. });
-    members.is_joint() || members.members().any(|(_, it)| is_promoted(it.role))
+    members.is_joint() || members.members().any(|(_, member)| is_promoted(member.role))
 }
 
 pub(super) fn cases(facts: &Facts, members: &[MemberReport], network: &Network) -> Vec<Case> {
@@ -45,29 +51,36 @@ pub(super) fn cases(facts: &Facts, members: &[MemberReport], network: &Network) 
     let bypass = &network.bypass;
     let is_surveyed = |member: &&MemberReport| {
         !bypass.local.contains(&member.peer.id)
-            && member.address.as_ref().is_none_or(|it| !bypass.unsurveyed.contains(it))
+            && member.address.as_ref().is_none_or(|address| !bypass.unsurveyed.contains(address))
     };
-    let case = |member: &MemberReport| match member.missing_for {
-        Some(time) => missing(facts, (member, time), members, network),
-        None => {
+    let mut cases = Vec::new();
+
+    for member in members.iter().filter(|member| !member.is_ready).filter(is_surveyed) {
+        if let Some(age) = member.missing_for {
+            cases.push(missing(facts, member, age, members, network));
+        } else {
             let text =
                 format!("{} answers, but is not ready; check its log and its disk", name(member));
-            Case::new(ProblemKind::MemberNotReady, text).about(member.peer.id.to_string())
+            cases.push(
+                Case::new(ProblemKind::MemberNotReady, text).about(member.peer.id.to_string()),
+            );
         }
-    };
-    let changing = is_changing(&status.configuration).then(|| {
+    }
+
+    if is_changing(&status.configuration) {
         let text = "the voters are changing; if this lasts, check the servers that are not ready";
-        Case::new(ProblemKind::MembersChanging, text.into())
-    });
-    members.iter().filter(|it| !it.is_ready).filter(is_surveyed).map(case).chain(changing).collect()
+        cases.push(Case::new(ProblemKind::MembersChanging, text.into()));
+    }
+    cases
 }
 
 fn no_leader(facts: &Facts, members: &[MemberReport], network: &Network) -> Case {
     let configuration = &facts.status.configuration;
-    let voters = || members.iter().filter(|it| configuration.is_voter(it.peer));
-    let absent = || voters().filter_map(|it| Some((it, it.missing_for?)));
-    let (all, present) = (voters().count(), voters().count() - absent().count());
-    let spare = spare(configuration, members, |it| it.missing_for.is_none());
+    let voters = || members.iter().filter(|report| configuration.is_voter(report.peer));
+    let absent = || voters().filter_map(|report| Some((report, report.missing_for?)));
+    let all = voters().count();
+    let present = all - absent().count();
+    let spare = spare(configuration, members, |report| report.missing_for.is_none());
     let answering = absent().find_map(|(member, _)| match absence(member, network) {
         Absence::Answers(reason) => Some(answers(member, &reason)),
         Absence::Silent | Absence::Unclear => None,
@@ -98,14 +111,16 @@ fn no_leader(facts: &Facts, members: &[MemberReport], network: &Network) -> Case
 
 fn missing(
     facts: &Facts,
-    (member, age): (&MemberReport, Duration),
+    member: &MemberReport,
+    age: Duration,
     members: &[MemberReport],
     network: &Network,
 ) -> Case {
-    let spare = spare(&facts.status.configuration, members, |it| it.is_ready);
+    let spare = spare(&facts.status.configuration, members, |report| report.is_ready);
     let absence = absence(member, network);
     // The command refuses an address that several members have.
-    let is_shared = members.iter().any(|it| it.peer != member.peer && it.address == member.address);
+    let is_shared =
+        members.iter().any(|report| report.peer != member.peer && report.address == member.address);
     let target = if is_shared { member.peer.id.to_string() } else { name(member) };
     let advice = match &absence {
         Absence::Answers(reason) => answers(member, reason),
@@ -126,13 +141,14 @@ fn missing(
 }
 
 fn absence(member: &MemberReport, network: &Network) -> Absence {
-    let (own, survey) = (&network.own, &network.own.survey);
+    let own = &network.own;
+    let survey = &own.survey;
     if !own.missing_since.contains_key(&member.peer) {
         return Absence::Unclear;
     }
     let Some(address) = &member.address else { return Absence::Silent };
     let has_connected = own.visitors(network.context.now).any(|card| card.address == *address)
-        || survey.cards().any(|card| card.reports(|it| it.contacts.contains(address)));
+        || survey.cards().any(|card| card.reports(|profile| profile.contacts.contains(address)));
     match survey.failures.get(address) {
         _ if survey.count_at(address) > 0 => Absence::Answers("it has other data".into()),
         Some((Reason::Incompatible | Reason::OtherCluster, text)) => Absence::Answers(text.clone()),
@@ -153,7 +169,7 @@ fn spare(
     members: &[MemberReport],
     works: fn(&MemberReport) -> bool,
 ) -> i64 {
-    let works = |peer: Peer| members.iter().any(|it| it.peer == peer && works(it));
+    let works = |peer: Peer| members.iter().any(|report| report.peer == peer && works(report));
     spare_voters(voters.old_voters().map(works)).min(spare_voters(voters.new_voters().map(works)))
 }
 

@@ -54,11 +54,17 @@ impl Checks {
         members: &[MemberReport],
         network: &Network,
     ) -> Vec<Finding> {
-        let of_group = of_group(facts, members, network);
-        let others = members.iter().filter(|it| it.peer != facts.status.identity.peer);
-        let all =
-            self.own_findings(facts).chain(of_group.map(|it| Finding::new(&it.problem, None)));
-        sorted(all.chain(others.flat_map(|it| it.findings.iter().cloned())).collect()).collect()
+        let mut findings: Vec<Finding> = self.own_findings(facts).collect();
+        for case in of_group(facts, members, network) {
+            findings.push(Finding::new(&case.problem, None));
+        }
+        for member in members {
+            if member.peer != facts.status.identity.peer {
+                findings.extend_from_slice(&member.findings);
+            }
+        }
+
+        sorted(findings).collect()
     }
 
     /// Returns the lines for the log that are due.
@@ -92,7 +98,7 @@ fn of_group(
 
 fn sorted(mut findings: Vec<Finding>) -> impl Iterator<Item = Finding> {
     // Waiting is a result of most other problems.
-    findings.sort_by_key(|it| (Reverse(it.severity), it.is(ProblemKind::Waiting)));
+    findings.sort_by_key(|finding| (Reverse(finding.severity), finding.is(ProblemKind::Waiting)));
     findings.into_iter()
 }
 
@@ -115,8 +121,8 @@ mod tests {
         {
             let mut checks = Checks::default();
             // All expire soon, and the last one has expired.
-            checks.measured.certificates.0 = vec![certificate(89); count - 1];
-            checks.measured.certificates.0.push(certificate(91));
+            checks.measured.certificates = vec![certificate(89); count - 1];
+            checks.measured.certificates.push(certificate(91));
             let sent = checks.condition(&facts, None).findings;
             assert_eq!((sent.len(), checks.own_findings(&facts).count()), (expected, count));
             assert!(sent[0].is(ProblemKind::CertificateExpired), "{sent:?}");

@@ -20,18 +20,22 @@ pub(super) fn cases(facts: &Facts, network: &Network) -> Vec<Case> {
     if facts.is_lobby || !is_member || !status.ready || status.leader.is_none() {
         return Vec::new();
     }
-    let (me, survey) = (network.card(), &network.own.survey);
+
+    let me = network.card();
+    let survey = &network.own.survey;
     let is_outside = |card: &&Card| {
         // The pages of a relay have no seeds.
-        let is_deployed = survey.at_seeds(&me).any(|it| it == *card)
-            || card.reports(|it| !it.seeds.is_empty())
+        let is_deployed = survey.at_seeds(&me).any(|seed| seed == *card)
+            || card.reports(|profile| !profile.seeds.is_empty())
                 && (card.is_in_group_of(&me) || card.is_deployed_with(&me));
         is_deployed
             && network.own.outsiders.get(&card.address).is_some_and(|age| *age >= GRACE)
             && !status.configuration.peers().any(|peer| card.is_of(peer))
     };
     let mut cases: Vec<Case> = survey.cards().filter(is_outside).map(outsider).collect();
-    let (members, expected) = (status.configuration.peers().count(), facts.expected_servers);
+
+    let members = status.configuration.peers().count();
+    let expected = facts.expected_servers;
     let silent: Vec<&str> = survey.silent_seeds(&me).collect();
     let has_names = expected > survey.seeds.len();
     if members < expected.min(REDUNDANT) && (has_names || !silent.is_empty()) {
@@ -46,7 +50,8 @@ pub(super) fn cases(facts: &Facts, network: &Network) -> Vec<Case> {
 }
 
 fn outsider(card: &Card) -> Case {
-    let (address, reported) = (&card.address, card.condition().and_then(|it| it.findings.first()));
+    let address = &card.address;
+    let reported = card.condition().and_then(|condition| condition.findings.first());
     let case = if card.has_group {
         let text = format!(
             "the server at {address} still runs, but was removed from the group; stop it, or start it \
@@ -54,8 +59,8 @@ fn outsider(card: &Card) -> Case {
         );
         Case::new(ProblemKind::RemovedServer, text)
     } else {
-        let reason =
-            reported.map_or("check its log".into(), |it| format!("it reports: {}", it.text));
+        let reason = reported
+            .map_or("check its log".into(), |finding| format!("it reports: {}", finding.text));
         let text = format!("the server at {address} runs, but has not joined the group; {reason}");
         Case::new(ProblemKind::ServerNotJoined, text)
     };

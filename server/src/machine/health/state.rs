@@ -13,7 +13,7 @@ pub fn highest_state_limit(max_snapshot_bytes: u64) -> u64 {
 }
 
 pub(super) fn cases(facts: &Facts, members: &[MemberReport]) -> impl Iterator<Item = Case> + use<> {
-    let accepted = members.iter().filter_map(|it| it.max_snapshot_bytes);
+    let accepted = members.iter().filter_map(|member| member.max_snapshot_bytes);
     let accepted = accepted.fold(facts.max_snapshot_bytes, u64::min);
     let cases =
         || [too_large(facts, accepted), filling(facts, accepted), of_limit(facts, accepted)];
@@ -54,7 +54,7 @@ fn filling(facts: &Facts, accepted: u64) -> Option<Case> {
         Some(limit) if limit <= highest_state_limit(accepted) => return None,
         Some(_) | None => {
             let bytes =
-                Some(next_snapshot(load)).filter(|it| (accepted / 2..=accepted).contains(it));
+                Some(next_snapshot(load)).filter(|bytes| (accepted / 2..=accepted).contains(bytes));
             (bytes?, accepted, RAISE_ACCEPTED.into())
         }
     };

@@ -83,7 +83,7 @@ pub(crate) struct Condition {
 impl Card {
     /// Whether it has the seat and the data of a member.
     pub(crate) fn is_of(&self, peer: Peer) -> bool {
-        let has_data = |it: &Profile| it.data == Some(peer.incarnation);
+        let has_data = |profile: &Profile| profile.data == Some(peer.incarnation);
         self.id == peer.id && self.profile.as_ref().map_or(self.has_group, has_data)
     }
 
@@ -134,7 +134,7 @@ impl Card {
     }
 
     pub(crate) fn is_in_lobby(&self) -> bool {
-        self.reports(|it| it.last_entry.is_some())
+        self.reports(|profile| profile.last_entry.is_some())
     }
 
     /// Whether both list the same seeds, and are therefore meant to be in one group. For a lobby, its random
@@ -142,7 +142,7 @@ impl Card {
     pub(crate) fn has_seeds_of(&self, other: &Self) -> bool {
         self.is_in_lobby() && other.is_in_lobby()
             || self.reports(|ours| {
-                !ours.seeds.is_empty() && other.reports(|it| it.seeds == ours.seeds)
+                !ours.seeds.is_empty() && other.reports(|profile| profile.seeds == ours.seeds)
             })
     }
 
@@ -150,11 +150,12 @@ impl Card {
     /// but one common address may have been reused.
     pub(crate) fn is_deployed_with(&self, other: &Self) -> bool {
         let knows = |seed: &&u64| {
-            self.reports(|it| it.seeds.contains(seed))
+            self.reports(|profile| profile.seeds.contains(seed))
                 || self.members.iter().any(|(_, address)| fingerprint(address) == **seed)
         };
         self.has_seeds_of(other)
-            || self.has_group && other.reports(|it| it.seeds.iter().filter(knows).count() >= 2)
+            || self.has_group
+                && other.reports(|profile| profile.seeds.iter().filter(knows).count() >= 2)
     }
 
     /// Returns the name of its group, for messages.

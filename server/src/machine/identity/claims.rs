@@ -53,6 +53,21 @@ fn copied(me: &Card, other: impl Display) -> Problem {
 }
 
 /// Of two competing processes, the one with the higher rank continues.
-fn rank(card: &Card) -> Option<(bool, u32, bool, u64)> {
-    card.profile.as_ref().map(|it| (it.is_running, it.starts, it.is_at_stored_address, it.process))
+fn rank(card: &Card) -> Option<Rank> {
+    let profile = card.profile.as_ref()?;
+    Some(Rank {
+        is_running: profile.is_running,
+        starts: profile.starts,
+        is_at_stored_address: profile.is_at_stored_address,
+        process: profile.process,
+    })
+}
+
+/// Ranks are compared in the order of the fields.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    is_running: bool,
+    starts: u32,
+    is_at_stored_address: bool,
+    process: u64,
 }

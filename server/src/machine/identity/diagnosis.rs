@@ -53,8 +53,9 @@ pub(crate) fn addresses(me: &Card, peers: impl Iterator<Item = Peer>) -> String 
 
 /// Returns why the group of `member` has not admitted this server.
 pub(crate) fn of_applicant(me: &Card, member: &Card, survey: &Survey) -> Problem {
-    let is_survivor =
-        |card: &&Card| card.is_in_group_of(member) && card.reports(|it| it.has_lost_majority);
+    let is_survivor = |card: &&Card| {
+        card.is_in_group_of(member) && card.reports(|profile| profile.has_lost_majority)
+    };
     match survey.cards().find(is_survivor).filter(|_| !has_leader(member, survey)) {
         Some(survivor) => majority_lost("a majority of the voters has lost its data", survivor),
         None => not_contacted(me, member),
@@ -84,7 +85,9 @@ pub(crate) fn of_restored(me: &Card, survey: &Survey) -> Option<Problem> {
 }
 
 pub(crate) fn has_leader(member: &Card, survey: &Survey) -> bool {
-    survey.cards().any(|card| card.is_in_group_of(member) && card.reports(|it| it.has_leader))
+    survey
+        .cards()
+        .any(|card| card.is_in_group_of(member) && card.reports(|profile| profile.has_leader))
 }
 
 fn is_present(peer: Peer, survey: &Survey) -> bool {
@@ -103,11 +106,11 @@ fn is_lost(peer: Peer, me: &Card, voters: &Configuration, survey: &Survey) -> bo
             && survey.silent_seeds(me).next().is_none();
         return all_reply && !is_present(peer, survey) && survey.at_seeds(me).any(is_new);
     };
-    let has_ended = me.reports(|it| it.disks.contains(&(peer.id, false)))
+    let has_ended = me.reports(|profile| profile.disks.contains(&(peer.id, false)))
         && (survey.reason(address) == Some(Reason::Closed) || survey.count_at(address) > 0);
     let mut successors = survey.at(address).chain((*address == me.address).then_some(me));
     !is_present(peer, survey)
-        && (successors.any(is_new) || has_ended && survey.cards().any(|it| !it.has_group))
+        && (successors.any(is_new) || has_ended && survey.cards().any(|card| !card.has_group))
 }
 
 fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
@@ -127,7 +130,8 @@ fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
 }
 
 fn majority_lost(cause: &str, survivor: &Card) -> Problem {
-    let (group, way_out) = (survivor.group_name(), recovery(survivor));
+    let group = survivor.group_name();
+    let way_out = recovery(survivor);
     let text = format!("{group} has no majority and cannot elect a leader: {cause}; {way_out}");
     Problem::new(ProblemKind::MajorityLost, text)
 }
@@ -175,7 +179,12 @@ fn not_contacted(me: &Card, member: &Card) -> Problem {
 /// Returns how to continue with the data of one server.
 fn recovery(survivor: &Card) -> String {
     let address = &survivor.address;
-    match survivor.profile.as_ref().filter(|it| it.has_disk).and_then(|it| it.group) {
+    match survivor
+        .profile
+        .as_ref()
+        .filter(|profile| profile.has_disk)
+        .and_then(|profile| profile.group)
+    {
         Some(group) => format!(
             "stop all servers and run `hamok recover` once with all surviving folders, or restart \
              one server that has data, such as {address}, with `recover(GroupId::new({:#018x}))`; \

@@ -33,11 +33,15 @@ pub(crate) fn founders(
         survey.at_seeds(me).collect()
     };
     let is_named = |id: &NodeId| {
-        direct.iter().any(|card| card.id == *id || card.reports(|it| it.founders.contains(id)))
+        direct
+            .iter()
+            .any(|card| card.id == *id || card.reports(|profile| profile.founders.contains(id)))
     };
     let others = survey.cards().filter(|card| !card.has_group).map(|card| card.id).filter(is_named);
     let founders: BTreeSet<NodeId> = others.chain([me.id]).collect();
-    let (found, needed) = (founders.len(), max_servers.map_or(2, |most| most / 2 + 1));
+
+    let found = founders.len();
+    let needed = max_servers.map_or(2, |most| most / 2 + 1);
     if found < needed {
         let text = format!(
             "waiting for more servers at {}: {found} found, and a new group needs {needed}",
@@ -53,8 +57,9 @@ pub(crate) fn require_agreement(
     founders: &BTreeSet<NodeId>,
     survey: &Survey,
 ) -> Result<(), Problem> {
-    let differs =
-        |card: &&Card| founders.contains(&card.id) && card.reports(|it| it.founders != *founders);
+    let differs = |card: &&Card| {
+        founders.contains(&card.id) && card.reports(|profile| profile.founders != *founders)
+    };
     let Some(card) = survey.cards().find(differs) else { return Ok(()) };
     let text = format!("waiting for {} to reach all servers that found the group", card.address);
     Err(Problem::new(ProblemKind::Waiting, text))

@@ -22,10 +22,14 @@ pub(crate) fn inherited_id(me: &Card, survey: &Survey, admission: &Admission) ->
     let needs_same_id = group.clone().any(|card| card.profile.is_none());
     let has_ended = |id: NodeId| {
         let is_reported = |has_disk| {
-            group.clone().any(|card| card.reports(|it| it.disks.contains(&(id, has_disk))))
+            group
+                .clone()
+                .any(|card| card.reports(|profile| profile.disks.contains(&(id, has_disk))))
         };
-        let has_disks = group.clone().any(|card| card.reports(|it| it.has_disk));
-        !me.reports(|it| it.has_disk) && !is_reported(true) && (is_reported(false) || !has_disks)
+        let has_disks = group.clone().any(|card| card.reports(|profile| profile.has_disk));
+        !me.reports(|profile| profile.has_disk)
+            && !is_reported(true)
+            && (is_reported(false) || !has_disks)
     };
     let is_silent =
         |id: NodeId| !survey.cards().any(|card| card.id == id && !card.is_foreign_to(member));

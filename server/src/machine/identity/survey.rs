@@ -36,14 +36,16 @@ pub(crate) enum Reason {
 
 impl Survey {
     pub(crate) fn record(&mut self, address: String, card: Card) {
-        match self.replies.iter_mut().find(|(other, _)| other.is_same_process(&card)) {
-            Some((_, addresses)) => _ = addresses.insert(address),
-            None => {
-                self.replies.push((card, BTreeSet::from([address])));
-                // Messages must not depend on who replies first.
-                self.replies.sort_by(|one, other| one.0.address.cmp(&other.0.address));
-            }
+        if let Some((_, addresses)) =
+            self.replies.iter_mut().find(|(other, _)| other.is_same_process(&card))
+        {
+            addresses.insert(address);
+            return;
         }
+
+        self.replies.push((card, BTreeSet::from([address])));
+        // Messages must not depend on who replies first.
+        self.replies.sort_by(|(one, _), (other, _)| one.address.cmp(&other.address));
     }
 
     pub(crate) fn cards(&self) -> impl Iterator<Item = &Card> + Clone {

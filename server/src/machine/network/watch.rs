@@ -129,7 +129,7 @@ impl Watch {
         let member = status.configuration.member(status.identity.peer);
         let is_settled = status.leader.is_some()
             && status.ready
-            && member.is_some_and(|it| *it.metadata == *network.address.as_bytes());
+            && member.is_some_and(|member| *member.metadata == *network.address.as_bytes());
         if !is_settled || network.context.now >= self.surveyed_at + INTERVAL {
             return true;
         }
@@ -196,7 +196,7 @@ impl Watch {
         self.log_refusals(network, survey);
         self.surveyed_at = now;
         self.plan_check(network, status);
-        if me.reports(|it| it.has_leader) { Vec::new() } else { contacts }
+        if me.reports(|profile| profile.has_leader) { Vec::new() } else { contacts }
     }
 
     fn plan_as_member(
@@ -219,7 +219,7 @@ impl Watch {
             let is_listed = |incarnation| {
                 status.configuration.contains(hamok::Peer { id: card.id, incarnation })
             };
-            !card.has_group && card.reports(|it| it.data.is_some_and(is_listed))
+            !card.has_group && card.reports(|profile| profile.data.is_some_and(is_listed))
         };
         let contacts = learn(network, survey, |card| card.is_in_group_of(me) || is_invited(card));
         Plan { contacts, problem, ..Plan::default() }
@@ -276,7 +276,7 @@ impl Watch {
         let agreement = founding::require_agreement(&founders, survey);
         let is_complete = self.seeds.max_servers.is_none_or(|most| founders.len() >= most);
         let may_found = agreement.is_ok()
-            && me.reports(|it| it.founders == founders)
+            && me.reports(|profile| profile.founders == founders)
             && (is_complete || now - self.founders_since >= FOUNDING_DELAY);
         // The core would join any group that a contact founds with others.
         let is_contact = |card: &Card| agreement.is_ok() && founders.contains(&card.id);

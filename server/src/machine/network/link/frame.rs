@@ -39,7 +39,8 @@ impl Kind {
     /// Appends a frame with at most [`MAX_CONTENT`] bytes of content.
     pub(super) fn write(self, content: &[u8], output: &mut BytesMut) {
         let length = u16::try_from(content.len() + 4).expect("the content is limited");
-        let ([high, low], kind) = (length.to_be_bytes(), self as u8);
+        let [high, low] = length.to_be_bytes();
+        let kind = self as u8;
         output.put_slice(&[0, 0, high, low, kind, !high, !low, !kind]);
         output.put_slice(content);
     }
@@ -77,9 +78,16 @@ impl Frame {
         if self.kind != expected || self.content.len() != 16 * N {
             return Err(damaged());
         }
-        let pairs = [(); N].map(|()| (self.content.get_u64(), self.content.get_u64()));
-        let is_intact = pairs.iter().all(|(number, inverse)| *number == !inverse);
-        is_intact.then(|| pairs.map(|(number, _)| number)).ok_or_else(damaged)
+
+        let mut numbers = [0; N];
+        for number in &mut numbers {
+            *number = self.content.get_u64();
+            let inverse = self.content.get_u64();
+            if *number != !inverse {
+                return Err(damaged());
+            }
+        }
+        Ok(numbers)
     }
 }
 

@@ -9,20 +9,33 @@ use crate::machine::context::Context;
 use crate::machine::io::Output;
 
 pub(crate) struct Queue {
-    /// The last envelopes, to which more may be added, and the uptime of the node before it sent them.
-    bundle: Option<(Bundle, Ticks)>,
+    open: Option<OpenBundle>,
     /// The messages that the connection has not taken.
     waiting: VecDeque<Queued>,
     /// Those that the sender of a stream has taken, and that wait for its window.
     pub(crate) backlog: VecDeque<Queued>,
-    /// The bytes of the messages in order, and of those that may overtake.
-    bytes: [usize; 2],
+    /// The size of the messages, from when they are queued until they are written.
+    bytes: Sizes,
     /// When the last message was added.
     pub(crate) used_at: Duration,
     /// Whether the peer decodes only single envelopes.
     pub(crate) splits_bundles: bool,
     /// The buffers of sent messages, for later ones.
     spare: Vec<Vec<u8>>,
+}
+
+/// The last envelopes, to which more may be added.
+struct OpenBundle {
+    bundle: Bundle,
+    /// The uptime of the node before it sent them.
+    uptime: Ticks,
+}
+
+/// A number of bytes for each kind of message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Sizes {
+    in_order: usize,
+    overtaking: usize,
 }
 
 /// An encoded envelope or bundle.
@@ -37,7 +50,7 @@ pub(crate) struct Queued {
 
 /// The most bytes that wait for a slow node: in order, and of messages that may overtake. Further messages
 /// are dropped. A single larger message is sent by itself.
-const MAX_BYTES: [usize; 2] = [16 << 20, 2 << 20];
+const MAX_BYTES: Sizes = Sizes { in_order: 16 << 20, overtaking: 2 << 20 };
 /// The most spare buffers for a peer, and the size of the largest.
 const MAX_SPARE: usize = 16;
 const MAX_SPARE_BYTES: usize = 64 << 10;
@@ -45,10 +58,10 @@ const MAX_SPARE_BYTES: usize = 64 << 10;
 impl Queue {
     pub(crate) fn new(now: Duration) -> Self {
         Self {
-            bundle: None,
+            open: None,
             waiting: VecDeque::new(),
             backlog: VecDeque::new(),
-            bytes: [0; 2],
+            bytes: Sizes::default(),
             used_at: now,
             splits_bundles: false,
             spare: Vec::new(),
@@ -61,27 +74,36 @@ impl Queue {
 
     /// Adds an envelope. It waits for [`end_bundle`](Self::end_bundle), so that later ones can join it.
     pub(crate) fn add(&mut self, context: &mut Context, envelope: &Envelope, uptime: Ticks) {
-        if !self.bundle.as_mut().is_some_and(|(bundle, _)| bundle.add(envelope)) {
-            self.end_bundle(context);
-            let buffer = self.spare.pop().unwrap_or_default();
-            self.bundle = Some((Bundle::with_buffer(envelope, buffer), uptime));
+        if let Some(open) = &mut self.open {
+            let has_joined = open.bundle.add(envelope);
+            if has_joined {
+                return;
+            }
         }
+
+        self.end_bundle(context);
+        let buffer = self.spare.pop().unwrap_or_default();
+        self.open = Some(OpenBundle { bundle: Bundle::with_buffer(envelope, buffer), uptime });
     }
 
     /// Queues the last envelopes, or drops them if the queue is full.
     pub(crate) fn end_bundle(&mut self, context: &mut Context) {
-        let Some((bundle, uptime)) = self.bundle.take() else { return };
-        let (may_overtake, mut bytes) = (bundle.may_overtake(), bundle.into_bytes());
-        let kind = usize::from(may_overtake);
+        let Some(OpenBundle { bundle, uptime }) = self.open.take() else { return };
+        let may_overtake = bundle.may_overtake();
+        let mut bytes = bundle.into_bytes();
         self.used_at = context.now;
-        if self.bytes[kind] > 0 && self.bytes[kind] + bytes.len() > MAX_BYTES[kind] {
-            return context.outputs.push(Output::MessageDropped);
+
+        let queued = self.bytes.of(may_overtake);
+        if queued > 0 && queued + bytes.len() > MAX_BYTES.of(may_overtake) {
+            context.outputs.push(Output::MessageDropped);
+            return;
         }
+
         // The unused bytes of a buffer do not count, so only a few messages may keep them.
         if self.waiting.len() + self.backlog.len() > MAX_SPARE {
             bytes.shrink_to_fit();
         }
-        self.bytes[kind] += bytes.len();
+        *self.bytes.of_mut(may_overtake) += bytes.len();
         self.waiting.push_back(Queued { bytes, may_overtake, uptime, queued_at: context.now });
     }
 
@@ -93,7 +115,7 @@ impl Queue {
             && let Ok([first, later @ ..]) = Bundle::decode(&message.bytes).as_deref()
             && !later.is_empty()
         {
-            let total = &mut self.bytes[usize::from(message.may_overtake)];
+            let total = self.bytes.of_mut(message.may_overtake);
             *total -= message.bytes.len();
             message.bytes = first.encode();
             *total += message.bytes.len();
@@ -107,7 +129,11 @@ impl Queue {
 
     /// Frees the room of a message, and keeps its memory.
     pub(super) fn on_written(&mut self, message: Queued) {
-        self.bytes[usize::from(message.may_overtake)] -= message.bytes.len();
+        *self.bytes.of_mut(message.may_overtake) -= message.bytes.len();
+        debug_assert!(
+            !self.is_empty() || self.bytes == Sizes::default(),
+            "an empty queue has no bytes"
+        );
         if self.spare.len() < MAX_SPARE && message.bytes.capacity() <= MAX_SPARE_BYTES {
             self.spare.push(message.bytes);
         }
@@ -127,6 +153,16 @@ impl Queue {
         {
             self.on_written(message);
         }
+    }
+}
+
+impl Sizes {
+    fn of(self, may_overtake: bool) -> usize {
+        if may_overtake { self.overtaking } else { self.in_order }
+    }
+
+    fn of_mut(&mut self, may_overtake: bool) -> &mut usize {
+        if may_overtake { &mut self.overtaking } else { &mut self.in_order }
     }
 }
 
@@ -183,13 +219,13 @@ pub(super) mod tests {
     fn a_full_queue_drops_messages_until_one_is_written() {
         let (mut context, envelope) = (Context::new([0; 32]), envelope());
         let bundle = Bundle::with_buffer(&envelope, Vec::new());
-        let (may_overtake, size) = (bundle.may_overtake(), bundle.into_bytes().len());
-        let kind = usize::from(may_overtake);
+        let may_overtake = bundle.may_overtake();
+        let size = bundle.into_bytes().len();
         for (room, accepted) in [(3 * size - 1, 2), (3 * size, 3), (3 * size + 1, 3)] {
             let mut queue = Queue::new(Duration::ZERO);
             // The messages of the other kind do not count.
             queue.bytes = MAX_BYTES;
-            queue.bytes[kind] -= room;
+            *queue.bytes.of_mut(may_overtake) -= room;
             for dropped in [5 - accepted, 4] {
                 for _ in 0..5 {
                     queue.add(&mut context, &envelope, Ticks::ZERO);
