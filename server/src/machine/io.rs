@@ -6,7 +6,7 @@ use bytes::Bytes;
 use hamok::clients::{GatewayInput, GatewayOutput};
 use hamok::{Event, Problem, RemoteCall, RemoteCallId, RemoteResult, Reply, Request, RequestId};
 
-use super::health::{Certificate, DiskSpace};
+use super::measurements::{Certificate, DiskSpace};
 use super::members::MemberReport;
 use super::trace::Trace;
 use crate::disk::{DiskJob, Done};

@@ -108,6 +108,7 @@ pub(crate) mod identity;
 pub(crate) mod io;
 pub(crate) mod lifecycle;
 pub(crate) mod lobby;
+mod measurements;
 pub(crate) mod members;
 pub(crate) mod network;
 mod problems;
