@@ -116,7 +116,7 @@ impl<S: Slot> Lifecycle<S> {
         if let Err(error) = self.advance() {
             self.close(Err(error));
         }
-        let ending = self.await_disk();
+        let ending = self.finish_closing();
 
         let node_due = self.stepper().map_or(Duration::MAX, |stepper| stepper.next_step());
         let network = &mut self.endpoint.network;
@@ -414,7 +414,7 @@ impl<S: Slot> Lifecycle<S> {
     }
 
     /// Returns the result once the folder is closed. It remains locked while the disk does not respond.
-    fn await_disk(&mut self) -> Option<Result<(), Error>> {
+    fn finish_closing(&mut self) -> Option<Result<(), Error>> {
         let Phase::Closing { result, until } = &self.phase else { return None };
 
         let mut result = result.clone();
