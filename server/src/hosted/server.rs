@@ -148,7 +148,8 @@ impl Server {
 
     /// Sets the certificates of the transport, so that their expiry is reported. Call it after each renewal.
     pub fn set_certificates(&mut self, certificates: Vec<Certificate>) {
-        self.machine.checks.measured.certificates = (certificates, self.overview().now());
+        self.machine.checks.measured.certificates = certificates;
+        self.machine.checks.measured.certificates_set_at = self.overview().now();
     }
 
     /// Returns whether the server has stopped, and the application has dropped its handles. Until then,
@@ -163,7 +164,7 @@ impl Server {
     #[doc(hidden)]
     pub fn observe(&mut self, observe: impl FnMut(&hamok::Envelope, bool) + Send + 'static) {
         self.observer = Some(Box::new(observe));
-        self.machine.endpoint.context.io.is_traced = true;
+        self.machine.endpoint.network.context.is_traced = true;
     }
 
     pub(super) fn overview(&self) -> &Arc<Overview> {
@@ -250,9 +251,9 @@ impl Server {
             state.problem = running.watch.problem.clone();
         }
 
-        let context = &mut endpoint.context;
-        if mem::take(&mut context.addresses.has_changed) {
-            let all = context.addresses.members().chain([(context.own.id, &*context.address)]);
+        let network = &mut endpoint.network;
+        if mem::take(&mut network.addresses.has_changed) {
+            let all = network.addresses.members().chain([(network.own.id, &*network.address)]);
             state.addresses = all.map(|(id, address)| (id, address.to_owned())).collect();
         }
     }

@@ -101,12 +101,14 @@
 // disk, and `stepper.rs` to its ticks and its clients. `tests/ratchet` keeps clocks, locks and futures out of this folder.
 
 mod bare;
+pub(crate) mod context;
 pub(crate) mod finding;
 pub(crate) mod health;
 pub(crate) mod identity;
 pub(crate) mod io;
 pub(crate) mod lifecycle;
 pub(crate) mod lobby;
+mod measurements;
 pub(crate) mod members;
 pub(crate) mod network;
 mod problems;

@@ -10,8 +10,8 @@ use hamok::{Write, WriteId};
 
 use crate::disk::{DiskError, DiskJob, Job};
 use crate::error::Error;
+use crate::machine::context::Context;
 use crate::machine::io::{Level, Output};
-use crate::machine::network::Io;
 
 #[derive(Debug, Default)]
 pub(crate) struct Storage {
@@ -19,14 +19,21 @@ pub(crate) struct Storage {
     /// The log, once the folder is open.
     pub(crate) path: PathBuf,
     /// The number of jobs without a result, not counting writes.
-    awaited: u32,
-    /// The last write, and the time since which the disk has confirmed none. `None` if all writes are
-    /// durable.
-    unconfirmed: Option<(WriteId, Duration)>,
+    open_jobs: u32,
+    /// `None` if all writes are durable.
+    unconfirmed: Option<Unconfirmed>,
     /// Whether it was logged that the disk is late with its next confirmation.
     has_warned: bool,
     /// The longest wait that has ended since it was last taken.
     longest_wait: Duration,
+}
+
+/// The writes that the disk has not confirmed.
+#[derive(Clone, Copy, Debug)]
+struct Unconfirmed {
+    last: WriteId,
+    /// The time since which the disk has confirmed none.
+    since: Duration,
 }
 
 /// A write that takes longer causes a warning, and the server does not count as ready.
@@ -40,40 +47,50 @@ impl Storage {
     }
 
     /// Requests a job other than a write, if there is a disk.
-    pub(crate) fn submit(&mut self, io: &mut Io, job: Job) {
+    pub(crate) fn submit(&mut self, context: &mut Context, job: Job) {
         if self.has_disk {
-            self.awaited += 1;
-            io.outputs.push(Output::Disk(DiskJob(job)));
+            self.open_jobs += 1;
+            context.outputs.push(Output::Disk(DiskJob(job)));
         }
     }
 
     /// Requests a write. Returns its id if it needs no confirmation from the disk.
-    pub(crate) fn persist(&mut self, io: &mut Io, write: Write) -> Option<WriteId> {
+    pub(crate) fn persist(&mut self, context: &mut Context, write: Write) -> Option<WriteId> {
         if !self.has_disk {
             return Some(write.id());
         }
-        self.unconfirmed = Some((write.id(), self.unconfirmed.map_or(io.now, |(_, since)| since)));
-        io.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
+        let since = self.unconfirmed.map_or(context.now, |earlier| earlier.since);
+        self.unconfirmed = Some(Unconfirmed { last: write.id(), since });
+        context.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
         None
     }
 
     /// A job other than a write has completed.
     pub(crate) fn on_finished(&mut self) {
-        self.awaited = self.awaited.saturating_sub(1);
+        self.open_jobs = self.open_jobs.saturating_sub(1);
     }
 
     pub(crate) fn on_persisted(&mut self, id: WriteId, now: Duration) {
-        (self.longest_wait, self.has_warned) = (self.longest_wait.max(self.wait(now)), false);
-        self.unconfirmed = self.unconfirmed.filter(|it| it.0 != id).map(|(last, _)| (last, now));
+        self.longest_wait = self.longest_wait.max(self.wait(now));
+        self.has_warned = false;
+
+        let Some(unconfirmed) = &mut self.unconfirmed else { return };
+        if unconfirmed.last == id {
+            self.unconfirmed = None;
+        } else {
+            // The disk makes progress, so the later writes get the full time.
+            unconfirmed.since = now;
+        }
     }
 
     /// A disk that has failed ignores some jobs, but not the last one.
     pub(crate) fn on_closed(&mut self) {
-        (self.awaited, self.unconfirmed) = (0, None);
+        self.open_jobs = 0;
+        self.unconfirmed = None;
     }
 
     pub(crate) fn is_busy(&self) -> bool {
-        self.awaited > 0 || self.unconfirmed.is_some()
+        self.open_jobs > 0 || self.unconfirmed.is_some()
     }
 
     pub(crate) fn is_hung(&self, now: Duration) -> bool {
@@ -81,13 +98,15 @@ impl Storage {
     }
 
     /// Returns whether the disk has failed to respond. Logs a warning long before that.
-    pub(crate) fn has_timed_out(&mut self, io: &mut Io) -> bool {
-        let Some((_, since)) = self.unconfirmed else { return false };
-        if io.is_due(since + SLOW_WRITE_TIME) && !mem::replace(&mut self.has_warned, true) {
+    pub(crate) fn has_timed_out(&mut self, context: &mut Context) -> bool {
+        let Some(Unconfirmed { since, .. }) = self.unconfirmed else { return false };
+
+        if context.is_due(since + SLOW_WRITE_TIME) && !self.has_warned {
+            self.has_warned = true;
             let path = self.path.display();
-            io.log(Level::Warn, format!("the disk does not respond; check it path={path}"));
+            context.log(Level::Warn, format!("the disk does not respond; check it path={path}"));
         }
-        io.is_due(since + MAX_WRITE_TIME)
+        context.is_due(since + MAX_WRITE_TIME)
     }
 
     pub(crate) fn timeout_error(&self) -> Error {
@@ -101,6 +120,6 @@ impl Storage {
     }
 
     fn wait(&self, now: Duration) -> Duration {
-        self.unconfirmed.map_or(Duration::ZERO, |(_, since)| now - since)
+        self.unconfirmed.map_or(Duration::ZERO, |unconfirmed| now - unconfirmed.since)
     }
 }

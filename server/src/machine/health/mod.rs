@@ -16,14 +16,14 @@ use self::facts::Case;
 pub(crate) use self::facts::Facts;
 use self::log::Log;
 use self::measured::Measured;
-pub use self::measured::{Certificate, CertificateRole, DiskSpace};
 pub use self::members::{is_changing, spare_voters};
 pub use self::state::highest_state_limit;
+pub use super::measurements::{Certificate, CertificateRole, DiskSpace};
 use crate::machine::finding::Finding;
 use crate::machine::identity::card::Condition;
 use crate::machine::io::Output;
 use crate::machine::members::MemberReport;
-use crate::machine::network::Context;
+use crate::machine::network::Network;
 
 /// Applies the rules of this folder.
 #[derive(Debug, Default)]
@@ -52,13 +52,19 @@ impl Checks {
         &self,
         facts: &Facts,
         members: &[MemberReport],
-        context: &Context,
+        network: &Network,
     ) -> Vec<Finding> {
-        let of_group = of_group(facts, members, context);
-        let others = members.iter().filter(|it| it.peer != facts.status.identity.peer);
-        let all =
-            self.own_findings(facts).chain(of_group.map(|it| Finding::new(&it.problem, None)));
-        sorted(all.chain(others.flat_map(|it| it.findings.iter().cloned())).collect()).collect()
+        let mut findings: Vec<Finding> = self.own_findings(facts).collect();
+        for case in of_group(facts, members, network) {
+            findings.push(Finding::new(&case.problem, None));
+        }
+        for member in members {
+            if member.peer != facts.status.identity.peer {
+                findings.extend_from_slice(&member.findings);
+            }
+        }
+
+        sorted(findings).collect()
     }
 
     /// Returns the lines for the log that are due.
@@ -66,9 +72,9 @@ impl Checks {
         &mut self,
         facts: &Facts,
         members: &[MemberReport],
-        context: &Context,
+        network: &Network,
     ) -> Vec<Output> {
-        let cases = self.measured.cases(facts).chain(of_group(facts, members, context));
+        let cases = self.measured.cases(facts).chain(of_group(facts, members, network));
         self.due = facts.now + INTERVAL;
         self.log.lines(cases.collect(), facts.now, facts.election_timeout)
     }
@@ -84,15 +90,15 @@ impl Checks {
 fn of_group(
     facts: &Facts,
     members: &[MemberReport],
-    context: &Context,
+    network: &Network,
 ) -> impl Iterator<Item = Case> {
-    let cases = members::cases(facts, members, context).into_iter();
-    cases.chain(outsiders::cases(facts, context)).chain(state::cases(facts, members))
+    let cases = members::cases(facts, members, network).into_iter();
+    cases.chain(outsiders::cases(facts, network)).chain(state::cases(facts, members))
 }
 
 fn sorted(mut findings: Vec<Finding>) -> impl Iterator<Item = Finding> {
     // Waiting is a result of most other problems.
-    findings.sort_by_key(|it| (Reverse(it.severity), it.is(ProblemKind::Waiting)));
+    findings.sort_by_key(|finding| (Reverse(finding.severity), finding.is(ProblemKind::Waiting)));
     findings.into_iter()
 }
 
@@ -105,18 +111,18 @@ mod tests {
 
     #[test]
     fn only_the_gravest_problems_are_sent_above_the_limit() {
-        let context = Context::new("a".into(), "hamok".into(), [0; 32]);
+        let network = Network::new("a".into(), "hamok".into(), [0; 32]);
         let config = Config::latest(1.into(), 1.into(), Bootstrap::Found);
         let status = Cluster::new(1).expect("it is valid").node(1).status();
-        let facts = Facts::new(status, &context, &Settings::new("a"), &config);
+        let facts = Facts::new(status, &network, &Settings::new("a"), &config);
         let certificate = |now| Certificate::new(CertificateRole::Own, "CN=a".into(), (0, 90), now);
         for (count, expected) in
             [(MAX_SENT - 1, MAX_SENT - 1), (MAX_SENT, MAX_SENT), (MAX_SENT + 1, MAX_SENT)]
         {
             let mut checks = Checks::default();
             // All expire soon, and the last one has expired.
-            checks.measured.certificates.0 = vec![certificate(89); count - 1];
-            checks.measured.certificates.0.push(certificate(91));
+            checks.measured.certificates = vec![certificate(89); count - 1];
+            checks.measured.certificates.push(certificate(91));
             let sent = checks.condition(&facts, None).findings;
             assert_eq!((sent.len(), checks.own_findings(&facts).count()), (expected, count));
             assert!(sent[0].is(ProblemKind::CertificateExpired), "{sent:?}");

@@ -6,9 +6,9 @@ use std::time::Duration;
 use hamok::NodeId;
 
 use super::backoff::Backoff;
-use super::context::Context;
 use super::handshake::{self, HandshakeError, Purpose};
 use super::routes::Route;
+use super::shared::Network;
 use super::sockets::{Query, Socket, timed_out};
 use crate::machine::identity::card::Card;
 use crate::machine::io::Cause;
@@ -57,12 +57,19 @@ pub(super) struct Redial {
     id: NodeId,
     dials: Vec<Dial>,
     next_at: Duration,
-    /// When the last dial began, and the number of arrivals before it.
-    last: (Duration, u64),
+    /// When the last dial began.
+    dialed_at: Duration,
+    /// The number of arrivals before that dial.
+    arrivals: u64,
     backoff: Backoff,
-    lookup: Option<(String, Query)>,
-    /// The address of the last lookup, and when that began.
-    looked_up: Option<(String, Duration)>,
+    last_lookup: Option<LastLookup>,
+}
+
+struct LastLookup {
+    address: String,
+    begun: Duration,
+    /// `None` once its result has arrived.
+    query: Option<Query>,
 }
 
 pub(super) type Dialed = Result<Greeted, HandshakeError>;
@@ -78,42 +85,43 @@ const MIN_DELAY: Duration = Duration::from_millis(20);
 
 impl Attempt {
     pub(super) fn new(
-        context: &mut Context,
-        (address, target): (&str, String),
+        network: &mut Network,
+        address: &str,
+        target: String,
         purpose: Purpose,
         deadline: Duration,
     ) -> Self {
-        let socket = context.io.connect(address, &target);
+        let socket = network.sockets.connect(&mut network.context, address, &target);
         Self { socket, target, purpose, deadline, introduced_at: None }
     }
 
-    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
-        self.try_poll(context).transpose()
+    pub(super) fn poll(&mut self, network: &mut Network) -> Option<Dialed> {
+        self.try_poll(network).transpose()
     }
 
-    fn try_poll(&mut self, context: &mut Context) -> Result<Option<Greeted>, HandshakeError> {
+    fn try_poll(&mut self, network: &mut Network) -> Result<Option<Greeted>, HandshakeError> {
         let socket = &self.socket;
-        if self.introduced_at.is_none() && context.io.access(socket).is_some() {
-            handshake::introduce(context, socket, self.purpose);
-            self.introduced_at = Some(context.io.now);
+        if self.introduced_at.is_none() && network.sockets.access(socket).is_some() {
+            handshake::introduce(network, socket, self.purpose);
+            self.introduced_at = Some(network.context.now);
         }
         if let Some(begun) = self.introduced_at
-            && let Some(frame) = context.io.take_frame(socket)?
+            && let Some(frame) = network.sockets.take_frame(socket)?
         {
-            let (card, features) = handshake::read_welcome(context, &frame, self.purpose)?;
-            let round_trip = context.io.now - begun;
+            let (card, features) = handshake::read_welcome(network, &frame, self.purpose)?;
+            let round_trip = network.context.now - begun;
             return Ok(Some(Greeted { socket: socket.clone(), card, features, round_trip }));
         }
-        context.io.check(socket)?;
-        if context.io.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(None) }
+        network.sockets.check(socket)?;
+        if network.context.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(None) }
     }
 }
 
 impl Dial {
     /// Only checks which process replies at an address.
-    pub(super) fn probe(context: &mut Context, address: &str, limit: Duration) -> Self {
-        let lookup = Some(context.io.resolve(address, false));
-        Self { lookup, ..Self::new(address.to_owned(), None, context.io.now + limit) }
+    pub(super) fn probe(network: &mut Network, address: &str, limit: Duration) -> Self {
+        let lookup = Some(network.sockets.resolve(&mut network.context, address, false));
+        Self { lookup, ..Self::new(address.to_owned(), None, network.context.now + limit) }
     }
 
     fn new(address: String, expected: Option<NodeId>, deadline: Duration) -> Self {
@@ -132,112 +140,156 @@ impl Dial {
     }
 
     fn follow(&mut self, route: Route) {
-        (self.lookup, self.delay, self.targets) =
-            (None, route.attempt_delay(), route.targets.into());
+        self.lookup = None;
+        self.delay = route.attempt_delay();
+        self.targets = route.targets.into();
     }
 
-    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
+    pub(super) fn poll(&mut self, network: &mut Network) -> Option<Dialed> {
         if let Some(query) = &self.lookup {
-            match context.io.take_targets(query) {
+            match network.sockets.take_targets(query) {
                 Some(Ok(targets)) => {
-                    self.follow(context.routes.on_resolved(&self.address, targets))
+                    self.follow(network.routes.on_resolved(&self.address, targets))
                 }
                 Some(Err(cause)) => return Some(Err(cause.into())),
-                None => return context.io.is_due(self.deadline).then(|| Err(timed_out().into())),
+                None => {
+                    return network.context.is_due(self.deadline).then(|| Err(timed_out().into()));
+                }
             }
         }
-        while let Some((attempt, result)) = take_ready(&mut self.attempts, |it| it.poll(context)) {
-            match result.and_then(|greeted| self.accept(context, &attempt.target, greeted)) {
+        // A failure lets the next target begin at once.
+        while let Some((attempt, result)) =
+            take_ready(&mut self.attempts, |attempt| attempt.poll(network))
+        {
+            match result.and_then(|greeted| self.accept(network, &attempt.target, greeted)) {
                 Ok(greeted) => return Some(Ok(greeted)),
                 Err(error) => self.on_failure(error),
             }
         }
-        while !self.targets.is_empty() && context.io.is_due(self.next_at) {
-            let target = (self.address.as_str(), self.targets.pop_front()?);
-            self.attempts.push(Attempt::new(context, target, self.purpose, self.deadline));
-            self.next_at = context.io.now + self.delay;
+
+        while !self.targets.is_empty() && network.context.is_due(self.next_at) {
+            let target = self.targets.pop_front().expect("a target remains");
+            self.attempts.push(Attempt::new(
+                network,
+                &self.address,
+                target,
+                self.purpose,
+                self.deadline,
+            ));
+            self.next_at = network.context.now + self.delay;
         }
-        let none = || Cause::Unreachable("the name has no address".into()).into();
-        self.attempts.is_empty().then(|| Err(self.error.take().unwrap_or_else(none)))
+        if !self.attempts.is_empty() {
+            return None;
+        }
+
+        let no_address = || Cause::Unreachable("the name has no address".into()).into();
+        Some(Err(self.error.take().unwrap_or_else(no_address)))
     }
 
-    fn accept(&self, context: &mut Context, target: &str, greeted: Greeted) -> Dialed {
+    fn accept(&self, network: &mut Network, target: &str, greeted: Greeted) -> Dialed {
         let Some(expected) = self.expected else { return Ok(greeted) };
         if greeted.card.id != expected {
             return Err(HandshakeError::OtherNode { expected, found: greeted.card.id });
         }
-        context.routes.on_connected(&self.address, target, greeted.round_trip);
+        network.routes.on_connected(&self.address, target, greeted.round_trip);
         Ok(greeted)
     }
 
     fn on_failure(&mut self, error: HandshakeError) {
         // The reply of a server explains most, then that of its host.
         let rank = |error: &HandshakeError| (error.is_refusal(), error.is_from_ended_process());
-        self.error = self.error.take().into_iter().chain([error]).max_by_key(rank);
+        if self.error.as_ref().is_none_or(|earlier| rank(&error) >= rank(earlier)) {
+            self.error = Some(error);
+        }
         self.next_at = Duration::ZERO;
     }
 }
 
 impl Redial {
     /// Begins with the targets that are known.
-    pub(super) fn new(context: &Context, id: NodeId) -> Self {
-        let (now, backoff) = (context.io.now, Backoff::new(REDIAL_PAUSE));
-        let last = (now, context.arrivals);
-        Self { id, dials: Vec::new(), next_at: now, last, backoff, lookup: None, looked_up: None }
+    pub(super) fn new(network: &Network, id: NodeId) -> Self {
+        let now = network.context.now;
+        Self {
+            id,
+            dials: Vec::new(),
+            next_at: now,
+            dialed_at: now,
+            arrivals: network.arrivals,
+            backoff: Backoff::new(REDIAL_PAUSE),
+            last_lookup: None,
+        }
     }
 
     /// Begins with a lookup, so that a new connection follows a name that has changed.
-    pub(super) fn with_lookup(context: &mut Context, id: NodeId) -> Self {
-        let (address, now) = (context.address_of(id), context.io.now);
-        let next_at = now + context.routes.known(&address).attempt_delay();
-        let lookup = Some(context.io.resolve(&address, false));
+    pub(super) fn with_lookup(network: &mut Network, id: NodeId) -> Self {
+        let address = network.address_of(id);
+        let now = network.context.now;
+        let next_at = now + network.routes.known(&address).attempt_delay();
+        let lookup = Some(network.sockets.resolve(&mut network.context, &address, false));
         let dials = vec![Dial { lookup, ..Dial::new(address, Some(id), now + CONNECT_TIMEOUT) }];
-        Self { dials, next_at, ..Self::new(context, id) }
+        Self { dials, next_at, ..Self::new(network, id) }
     }
 
     /// Returns the result of each dial. The others continue after a failure.
-    pub(super) fn poll(&mut self, context: &mut Context) -> Option<Dialed> {
-        self.poll_lookup(context);
-        if let Some((_, result)) = take_ready(&mut self.dials, |dial| dial.poll(context)) {
+    pub(super) fn poll(&mut self, network: &mut Network) -> Option<Dialed> {
+        self.poll_lookup(network);
+        if let Some((_, result)) = take_ready(&mut self.dials, |dial| dial.poll(network)) {
             if let Err(error) = &result {
-                let retry = context.io.now + self.backoff.next(&mut context.io);
+                let retry = network.context.now + self.backoff.next(&mut network.context);
                 self.next_at = if error.is_refusal() { retry } else { retry.min(self.next_at) };
             }
             return Some(result);
         }
-        if self.dials.is_empty() && self.last.1 != context.arrivals {
-            self.next_at = self.next_at.min(self.last.0 + MIN_DELAY);
+
+        // A server that has connected meanwhile may be the one that was not reachable.
+        if self.dials.is_empty() && self.arrivals != network.arrivals {
+            self.next_at = self.next_at.min(self.dialed_at + MIN_DELAY);
         }
-        if !context.io.is_due(self.next_at) {
+        if !network.context.is_due(self.next_at) {
             return None;
         }
-        let (address, now) = (context.address_of(self.id), context.io.now);
-        let route = context.routes.known(&address);
-        (self.next_at, self.last) = (now + route.attempt_delay(), (now, context.arrivals));
-        let pause = if self.lookup.is_some() { CONNECT_TIMEOUT } else { REDIAL_PAUSE };
-        if self.looked_up.as_ref().is_none_or(|(last, at)| *last != address || now >= *at + pause) {
-            self.lookup = Some((address.clone(), context.io.resolve(&address, false)));
-            self.looked_up = Some((address.clone(), now));
+
+        self.dial(network);
+        self.poll(network)
+    }
+
+    /// Begins a dial with the targets that are known, and a lookup if one is due.
+    fn dial(&mut self, network: &mut Network) {
+        let now = network.context.now;
+        let address = network.address_of(self.id);
+        let route = network.routes.known(&address);
+        self.next_at = now + route.attempt_delay();
+        self.dialed_at = now;
+        self.arrivals = network.arrivals;
+
+        let needs_lookup = self.last_lookup.as_ref().is_none_or(|last| {
+            let pause = if last.query.is_some() { CONNECT_TIMEOUT } else { REDIAL_PAUSE };
+            last.address != address || now >= last.begun + pause
+        });
+        if needs_lookup {
+            let query = Some(network.sockets.resolve(&mut network.context, &address, false));
+            self.last_lookup = Some(LastLookup { address: address.clone(), begun: now, query });
         }
+
         if !route.targets.is_empty() {
             let mut dial = Dial::new(address, Some(self.id), now + REDIAL_TIMEOUT);
             dial.follow(route);
             self.dials.push(dial);
         }
-        self.poll(context)
     }
 
-    fn poll_lookup(&mut self, context: &mut Context) {
-        let Some((address, query)) = &self.lookup else { return };
-        let Some(result) = context.io.take_targets(query) else { return };
+    fn poll_lookup(&mut self, network: &mut Network) {
+        let Some(lookup) = &mut self.last_lookup else { return };
+        let Some(query) = &lookup.query else { return };
+        let Some(result) = network.sockets.take_targets(query) else { return };
+        lookup.query = None;
+
         // After a failure, the earlier result remains.
-        if let Ok(targets) = result {
-            if context.routes.known(address).targets.is_empty() && !targets.is_empty() {
-                self.next_at = Duration::ZERO;
-            }
-            context.routes.on_resolved(address, targets);
+        let Ok(targets) = result else { return };
+        if network.routes.known(&lookup.address).targets.is_empty() && !targets.is_empty() {
+            self.next_at = Duration::ZERO;
         }
-        self.lookup = None;
+        network.routes.on_resolved(&lookup.address, targets);
     }
 }
 
@@ -246,7 +298,10 @@ pub(super) fn take_ready<T, R>(
     items: &mut Vec<T>,
     mut poll: impl FnMut(&mut T) -> Option<R>,
 ) -> Option<(T, R)> {
-    let mut all = items.iter_mut().enumerate();
-    let (position, result) = all.find_map(|(position, item)| Some((position, poll(item)?)))?;
-    Some((items.remove(position), result))
+    for position in 0..items.len() {
+        if let Some(result) = poll(&mut items[position]) {
+            return Some((items.remove(position), result));
+        }
+    }
+    None
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use hamok::{NodeId, Problem, ProblemKind, Status};
 
 use super::backoff::Backoff;
-use super::context::Context;
 use super::seeds::{Round, Seeds};
+use super::shared::Network;
 use crate::machine::identity::card::Card;
 use crate::machine::identity::survey::{Reason, Survey};
 use crate::machine::identity::{claims, diagnosis, founding, joining};
@@ -89,19 +89,21 @@ impl Watch {
     /// Returns the same as [`on_survey`](Self::on_survey) when a survey ends.
     pub(crate) fn poll(
         &mut self,
-        context: &mut Context,
+        network: &mut Network,
         slot: &mut impl Slot,
     ) -> Option<Vec<NodeId>> {
-        if let Some(lobby) = self.lobby.as_mut().filter(|_| context.own.profile.has_leader) {
-            lobby.had_majority_at = context.io.now;
+        if network.own.profile.has_leader
+            && let Some(lobby) = &mut self.lobby
+        {
+            lobby.had_majority_at = network.context.now;
         }
-        if self.round.is_none() && self.needs_survey(context, slot) {
-            context.has_news = false;
-            self.round = Some(Round::new(context, &self.seeds));
+        if self.round.is_none() && self.needs_survey(network, slot) {
+            network.has_news = false;
+            self.round = Some(Round::new(network, &self.seeds));
         }
-        let survey = self.round.as_mut()?.poll(context)?;
+        let survey = self.round.as_mut()?.poll(network)?;
         self.round = None;
-        Some(self.on_survey(context, slot, &survey))
+        Some(self.on_survey(network, slot, &survey))
     }
 
     /// Ends the connections of the current survey.
@@ -115,11 +117,11 @@ impl Watch {
         slot.node_mut().forbid_founding();
     }
 
-    fn needs_survey(&mut self, context: &mut Context, slot: &impl Slot) -> bool {
-        if context.has_news {
-            return context.io.is_due(self.surveyed_at + MIN_DELAY);
+    fn needs_survey(&mut self, network: &mut Network, slot: &impl Slot) -> bool {
+        if network.has_news {
+            return network.context.is_due(self.surveyed_at + MIN_DELAY);
         }
-        if !context.io.is_due(self.check_at) {
+        if !network.context.is_due(self.check_at) {
             return false;
         }
         // A node needs no contacts once it has a leader, and has published its address.
@@ -127,39 +129,44 @@ impl Watch {
         let member = status.configuration.member(status.identity.peer);
         let is_settled = status.leader.is_some()
             && status.ready
-            && member.is_some_and(|it| *it.metadata == *context.address.as_bytes());
-        if !is_settled || context.io.now >= self.surveyed_at + INTERVAL {
+            && member.is_some_and(|member| *member.metadata == *network.address.as_bytes());
+        if !is_settled || network.context.now >= self.surveyed_at + INTERVAL {
             return true;
         }
-        self.plan_check(context, status);
+        self.plan_check(network, status);
         false
     }
 
     /// Logs the problem if that is due, and sets the time of the next check.
-    fn plan_check(&mut self, context: &mut Context, mut status: Status) {
-        let now = context.io.now;
+    fn plan_check(&mut self, network: &mut Network, mut status: Status) {
+        let now = network.context.now;
         self.problem.complete(&mut status);
-        let line = self.problems.line(status.problem, now);
-        context.io.outputs.extend(line.map(|(level, problem)| Output::Problem(level, problem)));
-        self.check_at = now + MIN_DELAY + self.backoff.next(&mut context.io);
+        if let Some((level, problem)) = self.problems.line(status.problem, now) {
+            network.context.outputs.push(Output::Problem(level, problem));
+        }
+
+        self.check_at = now + MIN_DELAY + self.backoff.next(&mut network.context);
         if now < self.listens_until {
             self.check_at = self.check_at.min(self.listens_until);
         }
-        context.io.is_due(if context.has_news { now + MIN_DELAY } else { self.check_at });
+        // This only requests a step at that time.
+        network.context.is_due(if network.has_news { now + MIN_DELAY } else { self.check_at });
     }
 
     /// Acts on a survey. Returns the nodes that need a connection from this one, to learn its address.
     pub(crate) fn on_survey(
         &mut self,
-        context: &mut Context,
+        network: &mut Network,
         slot: &mut impl Slot,
         survey: &Survey,
     ) -> Vec<NodeId> {
-        let (me, now, status) = (context.card(), context.io.now, slot.status());
+        let me = network.card();
+        let now = network.context.now;
+        let status = slot.status();
         let conflict = claims::conflict(&me, survey);
         let plan = match &conflict {
-            _ if me.has_group => self.plan_as_member(context, &me, &status, survey),
-            None => self.plan_without_group(context, &me, survey),
+            _ if me.has_group => self.plan_as_member(network, &me, &status, survey),
+            None => self.plan_without_group(network, &me, survey),
             Some(_) => Plan::default(),
         };
         if plan.joins {
@@ -169,62 +176,72 @@ impl Watch {
         if !me.has_group || !contacts.is_empty() {
             slot.node_mut().set_contacts(&contacts, plan.may_found);
         }
-        let (problem, profile) = (conflict.or(plan.problem), &mut context.own.profile);
+
+        let problem = conflict.or(plan.problem);
+        let profile = &mut network.own.profile;
         if profile.founders != plan.founders {
-            (profile.founders, self.founders_since, context.has_news) = (plan.founders, now, true);
+            profile.founders = plan.founders;
+            self.founders_since = now;
+            network.has_news = true;
         }
         profile.has_lost_majority = me.has_group
-            && problem.as_ref().is_some_and(|it| it.kind() == ProblemKind::MajorityLost);
+            && problem.as_ref().is_some_and(|problem| problem.kind() == ProblemKind::MajorityLost);
+
         let is_founding = !me.has_group && contacts.is_empty();
+        let confirmed = self.problems.confirm(problem.clone(), is_founding, now);
         // A lobby has already waited for a lock timeout.
-        let lost = problem.clone().filter(|_| self.lobby.is_some() && profile.has_lost_majority);
-        self.problem = SurveyProblem(self.problems.confirm(problem, is_founding, now).or(lost));
-        self.log_refusals(context, survey);
+        let is_certain = self.lobby.is_some() && profile.has_lost_majority;
+        self.problem = SurveyProblem(if is_certain { problem } else { confirmed });
+
+        self.log_refusals(network, survey);
         self.surveyed_at = now;
-        self.plan_check(context, status);
-        if me.reports(|it| it.has_leader) { Vec::new() } else { contacts }
+        self.plan_check(network, status);
+        if me.reports(|profile| profile.has_leader) { Vec::new() } else { contacts }
     }
 
     fn plan_as_member(
         &mut self,
-        context: &mut Context,
+        network: &mut Network,
         me: &Card,
         status: &Status,
         survey: &Survey,
     ) -> Plan {
-        context.own.record_survey((me, survey), &status.configuration, context.io.now);
-        let problem;
-        (problem, self.verdict) = match &mut self.lobby {
-            Some(lobby) => lobby.on_survey((me, status), survey, context.io.now),
-            None => (diagnosis::of_member(me, status, survey, &context.own.claimants), Ok(None)),
+        let now = network.context.now;
+        network.own.record_survey(me, survey, &status.configuration, now);
+        let (problem, verdict) = match &mut self.lobby {
+            Some(lobby) => lobby.on_survey(me, status, survey, now),
+            None => (diagnosis::of_member(me, status, survey, &network.own.claimants), Ok(None)),
         };
+        self.verdict = verdict;
+
         // A founder enters the group with its first message from another one.
         let is_invited = |card: &Card| {
             let is_listed = |incarnation| {
                 status.configuration.contains(hamok::Peer { id: card.id, incarnation })
             };
-            !card.has_group && card.reports(|it| it.data.is_some_and(is_listed))
+            !card.has_group && card.reports(|profile| profile.data.is_some_and(is_listed))
         };
-        let contacts = learn(context, survey, |card| card.is_in_group_of(me) || is_invited(card));
+        let contacts = learn(network, survey, |card| card.is_in_group_of(me) || is_invited(card));
         Plan { contacts, problem, ..Plan::default() }
     }
 
-    fn plan_without_group(&mut self, context: &mut Context, me: &Card, survey: &Survey) -> Plan {
+    fn plan_without_group(&mut self, network: &mut Network, me: &Card, survey: &Survey) -> Plan {
         let member = match self.lobby {
             Some(_) => lobby::group_to_join(me, survey).map(Some),
             None => joining::group_to_join(me, survey),
         };
         let plan = member.and_then(|member| {
-            let Some(member) = member else { return self.plan_founding(context, me, survey) };
+            let Some(member) = member else { return self.plan_founding(network, me, survey) };
             if self.seeds.max_servers.is_some_and(|most| most > 1)
                 && self.lobby.is_none()
                 && let Some(doubt) = joining::doubt(me, member, survey)
-                && context.io.now < *self.doubts_since.get_or_insert(context.io.now) + DOUBT_TIME
+                && network.context.now
+                    < *self.doubts_since.get_or_insert(network.context.now) + DOUBT_TIME
             {
                 return Err(doubt);
             }
 
-            let mut contacts = learn(context, survey, |card| card.is_in_group_of(member));
+            let mut contacts = learn(network, survey, |card| card.is_in_group_of(member));
             // The leader may not have replied in time.
             contacts.extend(member.members.iter().map(|(id, _)| *id));
             let problem = Some(diagnosis::of_applicant(me, member, survey));
@@ -232,14 +249,14 @@ impl Watch {
             Ok(Plan { contacts, joins, problem, ..Plan::default() })
         });
         plan.unwrap_or_else(|problem| {
-            let cause = diagnosis::of_founder(me, survey, &context.own.claimants);
+            let cause = diagnosis::of_founder(me, survey, &network.own.claimants);
             Plan { problem: cause.or(Some(problem)), ..Plan::default() }
         })
     }
 
     fn plan_founding(
         &self,
-        context: &mut Context,
+        network: &mut Network,
         me: &Card,
         survey: &Survey,
     ) -> Result<Plan, Problem> {
@@ -249,8 +266,8 @@ impl Watch {
             return Err(Problem::new(ProblemKind::Waiting, text));
         }
 
-        let (founders, now) =
-            (founding::founders(me, survey, self.seeds.max_servers)?, context.io.now);
+        let founders = founding::founders(me, survey, self.seeds.max_servers)?;
+        let now = network.context.now;
         if now < self.listens_until {
             let text =
                 "waiting for two election timeouts, in case members of a former group connect";
@@ -259,11 +276,11 @@ impl Watch {
         let agreement = founding::require_agreement(&founders, survey);
         let is_complete = self.seeds.max_servers.is_none_or(|most| founders.len() >= most);
         let may_found = agreement.is_ok()
-            && me.reports(|it| it.founders == founders)
+            && me.reports(|profile| profile.founders == founders)
             && (is_complete || now - self.founders_since >= FOUNDING_DELAY);
         // The core would join any group that a contact founds with others.
         let is_contact = |card: &Card| agreement.is_ok() && founders.contains(&card.id);
-        let contacts = learn(context, survey, is_contact);
+        let contacts = learn(network, survey, is_contact);
         let problem = agreement.err().unwrap_or_else(|| {
             let text = format!("waiting for the founders to connect to {}", me.address);
             Problem::new(ProblemKind::Waiting, text)
@@ -271,14 +288,13 @@ impl Watch {
         Ok(Plan { contacts, founders, may_found, joins: false, problem: Some(problem) })
     }
 
-    fn log_refusals(&mut self, context: &mut Context, survey: &Survey) {
+    fn log_refusals(&mut self, network: &mut Network, survey: &Survey) {
         self.refusals.retain(|seed, _| survey.failures.contains_key(seed));
         for (seed, (reason, text)) in &survey.failures {
-            if matches!(reason, Reason::OtherCluster | Reason::Incompatible)
-                && survey.seeds.contains(seed)
-                && self.refusals.insert(seed.clone(), text.clone()).as_ref() != Some(text)
-            {
-                context.io.log(Level::Warn, format!("cannot connect to {seed}: {text}"));
+            let is_refusal = matches!(reason, Reason::OtherCluster | Reason::Incompatible);
+            if is_refusal && survey.seeds.contains(seed) && self.refusals.get(seed) != Some(text) {
+                self.refusals.insert(seed.clone(), text.clone());
+                network.context.log(Level::Warn, format!("cannot connect to {seed}: {text}"));
             }
         }
     }
@@ -287,14 +303,14 @@ impl Watch {
 /// Records the addresses of the selected servers, and returns their ids. If two claim a seat, the
 /// [gate](super::gate) decides.
 fn learn(
-    context: &mut Context,
+    network: &mut Network,
     survey: &Survey,
     selects: impl Fn(&Card) -> bool,
 ) -> BTreeSet<NodeId> {
     let cards = survey.cards().filter(|card| card.is_running() && selects(card));
-    for card in cards.clone().filter(|card| card.id != context.own.id) {
+    for card in cards.clone().filter(|card| card.id != network.own.id) {
         if cards.clone().filter(|other| other.id == card.id).count() == 1 {
-            context.addresses.learn(card);
+            network.addresses.learn(card);
         }
     }
     cards.map(|card| card.id).collect()
