@@ -200,9 +200,12 @@ pub(super) struct PowerArguments {
     /// The format of the results
     #[arg(long, value_parser = format(), default_value = "human")]
     pub(super) format: Format,
-    /// Update the results beside the planted bugs, and the table in their README
+    /// Update results.jsonl beside the planted bugs
     #[arg(long, conflicts_with = "without")]
     pub(super) write: bool,
+    /// Print the results that --write has saved, and run nothing
+    #[arg(long, conflicts_with = "write")]
+    pub(super) results: bool,
     /// Keep the copy in this folder, so that later calls are faster [default: a temporary folder]
     #[arg(long, value_name = "DIR")]
     pub(super) dir: Option<PathBuf>,

@@ -12,7 +12,6 @@ mod sample;
 mod table;
 mod trial;
 
-use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
@@ -42,6 +41,9 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
         }
         _ => mutant::select(folder, &mutants, &arguments.bugs)?,
     };
+    if arguments.results {
+        return print_saved(folder, &selected, arguments.format);
+    }
     let sources = copy::planted_sources(&root, &mutants)?;
     let temporary = copy::temporary_folder()?;
     let copied = arguments.dir.as_deref().unwrap_or(temporary.path());
@@ -136,20 +138,26 @@ fn try_all(
     Ok(measured?.into_iter().collect())
 }
 
-/// Updates the result of a bug in the file and in the document.
+/// Updates the result of a bug in the file.
 fn write(
     folder: &Path,
     mutants: &[Mutant],
     id: &str,
     measurement: &Measurement,
 ) -> Result<(), Error> {
-    let (file, document) = (folder.join(results::FILE), folder.join("README.md"));
+    let file = folder.join(results::FILE);
     let mut results = results::read(&file)?;
     results.insert(id.to_owned(), measurement.clone());
     results.retain(|id, _| mutants.iter().any(|mutant| mutant.id == *id));
-    results::write(&file, &results)?;
-    let text = fs::read_to_string(&document).map_err(|error| Error::file(&document, &error))?;
-    let text = table::document(&text, mutants, &results)
-        .ok_or_else(|| Error::file(&document, &"there is no part for the results"))?;
-    fs::write(&document, text).map_err(|error| Error::file(&document, &error))
+    results::write(&file, &results)
+}
+
+/// Prints the results that `--write` has saved.
+fn print_saved(folder: &Path, mutants: &[&Mutant], format: Format) -> Result<Exit, Error> {
+    let results = results::read(&folder.join(results::FILE))?;
+    match format {
+        Format::Json => print(&table::json(mutants, &results))?,
+        Format::Human => print(&table::saved(mutants, &results))?,
+    }
+    Ok(Exit::Pass)
 }

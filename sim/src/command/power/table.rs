@@ -1,8 +1,8 @@
-//! Results as a table, as JSON, and as part of `sim/mutants/README.md`.
+//! Results as a table and as JSON.
 
 use serde_json::{Value, json};
 
-use super::measurement::{Effort, Measurement, Time};
+use super::measurement::{Effort, Measurement};
 use super::mutant::Mutant;
 use super::results::Results;
 
@@ -17,7 +17,7 @@ pub(super) fn human(mutants: &[&Mutant], results: &Results) -> String {
     let mut text = line(["bug", "found", "seeds", "simulated", "real", "smallest", "by"], "");
     let (measured, rest) = split(mutants, results);
     for (mutant, measurement) in measured.iter().rev() {
-        let cells = cells(measurement, Effort::all);
+        let cells = cells(measurement);
         let [found, seeds, simulated, real, smallest, codes] = &cells;
         let cells = [&mutant.id, found, seeds, simulated, real, smallest, codes];
         text.push_str(&line(cells.map(String::as_str), &mutant.title));
@@ -70,42 +70,23 @@ pub(super) fn json(mutants: &[&Mutant], results: &Results) -> String {
     format!("{}\n", json!({ "verdict": verdict, "bugs": bugs }))
 }
 
-/// Replaces the generated part of the document. Returns `None` if the document has no such part.
-pub(super) fn document(text: &str, mutants: &[Mutant], results: &Results) -> Option<String> {
-    let (before, rest) = text.split_once(BEGIN)?;
-    let (_, after) = rest.split_once(END)?;
-    let mutants: Vec<&Mutant> = mutants.iter().collect();
-    let (measured, rest) = split(&mutants, results);
-    let mut part = String::from(
-        "\n| id | planted bug | found | seeds | simulated | real | smallest | by |\n\
-         |---|---|---|---|---|---|---|---|\n",
-    );
-    let mut survivors = String::new();
-    for (mutant, measurement) in measured {
+/// Returns the table of saved results, and then the bugs that have survived or were not measured.
+pub(super) fn saved(mutants: &[&Mutant], results: &Results) -> String {
+    let mut text = human(mutants, results);
+    for mutant in mutants.iter().filter(|mutant| survived(mutant, results)) {
         let Mutant { id, title, needs, missing, .. } = mutant;
-        let cells = cells(measurement, Effort::medians).join(" | ");
-        part.push_str(&format!("| {id} | {title} | {cells} |\n"));
-        if measurement.detections == 0 {
-            survivors.push_str(&format!("- **{id}** {}. It needs {needs}.", bound(measurement)));
-            let missing = missing.iter().map(|missing| format!(" Missing: {missing}."));
-            survivors.extend(missing.chain(["\n".to_owned()]));
+        let Some(measurement) = results.get(id) else {
+            text.push_str(&format!("{id:<5} not measured: {title}\n"));
+            continue;
+        };
+
+        text.push_str(&format!("{id:<5} {}. It needs {needs}.", bound(measurement)));
+        if let Some(missing) = missing {
+            text.push_str(&format!(" Missing: {missing}."));
         }
+        text.push('\n');
     }
-    let (mut prevented, mut unmeasured) = (String::new(), String::new());
-    for Mutant { id, title, prevented: rule, .. } in rest {
-        match rule {
-            Some(rule) => prevented.push_str(&format!("- **{id}**, {title}: {rule}.\n")),
-            None => unmeasured.push_str(&format!("- **{id}**, {title}.\n")),
-        }
-    }
-    for (heading, list) in
-        [("Survivors", survivors), ("Prevented", prevented), ("Not measured", unmeasured)]
-    {
-        if !list.is_empty() {
-            part.push_str(&format!("\n### {heading}\n\n{list}"));
-        }
-    }
-    Some(format!("{before}{BEGIN}{part}{END}{after}"))
+    text
 }
 
 /// Returns the result of one bug in a few words.
@@ -138,9 +119,9 @@ fn split<'a>(
 
 /// Returns what was measured: the detections, the seeds, the simulated and the real time for one,
 /// the smallest run and the violated invariants.
-fn cells(measurement: &Measurement, effort: fn(&Effort) -> [String; 3]) -> [String; 6] {
+fn cells(measurement: &Measurement) -> [String; 6] {
     let none = || ["–"; 3].map(str::to_owned);
-    let [seeds, simulated, real] = measurement.effort.as_ref().map_or_else(none, effort);
+    let [seeds, simulated, real] = measurement.effort.as_ref().map_or_else(none, Effort::all);
     let smallest = measurement.smallest.map_or("–".to_owned(), |smallest| smallest.to_string());
     [found(measurement), seeds, simulated, real, smallest, measurement.codes()]
 }
@@ -168,16 +149,7 @@ impl Effort {
     fn all(&self) -> [String; 3] {
         [self.seeds.to_string(), self.simulated.times(), self.real.times()]
     }
-
-    /// The seeds with their range, and only the medians of the times.
-    fn medians(&self) -> [String; 3] {
-        let [simulated, real] = [self.simulated, self.real].map(|it| Time(it.median).to_string());
-        [self.seeds.to_string(), simulated, real]
-    }
 }
-
-const BEGIN: &str = "<!-- results -->";
-const END: &str = "<!-- end of results -->";
 
 #[cfg(test)]
 mod tests {
@@ -230,17 +202,11 @@ mod tests {
     }
 
     #[test]
-    fn the_document_lists_the_hardest_bugs_first() {
-        let old = format!("intro\n{BEGIN}old{END}\nend\n");
-        let new = document(&old, &mutants(), &results()).expect("it has the part");
-        assert!(new.starts_with("intro\n") && new.ends_with("\nend\n"), "{new}");
-        let caught = "| X1 | title X1 | 3 in 6 | 2 (1–3) | 3 min | 500 ms | – | SM |\n";
-        let survivor = "| X2 | title X2 | 0 in 2000 | – | – | – | – |  |\n";
-        assert!(new.contains(&format!("{survivor}{caught}")), "{new}");
-        assert!(new.contains("below 3/2000 (95 %). It needs luck. Missing: a fault.\n"), "{new}");
-        assert!(new.contains("### Prevented\n\n- **X4**, title X4: a rule.\n"), "{new}");
-        assert!(new.contains("### Not measured\n\n- **X3**, title X3.\n"), "{new}");
-        assert_eq!(document(&new, &mutants(), &results()).as_deref(), Some(new.as_str()));
-        assert_eq!(document("no part", &mutants(), &results()), None);
+    fn saved_results_explain_the_bugs_that_were_not_caught() {
+        let mutants = mutants();
+        let text = saved(&Vec::from_iter(&mutants), &results());
+        assert!(text.contains("\nX1    3 in 6      2 (1–3) "), "{text}");
+        assert!(text.contains("below 3/2000 (95 %). It needs luck. Missing: a fault.\n"), "{text}");
+        assert!(text.ends_with("X3    not measured: title X3\n"), "{text}");
     }
 }
