@@ -102,6 +102,8 @@ pub use observation::{
 #[doc(hidden)]
 pub use observation::replaceable;
 pub use recording::Recording;
+#[doc(hidden)]
+pub use setup::servers;
 pub use setup::{
     Fault, Knobs, Load, Moment, Options, Override, Plan, Profile, RandomEvent, Settings, SimTime,
     Stream, UnknownProfile,

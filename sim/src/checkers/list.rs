@@ -37,7 +37,6 @@ pub fn all() -> Vec<Box<dyn Checker>> {
 }
 
 /// What decides which checkers apply to a group of whole servers.
-#[cfg(feature = "command")]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ServerGroup {
     /// Whether it began with the data of another group.
@@ -48,12 +47,37 @@ pub(crate) struct ServerGroup {
 /// Returns the checkers for a group of whole servers.
 #[cfg(feature = "command")]
 pub(crate) fn for_servers(group: ServerGroup) -> Vec<Box<dyn Checker>> {
-    select(|scope| match scope {
-        Scope::Servers => true,
-        Scope::FromFirstEntry => !group.is_recovered,
-        Scope::WithoutClients => !group.is_recovered && !group.has_clients,
-        Scope::StagedPhase | Scope::MessageOrigins => false,
-    })
+    select(|scope| scope.obstacle(group).is_none())
+}
+
+/// Returns the invariants that are not checked in a group of whole servers, each with the reason.
+pub(crate) fn omitted_for_servers(group: ServerGroup) -> Vec<(Invariant, &'static str)> {
+    let mut omitted = Vec::new();
+    for listed in list() {
+        if let Some(reason) = listed.scope.obstacle(group) {
+            omitted.push((listed.checker.invariant(), reason));
+        }
+    }
+    omitted
+}
+
+impl Scope {
+    /// Returns why a checker does not apply to a group of whole servers.
+    fn obstacle(self, group: ServerGroup) -> Option<&'static str> {
+        match self {
+            Self::FromFirstEntry | Self::WithoutClients if group.is_recovered => {
+                Some("a recovered group begins with a snapshot, not with the first entry")
+            }
+            Self::WithoutClients if group.has_clients => {
+                Some("its model of the sessions lacks those of clients")
+            }
+            Self::StagedPhase => Some("only the world of nodes stages its phase"),
+            Self::MessageOrigins => {
+                Some("a connection does not show which step has sent a message")
+            }
+            Self::Servers | Self::FromFirstEntry | Self::WithoutClients => None,
+        }
+    }
 }
 
 fn select(applies: impl Fn(Scope) -> bool) -> Vec<Box<dyn Checker>> {

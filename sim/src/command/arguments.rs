@@ -1,5 +1,6 @@
 //! The arguments of the command line.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,10 +9,11 @@ use clap::builder::{PossibleValuesParser, RangedI64ValueParser, TypedValueParser
 use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
 use hamok_sim::checkers::invariants;
 use hamok_sim::collections::Kind;
-use hamok_sim::deployments::Scenario;
+use hamok_sim::deployments::{self, Scenario};
 use hamok_sim::reports::Format;
 use hamok_sim::{Bounds, Exploration, Fault, Profile, Settings, SimTime};
 
+use super::output::Error;
 use super::values::{duration, number, seeds, shard};
 
 /// Runs hamok clusters in simulated time, injects faults, and checks every step
@@ -253,7 +255,7 @@ pub(super) struct ShowArguments {
     /// Draw the run as a web page, and open it. After a failure, draw the smaller run
     #[arg(long, value_name = "FILE")]
     pub(super) html: Option<PathBuf>,
-    /// Print the content of this page as text, before the result
+    /// Print the content of this page as text, before the result. Whole servers print their log instead
     #[arg(long, conflicts_with = "format")]
     pub(super) trace: bool,
 }
@@ -281,7 +283,7 @@ pub(super) struct OutputArguments {
 /// The options for [`Settings`].
 #[derive(Debug, Args)]
 pub(super) struct SettingsArguments {
-    /// The fault rates and the configuration [default: swarm; with many seeds, also deployments and clients]
+    /// The fault rates and the configuration [default: swarm; with many seeds, also deployments, clients and rights]
     #[arg(long, value_enum)]
     profile: Option<ProfileArgument>,
     /// The number of founding nodes [default: drawn, or 3]
@@ -317,11 +319,11 @@ enum ProfileArgument {
     Radioactive,
     Swarm,
     Hostile,
-    /// Whole servers, with connections, names and data folders. It has no other settings
+    /// Whole servers, with connections, names and data folders. Its only settings are --steps and --without CODE
     Deployments,
-    /// Whole servers and their clients. It has no other settings
+    /// Whole servers and their clients. Its only settings are --steps and --without CODE
     Clients,
-    /// Whole servers and limited clients, which make any call and send any frame. It has no other settings
+    /// Whole servers and limited clients, which make any call and send any frame. Its only settings are --steps and --without CODE
     Rights,
 }
 
@@ -379,6 +381,20 @@ impl SettingsArguments {
         Scenario::ALL.into_iter().find(|it| it.name() == name.get_name())
     }
 
+    /// Fails if a profile with whole servers has settings that only nodes have.
+    pub(super) fn check_scenario(&self) -> Result<(), Error> {
+        let mut others = self.settings();
+        others.steps = None;
+        others.unchecked.clear();
+
+        if self.scenario().is_some() && others != Settings::new() {
+            return Err(Error::usage(
+                "the only settings of this profile are --steps and --without CODE",
+            ));
+        }
+        Ok(())
+    }
+
     /// Whether no profile and no setting is given. A swarm then also runs whole servers.
     pub(super) fn is_default(&self) -> bool {
         self.profile.is_none() && self.settings() == Settings::new()
@@ -400,8 +416,9 @@ impl Omitted {
     }
 
     fn all() -> impl Iterator<Item = Self> {
-        let mut codes: Vec<&str> = invariants().iter().map(|invariant| invariant.code).collect();
-        codes.dedup();
+        let of_servers = Scenario::ALL.into_iter().flat_map(deployments::invariants);
+        let all = invariants().into_iter().chain(of_servers);
+        let codes: BTreeSet<&str> = all.map(|invariant| invariant.code).collect();
         Fault::ALL.map(Self::Fault).into_iter().chain(codes.into_iter().map(Self::Invariant))
     }
 

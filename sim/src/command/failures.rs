@@ -4,29 +4,35 @@ use std::fs;
 use std::path::Path;
 
 use hamok_sim::history::History;
-use hamok_sim::{Report, Schedule, Shrunk, Simulation, shrink};
+use hamok_sim::{Report, Schedule, Shrunk, Simulation, deployments, shrink};
 
+use super::execution::Execution;
 use super::output::{self, Error};
 
-/// Returns the name of the files about the run of a seed.
-pub(super) fn name_of(seed: u64) -> String {
-    format!("seed-{seed}")
+/// Returns the name of the files about a run. A seed of the default swarm can fail in both worlds.
+pub(super) fn name_of(report: &Report) -> String {
+    match report.plan.scenario() {
+        Some(_) => format!("seed-{}.deployment", report.seed),
+        None => format!("seed-{}", report.seed),
+    }
 }
 
-/// Saves the schedule and the history of a run in `folder`. Returns their paths.
-pub(super) fn save(
-    folder: &Path,
-    report: &Report,
-    history: &History,
-) -> Result<Vec<String>, Error> {
+/// Saves the schedule, the history and any log of a run in `folder`. Returns their paths.
+pub(super) fn save(folder: &Path, execution: &Execution) -> Result<Vec<String>, Error> {
     fs::create_dir_all(folder).map_err(|error| Error::internal(&folder.display(), &error))?;
-    let name = name_of(report.seed);
-    let schedule = save_schedule(&folder.join(format!("{name}.json")), report)?;
-    Ok(vec![schedule, save_history(&folder.join(format!("{name}.history.jsonl")), history)?])
+    let name = name_of(&execution.report);
+    let path = |extension: &str| folder.join(format!("{name}.{extension}"));
+
+    let mut files = vec![save_schedule(&path("json"), &execution.report)?];
+    if let Some(log) = &execution.log {
+        files.push(output::save(&path("txt"), |file| file.write_all(log.as_bytes()))?);
+    }
+    files.push(save_history(&path("history.jsonl"), &execution.history)?);
+    Ok(files)
 }
 
-/// Searches for a smaller run with the same failure. Saves it in `folder` as a schedule and as a
-/// test, and adds their paths to `files`. `name` is that of the original run.
+/// Searches for a smaller run with the same failure. Saves it in `folder` as a schedule and, for
+/// nodes, as a test. Adds their paths to `files`. `name` is that of the original run.
 pub(super) fn save_smaller(
     (folder, name): (&Path, &str),
     report: &Report,
@@ -37,11 +43,19 @@ pub(super) fn save_smaller(
         return Ok(None);
     }
     eprintln!("seed {} failed; searching for a smaller run with this failure", report.seed);
-    let run = |simulation: Simulation| simulation.run_clients().0;
+    let run = |simulation: Simulation| match report.plan.scenario() {
+        Some(_) => deployments::run(simulation, false).report,
+        None => simulation.run_clients().0,
+    };
     let shrunk = shrink(report, &run, steps);
     let Some(smaller) = shrunk.as_ref().map(|shrunk| &shrunk.report) else { return Ok(None) };
     fs::create_dir_all(folder).map_err(|error| Error::internal(&folder.display(), &error))?;
     files.push(save_schedule(&folder.join(small_name(name)), smaller)?);
+
+    // The library has no stable way to run whole servers.
+    if report.plan.scenario().is_some() {
+        return Ok(shrunk);
+    }
     let function = name.replace(|c: char| !c.is_alphanumeric(), "_");
     let test = test_of(&function, &small_name(name));
     files.push(output::save(&folder.join(format!("{function}.rs")), |it| write!(it, "{test}"))?);

@@ -2,26 +2,26 @@
 //! error.
 
 mod arguments;
-mod deployments;
+mod execution;
 mod explorations;
 mod failures;
 mod output;
 mod power;
 mod runs;
-mod saved_deployments;
 mod showing;
 mod swarms;
 mod usage;
 mod values;
 
-use std::fs::File;
-use std::io::BufReader;
+use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
 use clap::Parser;
-use hamok_sim::Schedule;
+use hamok_sim::deployments::Scenario;
 use hamok_sim::linearizability::{Verdict, check_file};
+use hamok_sim::{Schedule, Settings};
+use serde::Deserialize;
 
 use self::arguments::{
     Arguments, CheckArguments, Command, ReplayArguments, RunOutputArguments, ShrinkArguments,
@@ -33,13 +33,8 @@ use self::output::{Exit, print};
 pub(crate) fn main() -> ExitCode {
     let Arguments { command } = Arguments::parse();
     let result = match command {
-        Command::Run(it) => {
-            it.settings.scenario().map_or_else(|| runs::run(&it), |of| deployments::run(of, &it))
-        }
-        Command::Swarm(it) => it
-            .settings
-            .scenario()
-            .map_or_else(|| swarms::swarm(&it), |of| deployments::swarm(of, &it)),
+        Command::Run(arguments) => runs::run(&arguments),
+        Command::Swarm(arguments) => swarms::swarm(&arguments),
         Command::Replay(arguments) => replay(&arguments),
         Command::Shrink(arguments) => shrink(&arguments),
         Command::Explore(arguments) => explorations::explore(&arguments),
@@ -58,24 +53,21 @@ pub(crate) fn main() -> ExitCode {
 
 fn replay(arguments: &ReplayArguments) -> Result<Exit, output::Error> {
     let path = &arguments.file;
-    if let Some((scenario, seed)) = saved_deployments::saved_seed(path) {
-        return deployments::run_seed(scenario, seed, &arguments.output);
-    }
     let schedule = read_schedule(path)?;
     let command = format!("hamok-sim replay {}", path.display());
-    let report = runs::simulate((schedule.simulation(), Some(path)), &command, &arguments.output)?;
+    let (report, exit) = runs::simulate(&schedule, Some(path), &command, &arguments.output)?;
     let trace = format!("{:016x}", report.trace_hash);
     if let Some(saved) = schedule.result.map(|result| result.trace).filter(|saved| *saved != trace)
     {
         eprintln!("note: the trace hash was {saved} when the run was saved; the code has changed");
     }
-    Ok(Exit::of(&report))
+    Ok(exit)
 }
 
 /// Runs a failing schedule again, and searches for a smaller run.
 fn shrink(arguments: &ShrinkArguments) -> Result<Exit, output::Error> {
     let ShrinkArguments { file, steps, show, output } = arguments;
-    let simulation = read_schedule(file)?.simulation();
+    let schedule = read_schedule(file)?;
     let files = RunOutputArguments {
         save: None,
         history: None,
@@ -84,15 +76,27 @@ fn shrink(arguments: &ShrinkArguments) -> Result<Exit, output::Error> {
         output: output.clone(),
     };
     let command = format!("hamok-sim replay {}", file.display());
-    runs::simulate((simulation, Some(file)), &command, &files).map(|report| Exit::of(&report))
+    runs::simulate(&schedule, Some(file), &command, &files).map(|(_, exit)| exit)
 }
 
 fn read_schedule(path: &Path) -> Result<Schedule, output::Error> {
-    if saved_deployments::saved_seed(path).is_some() {
-        return Err(output::Error::usage("a deployment cannot be shrunk; use `replay --trace`"));
+    let bytes = fs::read(path).map_err(|error| output::Error::file(path, &error))?;
+    match serde_json::from_slice::<SavedSeed>(&bytes) {
+        Ok(saved) if saved.format == "hamok-sim deployment" => {
+            Ok(Schedule::new(saved.seed, saved.profile.plan(&Settings::new(), saved.seed)))
+        }
+        Ok(_) | Err(_) => {
+            Schedule::read(&bytes[..]).map_err(|error| output::Error::file(path, &error))
+        }
     }
-    let file = File::open(path).map_err(|error| output::Error::file(path, &error))?;
-    Schedule::read(BufReader::new(file)).map_err(|error| output::Error::file(path, &error))
+}
+
+/// What release 0.1.2 has saved of a run of whole servers.
+#[derive(Deserialize)]
+struct SavedSeed {
+    format: String,
+    profile: Scenario,
+    seed: u64,
 }
 
 fn check(arguments: &CheckArguments) -> Result<Exit, output::Error> {

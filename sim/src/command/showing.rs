@@ -8,17 +8,25 @@ use hamok_sim::reports::Picture;
 use hamok_sim::{Report, Schedule};
 
 use super::arguments::ShowArguments;
+use super::execution::{Execution, Options, execute};
 use super::output::{Error, print, save};
 
 /// Repeats a run to record it, and shows it as requested. `command` is the one that the page shows.
-pub(super) fn show(arguments: &ShowArguments, report: &Report, command: &str) -> Result<(), Error> {
+pub(super) fn show(
+    arguments: &ShowArguments,
+    report: &Report,
+    command: &str,
+    is_verbose: bool,
+) -> Result<(), Error> {
     if arguments.html.is_none() && !arguments.trace {
         return Ok(());
     }
-    let (report, _) = Schedule::of(report).simulation().record_steps().run_clients();
+
+    let options = Options { records_steps: true, is_verbose };
+    let Execution { report, log, .. } = execute(&Schedule::of(report), options);
     let picture = Picture { report: &report, command };
     if arguments.trace {
-        print(&picture.to_string())?;
+        print(&log.unwrap_or_else(|| picture.to_string()))?;
     }
     if let Some(path) = &arguments.html {
         save(path, |file| file.write_all(picture.html().as_bytes()))?;

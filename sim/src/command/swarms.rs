@@ -2,24 +2,35 @@
 
 use std::time::Duration;
 
-use hamok_sim::deployments::{Scenario, mixed_swarm};
+use hamok_sim::deployments::{self, Scenario, mixed_swarm};
 use hamok_sim::reports::SwarmResult;
-use hamok_sim::{RunVerdict, Shrunk, Simulation, Stopwatch, Swarm, SwarmReport};
+use hamok_sim::{RunVerdict, Shrunk, Stopwatch, Swarm, SwarmReport};
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::arguments::{SwarmArguments, micros};
+use super::execution::{Options, execute, schedule_of};
 use super::output::{Error, Exit, RealTime, print, style};
-use super::{failures, saved_deployments, usage};
+use super::{failures, usage};
 
 pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
+    arguments.settings.check_scenario()?;
+    let scenario = arguments.settings.scenario();
+    if scenario.is_some() && (arguments.require_coverage || arguments.usage.is_some()) {
+        return Err(Error::usage("this profile has no options for coverage"));
+    }
+
     let (swarm, report, wall) = run_in_threads(arguments, &|swarm, time, go_on, bar| {
+        let done = |report: &SwarmReport| {
+            for failure in &report.failures {
+                bar.println(format!("seed {}: {}", failure.seed, failure.text));
+            }
+            bar.inc(1);
+        };
+        if let Some(scenario) = scenario {
+            return deployments::swarm(scenario, swarm, time, go_on, &done);
+        }
         if arguments.settings.is_default() {
-            return mixed_swarm(swarm, time, go_on, &|report| {
-                for failure in &report.failures {
-                    bar.println(format!("seed {}: {}", failure.seed, failure.text));
-                }
-                bar.inc(1);
-            });
+            return mixed_swarm(swarm, time, go_on, &done);
         }
         swarm.run(time, go_on, &|report| {
             if let RunVerdict::Violated(violation) = &report.verdict {
@@ -45,7 +56,7 @@ type Run<'a> =
     dyn Fn(&Swarm, &RealTime, &(dyn Fn() -> bool + Sync), &ProgressBar) -> SwarmReport + Sync + 'a;
 
 /// Calls `run` with the threads, the time limit and the progress bar. Also returns the real time.
-pub(super) fn run_in_threads(
+fn run_in_threads(
     arguments: &SwarmArguments,
     run: &Run<'_>,
 ) -> Result<(Swarm, SwarmReport, u64), Error> {
@@ -75,16 +86,15 @@ fn save_failures(
     let (mut files, mut shrunk) = (Vec::new(), None);
     let (folder, steps) = (&arguments.output.out, arguments.shrinking.shrink_steps);
     for failure in report.failures.iter().take(SAVED) {
-        if Scenario::of(failure).is_some() {
-            files.extend(saved_deployments::save(folder, failure)?);
-            continue;
-        }
-        let simulation = Simulation::new(failure.seed).settings(swarm.settings.clone());
-        let (report, clients) = simulation.run_clients();
-        files.extend(failures::save(folder, &report, clients.history())?);
+        let scenario = Scenario::of_command(&failure.command);
+        let schedule = schedule_of(scenario, &swarm.settings, failure.seed);
+        let execution = execute(&schedule, Options::default());
+        files.extend(failures::save(folder, &execution)?);
+
         if shrunk.is_none() {
-            let name = failures::name_of(report.seed);
-            shrunk = failures::save_smaller((folder, &name), &report, steps, &mut files)?;
+            let report = &execution.report;
+            let name = failures::name_of(report);
+            shrunk = failures::save_smaller((folder, &name), report, steps, &mut files)?;
         }
     }
     Ok((files, shrunk))
@@ -99,4 +109,4 @@ fn progress_bar(seeds: u64) -> ProgressBar {
 }
 
 /// The maximum number of failing seeds that are saved.
-pub(super) const SAVED: usize = 10;
+const SAVED: usize = 10;

@@ -2,7 +2,7 @@
 //!
 //! Members and clients make them through the application layer. They are those of the world of nodes.
 
-use std::cell::RefCell;
+use std::cell::{Ref, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use hamok::{Failure, GroupId, Outcome, Reply, Ticks};
 use hamok_app::AppNode;
 
 use crate::collections::{ClientOperation, Generator, LastValues};
-use crate::history::{CallId, CallOutcome, History};
+use crate::history::{CallId, CallOutcome, History, HistoryEvent, Tally};
 use crate::setup::{Knobs, Load, Moment, Rng, SimTime};
 
 /// The calls of all processes. Clones share them.
@@ -27,6 +27,11 @@ pub(super) struct Calls {
 #[derive(Debug, Default)]
 struct Records {
     histories: BTreeMap<GroupId, History>,
+    /// The group of the first call.
+    first_group: Option<GroupId>,
+    /// The events of all histories, in order.
+    events: Vec<HistoryEvent>,
+    tally: Tally,
     last_values: LastValues,
     callers: u64,
 }
@@ -36,8 +41,23 @@ impl Calls {
         Self { records: Rc::default(), time: Arc::clone(time) }
     }
 
-    pub(super) fn take_histories(&self) -> BTreeMap<GroupId, History> {
-        std::mem::take(&mut self.records.borrow_mut().histories)
+    pub(super) fn histories(&self) -> Ref<'_, BTreeMap<GroupId, History>> {
+        Ref::map(self.records.borrow(), |records| &records.histories)
+    }
+
+    /// Returns the history of the group that got the first call. Those of several groups cannot be merged.
+    pub(super) fn first_history(&self) -> History {
+        let records = self.records.borrow();
+        records.first_group.map_or_else(History::new, |group| records.histories[&group].clone())
+    }
+
+    /// Returns the events of all histories, from this position on.
+    pub(super) fn events_from(&self, first: usize) -> Vec<HistoryEvent> {
+        self.records.borrow().events[first..].to_vec()
+    }
+
+    pub(super) fn tally(&self) -> Tally {
+        self.records.borrow().tally.clone()
     }
 
     /// Makes one call after the other, while `goes_on` holds. `longest_pause` is in milliseconds.
@@ -66,6 +86,8 @@ impl Calls {
 
     async fn call(&self, node: &AppNode, group: GroupId, id: CallId, rng: &mut Rng) {
         let drawn = self.draw(id, rng);
+        let label = drawn.operation.label();
+        self.records.borrow_mut().tally.begin(&label);
         self.record(group, |history, moment| {
             history.invoke(id, moment, drawn.name, drawn.operation.clone());
         });
@@ -83,6 +105,7 @@ impl Calls {
         {
             self.records.borrow_mut().last_values.insert(drawn.name, key, value);
         }
+        self.records.borrow_mut().tally.end(&label, &outcome);
         self.record(group, |history, moment| history.complete(id, moment, outcome));
     }
 
@@ -103,7 +126,12 @@ impl Calls {
     fn record(&self, group: GroupId, add: impl FnOnce(&mut History, Moment)) {
         // A history has only the time of its events.
         let at = SimTime::from_micros(self.time.load(Ordering::Relaxed) / 1_000);
-        add(self.records.borrow_mut().histories.entry(group).or_default(), Moment { at, step: 0 });
+        let records = &mut *self.records.borrow_mut();
+        let history = records.histories.entry(group).or_default();
+        add(history, Moment { at, step: 0 });
+
+        records.events.extend(history.events().last().cloned());
+        records.first_group.get_or_insert(group);
     }
 }
 

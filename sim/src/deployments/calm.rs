@@ -8,11 +8,11 @@ use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::{Command, Input};
 
 use super::checks::{ONE_GROUP, READY, REPORTS, STREAMS};
-use super::deployment::{Deployment, Seeds};
+use super::deployment::Deployment;
 use super::pid::Pid;
-use super::proxy::Dialect;
 use super::spec::Spec;
 use super::workload::VALUES;
+use crate::setup::servers::{Dialect, Seeds};
 
 const FAR: RemoteMap<u64, u64> = RemoteMap::new("far");
 const NEWS: Emitter<u64, ()> = Emitter::new("news");

@@ -25,6 +25,11 @@ pub(super) const STREAMS: Invariant =
     Invariant::new("SO", "messages arrive at most once, and in order");
 const LIMITS: Invariant = Invariant::new("BM", "buffers, connections and steps are bounded");
 
+/// The rules that all profiles with servers check.
+pub(super) const RULES_OF_SERVERS: [Invariant; 4] = [DURABLE, STOPS, STREAMS, LIMITS];
+/// The further rules of the profile `deployments`.
+pub(super) const RULES_OF_DEPLOYMENTS: [Invariant; 5] = [ONE_GROUP, READY, COPIES, GUARDS, REPORTS];
+
 #[derive(Debug, Default)]
 pub(super) struct Checks {
     pub(super) workload: Option<Load>,

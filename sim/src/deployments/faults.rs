@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use super::log::Subject;
 use super::network::Outage;
 use super::pid::Pid;
+use super::pipe::EndId;
 use super::world::World;
+use crate::recording::PeriodKind;
 
 /// Which packets of a host an outage affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,14 +26,16 @@ pub enum Cut {
 
 impl World {
     pub fn kill(&mut self, pid: Pid) {
-        self.note_of(pid, "is killed");
+        self.note_fault(Subject::Process(pid), "is killed");
         self.end(pid, true);
     }
 
     /// Ends a process, and what its disk has not synced. Its host is silent for this time.
     pub fn cut_power(&mut self, pid: Pid, time: Duration) {
-        self.note_of(pid, "loses power");
+        self.note_fault(Subject::Process(pid), "loses power");
         self.end(pid, false);
+
+        // The process may have ended earlier.
         if let Some(folder) = self.processes[pid.0].folder {
             self.folders[folder.0].power_cut();
         }
@@ -39,47 +44,71 @@ impl World {
 
     /// Stops a process. Its system keeps accepting connections and bytes.
     pub fn pause(&mut self, pid: Pid, time: Duration) {
-        self.note_of(pid, format_args!("pauses for {time:.2?}"));
-        let (now, process) = (self.now(), &mut self.processes[pid.0]);
-        process.paused_until = process.paused_until.max(now + time);
+        let text = format!("pauses for {time:.2?}");
+        self.note_period(Subject::Process(pid), PeriodKind::Paused, time, text);
+
+        let until = self.now() + time;
+        let process = &mut self.processes[pid.0];
+        process.paused_until = process.paused_until.max(until);
     }
 
     /// Stops the machine of a process, and its clock.
     pub fn sleep(&mut self, pid: Pid, time: Duration) {
-        if self.processes[pid.0].paused_until <= self.now() && self.processes[pid.0].sleep.is_none()
-        {
-            self.note_of(pid, "sleeps, and its clock stops");
+        let process = &self.processes[pid.0];
+        if process.paused_until <= self.now() && process.sleep.is_none() {
+            self.note_fault(Subject::Process(pid), "sleeps, and its clock stops");
             self.processes[pid.0].sleep = Some(time);
         }
+
         self.pause(pid, time);
         self.cut(pid, Cut::Host, time);
     }
 
     pub fn cut(&mut self, pid: Pid, cut: Cut, time: Duration) {
-        self.note_of(pid, format_args!("loses packets for {time:.2?}: {cut:?}"));
+        let text = format!("loses packets for {time:.2?}: {cut:?}");
+        self.note_period(Subject::Process(pid), PeriodKind::CutOff, time, text);
+
+        let now = self.now();
         let host = Some(self.processes[pid.0].host);
-        let (one, other) = match cut {
-            Cut::Host | Cut::Outgoing => (host, None),
-            Cut::Incoming => (None, host),
-            Cut::From(other) => (host, Some(self.processes[other.0].host)),
-            Cut::All | Cut::AllRejected => (None, None),
+        let all = Outage { from: None, to: None, rejects: false, until: now + time };
+        let outage = match cut {
+            Cut::Host | Cut::Outgoing => Outage { from: host, ..all },
+            Cut::Incoming => Outage { to: host, ..all },
+            Cut::From(other) => {
+                Outage { from: host, to: Some(self.processes[other.0].host), ..all }
+            }
+            Cut::All => all,
+            Cut::AllRejected => Outage { rejects: true, ..all },
         };
-        let (now, rejects) = (self.now(), cut == Cut::AllRejected);
-        let outage = Outage { from: one, to: other, rejects, until: now + time };
-        self.network.outages.retain(|it| now < it.until);
-        self.network.outages.push(outage);
+
+        let outages = &mut self.network.outages;
+        outages.retain(|outage| now < outage.until);
+        outages.push(outage);
         if matches!(cut, Cut::Host | Cut::From(_)) {
-            self.network.outages.push(Outage { from: other, to: one, ..outage });
+            outages.push(Outage { from: outage.to, to: outage.from, ..outage });
         }
     }
 
     /// Resets about half of the connections of a process.
     pub fn reset(&mut self, pid: Pid) {
-        self.note_of(pid, "has connections that are reset");
+        let ends = self.draw_half_of_connections(pid);
+        self.reset_ends(pid, &ends);
+    }
+
+    pub(super) fn draw_half_of_connections(&mut self, pid: Pid) -> Vec<EndId> {
+        let mut ends = Vec::new();
         for end in self.processes[pid.0].sockets.values() {
             if self.rng.chance(500_000) {
-                self.network.reset(*end);
+                ends.push(*end);
             }
+        }
+        ends
+    }
+
+    pub(super) fn reset_ends(&mut self, pid: Pid, ends: &[EndId]) {
+        self.note_fault(Subject::Process(pid), "has connections that are reset");
+        for end in ends {
+            self.network.reset(*end);
         }
     }
 }

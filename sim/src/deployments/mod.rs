@@ -4,14 +4,19 @@
 //! | file | content |
 //! |---|---|
 //! | `pipe.rs`, `proxy.rs`, `names.rs`, `network.rs` | connections, and what is between two hosts |
-//! | `folder.rs` | a data folder on a disk that can lose power |
+//! | `folder/` | a data folder on a disk that can lose power |
 //! | `spec.rs`, `process.rs` | a server, its clock and its tasks |
 //! | `workload.rs`, `streams.rs`, `checks.rs` | the application, and the rules that hold in every step |
 //! | `calls.rs`, `audit/` | calls that must be linearizable, and the way of the nodes' steps to the checkers |
-//! | `world.rs`, `faults.rs`, `script.rs` | a [`World`], which tests and random runs control |
-//! | `deployment.rs`, `chaos.rs`, `operator.rs`, `verdict.rs`, `calm.rs`, `run.rs` | a random run |
-//! | `clients/` | the profile `clients`: a deployment whose servers have clients |
+//! | `world.rs`, `adapter.rs`, `faults.rs`, `script.rs` | a [`World`], which tests and random runs control |
+//! | `log.rs`, `drawing.rs` | its trace and its recording |
+//! | `deployment.rs`, `rounds.rs`, `chaos.rs` | the machines of a random run, its script and its faults |
+//! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
+//! | `verdict.rs`, `calm.rs` | what must hold after its faults |
+//! | `clients/` | the profiles `clients` and `rights`: a deployment whose servers have clients |
+//! | `run.rs`, `swarms.rs` | the report of one run, and of many |
 
+mod adapter;
 mod audit;
 mod calls;
 mod calm;
@@ -19,9 +24,12 @@ mod chaos;
 mod checks;
 mod clients;
 mod deployment;
+mod drawing;
 mod faults;
 mod fleet_plan;
 mod folder;
+mod log;
+mod mistakes;
 mod names;
 mod network;
 mod operator;
@@ -29,19 +37,24 @@ mod pid;
 mod pipe;
 mod process;
 mod proxy;
+mod recovery;
+mod rounds;
 mod run;
 mod script;
 mod spec;
 mod streams;
+mod swarms;
 mod verdict;
 mod workload;
 mod world;
 
 pub use self::faults::Cut;
 pub use self::names::Names;
-pub use self::network::{Host, Link};
+pub use self::network::Host;
 pub use self::pid::Pid;
-pub use self::proxy::{Damage, Dialect};
-pub use self::run::{Run, Scenario, mixed_swarm, run, swarm};
+pub use self::proxy::Damage;
+pub use self::run::{Run, invariants, run};
 pub use self::spec::{FolderId, Spec};
+pub use self::swarms::{mixed_swarm, summarize, swarm};
 pub use self::world::World;
+pub use crate::setup::servers::{Dialect, Link, Scenario};

@@ -8,8 +8,9 @@ use hamok_server::{Access, Bytes, Cause, Connection, Input};
 
 use super::names::Names;
 use super::pipe::{BUFFER, End, EndId, MAX_STALL, Segment};
-use super::proxy::{Damage, Dialect};
+use super::proxy::Damage;
 use crate::setup::Rng;
+use crate::setup::servers::{Dialect, Link};
 
 #[derive(Debug)]
 pub(super) struct Network {
@@ -48,21 +49,6 @@ pub struct Host {
     pub(super) dialect: Dialect,
     /// When its uplink has sent all segments.
     busy_until: Duration,
-}
-
-/// The connection of a host to the rest of the network.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Link {
-    /// The time of a round trip to a host with the same link.
-    pub round_trip: Duration,
-    /// The most further time that a segment takes.
-    pub jitter: Duration,
-    /// The speed of the uplink.
-    pub bytes_per_second: Option<u32>,
-    /// How many segments in a million are lost at first.
-    pub loss: u32,
-    /// How many segments in a million arrive in two parts.
-    pub splits: u32,
 }
 
 /// Packets between hosts that do not arrive. `None` stands for all hosts.

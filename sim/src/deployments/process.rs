@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 
+use hamok::{Counters, Term};
 use hamok_app::Platform;
 use hamok_server::{Connection, Error, Handle, Input, Output, Server};
 
@@ -34,6 +35,10 @@ pub(super) struct Process {
     pub(super) sleep: Option<Duration>,
     /// The time between its steps until some time, as in a hidden window.
     pub(super) rare_steps: (Duration, Duration),
+    /// Those of its node after the last step.
+    pub(super) counters: Counters,
+    /// The last term in which its node was the leader.
+    pub(super) led_term: Option<Term>,
     /// When it has work.
     due: Duration,
     last_step: Duration,
@@ -82,6 +87,8 @@ impl Process {
             pauses_on_connect: None,
             sleep: None,
             rare_steps: Default::default(),
+            counters: Counters::default(),
+            led_term: None,
             due: now,
             last_step: now,
             frame,

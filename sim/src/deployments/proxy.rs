@@ -3,16 +3,7 @@
 use hamok::Envelope;
 use hamok_server::Bytes;
 
-/// Which parts of the protocol a server seems to have.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Dialect {
-    #[default]
-    Current,
-    /// Its handshakes name no features, as those of Node.js in release 0.1.1.
-    WithoutStreams,
-    /// Its handshakes have neither features nor a profile.
-    FirstRelease,
-}
+use crate::setup::servers::Dialect;
 
 /// What happens to the next frames for a host.
 #[derive(Debug, Default)]

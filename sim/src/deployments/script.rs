@@ -10,11 +10,12 @@ use hamok_server::{Error, Handle};
 use super::checks::{READY, STOPS};
 use super::folder::{Folder, Timing};
 use super::names::Names;
-use super::network::{Host, Link};
+use super::network::Host;
 use super::pid::Pid;
 use super::spec::{FolderId, Spec};
 use super::workload::{self, KEYS, VALUES};
 use super::world::World;
+use crate::setup::servers::Link;
 
 /// The longest time for which a world waits for anything.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);

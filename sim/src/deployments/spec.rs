@@ -5,7 +5,7 @@ use std::time::Duration;
 use hamok::Config;
 use hamok_server::Settings;
 
-use super::proxy::Dialect;
+use crate::setup::servers::Dialect;
 
 /// The settings of a server, and the properties of its process.
 #[derive(Debug)]

@@ -10,9 +10,6 @@ use super::deployment::Deployment;
 use super::pid::Pid;
 use super::workload::KEYS;
 
-/// The time in which servers are ready or report a problem.
-const BOUND: Duration = Duration::from_secs(30);
-
 impl Deployment<'_> {
     /// All servers become ready in the same group as before, accept a write, and have all acknowledged keys.
     pub(super) fn check_recovery(&mut self) {
@@ -43,7 +40,7 @@ impl Deployment<'_> {
         let begun = self.world.now();
         while let Some((n, text)) = (0..self.machines.len()).find_map(|n| Some((n, find(self, n)?)))
         {
-            if self.world.now() > begun + BOUND {
+            if self.world.now() > begun + self.recovery_time {
                 self.world.note_states();
                 let rule = if self.groups() > 1 { ONE_GROUP } else { READY };
                 self.world

@@ -1,5 +1,6 @@
 //! A recording as data.
 
+use super::names::ShortNames;
 use super::place::Place;
 use super::summary::Summary;
 use super::topic::Topic;
@@ -13,6 +14,8 @@ pub struct Recording {
     pub(crate) periods: Vec<Period>,
     /// The row that violates an invariant.
     pub(crate) violation: Option<usize>,
+    /// The names that have replaced long ones. It is empty in the world of nodes.
+    pub(crate) names: ShortNames,
 }
 
 /// What happened at one place at one moment. Most rows are the step of a node.

@@ -17,6 +17,7 @@ pub(crate) enum Topic {
     PublishedEvents,
     ExternalStore,
     Disk,
+    Notices,
     Phases,
     Faults,
     Violation,
@@ -24,7 +25,7 @@ pub(crate) enum Topic {
 
 impl Topic {
     /// In the order of their declaration, since the page refers to them by position.
-    pub(crate) const NAMES: [(Self, &str); 15] = [
+    pub(crate) const NAMES: [(Self, &str); 16] = [
         (Self::Calls, "calls of clients"),
         (Self::Changes, "changes of data"),
         (Self::Elections, "elections"),
@@ -37,6 +38,7 @@ impl Topic {
         (Self::PublishedEvents, "published events"),
         (Self::ExternalStore, "external store"),
         (Self::Disk, "disks"),
+        (Self::Notices, "notices of servers"),
         (Self::Phases, "phases of the run"),
         (Self::Faults, "faults"),
         (Self::Violation, "violation"),

@@ -1,8 +1,11 @@
 //! The plan of a run and all counts, for `--verbose`.
 
 use super::lines::{Lines, Seconds};
+use crate::checkers::{ServerGroup, omitted_for_servers};
 use crate::coverage::{Coverage, Mark, Reached};
 use crate::history::Tally;
+use crate::observation::Invariant;
+use crate::setup::servers::{Scenario, ServerSetup};
 use crate::setup::{Knobs, Plan};
 use crate::simulation::{Report, SwarmReport};
 use crate::world::Counts;
@@ -12,10 +15,16 @@ pub(super) fn run(lines: &mut Lines, report: &Report) {
     let Report { seed, plan, ended, counts, invariants, .. } = report;
     lines.add("seed", format_args!("{seed} ({seed:#x})"));
     lines.add("ended", ended);
-    self::plan(lines, plan);
+    match &plan.servers {
+        Some(servers) => deployment(lines, servers),
+        None => self::plan(lines, plan),
+    }
     self::counts(lines, counts);
     for (position, invariant) in invariants.iter().enumerate() {
-        lines.add(if position == 0 { "checked" } else { "" }, invariant.name);
+        lines.add(if position == 0 { "checked" } else { "" }, rule(invariant));
+    }
+    if let Some(scenario) = plan.scenario() {
+        omitted_checkers(lines, scenario);
     }
 }
 
@@ -87,6 +96,54 @@ pub(super) fn counts(lines: &mut Lines, counts: &Counts) {
     if !faults.is_empty() {
         lines.add("faults", faults.join(", "));
     }
+    for (label, kinds) in
+        [("faults", &counts.server_faults), ("operator", &counts.operator_actions)]
+    {
+        let kinds = Vec::from_iter(kinds.iter().map(|(kind, count)| format!("{kind} {count}")));
+        if !kinds.is_empty() {
+            lines.add(label, kinds.join(", "));
+        }
+    }
+}
+
+fn rule(invariant: &Invariant) -> String {
+    format!("{} ({})", invariant.name, invariant.code)
+}
+
+/// Adds the checkers of nodes that do not apply to whole servers, with the reasons.
+fn omitted_checkers(lines: &mut Lines, scenario: Scenario) {
+    let has_clients = scenario != Scenario::Deployments;
+    let always = omitted_for_servers(ServerGroup { is_recovered: false, has_clients });
+    let mut label = "not checked";
+    for (invariant, reason) in &always {
+        lines.add(label, format_args!("{}: {reason}", rule(invariant)));
+        label = "";
+    }
+
+    // Only the operator of the profile `deployments` recovers groups.
+    if !has_clients {
+        let omitted = omitted_for_servers(ServerGroup { is_recovered: true, has_clients });
+        for (invariant, reason) in omitted.iter().filter(|entry| !always.contains(entry)) {
+            lines.add("", format_args!("{}, after a recovery: {reason}", rule(invariant)));
+        }
+    }
+}
+
+fn deployment(lines: &mut Lines, servers: &ServerSetup) {
+    let plan = &servers.deployment;
+    let disks = if plan.has_disks { "with disks" } else { "without disks" };
+    let mut parts = vec![
+        format!("{} servers {disks}, at most {}", plan.size, plan.max_servers),
+        format!("seeds {:?}", plan.seeds),
+        format!("dialect {:?}", plan.dialect),
+    ];
+    parts.extend(plan.is_game.then(|| "steps at a fixed rate".to_owned()));
+    parts.extend(plan.has_short_log.then(|| "a short log".to_owned()));
+    lines.add("cluster", parts.join(", "));
+
+    let link = &plan.link;
+    let times = format!("round trip {:.1?}, jitter {:.1?}", link.round_trip, link.jitter);
+    lines.add("links", format!("{times}; loss {} ppm, splits {} ppm", link.loss, link.splits));
 }
 
 fn plan(lines: &mut Lines, plan: &Plan) {

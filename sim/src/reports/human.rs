@@ -24,7 +24,8 @@ impl RunResult<'_> {
             details::run(&mut lines, report);
             details::operations(&mut lines, tally);
         } else {
-            let faults: u64 = report.counts.faults.values().sum();
+            let counts = &report.counts;
+            let faults: u64 = counts.faults.values().chain(counts.server_faults.values()).sum();
             let (ended, operations) = (report.ended, tally.total.started);
             lines.add("ended", format!("{ended}; {operations} operations, {faults} faults"));
         }
@@ -69,14 +70,18 @@ impl SwarmResult<'_> {
         }
         lines.add("trace", format_args!("{:016x} over all seeds", report.trace_hash()));
         lines.add("speed", Speed { simulated: report.simulated, wall });
+        // Whole servers do not report situations.
+        let has_coverage = Mark::ALL.iter().any(|mark| report.coverage.reached(*mark).seeds > 0);
         if style.verbose {
             details::swarm(&mut lines, report, wall);
             details::operations(&mut lines, &report.tally);
             details::counts(&mut lines, &report.counts);
+        }
+        if style.verbose && has_coverage {
             details::coverage(&mut lines, &report.coverage);
         }
         let missing: Vec<&str> = report.coverage.missing().map(Mark::name).collect();
-        if !missing.is_empty() && (requires_coverage || style.verbose) {
+        if !missing.is_empty() && (requires_coverage || style.verbose && has_coverage) {
             lines.add_coloured(Colour::Red, "not reached", missing.join("; "));
         }
         let shown = if style.verbose { usize::MAX } else { SHOWN };

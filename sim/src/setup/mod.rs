@@ -13,6 +13,8 @@ mod profile;
 mod random;
 mod rates;
 mod request;
+#[doc(hidden)]
+pub mod servers;
 mod settings;
 mod simplifications;
 mod time;

@@ -14,6 +14,7 @@ use super::load::Load;
 use super::options::Options;
 use super::profile::Profile;
 use super::random::{Draws, Rng, Stream};
+use super::servers::ServerSetup;
 use super::settings::Settings;
 use super::time::SimTime;
 
@@ -97,6 +98,10 @@ pub struct Plan {
     pub load: Load,
     /// The step budget of the black-box search for a linearization.
     pub search_steps: u64,
+    /// If this is present, whole servers run instead of nodes. Of the other fields, only `steps` and
+    /// `unchecked` then have an effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) servers: Option<ServerSetup>,
 }
 
 /// What happened to a node before it starts.
@@ -309,6 +314,7 @@ impl Plan {
             knobs,
             load,
             search_steps: settings.search_steps,
+            servers: None,
         }
     }
 

@@ -153,6 +153,11 @@ pub enum Stream {
     Mistake = 180,
     Backup = 190,
     Transport = 191,
+    ServerFault = 200,
+    ClientFault = 201,
+    LostRights = 202,
+    Operator = 203,
+    OperatorDrill = 204,
 }
 
 impl Draws {
@@ -259,6 +264,8 @@ impl RandomEvent {
                 | Stream::Version
                 | Stream::Order
                 | Stream::Large
+                | Stream::Operator
+                | Stream::OperatorDrill
         )
     }
 }

@@ -59,8 +59,12 @@ impl Settings {
     /// Returns the shell command that runs `seed` with these settings.
     #[must_use]
     pub fn command_line(&self, seed: u64) -> String {
+        self.command_line_of(self.profile.name(), seed)
+    }
+
+    pub(super) fn command_line_of(&self, profile: &str, seed: u64) -> String {
         let defaults = Self::new();
-        let mut line = format!("hamok-sim run --seed {seed} --profile {}", self.profile);
+        let mut line = format!("hamok-sim run --seed {seed} --profile {profile}");
         let mut option = |name: &str, value: Option<u64>| {
             if let Some(value) = value {
                 line.push_str(&format!(" --{name} {value}"));

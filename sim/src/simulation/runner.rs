@@ -63,13 +63,13 @@ use crate::world::{Recorder, StopReason, World};
 /// ```
 #[derive(Clone, Debug)]
 pub struct Simulation {
-    seed: u64,
+    pub(crate) seed: u64,
     settings: Settings,
     plan: Option<Plan>,
-    overrides: Vec<Override>,
-    events: Option<Vec<RandomEvent>>,
+    pub(crate) overrides: Vec<Override>,
+    pub(crate) events: Option<Vec<RandomEvent>>,
     records_decisions: bool,
-    records_steps: bool,
+    pub(crate) records_steps: bool,
 }
 
 impl Simulation {
@@ -182,12 +182,16 @@ impl Simulation {
     }
 
     /// Runs a workload with these checkers only.
+    ///
+    /// # Panics
+    /// If the plan is that of whole servers. Only the command `hamok-sim` runs those.
     pub fn run_checked(
         self,
         workload: &mut dyn Workload,
         checkers: Vec<Box<dyn Checker>>,
     ) -> Report {
         let plan = self.complete_plan();
+        assert!(plan.servers.is_none(), "the run has whole servers; use `hamok-sim replay`");
         let Self { seed, overrides, events, records_decisions, records_steps, .. } = self;
         let invariants = checkers.iter().map(|checker| checker.invariant()).collect();
         let mut draws = Draws::new(seed, &overrides);
@@ -250,7 +254,7 @@ impl Simulation {
         checkers
     }
 
-    fn complete_plan(&self) -> Plan {
+    pub(crate) fn complete_plan(&self) -> Plan {
         self.plan.clone().unwrap_or_else(|| Plan::draw(&self.settings, self.seed))
     }
 }

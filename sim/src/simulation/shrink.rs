@@ -7,6 +7,9 @@
 //!
 //! A failure can depend on details that change with every removal, such as the time of a message.
 //! The search therefore also tries other seeds, and more of them for shorter runs.
+//!
+//! It works for nodes and for whole servers. The events of the latter are faults and the actions of the
+//! operator.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -19,7 +22,7 @@ use super::runner::Simulation;
 use super::schedule::Schedule;
 use crate::checkers::invariants;
 use crate::observation::{Invariant, Violation};
-use crate::setup::{Plan, RandomEvent, SIMPLIFICATIONS};
+use crate::setup::{Plan, RandomEvent, SIMPLIFICATIONS, servers};
 
 /// A small failing run. Returned by [`shrink`].
 #[derive(Clone, Debug)]
@@ -41,7 +44,7 @@ pub struct Shrunk {
 pub struct RunSize {
     /// The number of faults.
     pub faults: usize,
-    /// The number of operations of clients.
+    /// The number of operations of clients, or of actions of the operator of whole servers.
     pub operations: usize,
     /// The number of nodes.
     pub nodes: u64,
@@ -223,6 +226,10 @@ fn has_reached_limit(report: &Report) -> bool {
 
 /// Returns what can be simpler in a plan, and the faults that can be removed from it.
 fn settings(plan: &Plan) -> Vec<Removal> {
+    if plan.servers.is_some() {
+        return servers::SIMPLIFICATIONS.into_iter().map(simpler_deployment).collect();
+    }
+
     let simpler =
         SIMPLIFICATIONS.map(|simplify| -> Removal { Box::new(move |run| simplify(&mut run.plan)) });
     let faults = plan.faults.iter().filter(|(_, rate)| **rate > 0);
@@ -230,6 +237,14 @@ fn settings(plan: &Plan) -> Vec<Removal> {
         Box::new(move |run| _ = run.plan.faults.insert(fault, 0))
     });
     simpler.into_iter().chain(without).collect()
+}
+
+fn simpler_deployment(simplify: fn(&mut servers::Plan)) -> Removal {
+    Box::new(move |run| {
+        let mut servers = run.plan.servers.expect("the run has whole servers");
+        simplify(&mut servers.deployment);
+        run.plan.set_servers(servers);
+    })
 }
 
 impl Failure {

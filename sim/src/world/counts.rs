@@ -56,6 +56,12 @@ pub struct Counts {
     pub versions_raised: u64,
     /// Injected faults by kind.
     pub faults: BTreeMap<Fault, u64>,
+    /// The faults of whole servers and their clients, by kind.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub server_faults: BTreeMap<String, u64>,
+    /// The actions of the operator of whole servers, by kind.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub operator_actions: BTreeMap<String, u64>,
 }
 
 impl Counts {
@@ -107,6 +113,12 @@ impl AddAssign<&Self> for Counts {
         self.versions_raised += other.versions_raised;
         for (&fault, &count) in &other.faults {
             *self.faults.entry(fault).or_default() += count;
+        }
+        for (fault, count) in &other.server_faults {
+            *self.server_faults.entry(fault.clone()).or_default() += count;
+        }
+        for (action, count) in &other.operator_actions {
+            *self.operator_actions.entry(action.clone()).or_default() += count;
         }
     }
 }

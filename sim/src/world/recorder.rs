@@ -290,6 +290,51 @@ impl Recorder {
     }
 }
 
+/// What only whole servers need.
+#[cfg(feature = "command")]
+impl Recorder {
+    /// Adds a message that a node passes to its connections. It can be received at any later time.
+    pub(crate) fn send_on_connection(&mut self, from: NodeId, envelope: &Envelope, now: SimTime) {
+        self.send(Message { arrives: Some(now), ..message_of(from, envelope) });
+    }
+
+    /// Adds the start or the end of a call, as a message between `caller` and `server` that takes no time.
+    pub(crate) fn call_through(
+        &mut self,
+        moment: Moment,
+        caller: Place,
+        server: Place,
+        event: &HistoryEvent,
+    ) {
+        let message = match event {
+            HistoryEvent::Invoke { call, name, operation, .. } => {
+                let text = format!("{call} {name}.{operation}");
+                let keys = keys_of(name, operation);
+                self.calls.insert(call.client, (text.clone(), keys.clone()));
+                Message { keys, ..message(caller, server, Topic::Calls, text) }
+            }
+            HistoryEvent::Complete { call, outcome, .. } => {
+                let (text, keys) = self.calls.remove(&call.client).unwrap_or_default();
+                let text = format!("{text} = {outcome}");
+                Message { keys, ..message(server, caller, Topic::Calls, text) }
+            }
+        };
+
+        // A client without a connection has no server.
+        if server == Place::Run {
+            let Message { topic, text, keys, .. } = message;
+            self.begin(moment, caller);
+            return self.add(Line::Note(Note { topic, text, entry: None, keys }));
+        }
+
+        let sent = Message { arrives: Some(moment.at), ..message };
+        self.begin(moment, sent.from);
+        self.send(sent.clone());
+        self.begin(moment, sent.to);
+        self.receive(|message| message.text == sent.text);
+    }
+}
+
 fn message(from: Place, to: Place, topic: Topic, text: String) -> Message {
     Message {
         from,

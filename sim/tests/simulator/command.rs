@@ -44,6 +44,72 @@ fn deployments_have_a_trace_and_no_settings() {
     assert_eq!(output("swarm --profile deployments --nodes 3").0, Some(2));
 }
 
+fn json_of(arguments: &str) -> (Option<i32>, serde_json::Value) {
+    let (code, out, err) = output(&format!("{arguments} --format json"));
+    (code, serde_json::from_str(&out).unwrap_or_else(|_| panic!("{arguments}: {out}{err}")))
+}
+
+#[test]
+fn servers_have_the_report_and_the_files_of_nodes() {
+    let run = "run --seed 1 --profile rights --steps 600 --without ES --without UH";
+    let files = "--save rights.json --history rights.jsonl --html rights.html";
+    let (code, out, _) = output(&format!("{run} {files} --verbose"));
+
+    assert_eq!(code, Some(0), "{out}");
+    for part in
+        ["passed", " elections, ", "(LM)\n", "(UC)\n", "not checked", "lacks those of clients"]
+    {
+        assert!(out.contains(part), "{part:?} is missing in {out}");
+    }
+    assert!(!out.contains("(ES)") && !out.contains("(UH)") && out.trim().ends_with(run), "{out}");
+    assert!(fs::read_to_string(scratch("rights.html")).is_ok_and(|page| page.contains("\"cl0\"")));
+    assert_eq!(output("check rights.jsonl").0, Some(0));
+
+    let (_, replayed) = json_of("replay rights.json");
+    assert!(out.contains(replayed["trace"].as_str().expect("it has a trace")), "{replayed}");
+    assert!(replayed["seeds"] == 1 && replayed["violations"].is_array(), "{replayed}");
+}
+
+#[test]
+fn a_failing_run_of_servers_is_shrunk_replayed_and_drawn() {
+    assert_eq!(output("run --profile clients --steps 1 --save hasty.json").0, Some(0));
+    let saved = fs::read(scratch("hasty.json")).expect("it was saved");
+    let mut schedule: serde_json::Value = serde_json::from_slice(&saved).expect("it is JSON");
+    // The last calls of the clients cannot end without any time.
+    schedule["plan"]["servers"]["recovery_time"] = 0.into();
+    schedule["plan"]["servers"]["deployment"]["size"] = 1.into();
+    schedule["plan"]["steps"] = serde_json::Value::Null;
+    fs::write(scratch("hasty.json"), schedule.to_string()).expect("it can be written");
+
+    let (code, shrunk) = json_of("shrink hasty.json --steps 1 --out hasty");
+    assert_eq!((code, &shrunk["violation"]["code"]), (Some(1), &"CL".into()), "{shrunk}");
+
+    let (code, again) = json_of("replay hasty/hasty.small.json --shrink-steps 0 --html hasty.html");
+    assert_eq!((code, &again["step"]), (Some(1), &shrunk["smaller"]["steps"]), "{again}");
+    let page = fs::read_to_string(scratch("hasty.html")).expect("the page is written");
+    assert!(page.contains("violation: "));
+
+    schedule["plan"]["unchecked"] = serde_json::json!(["CL"]);
+    fs::write(scratch("hasty.json"), schedule.to_string()).expect("it can be written");
+    assert_eq!(output("replay hasty.json").0, Some(0));
+}
+
+#[test]
+fn a_deployment_that_was_saved_as_a_seed_replays() {
+    let saved = r#"{"format":"hamok-sim deployment","profile":"deployments","seed":3}"#;
+    fs::write(scratch("seed-3.deployment.json"), saved).expect("it can be written");
+
+    let (code, replayed) = json_of("replay seed-3.deployment.json");
+    assert_eq!(code, Some(0));
+    assert!(replayed["seed"] == 3 && replayed["plan"]["servers"]["scenario"] == "deployments");
+}
+
+#[test]
+fn power_prints_its_saved_results() {
+    let (code, out, _) = output("power --results E1");
+    assert!(code == Some(0) && out.contains("\nE1 ") && out.contains("1 of 1 planted"), "{out}");
+}
+
 #[test]
 fn only_the_default_swarm_includes_deployments() {
     let trace = |options: &str| {

@@ -1,11 +1,11 @@
 //! The nodes of one group, as the checkers see them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{Input, NodeId, Output, Peer, RemoteCall, RemoteResult, Stored, Ticks, Write};
 use hamok_server::machine::{NodeStart, NodeStep};
 
-use crate::checkers::{ServerGroup, for_servers};
+use crate::checkers::{LINEARIZABLE, ServerGroup, for_servers};
 use crate::deployments::checks::DURABLE;
 use crate::history::History;
 use crate::observation::{Checker, Cluster, EndOfRun, NodeState, Selection, Step, Violation};
@@ -23,6 +23,7 @@ pub(super) struct Group {
     certain: BTreeMap<NodeId, Stored>,
     checkers: Vec<Box<dyn Checker>>,
     selection: Selection,
+    searches_linearization: bool,
     /// Whether it began with the data of another group.
     pub(super) is_recovered: bool,
 }
@@ -30,7 +31,7 @@ pub(super) struct Group {
 impl Group {
     /// Returns the group of its first node. Returns `None` for a group that was recovered before format version 4.
     /// Its log then continues that of another group, and changes the voters without a joint configuration.
-    pub(super) fn new(first: &NodeStart) -> Option<Self> {
+    pub(super) fn new(first: &NodeStart, unchecked: &BTreeSet<String>) -> Option<Self> {
         let is_recovered = first.stored.group().is_some();
         if is_recovered && !first.stored.entries().is_empty() {
             return None;
@@ -38,6 +39,7 @@ impl Group {
 
         let mut checkers =
             for_servers(ServerGroup { is_recovered, has_clients: first.serves_clients });
+        checkers.retain(|checker| !unchecked.contains(checker.invariant().code));
         if is_recovered {
             for checker in &mut checkers {
                 checker.on_recovered(first.config.id, &first.stored);
@@ -50,6 +52,7 @@ impl Group {
             certain: BTreeMap::new(),
             selection: Selection::new(&checkers),
             checkers,
+            searches_linearization: !unchecked.contains(LINEARIZABLE.code),
             is_recovered,
         })
     }
@@ -190,7 +193,7 @@ impl Group {
             checker.on_end(&cluster, &end)?;
         }
 
-        match judge(Some(history), Settings::SEARCH_STEPS) {
+        match judge(self.searches_linearization.then_some(history), Settings::SEARCH_STEPS) {
             RunVerdict::Violated(violation) => Err(violation),
             // The order of the log has already shown a linearization.
             RunVerdict::Passed | RunVerdict::Unknown(_) => Ok(()),

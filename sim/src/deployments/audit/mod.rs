@@ -9,8 +9,8 @@
 
 mod group;
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hamok::{Envelope, GroupId, Identity, Input, RemoteCall, RemoteResult};
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
@@ -31,6 +31,8 @@ pub(super) struct Audit {
     twins: Vec<Identity>,
     /// Lines for the trace of the run.
     pub(super) notes: Vec<String>,
+    /// The codes of the invariants that are switched off.
+    pub(super) unchecked: BTreeSet<String>,
 }
 
 struct Node {
@@ -173,7 +175,7 @@ impl Audit {
         let Past { start, traces } = node.past.clone().expect("it has no group yet");
 
         if let Entry::Vacant(entry) = self.groups.entry(id)
-            && entry.insert(Group::new(&start)).is_none()
+            && entry.insert(Group::new(&start, &self.unchecked)).is_none()
         {
             self.notes
                 .push(format!("group {id} was recovered with an old format, and is not checked"));

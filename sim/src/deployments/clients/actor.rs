@@ -45,7 +45,8 @@ pub(super) struct Ledger {
     pub(super) is_over: bool,
     pub(super) parcels: Parcels,
     pub(super) users: Users,
-    pub(super) violation: Option<Violation>,
+    /// Those that the world has not judged yet.
+    pub(super) violations: Vec<Violation>,
 }
 
 /// The values of the queue from which clients pop.
@@ -82,7 +83,7 @@ impl Actor {
     pub(super) fn require(&self, holds: bool, rule: Invariant, text: impl std::fmt::Display) {
         if !holds {
             let violation = rule.violated(None, format!("{:?}: {text}", self.owner));
-            self.book.borrow_mut().violation.get_or_insert(violation);
+            self.book.borrow_mut().violations.push(violation);
         }
     }
 }

@@ -56,7 +56,7 @@ impl Fleet {
             };
             let lease = view.status().identity.peer.incarnation.get();
             if before.contains(&lease) && !self.leases.contains(&lease) {
-                world.note(format_args!("client {number}  loses its lease"));
+                world.note_client(number, "loses its lease");
                 let is_certain = client.sleep.is_none() && view.locks_confirmed_for().get() > 0;
                 world.require(
                     !is_certain,
@@ -74,10 +74,11 @@ impl Fleet {
 
     /// Compares the guards and the running jobs with the latest state of the group.
     pub(super) fn check_holders(&self, world: &mut World) {
-        let book = self.book.borrow();
-        if let Some(violation) = book.violation.clone() {
-            world.fail(violation);
+        for violation in std::mem::take(&mut self.book.borrow_mut().violations) {
+            world.judge(Err(violation));
         }
+
+        let book = self.book.borrow();
         let is_awake = |owner: &Owner| match *owner {
             Owner::Member(pid) => world.processes[pid].sleep.is_none(),
             Owner::Client(number) => self.clients[number].sleep.is_none(),
@@ -97,12 +98,8 @@ impl Fleet {
             state != Some(JobState::Claimed(receipt.claim()))
         });
         if let Some((owner, what)) = lock.or(job.map(|(owner, _)| (owner, "job"))) {
-            world.fail(
-                EXCLUSIVE.violated(
-                    None,
-                    format!("{owner:?} is certain of a {what} that it does not have"),
-                ),
-            );
+            let text = format!("{owner:?} is certain of a {what} that it does not have");
+            world.judge(Err(EXCLUSIVE.violated(None, text)));
         }
     }
 
@@ -139,7 +136,8 @@ impl Fleet {
             None => Err("no member has been there".into()),
         };
         if let Err(text) = difference {
-            world.fail(VIEWS.violated(None, format!("client {number} at index {index}: {text}")));
+            let text = format!("client {number} at index {index}: {text}");
+            world.judge(Err(VIEWS.violated(None, text)));
         }
     }
 

@@ -26,3 +26,19 @@ pub(super) struct Fleet {
     /// The last frame of a client that is not forged.
     pub(super) overheard: Bytes,
 }
+
+impl Fleet {
+    pub(super) fn new(plan: FleetPlan, rng: Rng) -> Self {
+        Self {
+            plan,
+            rng,
+            addresses: Vec::new(),
+            clients: Vec::new(),
+            links: Links::default(),
+            book: Book::default(),
+            views: BTreeMap::new(),
+            leases: BTreeSet::new(),
+            overheard: Bytes::default(),
+        }
+    }
+}

@@ -63,13 +63,13 @@ impl Fleet {
                 self.links.pass_to_gateway(now, id, GatewayInput::Received(id as u64, frame));
             }
         } else if let ClientOutput::Close(reason) = output {
-            world.note(format_args!("client {client}  has lost its connection: {reason:?}"));
+            world.note_client(client, format_args!("has lost its connection: {reason:?}"));
             self.check_goodbye(world, client, &reason);
             if let Some(id) = self.clients[client].link.take() {
                 self.links.pass_to_gateway(now, id, GatewayInput::Closed(id as u64));
             }
         } else if output == ClientOutput::Ready {
-            world.note(format_args!("client {client}  is ready"));
+            world.note_client(client, "is ready");
         }
     }
 
@@ -89,7 +89,8 @@ impl Fleet {
             number,
             server,
             latency,
-            blocked_until: [cut_until; 2],
+            gateway_blocked_until: cut_until,
+            client_blocked_until: cut_until,
             is_open: true,
             admission: None,
         });

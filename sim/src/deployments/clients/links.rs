@@ -24,8 +24,10 @@ pub(super) struct Link {
     pub(super) number: u64,
     pub(super) server: Pid,
     pub(super) latency: Duration,
-    /// Nothing arrives at the gateway, and at the client, before these times.
-    pub(super) blocked_until: [Duration; 2],
+    /// Nothing arrives at the gateway before this time.
+    pub(super) gateway_blocked_until: Duration,
+    /// Nothing arrives at the client before this time.
+    pub(super) client_blocked_until: Duration,
     /// Whether the gateway has it.
     pub(super) is_open: bool,
     pub(super) admission: Option<Admission>,
@@ -45,6 +47,24 @@ pub(super) enum Delivery {
     Client(usize, ClientInput),
 }
 
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Direction {
+    ToGateway,
+    ToClient,
+}
+
+impl Link {
+    /// Lets nothing further arrive before `until`. Returns the earliest time of the next arrival.
+    pub(super) fn block(&mut self, direction: Direction, until: Duration) -> Duration {
+        let blocked_until = match direction {
+            Direction::ToGateway => &mut self.gateway_blocked_until,
+            Direction::ToClient => &mut self.client_blocked_until,
+        };
+        *blocked_until = until.max(*blocked_until);
+        *blocked_until
+    }
+}
+
 impl Links {
     pub(super) fn next_time(&self) -> Option<Duration> {
         self.under_way.first_key_value().map(|((time, _), _)| *time)
@@ -56,14 +76,13 @@ impl Links {
     }
 
     /// Returns when something that is sent now arrives.
-    pub(super) fn arrival(&mut self, now: Duration, id: usize, direction: usize) -> Duration {
+    fn arrival(&mut self, now: Duration, id: usize, direction: Direction) -> Duration {
         let link = &mut self.all[id];
-        link.blocked_until[direction] = link.blocked_until[direction].max(now + link.latency);
-        link.blocked_until[direction]
+        link.block(direction, now + link.latency)
     }
 
     pub(super) fn pass_to_gateway(&mut self, now: Duration, id: usize, input: GatewayInput) {
-        let at = self.arrival(now, id, 0);
+        let at = self.arrival(now, id, Direction::ToGateway);
         self.post(at, Delivery::Gateway(self.all[id].server, input));
     }
 
@@ -73,7 +92,7 @@ impl Links {
         id: usize,
         input: impl FnOnce(u64) -> ClientInput,
     ) -> Duration {
-        let at = self.arrival(now, id, 1);
+        let at = self.arrival(now, id, Direction::ToClient);
         self.post(at, Delivery::Client(self.all[id].client, input(self.all[id].number)));
         at
     }

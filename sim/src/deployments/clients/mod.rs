@@ -7,12 +7,13 @@
 //! | `workload.rs`, `changes.rs` | the application, part of which also runs on the members |
 //! | `checks.rs` | the rules that hold after every step |
 //! | `permits.rs`, `attempts.rs`, `users.rs` | limited clients: the model of their rights, their calls, and their rules |
-//! | `run.rs` | a random run with its faults, and the rules that hold at its end |
+//! | `run.rs`, `faults.rs` | a random run, the rules that hold at its end, and its faults |
 
 mod actor;
 mod attempts;
 mod changes;
 mod checks;
+mod faults;
 mod fleet;
 mod frames;
 mod guests;
@@ -26,4 +27,5 @@ mod steps;
 mod users;
 mod workload;
 
+pub(super) use self::rules::{RULES_OF_CLIENTS, RULES_OF_RIGHTS};
 pub(super) use self::run::run;

@@ -47,3 +47,10 @@ pub(super) const LIMITED: Invariant = Invariant::new("UL", "quotas and rates hol
 
 pub(super) const SERVED: Invariant =
     Invariant::new("US", "a permitted call within the limits is not denied");
+
+/// The rules of both profiles with clients. All servers have a rule like [`BOUNDED`].
+pub(crate) const RULES_OF_CLIENTS: [Invariant; 7] =
+    [VIEWS, CONTINUES, FRESH, ONCE, POPPED, EXCLUSIVE, KEEPS];
+
+/// The further rules of the profile `rights`.
+pub(crate) const RULES_OF_RIGHTS: [Invariant; 5] = [CONFINED, HIDDEN, TYPED, LIMITED, SERVED];

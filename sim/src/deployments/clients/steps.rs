@@ -12,6 +12,7 @@ use super::actor::Owner;
 use super::fleet::Fleet;
 use super::process::{ClientProcess, STEP};
 use super::workload;
+use crate::deployments::log::Subject;
 use crate::deployments::process::{Clock, Tasks, Wakeup};
 use crate::deployments::world::World;
 
@@ -20,7 +21,7 @@ impl Fleet {
         let speed = if self.plan.has_skew { 700 } else { self.rng.between(950, 1_050) as u32 };
         let (clock, wakeup) = (Clock::new(&world.time, speed), Arc::new(Wakeup(false.into())));
         let client = Client::new(self.addresses.len(), self.rng.raw());
-        world.note(format_args!("client {}  starts", self.clients.len()));
+        world.note_client(self.clients.len(), "starts");
         self.clients.push(ClientProcess {
             runner: Some(ClientRunner::new(
                 client,
@@ -83,6 +84,7 @@ impl Fleet {
             client.node = Some(node);
         }
         client.tasks.run();
+        world.draw_calls(Subject::Client(number), client.link.map(|id| self.links.all[id].server));
         if client.wakeup.0.load(Relaxed) {
             client.wake(now);
         }

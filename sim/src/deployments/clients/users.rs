@@ -18,8 +18,10 @@ use super::permits::{
 use super::rules::{CONFINED, HIDDEN, TYPED};
 use super::workload::{ONLINE, WORK};
 use crate::collections::Kind;
+use crate::deployments::log::Subject;
 use crate::deployments::pid::Pid;
 use crate::deployments::world::World;
+use crate::setup::Stream;
 
 impl Fleet {
     pub(super) fn draw_permits(&mut self) {
@@ -53,12 +55,20 @@ impl Fleet {
     /// Takes some rights from a user. They end when they expire, unless all servers also disconnect the user.
     pub(super) fn shrink_rights(&mut self, world: &mut World) {
         let (users, user) = (&mut self.book.borrow_mut().users, self.rng.below(FORGER + 1));
-        users.permits[user].0.retain(|_| self.rng.chance(850_000));
+        let mut remaining = Permit::default();
+        for right in &users.permits[user].0 {
+            if self.rng.chance(850_000) {
+                remaining.0.insert(*right);
+            }
+        }
         let is_revoked = self.rng.chance(400_000);
-        world.note(format_args!(
-            "user {user}  has {:?}; revoked: {is_revoked}",
-            users.permits[user]
-        ));
+        if !world.happens(Stream::LostRights, user as u64, format_args!("LostRights")) {
+            return;
+        }
+
+        let text = format!("user {user}  has {remaining:?}; revoked: {is_revoked}");
+        world.note_fault(Subject::Run, text);
+        users.permits[user] = remaining;
         if !is_revoked {
             return;
         }
@@ -168,7 +178,8 @@ impl Fleet {
     pub(super) fn check_state(&self, world: &mut World) {
         let (node, users) = (self.latest(), &mut self.book.borrow_mut().users);
         let Some(values) = values(node) else {
-            world.fail(TYPED.violated(None, "a stored key or value has another type"));
+            return world
+                .judge(Err(TYPED.violated(None, "a stored key or value has another type")));
         };
         for (area, value) in &values {
             let is_explained = explains(users, *area, value);

@@ -7,6 +7,8 @@
 //!
 //! If a violation concerns a quorum or a promotion, it may depend on what other nodes have not done yet.
 //! Then every earlier event can be a cause, and all changes of the members are.
+//!
+//! The violation of a whole server often names none of these. Then the notices of the servers are its causes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,6 +63,7 @@ impl Causes {
             for line in &row.lines {
                 is_cause |= match line {
                     Line::Note(Note { topic: Topic::Faults, .. }) => needs_faults,
+                    Line::Note(Note { topic: Topic::Notices, .. }) => subject == Subject::default(),
                     Line::Note(note) => subject.contains(note),
                     Line::Sends(sent) => {
                         let message = &recording.messages[*sent];
@@ -213,9 +216,10 @@ fn past(recording: &Recording, all: bool) -> Vec<bool> {
     for (number, row) in recording.rows.iter().enumerate().rev() {
         past[number] = match row.place {
             Place::Run => number < violation,
-            place @ (Place::Node(_) | Place::Client(_)) => {
-                latest.get(&place).is_some_and(|last| number <= *last)
-            }
+            place @ (Place::Node(_)
+            | Place::Client(_)
+            | Place::Application(_)
+            | Place::GatewayClient(_)) => latest.get(&place).is_some_and(|last| number <= *last),
         };
         for line in &row.lines {
             if let Line::Receives(message) = line

@@ -25,8 +25,8 @@ pub(super) fn of(report: &Report, command: &str, causes: Option<&Causes>) -> Val
     let violation = violation.map(|violation| {
         json!({
             "rule": violation.invariant.name,
-            "node": violation.node.map(|node| node.to_string()),
-            "text": violation.text,
+            "node": violation.node.map(|node| recording.names.apply(&node.to_string())),
+            "text": recording.names.apply(&violation.text),
             "row": recording.violation.map(|row| row - first),
             "about": causes.and_then(Causes::subject),
         })

@@ -51,7 +51,7 @@ function linesOf(number) {
 }
 
 function textOf(message, isSent) {
-  const other = data.places[isSent ? message.to : message.from];
+  const other = data.places[isSent ? message.to : message.from] ?? "?";
   const isOpen = isSent && message.received === null && !message.isLost;
   const fate = isSent && message.isLost ? " (lost)" : isOpen ? " (still on its way)" : "";
   return `${isSent ? "→" : "←"} ${other} ${message.text}${fate}`;

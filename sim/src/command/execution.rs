@@ -1,0 +1,50 @@
+//! Executes a run in its world: that of nodes, or that of whole servers.
+
+use hamok_sim::deployments::{self, Run, Scenario};
+use hamok_sim::history::{History, Tally};
+use hamok_sim::{Plan, Report, Schedule, Settings};
+
+/// The results of a run.
+pub(super) struct Execution {
+    pub(super) report: Report,
+    pub(super) history: History,
+    pub(super) tally: Tally,
+    /// Only whole servers have one.
+    pub(super) log: Option<String>,
+}
+
+/// What a run collects in addition. It does not change the run.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Options {
+    pub(super) records_steps: bool,
+    /// Whether the log contains all events.
+    pub(super) is_verbose: bool,
+}
+
+/// Returns the run of a seed: of whole servers if there is a scenario.
+pub(super) fn schedule_of(scenario: Option<Scenario>, settings: &Settings, seed: u64) -> Schedule {
+    match scenario {
+        Some(scenario) => Schedule::new(seed, scenario.plan(settings, seed)),
+        None => Schedule::new(seed, Plan::draw(settings, seed)),
+    }
+}
+
+pub(super) fn execute(schedule: &Schedule, options: Options) -> Execution {
+    let mut simulation = schedule.simulation();
+    if options.records_steps {
+        simulation = simulation.record_steps();
+    }
+
+    if schedule.plan.scenario().is_some() {
+        let Run { report, history, tally, trace } =
+            deployments::run(simulation, options.is_verbose);
+        return Execution { report, history, tally, log: Some(trace) };
+    }
+    let (report, clients) = simulation.run_clients();
+    Execution {
+        report,
+        history: clients.history().clone(),
+        tally: clients.tally().clone(),
+        log: None,
+    }
+}

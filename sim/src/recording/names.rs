@@ -1,0 +1,96 @@
+//! Short names for the nodes of whole servers, whose ids and incarnations are random numbers.
+
+use std::collections::BTreeMap;
+
+use hamok::{NodeId, Peer};
+
+use super::place::Place;
+use super::rows::{Line, Note, Recording};
+use super::topic::Topic;
+
+/// Numbers nodes from 1 on, and keeps the first digits of incarnations.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ShortNames {
+    nodes: BTreeMap<NodeId, NodeId>,
+    /// The replacement of each long word.
+    words: BTreeMap<String, String>,
+}
+
+impl ShortNames {
+    pub(crate) fn add(&mut self, peer: Peer) {
+        let next = NodeId::new(self.nodes.len() as u64 + 1);
+        let short = *self.nodes.entry(peer.id).or_insert(next);
+        self.words.insert(peer.id.to_string(), short.to_string());
+        self.add_number(peer.id.get().to_string(), short.to_string());
+
+        let incarnation = peer.incarnation.to_string();
+        let digits = incarnation.chars().take(KEPT_DIGITS).collect();
+        self.add_number(incarnation, digits);
+    }
+
+    /// Replaces the names in a text.
+    pub(crate) fn apply(&self, text: &str) -> String {
+        let is_separator = |character: char| !character.is_ascii_alphanumeric();
+        let mut short = String::new();
+        for part in text.split_inclusive(is_separator) {
+            let word = part.trim_end_matches(is_separator);
+            short.push_str(self.words.get(word).map_or(word, String::as_str));
+            short.push_str(&part[word.len()..]);
+        }
+        short
+    }
+
+    fn add_number(&mut self, long: String, short: String) {
+        // A short number could also be an index or a count.
+        if long.len() > 2 * KEPT_DIGITS {
+            self.words.insert(long, short);
+        }
+    }
+
+    fn place(&self, place: Place) -> Place {
+        let short = |id| self.nodes.get(&id).copied().unwrap_or(id);
+        match place {
+            Place::Node(id) => Place::Node(short(id)),
+            Place::Application(id) => Place::Application(short(id)),
+            Place::Client(_) | Place::GatewayClient(_) | Place::Run => place,
+        }
+    }
+}
+
+impl Recording {
+    /// Uses short names everywhere. The first row of each node states its id.
+    pub(crate) fn rename(&mut self, names: ShortNames) {
+        let mut unexplained = names.nodes.clone();
+        for row in &mut self.rows {
+            for line in &mut row.lines {
+                if let Line::Note(note) = line {
+                    note.text = names.apply(&note.text);
+                }
+            }
+            if let Some(state) = &mut row.state {
+                for value in &mut state.values {
+                    *value = names.apply(value);
+                }
+            }
+            if let Place::Node(id) = row.place
+                && let Some(short) = unexplained.remove(&id)
+            {
+                let note = Note::new(Topic::Notices, format!("{short} stands for {id}"));
+                row.lines.insert(0, Line::Note(note));
+            }
+            row.place = names.place(row.place);
+        }
+
+        for message in &mut self.messages {
+            message.from = names.place(message.from);
+            message.to = names.place(message.to);
+            message.text = names.apply(&message.text);
+        }
+        for period in &mut self.periods {
+            period.place = names.place(period.place);
+        }
+        self.names = names;
+    }
+}
+
+const KEPT_DIGITS: usize = 4;

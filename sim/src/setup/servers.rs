@@ -1,0 +1,247 @@
+//! The plan of a run of whole servers. It is not part of the stable API.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::profile::Profile;
+use super::random::{Draws, Rng, Stream};
+use super::settings::Settings;
+use super::time::SimTime;
+
+/// What distinguishes a run of whole servers from a run of nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ServerSetup {
+    pub scenario: Scenario,
+    pub deployment: Plan,
+    /// The microseconds after the faults in which the servers, or their clients, must recover.
+    pub recovery_time: u64,
+}
+
+/// A profile that runs whole servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Scenario {
+    /// The servers are changed, and their operator makes mistakes.
+    Deployments,
+    /// The servers have clients.
+    Clients,
+    /// The servers have limited clients, which make any call and send any frame.
+    Rights,
+}
+
+/// The servers of a deployment, and how they find each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Plan {
+    pub size: usize,
+    pub seeds: Seeds,
+    pub max_servers: usize,
+    pub has_disks: bool,
+    /// What half of the servers speak.
+    pub dialect: Dialect,
+    /// Whether servers step at a fixed rate, with the timeouts of a lobby.
+    pub is_game: bool,
+    pub has_short_log: bool,
+    pub link: Link,
+}
+
+/// The addresses with which a server starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Seeds {
+    /// The addresses of all servers at the time of a start.
+    All,
+    FirstThree,
+    LoadBalancer,
+    Name,
+    /// One server hosts a lobby, and the others join it.
+    Invitation,
+}
+
+/// Which parts of the protocol a server seems to have.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Dialect {
+    #[default]
+    Current,
+    /// Its handshakes name no features, as those of Node.js in release 0.1.1.
+    WithoutStreams,
+    /// Its handshakes have neither features nor a profile.
+    FirstRelease,
+}
+
+/// The connection of a host to the rest of the network.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Link {
+    /// The time of a round trip to a host with the same link.
+    pub round_trip: Duration,
+    /// The most further time that a segment takes.
+    pub jitter: Duration,
+    /// The speed of the uplink.
+    pub bytes_per_second: Option<u32>,
+    /// How many segments in a million are lost at first.
+    pub loss: u32,
+    /// How many segments in a million arrive in two parts.
+    pub splits: u32,
+}
+
+impl Scenario {
+    pub const ALL: [Self; 3] = [Self::Deployments, Self::Clients, Self::Rights];
+
+    /// Returns the name of its profile.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Deployments => "deployments",
+            Self::Clients => "clients",
+            Self::Rights => "rights",
+        }
+    }
+
+    /// Returns the plan of a seed. Only the step limit and the unchecked invariants of `settings` apply.
+    #[must_use]
+    pub fn plan(self, settings: &Settings, seed: u64) -> super::Plan {
+        let drawn = Plan::draw(&mut Draws::new(seed, &[]).rng(Stream::Plan, 0, 0));
+        let (deployment, recovery_time) = match self {
+            Self::Deployments => (drawn, RECOVERY_OF_SERVERS),
+            Self::Clients | Self::Rights => (drawn.for_clients(), RECOVERY_OF_CLIENTS),
+        };
+
+        let calm = Settings {
+            profile: Profile::Calm,
+            clients: Some(0),
+            time: SimTime::ZERO,
+            operations: 0,
+            steps: settings.steps,
+            unchecked: settings.unchecked.clone(),
+            ..Settings::new()
+        };
+        let mut plan = super::Plan::draw(&calm, seed);
+        plan.set_servers(ServerSetup { scenario: self, deployment, recovery_time });
+        plan
+    }
+
+    /// Returns the shell command that runs a seed.
+    #[must_use]
+    pub fn command_line(self, settings: &Settings, seed: u64) -> String {
+        settings.command_line_of(self.name(), seed)
+    }
+
+    /// Returns the scenario of a [command](Self::command_line), if it has one.
+    #[must_use]
+    pub fn of_command(command: &str) -> Option<Self> {
+        Self::ALL
+            .into_iter()
+            .find(|scenario| command.split(' ').any(|word| word == scenario.name()))
+    }
+}
+
+impl super::Plan {
+    /// Returns the scenario, if this is a run of whole servers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn scenario(&self) -> Option<Scenario> {
+        self.servers.map(|servers| servers.scenario)
+    }
+
+    pub(crate) fn set_servers(&mut self, servers: ServerSetup) {
+        self.nodes = servers.deployment.size as u64;
+        self.spares = 0;
+        self.servers = Some(servers);
+    }
+}
+
+impl Plan {
+    pub(crate) fn draw(rng: &mut Rng) -> Self {
+        use Dialect::{Current, FirstRelease, WithoutStreams};
+
+        let mut size = *rng.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 5]);
+        let mut dialect =
+            *rng.pick(&[Current, Current, Current, Current, WithoutStreams, FirstRelease]);
+        let mut seeds =
+            *rng.pick(&[Seeds::All, Seeds::FirstThree, Seeds::LoadBalancer, Seeds::Name]);
+        let is_game = rng.chance(300_000);
+
+        if is_game && rng.chance(600_000) {
+            seeds = Seeds::Invitation;
+            dialect = Current;
+        }
+        size = size.max(seeds.fewest_servers());
+        // The first release only supports lists.
+        if dialect == FirstRelease {
+            seeds = Seeds::All;
+        }
+
+        let round_trip = rng.magnitude(200, if is_game { 300_000 } else { 100_000 });
+        let link = Link {
+            round_trip: Duration::from_micros(round_trip),
+            jitter: Duration::from_micros(rng.between(0, round_trip / 8)),
+            bytes_per_second: None,
+            loss: *rng.pick(&[0, 0, 10_000]),
+            splits: *rng.pick(&[0, 10_000, 300_000]),
+        };
+
+        let has_free_seat = size > 1 && rng.chance(500_000);
+        Self {
+            size,
+            seeds,
+            max_servers: size + usize::from(has_free_seat),
+            has_disks: rng.chance(700_000),
+            dialect,
+            is_game,
+            has_short_log: rng.chance(500_000),
+            link,
+        }
+    }
+
+    fn for_clients(self) -> Self {
+        let size = self.size.min(3);
+        Self {
+            size,
+            seeds: Seeds::All,
+            max_servers: size,
+            has_disks: true,
+            dialect: Dialect::Current,
+            is_game: false,
+            ..self
+        }
+    }
+}
+
+impl Seeds {
+    const fn fewest_servers(self) -> usize {
+        match self {
+            Self::FirstThree => 4,
+            Self::All | Self::LoadBalancer | Self::Name | Self::Invitation => 1,
+        }
+    }
+}
+
+/// Changes that each make a deployment simpler in one respect, or leave it unchanged.
+pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 10] = [
+    |plan| plan.seeds = Seeds::All,
+    |plan| plan.dialect = Dialect::Current,
+    |plan| plan.is_game = plan.seeds == Seeds::Invitation,
+    |plan| plan.has_short_log = false,
+    |plan| plan.max_servers = plan.size,
+    |plan| {
+        if plan.size > plan.seeds.fewest_servers() {
+            plan.size -= 1;
+            plan.max_servers = plan.size;
+        }
+    },
+    |plan| plan.link.loss = 0,
+    |plan| plan.link.splits = 0,
+    |plan| plan.link.jitter = Duration::ZERO,
+    |plan| {
+        plan.link.round_trip = plan.link.round_trip.min(Duration::from_millis(1));
+        plan.link.jitter = plan.link.jitter.min(plan.link.round_trip / 8);
+    },
+];
+
+const RECOVERY_OF_SERVERS: u64 = 30_000_000;
+/// Two of the longest waits before a connection, on a slow clock.
+const RECOVERY_OF_CLIENTS: u64 = 90_000_000;
