@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hamok::{Input, Output, Write};
+use hamok::{Input, NodeId, Output, Write};
 use hamok_server::machine::{NodeStart, NodeStep};
 
 use super::pid::Pid;
@@ -59,6 +59,11 @@ impl Drawing {
         self.begin(moment, place);
         self.recorder.begin_period(place, kind, text);
         self.open_periods.push(OpenPeriod { place, kind, ends });
+    }
+
+    /// The owners of locks and entries show a client by this id.
+    pub(super) fn name_client(&mut self, number: usize, id: NodeId) {
+        self.names.add_client(number, id);
     }
 
     pub(super) fn on_start(&mut self, moment: Moment, pid: Pid, start: &NodeStart) {

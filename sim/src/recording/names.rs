@@ -28,6 +28,10 @@ impl ShortNames {
         self.add_number(incarnation, digits);
     }
 
+    pub(crate) fn add_client(&mut self, number: usize, id: NodeId) {
+        self.words.insert(id.to_string(), Place::GatewayClient(number).to_string());
+    }
+
     /// Replaces the names in a text.
     pub(crate) fn apply(&self, text: &str) -> String {
         let is_separator = |character: char| !character.is_ascii_alphanumeric();

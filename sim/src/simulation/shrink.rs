@@ -109,14 +109,18 @@ type Relation = fn(&RandomEvent, &RandomEvent) -> bool;
 impl Search<'_> {
     fn shrink(&mut self) {
         self.limit_steps();
+
+        // Servers draw from one generator, so another plan or seed changes all their faults, and a rare
+        // failure is lost. Omitting events changes less.
+        if self.best.plan.servers.is_some() {
+            self.thin_out_events(false);
+        }
+
         loop {
             let before = Schedule::of(&self.best);
             self.shorten();
             self.remove(&settings(&self.best.plan), true);
-            self.choose_events();
-            self.remove_events(|a, b| a.stream == b.stream, true);
-            self.remove_events(|a, b| (a.stream, a.a) == (b.stream, b.a), true);
-            self.remove_events(|a, b| a == b, false);
+            self.thin_out_events(true);
             if self.steps == 0 || Schedule::of(&self.best) == before {
                 return;
             }
@@ -132,6 +136,14 @@ impl Search<'_> {
             run.seed = run.seed.wrapping_add(tried);
             tried = if self.try_run(run) { 0 } else { tried + 1 };
         }
+    }
+
+    /// Removes whole kinds of events, then those of one node or client, and then single ones.
+    fn thin_out_events(&mut self, other_seeds: bool) {
+        self.choose_events();
+        self.remove_events(|a, b| a.stream == b.stream, other_seeds);
+        self.remove_events(|a, b| (a.stream, a.a) == (b.stream, b.a), other_seeds);
+        self.remove_events(|a, b| a == b, false);
     }
 
     /// Replaces chance by the events that have happened, so that each can be removed.
@@ -300,3 +312,34 @@ const STEPS_OF_START: u64 = 100;
 /// The number of steps that a search for a smaller run usually simulates at most. They take about
 /// ten seconds.
 pub const SHRINK_STEPS: u64 = 1_000_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::setup::Settings;
+    use crate::setup::servers::{Scenario, Seeds};
+    use crate::simulation::RunVerdict;
+
+    #[test]
+    fn a_deployment_becomes_as_simple_as_its_failure_allows() {
+        let mut settings = Settings::new();
+        settings.steps = Some(1);
+        let (template, _) = Simulation::new(0).settings(settings).run_clients();
+        let fails_with_two_servers = |simulation: Simulation| {
+            let plan = simulation.complete_plan();
+            let violation = Invariant::NO_PANIC.violated(None, "two servers");
+            let verdict =
+                if plan.nodes >= 2 { RunVerdict::Violated(violation) } else { RunVerdict::Passed };
+            Report { plan, verdict, events: Vec::new(), ..template.clone() }
+        };
+        let mut plans = (0..).map(|seed| Scenario::Deployments.plan(&Settings::new(), seed));
+        let large = plans.find(|plan| plan.nodes == 5).expect("the seeds do not end");
+        let report = fails_with_two_servers(Simulation::new(0).plan(large));
+
+        let shrunk = shrink(&report, &fails_with_two_servers, SHRINK_STEPS).expect("it fails");
+
+        let plan = shrunk.report.plan.servers.expect("it still has servers").deployment;
+        assert_eq!((shrunk.after.nodes, plan.size, plan.max_servers), (2, 2, 2));
+        assert_eq!((plan.seeds, plan.link.loss, plan.is_game), (Seeds::All, 0, false));
+    }
+}

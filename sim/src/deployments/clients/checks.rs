@@ -122,6 +122,9 @@ impl Fleet {
         else {
             return;
         };
+        if let Some(drawing) = &mut world.drawing {
+            drawing.name_client(number, view.status().identity.peer.id);
+        }
         if self.has_users() {
             self.check_lease(world, number, &view);
         }
