@@ -13,7 +13,6 @@ use hamok_sim::deployments::{self, Scenario};
 use hamok_sim::reports::Format;
 use hamok_sim::{Bounds, Exploration, Fault, Profile, Settings, SimTime};
 
-use super::output::Error;
 use super::values::{duration, number, seeds, shard};
 
 /// Runs hamok clusters in simulated time, injects faults, and checks every step
@@ -382,15 +381,13 @@ impl SettingsArguments {
     }
 
     /// Fails if a profile with whole servers has settings that only nodes have.
-    pub(super) fn check_scenario(&self) -> Result<(), Error> {
+    pub(super) fn check_scenario(&self) -> Result<(), &'static str> {
         let mut others = self.settings();
         others.steps = None;
         others.unchecked.clear();
 
         if self.scenario().is_some() && others != Settings::new() {
-            return Err(Error::usage(
-                "the only settings of this profile are --steps and --without CODE",
-            ));
+            return Err("the only settings of this profile are --steps and --without CODE");
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use super::output::{Error, Exit, RealTime, print, style};
 use super::{failures, showing};
 
 pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
-    arguments.settings.check_scenario()?;
+    arguments.settings.check_scenario().map_err(Error::usage)?;
     let settings = arguments.settings.settings();
     let scenario = arguments.settings.scenario();
     let command = match scenario {

@@ -13,7 +13,7 @@ use super::output::{Error, Exit, RealTime, print, style};
 use super::{failures, usage};
 
 pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
-    arguments.settings.check_scenario()?;
+    arguments.settings.check_scenario().map_err(Error::usage)?;
     let scenario = arguments.settings.scenario();
     if scenario.is_some() && (arguments.require_coverage || arguments.usage.is_some()) {
         return Err(Error::usage("this profile has no options for coverage"));

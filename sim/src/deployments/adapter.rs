@@ -10,6 +10,8 @@ use hamok_server::machine::{NodeStart, NodeStep, Trace};
 use hamok_server::{Connection, Error, Handle, Input, Level, Lookup, Output};
 
 use super::pid::Pid;
+use super::pipe::Socket;
+use super::process::PendingLookup;
 use super::world::World;
 use crate::observation::Violation;
 
@@ -24,7 +26,7 @@ impl World {
                 self.hash.write(&bytes);
                 if let Some(end) = process.sockets.get(&connection) {
                     let unsent = self.network.send(*end, bytes);
-                    self.checks.on_unsent(pid.0, unsent);
+                    self.checks.on_unsent(pid, unsent);
                 }
             }
             Output::Close(connection) | Output::Operator(connection, _) => {
@@ -65,15 +67,15 @@ impl World {
         };
         let delay = if is_name { self.rng.magnitude(200, 50_000) } else { 0 };
         let arrival = now + Duration::from_micros(delay);
-        process.lookups.push((arrival, Input::Resolved(lookup, targets)));
+        process.lookups.push(PendingLookup { arrival, result: Input::Resolved(lookup, targets) });
         process.wake(arrival);
     }
 
     fn connect(&mut self, pid: Pid, connection: Connection, target: &str) {
         let process = &mut self.processes[pid.0];
-        let end = self.network.connect((pid.0, connection), process.host, target);
+        let end = self.network.connect(Socket { pid, connection }, process.host, target);
         process.sockets.insert(connection, end);
-        self.checks.on_connect(pid.0);
+        self.checks.on_connect(pid);
 
         if let Some(time) = process.pauses_on_connect.take() {
             self.pause(pid, time);
@@ -90,7 +92,7 @@ impl World {
 
     fn on_started(&mut self, pid: Pid, handle: Handle) {
         let identity = handle.status().identity;
-        self.checks.on_started(pid.0, &mut self.processes[pid.0], handle);
+        self.checks.on_started(pid, &mut self.processes[pid.0], handle);
         self.with_fleet(|fleet, world| fleet.on_server_started(world, pid));
         self.note_of(pid, format_args!("runs as {identity}"));
     }

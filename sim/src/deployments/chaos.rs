@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::deployment::{Deployment, PendingRepair, Repair};
 use super::faults::Cut;
-use super::log::Subject;
 use super::pid::Pid;
+use super::process::RareSteps;
 use super::spec::FolderId;
-use super::world::World;
+use super::world::{Subject, World};
 use crate::setup::Stream;
 
 #[derive(Clone, Copy, Debug)]
@@ -111,7 +111,7 @@ impl Deployment<'_> {
             && let Some(holder) = self.world.checks.holder()
             && self.rng.chance(250_000)
         {
-            pid = Pid(holder);
+            pid = holder;
             shortest = 6_000;
         }
 
@@ -208,7 +208,7 @@ impl Deployment<'_> {
         let interval = Duration::from_millis(self.rng.between(100, 500));
         if self.begin(injection) {
             let until = self.world.now() + injection.time;
-            self.world.processes[injection.pid.0].rare_steps = (interval, until);
+            self.world.processes[injection.pid.0].rare_steps = Some(RareSteps { interval, until });
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use hamok_server::{Handle, Server};
 
+use super::pid::Pid;
 use super::process::Process;
 use super::streams::Streams;
 use super::workload::Load;
@@ -36,7 +37,7 @@ pub(super) struct Checks {
     /// Whether a copy has started while its original was unreachable, so that a member exists twice.
     pub(super) is_forked: bool,
     streams: Arc<Mutex<Streams>>,
-    usage: BTreeMap<usize, Usage>,
+    usage: BTreeMap<Pid, Usage>,
 }
 
 /// What a process has used in one second.
@@ -52,7 +53,7 @@ struct Usage {
 }
 
 impl Checks {
-    pub(super) fn observe(&self, pid: usize, server: &mut Server) {
+    pub(super) fn observe(&self, pid: Pid, server: &mut Server) {
         let streams = Arc::clone(&self.streams);
         server.observe(move |envelope, is_sent| {
             let mut streams = streams.lock().expect("a panic ends the run");
@@ -64,7 +65,7 @@ impl Checks {
         self.streams.lock().expect("a panic ends the run")
     }
 
-    pub(super) fn on_started(&mut self, pid: usize, process: &mut Process, handle: Handle) {
+    pub(super) fn on_started(&mut self, pid: Pid, process: &mut Process, handle: Handle) {
         if let Some(workload) = &mut self.workload {
             workload.start(pid, process, &handle);
         }
@@ -78,28 +79,30 @@ impl Checks {
     }
 
     /// Returns a process that has a guard.
-    pub(super) fn holder(&self) -> Option<usize> {
+    pub(super) fn holder(&self) -> Option<Pid> {
         self.workload.as_ref()?.ledger.borrow().guards.keys().next().copied()
     }
 
-    pub(super) fn on_connect(&mut self, pid: usize) {
+    pub(super) fn on_connect(&mut self, pid: Pid) {
         self.usage.entry(pid).or_default().connects += 1;
     }
 
-    pub(super) fn on_unsent(&mut self, pid: usize, bytes: usize) {
+    pub(super) fn on_unsent(&mut self, pid: Pid, bytes: usize) {
         let usage = self.usage.entry(pid).or_default();
         usage.unsent = usage.unsent.max(bytes);
     }
 
-    pub(super) fn on_end(&mut self, pid: usize) {
+    pub(super) fn on_end(&mut self, pid: Pid) {
         self.usage.remove(&pid);
-        self.workload.as_ref().and_then(|it| it.ledger.borrow_mut().guards.remove(&pid));
+        if let Some(workload) = &self.workload {
+            workload.ledger.borrow_mut().guards.remove(&pid);
+        }
     }
 
     pub(super) fn check_limits(
         &mut self,
         now: Duration,
-        pid: usize,
+        pid: Pid,
         is_idle: bool,
         process: &Process,
     ) -> Result<(), Violation> {
@@ -108,7 +111,10 @@ impl Checks {
             *usage = Usage { second: now.as_secs(), ..Usage::default() };
         }
         usage.steps += 1;
-        usage.idle_steps += usize::from(is_idle);
+        if is_idle {
+            usage.idle_steps += 1;
+        }
+
         for (what, count, limit) in [
             ("steps in a second", usage.steps, 5_000),
             ("steps without a cause in a second", usage.idle_steps, 300),
@@ -117,7 +123,7 @@ impl Checks {
             ("unsent bytes on a connection", usage.unsent, 20 << 20),
         ] {
             if count > limit {
-                return Err(LIMITS.violated(None, format!("process {pid} has {count} {what}")));
+                return Err(LIMITS.violated(None, format!("process {} has {count} {what}", pid.0)));
             }
         }
         Ok(())
@@ -126,9 +132,10 @@ impl Checks {
     /// If a proxy has swallowed frames, both ends of a stream count differently, and the next connection repeats
     /// messages. A member that exists twice mixes two streams.
     pub(super) fn check_streams(&self, has_swallowed: bool) -> Result<(), Violation> {
-        let error = self.streams().error.take();
-        let error = error.filter(|_| !has_swallowed && !self.is_forked);
-        error.map_or(Ok(()), |text| Err(STREAMS.violated(None, text)))
+        match self.streams().error.take() {
+            Some(text) if !has_swallowed && !self.is_forked => Err(STREAMS.violated(None, text)),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// A guard can only become valid in a step. Those of paused processes count, since other threads may run.
@@ -138,13 +145,14 @@ impl Checks {
         if guards.len() < 2 || self.is_forked {
             return Ok(());
         }
+
         let mut holders = BTreeMap::new();
-        for (pid, (group, guard)) in guards {
-            if processes[*pid].sleep.is_none()
-                && guard.fence().is_some()
-                && let Some(other) = holders.insert(group, pid)
-            {
-                let text = format!("processes {other} and {pid} both have a valid guard");
+        for (pid, held) in guards {
+            if processes[pid.0].sleep.is_some() || held.guard.fence().is_none() {
+                continue;
+            }
+            if let Some(other) = holders.insert(held.group, pid) {
+                let text = format!("processes {} and {} both have a valid guard", other.0, pid.0);
                 return Err(GUARDS.violated(None, text));
             }
         }

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use super::log::Subject;
 use super::network::Outage;
 use super::pid::Pid;
 use super::pipe::EndId;
-use super::world::World;
+use super::world::{Subject, World};
 use crate::recording::PeriodKind;
 
 /// Which packets of a host an outage affects.

@@ -19,6 +19,7 @@ pub(super) struct FleetPlan {
     pub(super) has_skew: bool,
     /// The longest one, in microseconds.
     pub(super) latency: u64,
+    /// The number of calls of a session that may be pending.
     pub(super) window: u64,
 }
 
@@ -54,6 +55,9 @@ impl FleetPlan {
             spec.settings.history_bytes = Some(*rng.pick(&[0, 3_000, 1 << 20]));
         }
         spec.settings.clients = Some(gateway);
-        spec.speed = if self.has_skew { 1_300 } else { spec.speed };
+
+        if self.has_skew {
+            spec.speed = 1_300;
+        }
     }
 }

@@ -8,27 +8,10 @@ use std::panic::resume_unwind;
 use std::time::Duration;
 
 use super::pid::Pid;
-use super::world::World;
+use super::world::{Interruption, Subject, World};
 use crate::observation::{Invariant, Violation};
 use crate::recording::{PeriodKind, Place, Topic};
 use crate::setup::{Moment, SimTime, Stream};
-
-/// Who a line of the log is about.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Subject {
-    Run,
-    Process(Pid),
-    Client(usize),
-}
-
-/// Why a run has ended before its script.
-#[derive(Debug)]
-pub(super) enum Interruption {
-    Violated(Violation),
-    StepLimit,
-    /// A rule that is switched off was violated, and the script depends on it.
-    Unchecked,
-}
 
 impl World {
     /// Returns whether a fault or an action of the operator happens that the seed has drawn. Only a smaller run

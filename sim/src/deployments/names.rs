@@ -8,20 +8,27 @@ use hamok_server::Cause;
 
 #[derive(Debug, Default)]
 pub struct Names {
-    /// The targets of each name, and those before its last change.
-    names: BTreeMap<String, [Vec<String>; 2]>,
+    names: BTreeMap<String, Targets>,
     /// The targets of each load balancer. The first one gets the next connection.
     balancers: BTreeMap<String, Vec<String>>,
     pub(super) fails_until: Duration,
     pub(super) is_stale_until: Duration,
 }
 
+/// The addresses of a name.
+#[derive(Debug, Default)]
+struct Targets {
+    current: Vec<String>,
+    /// Those before its last change.
+    former: Vec<String>,
+}
+
 impl Names {
     /// Lets a name lead to these targets.
     pub fn set(&mut self, name: &str, targets: &[String]) {
-        let [current, former] = self.names.entry(name.to_owned()).or_default();
-        if current != targets {
-            *former = std::mem::replace(current, targets.to_vec());
+        let entry = self.names.entry(name.to_owned()).or_default();
+        if entry.current != targets {
+            entry.former = std::mem::replace(&mut entry.current, targets.to_vec());
         }
     }
 
@@ -34,17 +41,32 @@ impl Names {
         if address.parse::<SocketAddr>().is_ok() {
             return Ok(vec![address.to_owned()]);
         }
-        let entry = self.names.get(address).filter(|_| now >= self.fails_until);
-        let targets = entry.map(|it| it[usize::from(now < self.is_stale_until)].clone());
-        let failed = || Cause::Unreachable("the lookup has failed".into());
-        targets.filter(|it| !it.is_empty()).ok_or_else(failed)
+
+        let targets = match self.names.get(address) {
+            Some(_) if now < self.fails_until => &[][..],
+            Some(targets) if now < self.is_stale_until => &targets.former,
+            Some(targets) => &targets.current,
+            None => &[],
+        };
+        if targets.is_empty() {
+            return Err(Cause::Unreachable("the lookup has failed".into()));
+        }
+        Ok(targets.to_vec())
     }
 
     /// Returns where a connection ends. `None` if that is a load balancer without a running target.
-    pub(super) fn forward(&mut self, target: &str, runs: impl Fn(&str) -> bool) -> Option<String> {
-        let Some(targets) = self.balancers.get_mut(target) else { return Some(target.to_owned()) };
-        let position = targets.iter().position(|it| runs(it))?;
+    pub(super) fn forward(
+        &mut self,
+        address: &str,
+        is_running: impl Fn(&str) -> bool,
+    ) -> Option<String> {
+        let Some(targets) = self.balancers.get_mut(address) else {
+            return Some(address.to_owned());
+        };
+
+        let position = targets.iter().position(|target| is_running(target))?;
+        let chosen = targets[position].clone();
         targets.rotate_left(position + 1);
-        targets.last().cloned()
+        Some(chosen)
     }
 }

@@ -1,13 +1,14 @@
 //! Hosts, and the connections between them.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::time::Duration;
 
 use hamok_server::{Access, Bytes, Cause, Connection, Input};
 
 use super::names::Names;
-use super::pipe::{BUFFER, End, EndId, MAX_STALL, Segment};
+use super::pid::Pid;
+use super::pipe::{BUFFER, End, EndId, InTransit, Segment, Socket};
 use super::proxy::Damage;
 use crate::setup::Rng;
 use crate::setup::servers::{Dialect, Link};
@@ -21,11 +22,11 @@ pub(super) struct Network {
     pub(super) link: Link,
     pub(super) outages: Vec<Outage>,
     /// The processes that have something new to read.
-    pub(super) woken: Vec<usize>,
+    pub(super) woken: Vec<Pid>,
     host_ids: BTreeMap<String, usize>,
     ends: Vec<End>,
     /// When the first segment of each end is due.
-    due: BinaryHeap<Reverse<(Duration, EndId)>>,
+    due: BinaryHeap<Reverse<Due>>,
     rng: Rng,
 }
 
@@ -45,7 +46,7 @@ pub struct Host {
     /// Whether it has the certificate of an operator.
     pub(super) is_operator: bool,
     pub(super) target: String,
-    pub(super) listener: Option<usize>,
+    pub(super) listener: Option<Pid>,
     pub(super) dialect: Dialect,
     /// When its uplink has sent all segments.
     busy_until: Duration,
@@ -61,9 +62,17 @@ pub(super) struct Outage {
     pub(super) until: Duration,
 }
 
-const MAX_SEGMENT: usize = 32 << 10;
-/// The size of a segment on a link that is slow or loses packets.
-const SMALL_SEGMENT: usize = 1400;
+/// The new end of a connection that a process has accepted.
+pub(super) struct Accepted {
+    pub(super) socket: Socket,
+    pub(super) end: EndId,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Due {
+    at: Duration,
+    sender: EndId,
+}
 
 impl Network {
     pub(super) fn new(rng: Rng) -> Self {
@@ -88,13 +97,19 @@ impl Network {
         })
     }
 
-    pub(super) fn connect(&mut self, owner: (usize, Connection), from: usize, to: &str) -> EndId {
-        let runs = |it: &str| self.host_ids.get(it).and_then(|id| self.hosts[*id].listener);
-        let target = self.names.forward(to, |it| runs(it).is_some());
-        let (id, to) = (EndId(self.ends.len()), self.host_id(target.as_deref().unwrap_or(to)));
-        self.ends.extend([from, to].map(|host| End { host, ..End::default() }));
-        self.ends[id.0].owner = Some(owner);
-        self.ends[id.0].lasts = self.hosts[from].connections_last;
+    /// Opens a connection from a host to an address.
+    pub(super) fn connect(&mut self, owner: Socket, from: usize, address: &str) -> EndId {
+        let is_running = |target: &str| {
+            self.host_ids.get(target).is_some_and(|id| self.hosts[*id].listener.is_some())
+        };
+        let target = self.names.forward(address, is_running);
+        let to = self.host_id(target.as_deref().unwrap_or(address));
+
+        let id = EndId(self.ends.len());
+        let lasts = self.hosts[from].connections_last;
+        self.ends.push(End { host: from, owner: Some(owner), lasts, ..End::default() });
+        self.ends.push(End { host: to, ..End::default() });
+
         match target {
             Some(_) => self.transmit(id, Segment::Open),
             None => self.transmit(id.other(), Segment::Close),
@@ -112,8 +127,11 @@ impl Network {
     /// Closes an end. If its machine has lost power, the other side does not notice.
     pub(super) fn close(&mut self, id: EndId, has_power: bool) {
         let end = &mut self.ends[id.0];
-        (end.owner, end.inbox, end.unsent) = Default::default();
-        if !has_power || matches!(end.segments.front(), Some((_, Segment::Open))) {
+        end.owner = None;
+        end.inbox = VecDeque::new();
+        end.unsent = VecDeque::new();
+
+        if !has_power || end.is_opening() {
             end.segments.clear();
         } else {
             self.transmit(id, Segment::Close);
@@ -125,80 +143,96 @@ impl Network {
         if self.ends[id.0].inbox.is_empty() {
             return false;
         }
+
         let bytes = self.ends[id.0].read(inputs);
-        let other = &mut self.ends[id.other().0];
-        other.buffered = other.buffered.saturating_sub(bytes);
-        if !other.unsent.is_empty() {
+        let sender = &mut self.ends[id.other().0];
+        sender.buffered = sender.buffered.saturating_sub(bytes);
+        if !sender.unsent.is_empty() {
             self.flush(id.other());
-            self.woken.extend(self.ends[id.other().0].owner.map(|it| it.0));
+            self.wake_owner(id.other());
         }
+
         !self.ends[id.0].inbox.is_empty()
     }
 
     /// Ends a connection on both sides.
     pub(super) fn reset(&mut self, id: EndId) {
         for id in [id, id.other()] {
-            self.ends[id.0].segments.clear();
-            self.end(id, Cause::Unreachable("the connection was reset".into()));
+            self.abort(id, Cause::Unreachable("the connection was reset".into()));
         }
     }
 
     pub(super) fn next_due(&self) -> Option<Duration> {
-        self.due.peek().map(|it| it.0.0)
+        self.due.peek().map(|Reverse(due)| due.at)
     }
 
-    /// Delivers or loses the segment that is due first. Returns an end that a process has accepted.
-    pub(super) fn advance(&mut self) -> Option<(usize, Connection, EndId)> {
-        let Reverse((due, id)) = self.due.pop()?;
-        self.ends[id.0].segments.front().filter(|it| it.0 == due)?;
-        let (from, to) = (self.ends[id.0].host, self.ends[id.other().0].host);
-        let (forward, back) = (self.outage(from, to), self.outage(to, from));
-        let (round_trip, end) = (self.round_trip(from, to), &mut self.ends[id.0]);
-        if forward.is_some_and(|it| it.rejects) {
-            let is_opening = matches!(end.segments.front(), Some((_, Segment::Open)));
-            end.segments.clear();
-            let cause = if is_opening { Cause::Refused } else { Cause::Unreachable };
-            self.end(id, cause("a firewall has rejected the connection".into()));
+    /// Delivers or loses the segment that is due first.
+    pub(super) fn advance(&mut self) -> Option<Accepted> {
+        let Reverse(Due { at, sender }) = self.due.pop()?;
+        let end = &self.ends[sender.0];
+        // The segments of the end were discarded since.
+        if end.segments.front()?.due != at {
             return None;
         }
-        if forward.is_some() || back.is_some() && end.is_unacknowledged || end.lasts == Some(0) {
-            let again = end.on_lost(self.now, round_trip);
-            let is_hopeless = end.stall.is_some_and(|(since, _)| self.now - since >= MAX_STALL);
-            if is_hopeless && (id.has_opened() || end.owner.is_none()) {
-                end.segments.clear();
-                self.end(id, Cause::Unreachable("the connection has timed out".into()));
-            } else {
-                end.segments[0].0 = again;
-                self.due.push(Reverse((again, id)));
-            }
+
+        let forward = self.outage(sender);
+        let loses_acknowledgements = self.outage(sender.other()).is_some();
+        if forward.is_some_and(|outage| outage.rejects) {
+            let cause = if end.is_opening() { Cause::Refused } else { Cause::Unreachable };
+            self.abort(sender, cause("a firewall has rejected the connection".into()));
             return None;
         }
-        (end.stall, end.is_unacknowledged) = (None, back.is_some());
-        let (_, segment) = end.segments.pop_front()?;
-        if let Some((next, _)) = end.segments.front_mut() {
-            *next = self.now.max(*next);
-            self.due.push(Reverse((*next, id)));
+
+        let awaits_acknowledgement = loses_acknowledgements && end.is_unacknowledged;
+        if forward.is_some() || awaits_acknowledgement || end.lasts == Some(0) {
+            self.lose_segment(sender);
+            return None;
         }
-        self.deliver(id, segment)
+
+        let end = &mut self.ends[sender.0];
+        end.stall = None;
+        end.is_unacknowledged = loses_acknowledgements;
+        let first = end.segments.pop_front()?;
+        if let Some(next) = end.segments.front_mut() {
+            next.due = next.due.max(self.now);
+            self.due.push(Reverse(Due { at: next.due, sender }));
+        }
+        self.deliver(sender, first.segment)
     }
 
-    fn deliver(&mut self, from: EndId, segment: Segment) -> Option<(usize, Connection, EndId)> {
-        let id = from.other();
-        let (host, owner) = (&self.hosts[self.ends[id.0].host], self.ends[id.0].owner);
-        match (segment, owner) {
+    /// Repeats the first segment of an end later, or gives up the connection.
+    fn lose_segment(&mut self, sender: EndId) {
+        let round_trip = self.round_trip(sender);
+        let end = &mut self.ends[sender.0];
+        let again = end.on_lost(self.now, round_trip);
+
+        if end.has_timed_out(self.now) && (sender.has_opened() || end.owner.is_none()) {
+            self.abort(sender, Cause::Unreachable("the connection has timed out".into()));
+        } else {
+            end.segments[0].due = again;
+            self.due.push(Reverse(Due { at: again, sender }));
+        }
+    }
+
+    fn deliver(&mut self, sender: EndId, segment: Segment) -> Option<Accepted> {
+        let id = sender.other();
+        let end = &self.ends[id.0];
+        let is_mute = self.hosts[end.host].is_mute;
+
+        match (segment, end.owner) {
             (Segment::Open, _) => return self.accept(id),
-            (Segment::Accept, Some((_, it))) => self.notify(id, Input::Opened(it, Access::Member)),
-            (Segment::Data(mut bytes), Some((_, connection))) => {
-                if let Some(left) = &mut self.ends[from.0].lasts {
+            (Segment::Accept, Some(owner)) => {
+                self.notify(id, Input::Opened(owner.connection, Access::Member));
+            }
+            (Segment::Data(mut bytes), Some(owner)) => {
+                if let Some(left) = &mut self.ends[sender.0].lasts {
                     bytes.truncate(*left);
                     *left -= bytes.len();
                 }
-                self.notify(id, Input::Received(connection, bytes));
+                self.notify(id, Input::Received(owner.connection, bytes));
             }
-            (Segment::Accept | Segment::Data(_), None) if !host.is_mute => {
-                self.transmit(id, Segment::Reset);
-            }
-            (Segment::Accept | Segment::Data(_), None) => {}
+            (Segment::Accept | Segment::Data(_), None) if is_mute => {}
+            (Segment::Accept | Segment::Data(_), None) => self.transmit(id, Segment::Reset),
             (Segment::Refuse, _) => self.end(id, Cause::Refused("connection refused".into())),
             (Segment::Close | Segment::Reset, _) => {
                 self.end(id, Cause::Unreachable("the other side has closed it".into()));
@@ -207,91 +241,142 @@ impl Network {
         None
     }
 
-    fn accept(&mut self, id: EndId) -> Option<(usize, Connection, EndId)> {
-        let Host { listener, is_mute, .. } = self.hosts[self.ends[id.0].host];
+    fn accept(&mut self, id: EndId) -> Option<Accepted> {
+        let own = self.ends[id.0].host;
+        let remote = self.ends[id.other().0].host;
+        let Host { listener, is_mute, .. } = self.hosts[own];
         let is_open = listener.is_some() || is_mute;
         self.transmit(id, if is_open { Segment::Accept } else { Segment::Refuse });
-        let (process, connection) = (listener?, Connection::accepted(id.0 as u64));
-        let origin = self.hosts[self.ends[id.other().0].host].target.clone();
-        self.ends[id.0].owner = Some((process, connection));
+
+        let socket = Socket { pid: listener?, connection: Connection::accepted(id.0 as u64) };
+        self.ends[id.0].owner = Some(socket);
+
         // An older server recognises its own handshake.
-        let hosts = [id, id.other()].map(|it| self.ends[it.0].host);
-        let dialect = hosts.map(|it| self.hosts[it].dialect).into_iter().max();
-        let dialect = dialect.filter(|_| hosts[0] != hosts[1]).unwrap_or_default();
-        [id, id.other()].iter().for_each(|it| self.ends[it.0].proxy.dialect = dialect);
-        self.notify(id, Input::Accepted(connection, origin));
-        let access =
-            if self.hosts[hosts[1]].is_operator { Access::Operator } else { Access::Member };
-        self.notify(id, Input::Opened(connection, access));
-        Some((process, connection, id))
+        let dialect = if own == remote {
+            Dialect::Current
+        } else {
+            self.hosts[own].dialect.max(self.hosts[remote].dialect)
+        };
+        self.ends[id.0].proxy.dialect = dialect;
+        self.ends[id.other().0].proxy.dialect = dialect;
+
+        let origin = &self.hosts[remote];
+        let access = if origin.is_operator { Access::Operator } else { Access::Member };
+        self.notify(id, Input::Accepted(socket.connection, origin.target.clone()));
+        self.notify(id, Input::Opened(socket.connection, access));
+        Some(Accepted { socket, end: id })
     }
 
     fn notify(&mut self, id: EndId, input: Input) {
-        self.woken.extend(self.ends[id.0].owner.map(|it| it.0));
+        self.wake_owner(id);
         self.ends[id.0].inbox.push_back(input);
     }
 
-    fn end(&mut self, id: EndId, cause: Cause) {
-        if let Some((_, connection)) = self.ends[id.0].owner {
-            self.notify(id, Input::Closed(connection, cause));
-            (self.ends[id.0].owner, self.ends[id.0].unsent) = Default::default();
+    fn wake_owner(&mut self, id: EndId) {
+        if let Some(owner) = self.ends[id.0].owner {
+            self.woken.push(owner.pid);
         }
+    }
+
+    /// Ends one side of a connection, and discards what it has sent.
+    fn abort(&mut self, id: EndId, cause: Cause) {
+        self.ends[id.0].segments.clear();
+        self.end(id, cause);
+    }
+
+    fn end(&mut self, id: EndId, cause: Cause) {
+        let Some(owner) = self.ends[id.0].owner else { return };
+        self.notify(id, Input::Closed(owner.connection, cause));
+
+        let end = &mut self.ends[id.0];
+        end.owner = None;
+        end.unsent = VecDeque::new();
     }
 
     /// Lets the system take as many bytes as fit into the buffers.
     fn flush(&mut self, id: EndId) {
         let to = self.ends[id.other().0].host;
         self.ends[id.0].proxy.is_misled |= self.ends[id.other().0].proxy.is_misled;
-        while let end = &mut self.ends[id.0]
-            && let (Some((_, connection)), true) = (end.owner, end.buffered < BUFFER)
-            && let Some(mut rest) = end.unsent.pop_front()
-        {
+        let Some(owner) = self.ends[id.0].owner else { return };
+
+        while self.ends[id.0].buffered < BUFFER {
+            let end = &mut self.ends[id.0];
+            let Some(mut rest) = end.unsent.pop_front() else { break };
             let taken = rest.split_to(rest.len().min(BUFFER - end.buffered));
             if !rest.is_empty() {
                 end.unsent.push_front(rest);
             }
-            end.inbox.push_back(Input::Sent(connection, taken.len()));
-            let mut bytes = end.proxy.pass(&taken, id.has_opened(), &mut self.hosts[to].damage);
+            end.inbox.push_back(Input::Sent(owner.connection, taken.len()));
+
+            let bytes = end.proxy.pass(&taken, id.has_opened(), &mut self.hosts[to].damage);
             end.buffered += bytes.len();
-            let link = self.hosts[end.host].link;
-            let is_poor = link.bytes_per_second.is_some() || link.loss > 0;
-            while !bytes.is_empty() {
-                let mut size = bytes.len().min(if is_poor { SMALL_SEGMENT } else { MAX_SEGMENT });
-                if self.rng.chance(link.splits) {
-                    size = self.rng.magnitude(1, size as u64) as usize;
-                }
-                self.transmit(id, Segment::Data(bytes.split_to(size)));
+            self.transmit_data(id, bytes);
+        }
+    }
+
+    fn transmit_data(&mut self, sender: EndId, mut bytes: Bytes) {
+        let link = self.hosts[self.ends[sender.0].host].link;
+        let is_poor = link.bytes_per_second.is_some() || link.loss > 0;
+        let largest = if is_poor { SMALL_SEGMENT } else { MAX_SEGMENT };
+
+        while !bytes.is_empty() {
+            let mut size = bytes.len().min(largest);
+            if self.rng.chance(link.splits) {
+                size = self.rng.magnitude(1, size as u64) as usize;
             }
+            self.transmit(sender, Segment::Data(bytes.split_to(size)));
         }
     }
 
-    fn transmit(&mut self, id: EndId, segment: Segment) {
-        let from = self.ends[id.0].host;
-        let round_trip = self.round_trip(from, self.ends[id.other().0].host);
+    fn transmit(&mut self, sender: EndId, segment: Segment) {
+        let round_trip = self.round_trip(sender);
         let size = if let Segment::Data(bytes) = &segment { bytes.len() } else { 0 };
-        let Host { link, busy_until, sent, .. } = &mut self.hosts[from];
-        let duration = link.bytes_per_second.map(|it| Duration::from_secs(size as u64) / it);
-        *busy_until = self.now.max(*busy_until) + duration.unwrap_or_default();
-        *sent += size;
-        let jitter = Duration::from_micros(self.rng.between(0, link.jitter.as_micros() as u64));
-        let repetition =
-            if self.rng.chance(link.loss) { round_trip * 5 / 4 } else { Duration::ZERO };
-        let arrival = *busy_until + round_trip / 2 + jitter + repetition;
-        let segments = &mut self.ends[id.0].segments;
-        if segments.is_empty() {
-            self.due.push(Reverse((arrival, id)));
+
+        let host = &mut self.hosts[self.ends[sender.0].host];
+        host.sent += size;
+        host.busy_until = host.busy_until.max(self.now);
+        if let Some(rate) = host.link.bytes_per_second {
+            host.busy_until += Duration::from_secs(size as u64) / rate;
         }
-        segments.push_back((arrival, segment));
+
+        let jitter = self.rng.between(0, host.link.jitter.as_micros() as u64);
+        let mut due = host.busy_until + round_trip / 2 + Duration::from_micros(jitter);
+        if self.rng.chance(host.link.loss) {
+            due += round_trip * 5 / 4;
+        }
+
+        let segments = &mut self.ends[sender.0].segments;
+        if segments.is_empty() {
+            self.due.push(Reverse(Due { at: due, sender }));
+        }
+        segments.push_back(InTransit { due, segment });
     }
 
-    fn round_trip(&self, one: usize, other: usize) -> Duration {
-        (self.hosts[one].link.round_trip + self.hosts[other].link.round_trip) / 2
+    fn round_trip(&self, id: EndId) -> Duration {
+        let of = |id: EndId| self.hosts[self.ends[id.0].host].link.round_trip;
+        (of(id) + of(id.other())) / 2
     }
 
-    fn outage(&self, from: usize, to: usize) -> Option<Outage> {
-        let matches = |it: &Outage| {
-            it.from.is_none_or(|it| it == from) && it.to.is_none_or(|it| it == to) && from != to
-        };
-        self.outages.iter().copied().find(|it| self.now < it.until && matches(it))
+    /// Returns the outage that affects what an end sends.
+    fn outage(&self, sender: EndId) -> Option<Outage> {
+        let from = self.ends[sender.0].host;
+        let to = self.ends[sender.other().0].host;
+        if from == to {
+            return None;
+        }
+        self.outages
+            .iter()
+            .copied()
+            .find(|outage| self.now < outage.until && outage.affects(from, to))
     }
 }
+
+impl Outage {
+    fn affects(&self, from: usize, to: usize) -> bool {
+        self.from.is_none_or(|host| host == from) && self.to.is_none_or(|host| host == to)
+    }
+}
+
+const MAX_SEGMENT: usize = 32 << 10;
+/// The size of a segment on a link that is slow or loses packets.
+const SMALL_SEGMENT: usize = 1400;

@@ -7,9 +7,9 @@ use hamok_server::{Command, Input};
 
 use super::deployment::Deployment;
 use super::folder::Folder;
-use super::log::Subject;
 use super::pid::Pid;
 use super::spec::Spec;
+use super::world::Subject;
 use crate::setup::Stream;
 use crate::setup::servers::Dialect;
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hamok_server::{Bytes, Connection, Input};
 
+use super::pid::Pid;
 use super::proxy::Proxy;
 
 /// Identifies an end. The ends of a connection are 2*n*, which has opened it, and 2*n* + 1.
@@ -14,23 +15,44 @@ pub(super) struct EndId(pub(super) usize);
 #[derive(Debug, Default)]
 pub(super) struct End {
     pub(super) host: usize,
-    /// The process and its name for the connection, while it has this end open.
-    pub(super) owner: Option<(usize, Connection)>,
+    /// Present while a process has this end open.
+    pub(super) owner: Option<Socket>,
     /// What the process has not read.
     pub(super) inbox: VecDeque<Input>,
     /// What the process has sent, and its system has not taken.
     pub(super) unsent: VecDeque<Bytes>,
     /// The bytes that the system has taken, and the other process has not read.
     pub(super) buffered: usize,
-    /// What is on its way to the other end, and when it arrives at the earliest.
-    pub(super) segments: VecDeque<(Duration, Segment)>,
-    /// While packets are lost: since when, and the time until the next attempt.
-    pub(super) stall: Option<(Duration, Duration)>,
+    /// What is on its way to the other end.
+    pub(super) segments: VecDeque<InTransit>,
+    /// Present while packets are lost.
+    pub(super) stall: Option<Stall>,
     /// Whether the last segment has arrived, but its acknowledgement was lost.
     pub(super) is_unacknowledged: bool,
     /// The bytes after which the connection is silent.
     pub(super) lasts: Option<usize>,
     pub(super) proxy: Proxy,
+}
+
+/// A process, and its name for a connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Socket {
+    pub(super) pid: Pid,
+    pub(super) connection: Connection,
+}
+
+#[derive(Debug)]
+pub(super) struct InTransit {
+    /// When it arrives at the earliest.
+    pub(super) due: Duration,
+    pub(super) segment: Segment,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stall {
+    since: Duration,
+    /// The time until the next attempt.
+    wait: Duration,
 }
 
 #[derive(Debug)]
@@ -43,16 +65,6 @@ pub(super) enum Segment {
     Reset,
 }
 
-/// The size of the buffers of both systems together.
-pub(super) const BUFFER: usize = 512 << 10;
-/// The most bytes that a process reads of a connection for one step.
-const MAX_READ: usize = 256 << 10;
-/// The first timeouts of Linux, for the first packet and for later ones.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
-const DATA_TIMEOUT: Duration = Duration::from_millis(200);
-/// The time after which a system gives up a connection that it has opened, as `hamok-tokio` sets it.
-pub(super) const MAX_STALL: Duration = Duration::from_secs(5);
-
 impl EndId {
     pub(super) fn other(self) -> Self {
         Self(self.0 ^ 1)
@@ -64,14 +76,27 @@ impl EndId {
 }
 
 impl End {
+    /// Returns whether the request to open the connection is still on its way.
+    pub(super) fn is_opening(&self) -> bool {
+        matches!(self.first_segment(), Some(Segment::Open))
+    }
+
+    /// Returns whether packets were lost for so long that the system gives up.
+    pub(super) fn has_timed_out(&self, now: Duration) -> bool {
+        self.stall.is_some_and(|stall| now - stall.since >= MAX_STALL)
+    }
+
     /// Records that the first segment was lost, and returns when it is repeated.
     pub(super) fn on_lost(&mut self, now: Duration, round_trip: Duration) -> Duration {
-        let is_opening =
-            matches!(self.segments.front(), Some((_, Segment::Open | Segment::Accept)));
-        let first = if is_opening { OPEN_TIMEOUT } else { DATA_TIMEOUT + round_trip };
-        let (since, wait) = self.stall.map_or((now, first), |(since, wait)| (since, 2 * wait));
-        self.stall = Some((since, wait));
-        now + wait
+        let is_handshake = matches!(self.first_segment(), Some(Segment::Open | Segment::Accept));
+        let stall = match self.stall {
+            Some(stall) => Stall { wait: 2 * stall.wait, ..stall },
+            None if is_handshake => Stall { since: now, wait: OPEN_TIMEOUT },
+            None => Stall { since: now, wait: DATA_TIMEOUT + round_trip },
+        };
+
+        self.stall = Some(stall);
+        now + stall.wait
     }
 
     /// Moves what one step may read to `inputs`, and returns the number of received bytes.
@@ -82,9 +107,24 @@ impl End {
             if total + size > MAX_READ {
                 break;
             }
+
             total += size;
             inputs.extend(self.inbox.pop_front());
         }
         total
     }
+
+    fn first_segment(&self) -> Option<&Segment> {
+        self.segments.front().map(|first| &first.segment)
+    }
 }
+
+/// The size of the buffers of both systems together.
+pub(super) const BUFFER: usize = 512 << 10;
+/// The most bytes that a process reads of a connection for one step.
+const MAX_READ: usize = 256 << 10;
+/// The first timeouts of Linux, for the first packet and for later ones.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+const DATA_TIMEOUT: Duration = Duration::from_millis(200);
+/// The time after which a system gives up a connection that it has opened, as `hamok-tokio` sets it.
+const MAX_STALL: Duration = Duration::from_secs(5);

@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::task::{Context, Wake, Waker};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use hamok::{Counters, Term};
@@ -26,15 +26,13 @@ pub(super) struct Process {
     pub(super) stopped: Option<Result<(), Error>>,
     pub(super) sockets: BTreeMap<Connection, EndId>,
     pub(super) inputs: Vec<Input>,
-    /// The results of lookups, and when they arrive.
-    pub(super) lookups: Vec<(Duration, Input)>,
+    pub(super) lookups: Vec<PendingLookup>,
     pub(super) paused_until: Duration,
     /// A pause that begins after the next step in which it opens a connection.
     pub(super) pauses_on_connect: Option<Duration>,
     /// A sleep of the machine that its clock does not include.
     pub(super) sleep: Option<Duration>,
-    /// The time between its steps until some time, as in a hidden window.
-    pub(super) rare_steps: (Duration, Duration),
+    pub(super) rare_steps: Option<RareSteps>,
     /// Those of its node after the last step.
     pub(super) counters: Counters,
     /// The last term in which its node was the leader.
@@ -42,36 +40,55 @@ pub(super) struct Process {
     /// When it has work.
     due: Duration,
     last_step: Duration,
+    /// The time between its steps, if that is fixed.
     frame: Option<Duration>,
     pub(super) clock: Arc<Clock>,
     wakeup: Arc<Wakeup>,
     tasks: Tasks,
 }
 
-type Task = Pin<Box<dyn Future<Output = ()>>>;
+/// The result of a lookup that has not arrived.
+pub(super) struct PendingLookup {
+    pub(super) arrival: Duration,
+    pub(super) result: Input,
+}
+
+/// For some time, a process only steps at long intervals, as in a hidden window.
+#[derive(Clone, Copy)]
+pub(super) struct RareSteps {
+    pub(super) interval: Duration,
+    pub(super) until: Duration,
+}
 
 /// All times are in nanoseconds.
 pub(super) struct Clock {
     world: Arc<AtomicU64>,
     /// The time of the world that it has missed.
     missed: AtomicU64,
+    /// In thousandths.
     speed: u32,
 }
 
-pub(super) struct Wakeup(pub(super) AtomicBool);
+/// Whether a task or a server was woken.
+#[derive(Default)]
+pub(super) struct Wakeup(AtomicBool);
 
 #[derive(Default)]
-pub(super) struct Tasks(Vec<(Task, Arc<Wakeup>)>);
+pub(super) struct Tasks(Vec<Task>);
 
-/// The time that a step takes.
-const STEP: Duration = Duration::from_micros(100);
+struct Task {
+    future: Pin<Box<dyn Future<Output = ()>>>,
+    wakeup: Arc<Wakeup>,
+}
 
 impl Process {
     pub(super) fn new(spec: Spec, host: usize, random: [u8; 32], time: &Arc<AtomicU64>) -> Self {
         let Spec { settings, folder, frame, speed, .. } = spec;
+        let address = settings.address.clone();
         let clock = Clock::new(time, speed);
-        let (address, wakeup) = (settings.address.clone(), Arc::new(Wakeup(false.into())));
+        let wakeup = Arc::new(Wakeup::default());
         let server = Server::new(settings, random, clock.clone(), Arc::clone(&wakeup).into());
+
         let now = Duration::from_nanos(time.load(Relaxed));
         Self {
             address,
@@ -86,7 +103,7 @@ impl Process {
             paused_until: now,
             pauses_on_connect: None,
             sleep: None,
-            rare_steps: Default::default(),
+            rare_steps: None,
             counters: Counters::default(),
             led_term: None,
             due: now,
@@ -100,11 +117,15 @@ impl Process {
 
     pub(super) fn next_step(&self) -> Option<Duration> {
         self.server.as_ref()?;
-        let (rare, until) = self.rare_steps;
-        let due = match self.frame {
-            _ if self.last_step + rare <= until && !rare.is_zero() => self.last_step + rare,
-            Some(frame) => self.last_step + frame,
-            None => self.due.max(self.last_step + STEP),
+
+        let due = if let Some(rare) = self.rare_steps
+            && self.last_step + rare.interval <= rare.until
+        {
+            self.last_step + rare.interval
+        } else if let Some(frame) = self.frame {
+            self.last_step + frame
+        } else {
+            self.due.max(self.last_step + STEP)
         };
         Some(due.max(self.paused_until))
     }
@@ -119,12 +140,19 @@ impl Process {
             self.clock.miss(sleep);
             self.inputs.insert(0, Input::Slept);
         }
-        self.inputs.extend(self.lookups.extract_if(.., |it| it.0 <= now).map(|it| it.1));
-        let is_idle = !self.wakeup.0.swap(false, Relaxed) && self.inputs.is_empty();
+        for lookup in self.lookups.extract_if(.., |lookup| lookup.arrival <= now) {
+            self.inputs.push(lookup.result);
+        }
+
+        let was_woken = self.wakeup.take();
+        let is_idle = !was_woken && self.inputs.is_empty();
         let wait = self.server.as_mut().expect("it runs").step(&mut self.inputs, outputs);
-        let wait = self.clock.real(wait);
-        self.due = self.lookups.iter().map(|it| it.0).fold(now + wait, Duration::min);
+
         self.last_step = now;
+        self.due = now + self.clock.real(wait);
+        for lookup in &self.lookups {
+            self.due = self.due.min(lookup.arrival);
+        }
         is_idle
     }
 
@@ -134,36 +162,60 @@ impl Process {
 
     /// Lets the application continue until it waits, unless the process is paused.
     pub(super) fn run_tasks(&mut self, now: Duration) {
-        let runs = self.paused_until <= now && self.sleep.is_none();
-        if runs {
+        let is_paused = now < self.paused_until || self.sleep.is_some();
+        if !is_paused {
             self.tasks.run();
         }
-        if !runs || self.wakeup.0.load(Relaxed) {
+        if is_paused || self.wakeup.is_set() {
             self.wake(now);
         }
     }
 
     /// Ends the process without a further step.
     pub(super) fn end(&mut self) {
-        (self.server, self.handle) = (None, None);
+        self.server = None;
+        self.handle = None;
         self.tasks = Tasks::default();
     }
 }
 
 impl Tasks {
-    pub(super) fn spawn(&mut self, task: impl Future<Output = ()> + 'static) {
-        self.0.push((Box::pin(task), Arc::new(Wakeup(true.into()))));
+    pub(super) fn spawn(&mut self, future: impl Future<Output = ()> + 'static) {
+        let wakeup = Arc::new(Wakeup(AtomicBool::new(true)));
+        self.0.push(Task { future: Box::pin(future), wakeup });
     }
 
     /// Runs them until all wait.
     pub(super) fn run(&mut self) {
-        while self.0.iter().any(|(_, wakeup)| wakeup.0.load(Relaxed)) {
-            self.0.retain_mut(|(task, wakeup)| {
-                let waker = || Waker::from(Arc::clone(wakeup));
-                !wakeup.0.swap(false, Relaxed)
-                    || task.as_mut().poll(&mut Context::from_waker(&waker())).is_pending()
-            });
+        while self.0.iter().any(|task| task.wakeup.is_set()) {
+            for mut task in std::mem::take(&mut self.0) {
+                if task.poll().is_pending() {
+                    self.0.push(task);
+                }
+            }
         }
+    }
+}
+
+impl Task {
+    /// Continues the task if it was woken.
+    fn poll(&mut self) -> Poll<()> {
+        if !self.wakeup.take() {
+            return Poll::Pending;
+        }
+        let waker = Waker::from(Arc::clone(&self.wakeup));
+        self.future.as_mut().poll(&mut Context::from_waker(&waker))
+    }
+}
+
+impl Wakeup {
+    pub(super) fn is_set(&self) -> bool {
+        self.0.load(Relaxed)
+    }
+
+    /// Clears it, and returns whether it was set.
+    pub(super) fn take(&self) -> bool {
+        self.0.swap(false, Relaxed)
     }
 }
 
@@ -194,3 +246,6 @@ impl Wake for Wakeup {
         self.0.store(true, Relaxed);
     }
 }
+
+/// The time that a step takes.
+pub(super) const STEP: Duration = Duration::from_micros(100);

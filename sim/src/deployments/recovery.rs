@@ -6,9 +6,9 @@ use std::time::Duration;
 use hamok::ProblemKind;
 
 use super::deployment::Deployment;
-use super::log::Subject;
 use super::pid::Pid;
 use super::workload::KEYS;
+use super::world::Subject;
 use crate::setup::servers::Seeds;
 
 impl Deployment<'_> {
@@ -61,9 +61,7 @@ impl Deployment<'_> {
         if machine.is_held {
             return None;
         }
-        let Some(pid) = machine.pid.filter(|pid| self.world.has_node(*pid)) else {
-            return Some("has not started".into());
-        };
+        let Some(pid) = self.running(n) else { return Some("has not started".into()) };
 
         let status = self.world.status(pid);
         let has_stored_group = if machine.is_voter {

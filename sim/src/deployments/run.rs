@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use super::deployment::Deployment;
 use super::drawing::Drawing;
-use super::log::Interruption;
-use super::world::World;
+use super::world::{Interruption, World};
 use super::{checks, clients};
 use crate::checkers::{ServerGroup, for_servers};
 use crate::coverage::{Coverage, Usage};

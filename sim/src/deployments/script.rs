@@ -1,6 +1,6 @@
 //! What an operator or a test does with a world, and what it waits for.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::network::Host;
 use super::pid::Pid;
 use super::spec::{FolderId, Spec};
 use super::workload::{self, KEYS, VALUES};
-use super::world::World;
+use super::world::{Subject, World};
 use crate::setup::servers::Link;
 
 /// The longest time for which a world waits for anything.
@@ -54,15 +54,21 @@ impl World {
     /// Changes the links of all hosts, and of those that follow.
     pub fn set_links(&mut self, change: impl Fn(&mut Link)) {
         change(&mut self.network.link);
-        self.network.hosts.iter_mut().for_each(|host| change(&mut host.link));
+        for host in &mut self.network.hosts {
+            change(&mut host.link);
+        }
     }
 
     /// Waits until a server runs or has failed.
     pub fn started(&mut self, pid: Pid) -> Result<Pid, Error> {
-        self.wait_until("it starts", |it| {
-            it.has_node(pid) || it.processes[pid.0].stopped.is_some()
+        self.wait_until("it starts", |world| {
+            world.has_node(pid) || world.processes[pid.0].stopped.is_some()
         });
-        self.processes[pid.0].stopped.clone().unwrap_or(Ok(())).map(|()| pid)
+
+        match &self.processes[pid.0].stopped {
+            Some(Err(error)) => Err(error.clone()),
+            Some(Ok(())) | None => Ok(pid),
+        }
     }
 
     pub fn try_start(&mut self, spec: Spec) -> Result<Pid, Error> {
@@ -83,14 +89,21 @@ impl World {
 
     /// Starts servers, checks that they form one group, and writes key 0.
     pub fn group(&mut self, specs: impl IntoIterator<Item = Spec>) -> Vec<Pid> {
-        let pids: Vec<Pid> = specs.into_iter().map(|spec| self.start(spec)).collect();
-        pids.iter().for_each(|pid| self.ready(*pid));
+        let mut pids = Vec::new();
+        for spec in specs {
+            pids.push(self.start(spec));
+        }
+        for &pid in &pids {
+            self.ready(pid);
+        }
         self.write(pids[0], 0);
+
         for &pid in &pids {
             self.ready(pid);
             assert_eq!(self.status(pid).group, self.status(pids[0]).group);
-            self.wait_until("the addresses are published", |it| {
-                it.status(pid).configuration.members().all(|(_, it)| !it.metadata.is_empty())
+            self.wait_until("the addresses are published", |world| {
+                let members = world.status(pid).configuration;
+                members.members().all(|(_, member)| !member.metadata.is_empty())
             });
         }
         pids
@@ -98,7 +111,7 @@ impl World {
 
     /// Shuts a server down.
     pub fn stop(&mut self, pid: Pid) {
-        self.note_of(pid, "shuts down");
+        self.note_fault(Subject::Process(pid), "shuts down");
         let result = self.call(pid, async |node| node.shutdown().await);
         result.unwrap_or_else(|error| self.fail(STOPS.violated(None, error.to_string())));
     }
@@ -115,14 +128,16 @@ impl World {
         pid: Pid,
         task: impl AsyncFnOnce(Handle) -> T + 'static,
     ) -> T {
-        let (slot, mut result) = (Rc::new(Cell::new(None)), None);
-        let filled = Rc::clone(&slot);
-        self.spawn(pid, async move |node| filled.set(Some(task(node).await)));
-        self.wait_until(&format!("a call of process {} ends", pid.0), |_| {
-            result = slot.take();
-            result.is_some()
+        let result = Rc::new(RefCell::new(None));
+        let slot = Rc::clone(&result);
+        self.spawn(pid, async move |node| {
+            let value = task(node).await;
+            slot.replace(Some(value));
         });
-        result.expect("the wait has succeeded")
+
+        let what = format!("a call of process {} ends", pid.0);
+        self.wait_until(&what, |_| result.borrow().is_some());
+        result.take().expect("the wait has succeeded")
     }
 
     pub fn wait_until(&mut self, what: &str, mut holds: impl FnMut(&Self) -> bool) {
@@ -133,6 +148,7 @@ impl World {
                 self.note_states();
                 self.fail(READY.violated(None, format!("timed out waiting until {what}")));
             }
+
             self.run_for(Duration::from_millis(1) + waited / 50);
         }
     }
@@ -144,15 +160,18 @@ impl World {
     /// Returns the text with which `ready` fails. The status and the log must contain it, too.
     pub fn refusal(&mut self, pid: Pid, kind: ProblemKind) -> String {
         let result = self.call(pid, async |node| node.ready().await);
-        assert!(matches!(&result, Err(Failure::Problem(it)) if it.kind() == kind), "{result:?}");
+        let is_refused =
+            matches!(&result, Err(Failure::Problem(problem)) if problem.kind() == kind);
+        assert!(is_refused, "{result:?}");
         self.report(pid, kind)
     }
 
     /// Waits until the status and the log contain a problem, and returns its text.
     pub fn report(&mut self, pid: Pid, kind: ProblemKind) -> String {
-        let problem = |it: &Self| it.logged_problem(pid).filter(|it| it.kind() == kind);
-        self.wait_until(&format!("{kind:?} is reported"), |it| problem(it).is_some());
-        problem(self).expect("the wait has succeeded").to_string()
+        let logged =
+            |world: &Self| world.logged_problem(pid).filter(|problem| problem.kind() == kind);
+        self.wait_until(&format!("{kind:?} is reported"), |world| logged(world).is_some());
+        logged(self).expect("the wait has succeeded").to_string()
     }
 
     pub fn write(&mut self, pid: Pid, key: u64) {
@@ -204,7 +223,7 @@ impl World {
     /// Returns the position of the leader among these processes.
     #[must_use]
     pub fn leader(&self, pids: &[Pid]) -> Option<usize> {
-        pids.iter().position(|it| self.has_node(*it) && self.status(*it).role == Role::Leader)
+        pids.iter().position(|&pid| self.has_node(pid) && self.status(pid).role == Role::Leader)
     }
 
     #[must_use]
@@ -212,18 +231,23 @@ impl World {
         self.trace.contains(text)
     }
 
+    /// Returns the problem in the status of a process, if its log contains it, too.
     pub(super) fn logged_problem(&self, pid: Pid) -> Option<Problem> {
-        let line = |it: &Problem| {
-            format!("process {} at {}  {:?}: {it}", pid.0, self.processes[pid.0].address, it.kind())
-        };
-        self.status(pid).problem.filter(|it| self.is_logged(&line(it)))
+        let problem = self.status(pid).problem?;
+        let address = &self.processes[pid.0].address;
+        let line = format!("process {} at {address}  {:?}: {problem}", pid.0, problem.kind());
+        self.is_logged(&line).then_some(problem)
     }
 
+    /// Logs the status of each node.
     pub(super) fn note_states(&mut self) {
         for pid in (0..self.processes.len()).map(Pid) {
-            let Some(node) = &self.processes[pid.0].handle else { continue };
+            if !self.has_node(pid) {
+                continue;
+            }
+
             let Status { role, term, leader, applied, ready, configuration, problem, .. } =
-                node.status();
+                self.status(pid);
             let state = format!("{role:?} in term {term}, leader {leader:?}, applied {applied}");
             self.note_of(
                 pid,

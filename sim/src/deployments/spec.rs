@@ -28,7 +28,8 @@ impl Spec {
     #[must_use]
     pub fn new(address: &str, seeds: &[String]) -> Self {
         let mut settings = Settings::new(address);
-        (settings.seeds, settings.listens_at) = (seeds.to_vec(), address.parse().ok());
+        settings.seeds = seeds.to_vec();
+        settings.listens_at = address.parse().ok();
 
         let spec = Self {
             settings,
@@ -59,19 +60,23 @@ impl Spec {
 
     #[must_use]
     pub fn max_servers(self, count: usize) -> Self {
-        self.with(|it| it.max_servers = Some(count))
+        self.with(|settings| settings.max_servers = Some(count))
     }
 
     #[must_use]
-    pub fn folder(self, folder: FolderId) -> Self {
-        Self { folder: Some(folder), ..self.with(|it| it.has_disk = true) }
+    pub fn folder(mut self, folder: FolderId) -> Self {
+        self.folder = Some(folder);
+        self.settings.has_disk = true;
+        self
     }
 
     /// Lets it listen at another address than it advertises.
     #[must_use]
-    pub fn listen(self, target: &str) -> Self {
-        let spec = self.with(|it| (it.listens_at, it.is_forwarded) = (target.parse().ok(), true));
-        Self { listen: target.to_owned(), ..spec }
+    pub fn listen(mut self, target: &str) -> Self {
+        self.listen = target.to_owned();
+        self.settings.listens_at = target.parse().ok();
+        self.settings.is_forwarded = true;
+        self
     }
 
     /// Lets it step at a fixed rate, as a game does. Otherwise it steps whenever it has work.

@@ -5,15 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::{Envelope, Identity, NodeId};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::pid::Pid;
+
 #[derive(Debug, Default)]
 pub(super) struct Streams {
     /// The hashes of the envelopes for each receiver, in order.
     sent: BTreeMap<(Identity, NodeId), Vec<u64>>,
     /// What each process has received of each sender.
-    received: BTreeMap<(usize, Identity), Progress>,
-    /// The envelopes since the network is known to lose none, and whether each has arrived.
-    pub(super) watched: Option<Vec<(Envelope, bool)>>,
+    received: BTreeMap<(Pid, Identity), Progress>,
+    /// The envelopes since the network is known to lose none.
+    watched: Option<Vec<Watched>>,
     pub(super) error: Option<String>,
+}
+
+#[derive(Debug)]
+struct Watched {
+    envelope: Envelope,
+    has_arrived: bool,
 }
 
 /// Of equal envelopes, it assumes that the earliest possible one has arrived.
@@ -29,48 +37,89 @@ impl Streams {
     pub(super) fn on_sent(&mut self, envelope: &Envelope) {
         let hash = xxh3_64(&envelope.encode());
         self.sent.entry((envelope.from(), envelope.to())).or_default().push(hash);
-        self.watched.iter_mut().for_each(|it| it.push((envelope.clone(), false)));
-    }
 
-    pub(super) fn on_received(&mut self, pid: usize, envelope: &Envelope) {
-        let (from, hash) = (envelope.from(), xxh3_64(&envelope.encode()));
-        let mut watched = self.watched.iter_mut().flatten();
-        watched.find(|it| !it.1 && it.0 == *envelope).into_iter().for_each(|it| it.1 = true);
-        let sent = self.sent.entry((from, envelope.to())).or_default();
-        let progress = self.received.entry((pid, from)).or_default();
-        if !progress.accepts(sent, hash, envelope.may_overtake()) {
-            let fault = if sent.contains(&hash) { "twice or out of order" } else { "but not sent" };
-            let kind = envelope.kind();
-            self.error = Some(format!("{kind} of {from} was received by process {pid} {fault}"));
+        if let Some(watched) = &mut self.watched {
+            watched.push(Watched { envelope: envelope.clone(), has_arrived: false });
         }
     }
 
-    /// Returns which of the first envelopes to these nodes was lost, or has repeated a value of many `y`.
+    pub(super) fn on_received(&mut self, pid: Pid, envelope: &Envelope) {
+        let mut watched = self.watched.iter_mut().flatten();
+        if let Some(sent) = watched.find(|sent| !sent.has_arrived && sent.envelope == *envelope) {
+            sent.has_arrived = true;
+        }
+
+        let from = envelope.from();
+        let hash = xxh3_64(&envelope.encode());
+        let sent = self.sent.entry((from, envelope.to())).or_default();
+        let progress = self.received.entry((pid, from)).or_default();
+        if !progress.accept(sent, hash, envelope.may_overtake()) {
+            let fault = if sent.contains(&hash) { "twice or out of order" } else { "but not sent" };
+            let kind = envelope.kind();
+            self.error =
+                Some(format!("{kind} of {from} was received by process {} {fault}", pid.0));
+        }
+    }
+
+    /// From now on, the network loses no envelope.
+    pub(super) fn begin_watch(&mut self) {
+        self.watched = Some(Vec::new());
+    }
+
+    /// Returns the number of envelopes since the watch began.
+    pub(super) fn watched(&self) -> usize {
+        self.watched.as_ref().map_or(0, Vec::len)
+    }
+
+    /// Returns which of the first envelopes to these nodes was lost, or has repeated the large value.
     pub(super) fn end_watch(&mut self, count: usize, running: &[NodeId]) -> Option<String> {
-        let (watched, mut links) = (self.watched.take()?, BTreeSet::new());
-        let mut all = watched.iter().take(count).filter(|it| running.contains(&it.0.to()));
-        all.find_map(|(it, has_arrived)| {
-            let is_large = it.kind() != "InstallSnapshot"
-                && it.encode().iter().filter(|it| **it == b'y').count() >= 200_000;
-            let is_repeated = is_large && !links.insert((it.from(), it.to()));
-            (is_repeated || !has_arrived)
-                .then(|| format!("{it} was {}", if is_repeated { "repeated" } else { "lost" }))
-        })
+        let mut links_with_value = BTreeSet::new();
+        for Watched { envelope, has_arrived } in self.watched.take()?.into_iter().take(count) {
+            if !running.contains(&envelope.to()) {
+                continue;
+            }
+
+            if has_large_value(&envelope) {
+                let is_first = links_with_value.insert((envelope.from(), envelope.to()));
+                if !is_first {
+                    return Some(format!("{envelope} was repeated"));
+                }
+            }
+            if !has_arrived {
+                return Some(format!("{envelope} was lost"));
+            }
+        }
+        None
     }
 }
 
 impl Progress {
-    fn accepts(&mut self, sent: &[u64], hash: u64, may_overtake: bool) -> bool {
-        let matches = |it: &usize| sent[*it] == hash && !self.ahead.contains(it);
+    /// Records the arrival of an envelope. Returns false if it cannot arrive now.
+    fn accept(&mut self, sent: &[u64], hash: u64, may_overtake: bool) -> bool {
+        let matches = |position: &usize| sent[*position] == hash && !self.ahead.contains(position);
         let Some(position) = (self.next..sent.len()).find(matches) else { return false };
+
         if may_overtake {
             self.ahead.insert(position);
         } else {
-            (self.next, self.ahead) = (position + 1, self.ahead.split_off(&position));
+            self.next = position + 1;
+            self.ahead = self.ahead.split_off(&position);
         }
         true
     }
 }
+
+/// Returns a value whose envelopes [`Streams::end_watch`] recognises.
+pub(super) fn large_value() -> String {
+    "y".repeat(LARGE_VALUE)
+}
+
+fn has_large_value(envelope: &Envelope) -> bool {
+    envelope.kind() != "InstallSnapshot"
+        && envelope.encode().iter().filter(|byte| **byte == b'y').count() >= LARGE_VALUE
+}
+
+const LARGE_VALUE: usize = 200_000;
 
 #[cfg(test)]
 mod tests {
@@ -79,7 +128,12 @@ mod tests {
     /// Even numbers may overtake.
     fn accepts(received: &[u64]) -> bool {
         let mut progress = Progress::default();
-        received.iter().all(|it| progress.accepts(&[1, 2, 3, 2, 5], *it, it % 2 == 0))
+        for hash in received {
+            if !progress.accept(&[1, 2, 3, 2, 5], *hash, hash % 2 == 0) {
+                return false;
+            }
+        }
+        true
     }
 
     #[test]

@@ -8,23 +8,25 @@ use hamok::ProblemKind;
 use super::checks::{DURABLE, ONE_GROUP, READY};
 use super::deployment::Deployment;
 use super::pid::Pid;
-use super::workload::KEYS;
+use super::workload::{KEYS, writer_of};
 
 impl Deployment<'_> {
     /// All servers become ready in the same group as before, accept a write, and have all acknowledged keys.
     pub(super) fn check_recovery(&mut self) {
         self.settle(Self::obstacle);
+
         let pids = self.pids();
         let group = self.world.status(pids[0]).group;
         let is_same = self.group.is_none() || self.group == group;
         self.world.require(is_same, ONE_GROUP, "the servers have founded a new group");
         self.group = group;
+
         self.check_keys(&pids);
-        self.machines.iter_mut().for_each(|it| (it.has_bad_disk, it.is_damaged) = (false, false));
-        for stranger in self.strangers.clone() {
-            let is_alone = (self.world.members(stranger), self.world.keys(stranger)) == (1, 0);
-            let text = format!("process {} of another group has got members or keys", stranger.0);
-            self.world.require(is_alone, ONE_GROUP, text);
+        self.check_strangers();
+
+        for machine in &mut self.machines {
+            machine.has_bad_disk = false;
+            machine.is_damaged = false;
         }
     }
 
@@ -32,90 +34,124 @@ impl Deployment<'_> {
     pub(super) fn check_reports(&mut self, excuses_second_group: bool) {
         self.pass(Duration::from_secs(5), true);
         self.settle(Self::concealment);
+
         let text = "servers have founded a second group, although they reached the first one";
         self.world.require(excuses_second_group || self.groups() <= 1, ONE_GROUP, text);
     }
 
-    pub(super) fn settle(&mut self, find: fn(&Self, usize) -> Option<String>) {
-        let begun = self.world.now();
-        while let Some((n, text)) = (0..self.machines.len()).find_map(|n| Some((n, find(self, n)?)))
-        {
-            if self.world.now() > begun + self.recovery_time {
+    /// Waits until `obstacle` finds none for any machine.
+    pub(super) fn settle(&mut self, obstacle: fn(&Self, usize) -> Option<String>) {
+        let deadline = self.world.now() + self.recovery_time;
+        while let Some(text) = self.first_obstacle(obstacle) {
+            if self.world.now() > deadline {
                 self.world.note_states();
                 let rule = if self.groups() > 1 { ONE_GROUP } else { READY };
-                self.world
-                    .fail(rule.violated(None, format!("{} {text}", self.machines[n].address)));
+                self.world.fail(rule.violated(None, text));
             }
+
             self.world.run_for(Duration::from_millis(200));
             self.supervise(1_000_000);
         }
     }
 
+    /// Returns the processes of the machines that have a node.
+    pub(super) fn pids(&self) -> Vec<Pid> {
+        (0..self.machines.len()).filter_map(|n| self.running(n)).collect()
+    }
+
+    /// Returns the process of a machine, if it has a node.
+    pub(super) fn running(&self, n: usize) -> Option<Pid> {
+        self.machines[n].pid.filter(|pid| self.world.has_node(*pid))
+    }
+
+    fn first_obstacle(&self, obstacle: fn(&Self, usize) -> Option<String>) -> Option<String> {
+        for (n, machine) in self.machines.iter().enumerate() {
+            if let Some(text) = obstacle(self, n) {
+                return Some(format!("{} {text}", machine.address));
+            }
+        }
+        None
+    }
+
     /// Returns why a machine has not recovered.
     fn obstacle(&self, n: usize) -> Option<String> {
-        let machine = &self.machines[n];
-        let Some(pid) = machine.pid.filter(|it| self.world.has_node(*it)) else {
-            return Some("has not started".into());
-        };
+        let Some(pid) = self.running(n) else { return Some("has not started".into()) };
         let status = self.world.status(pid);
-        let (members, me) = (&status.configuration, status.identity.peer);
-        // The learner that recovers a lobby is its first voter.
-        let may_have_recovered = !machine.is_voter && self.group.is_none();
+
         // A stranger may be at a seed.
         let is_true = |kind| kind == ProblemKind::SecondGroup && !self.strangers.is_empty();
-        let text = match status.problem.filter(|it| !is_true(it.kind())) {
-            Some(problem) => format!("reports: {problem}"),
-            None if !status.ready || status.leader.is_none() => "is not ready".into(),
-            None if !members.contains(me) || members.is_joint() => format!("has {members}"),
-            None if members.is_voter(me) != machine.is_voter && !may_have_recovered => {
-                format!("has its role in {members}")
-            }
-            None if members.members().any(|(_, it)| it.metadata.is_empty()) => {
-                "lacks addresses".into()
-            }
-            None if self.groups() > 1 => "is in one of several groups".into(),
-            None => return None,
-        };
-        Some(text)
+        if let Some(problem) = &status.problem
+            && !is_true(problem.kind())
+        {
+            return Some(format!("reports: {problem}"));
+        }
+        if !status.ready || status.leader.is_none() {
+            return Some("is not ready".into());
+        }
+
+        let members = &status.configuration;
+        let own = status.identity.peer;
+        let is_voter = self.machines[n].is_voter;
+        // The learner that recovers a lobby is its first voter.
+        let may_have_recovered = !is_voter && self.group.is_none();
+
+        if !members.contains(own) || members.is_joint() {
+            Some(format!("has {members}"))
+        } else if members.is_voter(own) != is_voter && !may_have_recovered {
+            Some(format!("has its role in {members}"))
+        } else if members.members().any(|(_, member)| member.metadata.is_empty()) {
+            Some("lacks addresses".into())
+        } else if self.groups() > 1 {
+            Some("is in one of several groups".into())
+        } else {
+            None
+        }
     }
 
     /// Returns what a machine fails to report.
     fn concealment(&self, n: usize) -> Option<String> {
-        let Some(pid) = self.machines[n].pid.filter(|it| self.world.has_node(*it)) else {
-            return Some("has not started".into());
-        };
+        let Some(pid) = self.running(n) else { return Some("has not started".into()) };
+        if self.world.logged_problem(pid).is_some() {
+            return None;
+        }
+
         let status = self.world.status(pid);
-        let text = match self.world.logged_problem(pid) {
-            Some(_) => return None,
-            None if !status.ready || status.leader.is_none() => "is not ready",
-            None if self.groups() > 1 => "is in one of several groups",
-            None => return None,
-        };
-        Some(format!("{text}, and reports nothing"))
+        if !status.ready || status.leader.is_none() {
+            Some("is not ready, and reports nothing".into())
+        } else if self.groups() > 1 {
+            Some("is in one of several groups, and reports nothing".into())
+        } else {
+            None
+        }
     }
 
     fn check_keys(&mut self, pids: &[Pid]) {
         let workload = self.world.checks.workload.as_ref().expect("a deployment has one");
-        let keys = workload.ledger.borrow().keys.clone();
+        let acknowledged = workload.ledger.borrow().keys.clone();
+
         for &pid in pids {
+            // After its own write, a server has applied all earlier ones.
             self.world.write(pid, 0);
-            let lost = self.world.node(pid).read(|view| {
-                let stored: BTreeSet<u64> = view.map(&KEYS).keys().flatten().collect();
-                keys.iter().find(|key| !stored.contains(key))
-            });
-            if let Some(key) = lost {
-                let text = format!("process {} lacks a key of process {}", pid.0, (key >> 32) - 1);
-                self.world.fail(DURABLE.violated(None, text));
+            let stored: BTreeSet<u64> =
+                self.world.node(pid).read(|view| view.map(&KEYS).keys().flatten().collect());
+
+            if let Some(lost) = acknowledged.iter().find(|key| !stored.contains(key)) {
+                let text = format!("process {} lacks a key of process {}", pid.0, writer_of(*lost));
+                self.world.judge(Err(DURABLE.violated(None, text)));
             }
         }
     }
 
-    pub(super) fn pids(&self) -> Vec<Pid> {
-        self.machines.iter().filter_map(|it| it.pid).filter(|it| self.world.has_node(*it)).collect()
+    fn check_strangers(&mut self) {
+        for &stranger in &self.strangers {
+            let is_alone = self.world.members(stranger) == 1 && self.world.keys(stranger) == 0;
+            let text = format!("process {} of another group has got members or keys", stranger.0);
+            self.world.require(is_alone, ONE_GROUP, text);
+        }
     }
 
     fn groups(&self) -> usize {
-        let groups = self.pids().into_iter().filter_map(|it| self.world.status(it).group);
+        let groups = self.pids().into_iter().filter_map(|pid| self.world.status(pid).group);
         groups.collect::<BTreeSet<_>>().len()
     }
 }

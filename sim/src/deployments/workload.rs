@@ -10,6 +10,7 @@ use hamok_app::LockGuard;
 use hamok_server::Handle;
 
 use super::calls::Calls;
+use super::pid::Pid;
 use super::process::Process;
 use crate::setup::Rng;
 
@@ -23,7 +24,13 @@ pub(super) struct Ledger {
     /// The keys whose writes were acknowledged.
     pub(super) keys: Vec<u64>,
     /// The guard that each process has.
-    pub(super) guards: BTreeMap<usize, (Option<GroupId>, LockGuard)>,
+    pub(super) guards: BTreeMap<Pid, HeldLock>,
+}
+
+#[derive(Debug)]
+pub(super) struct HeldLock {
+    pub(super) group: Option<GroupId>,
+    pub(super) guard: LockGuard,
 }
 
 #[derive(Debug)]
@@ -38,8 +45,8 @@ impl Load {
         Self { ledger: Rc::default(), calls, rng }
     }
 
-    pub(super) fn start(&mut self, pid: usize, process: &mut Process, node: &Handle) {
-        process.spawn(write(node.clone(), pid as u64, Rc::clone(&self.ledger), self.rng.fork()));
+    pub(super) fn start(&mut self, pid: Pid, process: &mut Process, node: &Handle) {
+        process.spawn(write(node.clone(), pid, Rc::clone(&self.ledger), self.rng.fork()));
         process.spawn(lock(node.clone(), pid, Rc::clone(&self.ledger), self.rng.fork()));
 
         let handle = node.clone();
@@ -48,27 +55,42 @@ impl Load {
     }
 }
 
-async fn write(node: Handle, pid: u64, ledger: Rc<RefCell<Ledger>>, mut rng: Rng) {
-    for key in ((pid + 1) << 32..).take_while(|_| !node.is_replaced()) {
+async fn write(node: Handle, pid: Pid, ledger: Rc<RefCell<Ledger>>, mut rng: Rng) {
+    let mut key = first_key(pid);
+    while !node.is_replaced() {
         if rng.chance(20_000) {
             let value = "x".repeat(rng.magnitude(2_000, 100_000) as usize);
             // The value only causes traffic, so its outcome does not matter.
             let _ = node.call(VALUES.set(key % 3, value)).await;
         }
+
         if node.call(KEYS.set(key, ())).await.is_ok() {
             ledger.borrow_mut().keys.push(key);
         }
+        key += 1;
+
         node.sleep(Duration::from_millis(rng.magnitude(20, 3_000))).await;
     }
 }
 
-async fn lock(node: Handle, pid: usize, ledger: Rc<RefCell<Ledger>>, mut rng: Rng) {
+async fn lock(node: Handle, pid: Pid, ledger: Rc<RefCell<Ledger>>, mut rng: Rng) {
     while !node.is_replaced() {
         if let Ok(guard) = node.lock(&TURN, ()).await {
-            ledger.borrow_mut().guards.insert(pid, (node.status().group, guard));
+            let group = node.status().group;
+            ledger.borrow_mut().guards.insert(pid, HeldLock { group, guard });
             node.sleep(Duration::from_millis(rng.magnitude(500, 16_000))).await;
             ledger.borrow_mut().guards.remove(&pid);
         }
         node.sleep(Duration::from_millis(rng.magnitude(20, 500))).await;
     }
+}
+
+/// The upper half of a key identifies its writer. Scripts write the keys below those of the first process.
+fn first_key(pid: Pid) -> u64 {
+    (pid.0 as u64 + 1) << 32
+}
+
+/// Returns the number of the process whose application has written a key.
+pub(super) fn writer_of(key: u64) -> u64 {
+    (key >> 32) - 1
 }

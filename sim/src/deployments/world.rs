@@ -16,11 +16,11 @@ use super::checks::Checks;
 use super::drawing::Drawing;
 use super::fleet_plan::FleetPlan;
 use super::folder::Folder;
-use super::log::{Interruption, Subject};
-use super::network::Network;
+use super::network::{Accepted, Network};
 use super::pid::Pid;
 use super::process::Process;
 use super::spec::Spec;
+use crate::observation::Violation;
 use crate::setup::{Draws, Rng, Stream};
 use crate::world::{Counts, ExternalStore};
 
@@ -74,6 +74,23 @@ pub(super) trait Guests: std::any::Any {
     fn on_server_started(&mut self, world: &mut World, pid: Pid);
     fn on_server_step(&mut self, world: &mut World, pid: Pid);
     fn on_server_ended(&mut self, world: &World, pid: Pid, has_power: bool);
+}
+
+/// Who a line of the log is about.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Subject {
+    Run,
+    Process(Pid),
+    Client(usize),
+}
+
+/// Why a run has ended before its script.
+#[derive(Debug)]
+pub(super) enum Interruption {
+    Violated(Violation),
+    StepLimit,
+    /// A rule that is switched off was violated, and the script depends on it.
+    Unchecked,
 }
 
 /// Work that is due. At the same time, it is done in the order of the variants of [`Work`].
@@ -145,8 +162,8 @@ impl World {
         let random = std::array::from_fn(|_| self.rng.raw() as u8);
         let mut process = Process::new(spec, host, random, &self.time);
         if let Some(server) = &mut process.server {
-            self.checks.observe(pid.0, server);
-            self.network.hosts[host].listener = Some(pid.0);
+            self.checks.observe(pid, server);
+            self.network.hosts[host].listener = Some(pid);
         }
 
         self.processes.push(process);
@@ -201,7 +218,7 @@ impl World {
         self.processes[pid.0].end();
         self.audit.on_end(pid);
         self.with_fleet(|fleet, world| fleet.on_server_ended(world, pid, has_power));
-        self.checks.on_end(pid.0);
+        self.checks.on_end(pid);
         let moment = self.moment();
         if let Some(drawing) = &mut self.drawing {
             drawing.on_end(moment, pid);
@@ -226,8 +243,8 @@ impl World {
     }
 
     fn next(&mut self) -> Option<Due> {
-        for process in self.network.woken.drain(..) {
-            self.processes[process].wake(self.network.now);
+        for pid in self.network.woken.drain(..) {
+            self.processes[pid.0].wake(self.network.now);
         }
 
         let mut first: Option<Due> = None;
@@ -259,8 +276,8 @@ impl World {
     }
 
     fn advance_network(&mut self) {
-        if let Some((process, connection, end)) = self.network.advance() {
-            self.processes[process].sockets.insert(connection, end);
+        if let Some(Accepted { socket, end }) = self.network.advance() {
+            self.processes[socket.pid.0].sockets.insert(socket.connection, end);
         }
     }
 
@@ -322,7 +339,7 @@ impl World {
         let process = &self.processes[pid.0];
         let has_swallowed = self.network.hosts[process.host].damage.has_swallowed;
         let verdicts = [
-            self.checks.check_limits(self.network.now, pid.0, is_idle, process),
+            self.checks.check_limits(self.network.now, pid, is_idle, process),
             self.checks.check_streams(has_swallowed),
             self.checks.check_guards(&self.processes),
         ];

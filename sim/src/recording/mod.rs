@@ -6,6 +6,8 @@
 #[cfg_attr(not(feature = "command"), expect(dead_code, reason = "only servers need it"))]
 mod names;
 mod place;
+#[cfg(feature = "command")]
+mod renaming;
 mod rows;
 mod summary;
 mod topic;

@@ -5,13 +5,11 @@ use std::collections::BTreeMap;
 use hamok::{NodeId, Peer};
 
 use super::place::Place;
-use super::rows::{Line, Note, Recording};
-use super::topic::Topic;
 
 /// Numbers nodes from 1 on, and keeps the first digits of incarnations.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ShortNames {
-    nodes: BTreeMap<NodeId, NodeId>,
+    pub(super) nodes: BTreeMap<NodeId, NodeId>,
     /// The replacement of each long word.
     words: BTreeMap<String, String>,
 }
@@ -51,49 +49,13 @@ impl ShortNames {
         }
     }
 
-    fn place(&self, place: Place) -> Place {
+    pub(super) fn place(&self, place: Place) -> Place {
         let short = |id| self.nodes.get(&id).copied().unwrap_or(id);
         match place {
             Place::Node(id) => Place::Node(short(id)),
             Place::Application(id) => Place::Application(short(id)),
             Place::Client(_) | Place::GatewayClient(_) | Place::Run => place,
         }
-    }
-}
-
-impl Recording {
-    /// Uses short names everywhere. The first row of each node states its id.
-    pub(crate) fn rename(&mut self, names: ShortNames) {
-        let mut unexplained = names.nodes.clone();
-        for row in &mut self.rows {
-            for line in &mut row.lines {
-                if let Line::Note(note) = line {
-                    note.text = names.apply(&note.text);
-                }
-            }
-            if let Some(state) = &mut row.state {
-                for value in &mut state.values {
-                    *value = names.apply(value);
-                }
-            }
-            if let Place::Node(id) = row.place
-                && let Some(short) = unexplained.remove(&id)
-            {
-                let note = Note::new(Topic::Notices, format!("{short} stands for {id}"));
-                row.lines.insert(0, Line::Note(note));
-            }
-            row.place = names.place(row.place);
-        }
-
-        for message in &mut self.messages {
-            message.from = names.place(message.from);
-            message.to = names.place(message.to);
-            message.text = names.apply(&message.text);
-        }
-        for period in &mut self.periods {
-            period.place = names.place(period.place);
-        }
-        self.names = names;
     }
 }
 

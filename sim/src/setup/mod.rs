@@ -13,6 +13,7 @@ mod profile;
 mod random;
 mod rates;
 mod request;
+mod scenarios;
 #[doc(hidden)]
 pub mod servers;
 mod settings;

@@ -4,10 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::profile::Profile;
-use super::random::{Draws, Rng, Stream};
+use super::random::Rng;
 use super::settings::Settings;
-use super::time::SimTime;
 
 /// What distinguishes a run of whole servers from a run of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -101,29 +99,6 @@ impl Scenario {
         }
     }
 
-    /// Returns the plan of a seed. Only the step limit and the unchecked invariants of `settings` apply.
-    #[must_use]
-    pub fn plan(self, settings: &Settings, seed: u64) -> super::Plan {
-        let drawn = Plan::draw(&mut Draws::new(seed, &[]).rng(Stream::Plan, 0, 0));
-        let (deployment, recovery_time) = match self {
-            Self::Deployments => (drawn, RECOVERY_OF_SERVERS),
-            Self::Clients | Self::Rights => (drawn.for_clients(), RECOVERY_OF_CLIENTS),
-        };
-
-        let calm = Settings {
-            profile: Profile::Calm,
-            clients: Some(0),
-            time: SimTime::ZERO,
-            operations: 0,
-            steps: settings.steps,
-            unchecked: settings.unchecked.clone(),
-            ..Settings::new()
-        };
-        let mut plan = super::Plan::draw(&calm, seed);
-        plan.set_servers(ServerSetup { scenario: self, deployment, recovery_time });
-        plan
-    }
-
     /// Returns the shell command that runs a seed.
     #[must_use]
     pub fn command_line(self, settings: &Settings, seed: u64) -> String {
@@ -136,21 +111,6 @@ impl Scenario {
         Self::ALL
             .into_iter()
             .find(|scenario| command.split(' ').any(|word| word == scenario.name()))
-    }
-}
-
-impl super::Plan {
-    /// Returns the scenario, if this is a run of whole servers.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn scenario(&self) -> Option<Scenario> {
-        self.servers.map(|servers| servers.scenario)
-    }
-
-    pub(crate) fn set_servers(&mut self, servers: ServerSetup) {
-        self.nodes = servers.deployment.size as u64;
-        self.spares = 0;
-        self.servers = Some(servers);
     }
 }
 
@@ -197,7 +157,7 @@ impl Plan {
         }
     }
 
-    fn for_clients(self) -> Self {
+    pub(super) fn for_clients(self) -> Self {
         let size = self.size.min(3);
         Self {
             size,
@@ -241,7 +201,3 @@ pub(crate) const SIMPLIFICATIONS: [fn(&mut Plan); 10] = [
         plan.link.jitter = plan.link.jitter.min(plan.link.round_trip / 8);
     },
 ];
-
-const RECOVERY_OF_SERVERS: u64 = 30_000_000;
-/// Two of the longest waits before a connection, on a slow clock.
-const RECOVERY_OF_CLIENTS: u64 = 90_000_000;

@@ -36,7 +36,7 @@ pub(super) struct Ledger {
     pub(super) counts: BTreeMap<u64, i64>,
     pub(super) guards: BTreeMap<Owner, LockGuard>,
     /// The last attempt of each worker.
-    pub(super) attempts: BTreeMap<Owner, (AppNode, JobReceipt)>,
+    pub(super) attempts: BTreeMap<Owner, JobAttempt>,
     pub(super) pushed: BTreeSet<(usize, u64)>,
     pub(super) executed: BTreeSet<(usize, u64)>,
     /// The number of each client's current connection.
@@ -47,6 +47,12 @@ pub(super) struct Ledger {
     pub(super) users: Users,
     /// Those that the world has not judged yet.
     pub(super) violations: Vec<Violation>,
+}
+
+/// A job that a process has begun to execute.
+pub(super) struct JobAttempt {
+    pub(super) node: AppNode,
+    pub(super) receipt: JobReceipt,
 }
 
 /// The values of the queue from which clients pop.
@@ -74,10 +80,15 @@ impl Ledger {
 }
 
 impl Actor {
-    /// Waits for a random time. Returns whether to continue.
+    /// Waits for a random number of milliseconds. Returns whether to continue.
     pub(super) async fn pause(&mut self, least: u64, most: u64) -> bool {
         self.node.sleep(Duration::from_millis(self.rng.magnitude(least, most))).await;
         !self.book.borrow().is_over
+    }
+
+    /// Returns the number of the current connection of its client.
+    pub(super) fn connection(&self) -> Option<u64> {
+        self.book.borrow().connections.get(&self.owner).copied()
     }
 
     pub(super) fn require(&self, holds: bool, rule: Invariant, text: impl std::fmt::Display) {

@@ -2,12 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hamok::{Collection, Emitter, Field, Leases, Map, MapEvent, Queue, Record, Ticks, Transaction};
+use hamok::{
+    Call, Collection, Emitter, Field, Leases, Map, MapEvent, Node, Queue, Record, Ticks,
+    Transaction,
+};
 use hamok_app::Missed;
 
 use super::actor::{Actor, SEAT};
 use super::rules::{CONTINUES, FRESH, ONCE};
 use crate::deployments::fleet_plan::FleetPlan;
+use crate::setup::Rng;
 
 /// Each change adds one to a value.
 pub(super) const COUNTS: Map<u64, i64> = Map::new("counts");
@@ -28,21 +32,30 @@ pub(super) async fn write(mut actor: Actor) {
 
 /// Checks that reads see what has completed before them, on any process.
 async fn count(actor: &mut Actor) {
-    let (key, node) = (actor.rng.between(0, 1), &actor.node);
+    let key = actor.rng.between(0, 1);
+    let node = &actor.node;
+
     if let Ok(Some(sum)) = node.call(COUNTS.add(key, 1)).await {
         let local = node.read(|view| view.follows(&COUNTS).then(|| view.map(&COUNTS).get(key)));
-        let is_visible =
-            local.as_ref().is_none_or(|it| it.as_ref().is_ok_and(|it| *it >= Some(sum)));
+        let is_visible = match &local {
+            Some(Ok(value)) => *value >= Some(sum),
+            Some(Err(_)) => false,
+            None => true,
+        };
         actor.require(
             is_visible,
             FRESH,
             format_args!("it reads {local:?} after its own sum {sum}"),
         );
-        let counts = &mut actor.book.borrow_mut().counts;
-        counts.insert(key, sum.max(counts.get(&key).copied().unwrap_or(0)));
+
+        let mut book = actor.book.borrow_mut();
+        let highest = book.counts.entry(key).or_insert(0);
+        *highest = sum.max(*highest);
     }
-    let known = actor.book.borrow().counts.get(&(1 - key)).copied();
-    if let Ok(read) = node.call(COUNTS.read(1 - key)).await {
+
+    let other_key = 1 - key;
+    let known = actor.book.borrow().counts.get(&other_key).copied();
+    if let Ok(read) = node.call(COUNTS.read(other_key)).await {
         actor.require(
             read >= known,
             FRESH,
@@ -53,8 +66,12 @@ async fn count(actor: &mut Actor) {
 
 /// The results do not matter, since the views of followers are compared with those of members.
 async fn change(Actor { node, rng, .. }: &mut Actor) {
-    let (key, value) = ((rng.between(0, ROOM_COUNT - 1), rng.between(0, 2)), rng.raw());
-    let (field, ticks) = (rng.pick(&FIELDS), Ticks::new(rng.magnitude(2, 100)));
+    let room = rng.between(0, ROOM_COUNT - 1);
+    let key = (room, rng.between(0, 2));
+    let value = rng.raw();
+    let field = rng.pick(&FIELDS);
+    let ticks = Ticks::new(rng.magnitude(2, 100));
+
     match rng.between(0, 19) {
         0..4 => drop(node.call(ROOMS.set(key, value)).await),
         4 => drop(node.call(ROOMS.remove(key)).await),
@@ -86,10 +103,8 @@ async fn change(Actor { node, rng, .. }: &mut Actor) {
 
 /// Begins and ends follows, also overlapping ones. Checks that those deliver a change only once.
 pub(super) async fn follow(mut actor: Actor) {
-    fn toggle(collection: &impl Collection, is_wanted: bool) -> hamok::Call<()> {
-        if is_wanted { collection.follow() } else { collection.unfollow() }
-    }
-    let (mut changes, mut last) = (actor.node.changes(&ROOMS), None);
+    let mut changes = actor.node.changes(&ROOMS);
+    let mut last = None;
     for round in 0.. {
         while let Some(change) = changes.try_take() {
             // Each write has a new value.
@@ -98,34 +113,47 @@ pub(super) async fn follow(mut actor: Actor) {
             actor.require(!is_repeated, CONTINUES, format_args!("it has got {change:?} twice"));
             last = Some(change);
         }
-        let is_wanted = actor.rng.chance(750_000);
-        let room = ROOMS.prefix(actor.rng.between(0, ROOM_COUNT - 1)).expect("it is a number");
-        let call = match actor.rng.between(0, 7) {
-            0 => toggle(&ROOMS, is_wanted),
-            1 => toggle(&LINE, is_wanted),
-            2 => toggle(&PROFILE, is_wanted),
-            3 => toggle(&PASSES, is_wanted),
-            4 => toggle(&SEAT, is_wanted),
-            _ => toggle(&room, is_wanted),
-        };
+
+        let call = draw_follow(&mut actor.rng);
         let result = actor.node.retry(call).await;
         actor.require(
             result.is_ok(),
             CONTINUES,
             format_args!("a follow has ended with {result:?}"),
         );
+
+        // The first follows begin without a pause.
         if round > 4 && !actor.pause(100, 5_000).await {
             return;
         }
     }
 }
 
+/// Returns a call that begins or ends a follow.
+fn draw_follow(rng: &mut Rng) -> Call<()> {
+    fn toggle(collection: &impl Collection, is_wanted: bool) -> Call<()> {
+        if is_wanted { collection.follow() } else { collection.unfollow() }
+    }
+
+    let is_wanted = rng.chance(750_000);
+    let room = ROOMS.prefix(rng.between(0, ROOM_COUNT - 1)).expect("it is a number");
+    match rng.between(0, 7) {
+        0 => toggle(&ROOMS, is_wanted),
+        1 => toggle(&LINE, is_wanted),
+        2 => toggle(&PROFILE, is_wanted),
+        3 => toggle(&PASSES, is_wanted),
+        4 => toggle(&SEAT, is_wanted),
+        _ => toggle(&room, is_wanted),
+    }
+}
+
 /// Checks that a stream has each change once and in order, unless it reports a gap.
 pub(super) async fn observe(actor: Actor, plan: FleetPlan) {
-    let read = |view: &hamok::Node| view.map(&COUNTS).iter().flatten().collect::<BTreeMap<_, _>>();
+    let read = |view: &Node| view.map(&COUNTS).iter().flatten().collect::<BTreeMap<_, _>>();
     drop(actor.node.retry(COUNTS.follow()).await);
     let mut changes = actor.node.changes(&COUNTS);
     let mut counts = changes.catch_up(read);
+
     while let Some(change) = changes.next().await {
         if let Ok(MapEvent::Insert { key, value } | MapEvent::Update { key, new: value, .. }) =
             change
@@ -140,13 +168,15 @@ pub(super) async fn observe(actor: Actor, plan: FleetPlan) {
     }
 }
 
+/// Checks that a published event arrives at most once on each connection.
 pub(super) async fn listen(actor: Actor) {
-    let (mut events, mut seen) = (actor.node.emitted(&NEWS), BTreeSet::new());
+    let mut events = actor.node.emitted(&NEWS);
     drop(actor.node.retry(NEWS.follow()).await);
+
+    let mut seen = BTreeSet::new();
     while let Some(Ok(event)) = events.next().await {
         // A client that moves may meet an event again that reaches its members at different times.
-        let is_new = seen
-            .insert((event.payload, actor.book.borrow().connections.get(&actor.owner).copied()));
+        let is_new = seen.insert((event.payload, actor.connection()));
         actor.require(is_new, ONCE, format_args!("it has got the event {} twice", event.payload));
     }
 }

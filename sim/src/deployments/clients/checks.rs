@@ -1,11 +1,12 @@
 //! The checks of the rules that hold after every step.
 
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use hamok::clients::Goodbye;
 use hamok::{Collection, JobState, Leases, Node, ViewError};
 
-use super::actor::{Owner, SEAT};
+use super::actor::{JobAttempt, Owner, SEAT};
 use super::changes::{COUNTS, LINE, PASSES, PROFILE, ROOM_COUNT, ROOMS};
 use super::fleet::Fleet;
 use super::permits::{FORGER, MAIL, NOTES, notes};
@@ -20,108 +21,73 @@ impl Fleet {
     pub(super) fn check_server(&mut self, world: &mut World, pid: Pid) {
         let Some(server) = &world.processes[pid.0].server else { return };
         let Some(runner) = server.runner() else { return };
-        let (node, status) = (runner.node(), server.clients().unwrap_or_default());
+        let status = server.clients().unwrap_or_default();
+
+        let node = runner.node();
         let applied = node.status().applied;
         let is_latest = self.views.last_key_value().is_none_or(|(last, _)| *last < applied);
         self.views.entry(applied).or_insert_with(|| node.view());
         drop(node);
-        let is_bounded = status.clients > 0
-            || (status.leases, status.follows, status.waiting_bytes) == (0, 0, 0);
+
+        let stores_nothing = status.leases == 0 && status.follows == 0 && status.waiting_bytes == 0;
+        let is_bounded = status.clients > 0 || stores_nothing;
         world.require(is_bounded, BOUNDED, format_args!("process {} has {status:?}", pid.0));
+
         if is_latest {
             self.check_leases(world);
         }
         if self.has_users() {
             self.expire_rights(world, pid);
-            is_latest.then(|| self.check_state(world));
+            if is_latest {
+                self.check_state(world);
+            }
         }
         self.check_holders(world);
     }
 
-    fn check_leases(&mut self, world: &mut World) {
-        let leases = self.latest().leases(&CLIENT_LEASES).iter().flatten();
-        // A lease only shows its index as text. It is the incarnation of its client.
-        let open = leases
-            .filter_map(|(lease, ())| lease.to_string().strip_prefix("lease ")?.parse().ok())
-            .collect();
-        let before = std::mem::replace(&mut self.leases, open);
-        for (number, client) in self
-            .clients
-            .iter()
-            .enumerate()
-            .filter(|it| !before.is_subset(&self.leases) && !it.1.is_unruly())
-        {
-            let Some(view) = client.node.as_ref().map(|node| node.read(Node::view)) else {
-                continue;
-            };
-            let lease = view.status().identity.peer.incarnation.get();
-            if before.contains(&lease) && !self.leases.contains(&lease) {
-                world.note_client(number, "loses its lease");
-                let is_certain = client.sleep.is_none() && view.locks_confirmed_for().get() > 0;
-                world.require(
-                    !is_certain,
-                    EXCLUSIVE,
-                    format_args!("client {number} is certain of an ended lease"),
-                );
-                world.require(
-                    !self.plan.is_mild,
-                    KEEPS,
-                    format_args!("client {number} has lost its lease"),
-                );
-            }
-        }
-    }
-
-    /// Compares the guards and the running jobs with the latest state of the group.
+    /// Reports what the tasks have found. Compares the guards and the running jobs with the latest state of the group.
     pub(super) fn check_holders(&self, world: &mut World) {
-        for violation in std::mem::take(&mut self.book.borrow_mut().violations) {
+        let violations = std::mem::take(&mut self.book.borrow_mut().violations);
+        for violation in violations {
             world.judge(Err(violation));
         }
 
         let book = self.book.borrow();
-        let is_awake = |owner: &Owner| match *owner {
-            Owner::Member(pid) => world.processes[pid].sleep.is_none(),
-            Owner::Client(number) => self.clients[number].sleep.is_none(),
-        };
-        let mut guards =
-            book.guards.iter().filter(|(owner, guard)| is_awake(owner) && guard.fence().is_some());
-        let holder = || self.latest().lock(&SEAT).holders().flatten().next().map(|it| it.request);
-        let lock = guards
-            .find(|(_, guard)| holder() != Some(guard.request()))
-            .map(|(owner, _)| (owner, "lock"));
-        let mut attempts = book
-            .attempts
-            .iter()
-            .filter(|(owner, (node, receipt))| is_awake(owner) && node.has_job(*receipt));
-        let job = attempts.find(|(_, (_, receipt))| {
-            let state = self.latest().jobs(&WORK).get(receipt.job()).map(|it| it.state);
-            state != Some(JobState::Claimed(receipt.claim()))
-        });
-        if let Some((owner, what)) = lock.or(job.map(|(owner, _)| (owner, "job"))) {
-            let text = format!("{owner:?} is certain of a {what} that it does not have");
-            world.judge(Err(EXCLUSIVE.violated(None, text)));
+        for (owner, guard) in &book.guards {
+            if self.is_awake(world, *owner) && guard.fence().is_some() {
+                let holder = self.latest().lock(&SEAT).holders().flatten().next();
+                let has_lock = holder.is_some_and(|holder| holder.request == guard.request());
+                require_holding(world, has_lock, *owner, "lock");
+            }
+        }
+
+        for (owner, JobAttempt { node, receipt }) in &book.attempts {
+            if self.is_awake(world, *owner) && node.has_job(*receipt) {
+                let state = self.latest().jobs(&WORK).get(receipt.job()).map(|job| job.state);
+                let has_job = state == Some(JobState::Claimed(receipt.claim()));
+                require_holding(world, has_job, *owner, "job");
+            }
         }
     }
 
-    pub(super) fn check_goodbye(&self, world: &mut World, client: usize, reason: &Goodbye) {
+    pub(super) fn check_goodbye(&self, world: &mut World, number: usize, reason: &Goodbye) {
         use Goodbye::{Denied, Expired, TimedOut, TooSlow, Transport, Unavailable};
-        let it = &self.clients[client];
+
+        let client = &self.clients[number];
         let is_possible = matches!(reason, TimedOut | TooSlow | Transport(_) | Unavailable)
-            || it.user.is_some() && *reason == Expired
-            || it.is_unruly() && matches!(reason, Denied(_))
-            || it.user == Some(FORGER);
+            || (client.user.is_some() && *reason == Expired)
+            || (client.is_unruly() && matches!(reason, Denied(_)))
+            || client.user == Some(FORGER);
         world.require(
             is_possible,
             VIEWS,
-            format_args!("client {client} is disconnected as {reason:?}"),
+            format_args!("client {number} is disconnected as {reason:?}"),
         );
     }
 
     pub(super) fn check_view(&mut self, world: &mut World, number: usize) {
-        let Some(view) = self.clients[number].node.as_ref().map(|node| node.read(Node::view))
-        else {
-            return;
-        };
+        let Some(node) = &self.clients[number].node else { return };
+        let view = node.read(Node::view);
         if let Some(drawing) = &mut world.drawing {
             drawing.name_client(number, view.status().identity.peer.id);
         }
@@ -131,78 +97,162 @@ impl Fleet {
         if self.clients[number].user == Some(FORGER) {
             return;
         }
+
         let index = view.status().applied;
         let before = std::mem::replace(&mut self.clients[number].index, index);
         let difference = match self.views.get(&index) {
             Some(_) if index < before => Err(format!("it was at {before}")),
-            Some(member) => compare(&view, member),
+            Some(member) => Views { client: &view, member }.compare(),
             None => Err("no member has been there".into()),
         };
+
         if let Err(text) = difference {
             let text = format!("client {number} at index {index}: {text}");
             world.judge(Err(VIEWS.violated(None, text)));
         }
     }
 
+    /// Returns the latest state of the group.
     pub(super) fn latest(&self) -> &Node {
-        self.views.last_key_value().expect("a server has made a step").1
+        let (_, view) = self.views.last_key_value().expect("a server has made a step");
+        view
     }
-}
 
-fn compare(client: &Node, member: &Node) -> Result<(), String> {
-    let views = (client, member);
-    same(views, &COUNTS, |it| Vec::from_iter(it.map(&COUNTS).iter()))?;
-    same(views, &LINE, |it| Vec::from_iter(it.queue(&LINE).iter()))?;
-    same(views, &PROFILE, |it| Vec::from_iter(it.record(&PROFILE).iter()))?;
-    same(views, &SEAT, |it| Vec::from_iter(it.lock(&SEAT).holders()))?;
-    same(views, &MAIL, |it| Vec::from_iter(it.queue(&MAIL).iter()))?;
-    for prefix in 0..3 {
-        same(views, &notes(prefix), |it| [0, 1, 2].map(|key| it.map(&NOTES).get((prefix, key))))?;
-    }
-    // A client shows a lease until everything that it has owned is removed.
-    let shows_lease = |lease| !client.follows(&PASSES) || client.leases(&PASSES).contains(lease);
-    if let Some((lease, _)) =
-        member.leases(&PASSES).iter().flatten().find(|(lease, _)| !shows_lease(*lease))
-    {
-        return Err(format!("it lacks {lease}"));
-    }
-    let mut followed = 0;
-    for room in 0..ROOM_COUNT {
-        let prefix = ROOMS.prefix(room).expect("it is a number");
-        // The condition of the call has the version of the entry.
-        let entry = |it: &Node, seat| {
-            let call = ROOMS.update_if_by(it.map(&ROOMS), (room, seat), 0, |_| true);
-            let request =
-                call.map(|call| call.map(|call| call.into_parts().map(|(request, _)| request)));
-            (it.map(&ROOMS).get((room, seat)), request)
-        };
-        same(views, &prefix, |it| [0, 1, 2].map(|seat| entry(it, seat)))?;
-        match client.map(&ROOMS).with_prefix(&prefix) {
-            Ok(entries) if client.follows(&prefix) => followed += entries.count(),
-            Err(ViewError::NotFollowed) if !client.follows(&prefix) => {}
-            Ok(_) | Err(_) => return Err(format!("a read of room {room} ignores what it follows")),
+    /// Checks the clients whose leases have ended in the latest state.
+    fn check_leases(&mut self, world: &mut World) {
+        let open = open_leases(self.latest());
+        let ended = &self.leases - &open;
+        self.leases = open;
+        if ended.is_empty() {
+            return;
+        }
+
+        for (number, client) in self.clients.iter().enumerate() {
+            let Some(node) = client.node.as_ref().filter(|_| !client.is_unruly()) else { continue };
+            let view = node.read(Node::view);
+            if !ended.contains(&lease_of(&view)) {
+                continue;
+            }
+
+            world.note_client(number, "loses its lease");
+            let is_certain = client.sleep.is_none() && view.locks_confirmed_for().get() > 0;
+            let text = format!("client {number} is certain of an ended lease");
+            world.require(!is_certain, EXCLUSIVE, text);
+            world.require(!self.plan.is_mild, KEEPS, format!("client {number} has lost its lease"));
         }
     }
-    let len = client.map(&ROOMS).len();
-    if len == followed {
-        Ok(())
-    } else {
-        Err(format!("it has {len} entries, and follows {followed}"))
+
+    fn is_awake(&self, world: &World, owner: Owner) -> bool {
+        match owner {
+            Owner::Member(pid) => world.processes[pid].sleep.is_none(),
+            Owner::Client(number) => self.clients[number].sleep.is_none(),
+        }
     }
 }
 
-fn same<T: Debug + PartialEq>(
-    (client, member): (&Node, &Node),
-    of: &impl Collection,
-    read: impl Fn(&Node) -> T,
-) -> Result<(), String> {
-    if !client.follows(of) {
-        return Ok(());
+/// The views of a client and of a member at the same index.
+struct Views<'a> {
+    client: &'a Node,
+    member: &'a Node,
+}
+
+impl Views<'_> {
+    fn compare(&self) -> Result<(), String> {
+        self.same(&COUNTS, |view| Vec::from_iter(view.map(&COUNTS).iter()))?;
+        self.same(&LINE, |view| Vec::from_iter(view.queue(&LINE).iter()))?;
+        self.same(&PROFILE, |view| Vec::from_iter(view.record(&PROFILE).iter()))?;
+        self.same(&SEAT, |view| Vec::from_iter(view.lock(&SEAT).holders()))?;
+        self.same(&MAIL, |view| Vec::from_iter(view.queue(&MAIL).iter()))?;
+        for prefix in 0..3 {
+            let read = |view: &Node| [0, 1, 2].map(|key| view.map(&NOTES).get((prefix, key)));
+            self.same(&notes(prefix), read)?;
+        }
+
+        self.compare_passes()?;
+        self.compare_rooms()
     }
-    let (found, expected) = (read(client), read(member));
-    if found == expected {
+
+    /// A client shows a lease until everything that it has owned is removed, so it may have more.
+    fn compare_passes(&self) -> Result<(), String> {
+        if !self.client.follows(&PASSES) {
+            return Ok(());
+        }
+
+        for (lease, _) in self.member.leases(&PASSES).iter().flatten() {
+            if !self.client.leases(&PASSES).contains(lease) {
+                return Err(format!("it lacks {lease}"));
+            }
+        }
         Ok(())
-    } else {
-        Err(format!("{} has {found:?} instead of {expected:?}", of.name()))
+    }
+
+    fn compare_rooms(&self) -> Result<(), String> {
+        let mut followed = 0;
+        for room in 0..ROOM_COUNT {
+            let prefix = ROOMS.prefix(room).expect("it is a number");
+            self.same(&prefix, |view| {
+                [0, 1, 2].map(|seat| entry_with_version(view, (room, seat)))
+            })?;
+
+            let is_followed = self.client.follows(&prefix);
+            match self.client.map(&ROOMS).with_prefix(&prefix) {
+                Ok(entries) if is_followed => followed += entries.count(),
+                Err(ViewError::NotFollowed) if !is_followed => {}
+                Ok(_) | Err(_) => {
+                    return Err(format!("a read of room {room} ignores what it follows"));
+                }
+            }
+        }
+
+        let len = self.client.map(&ROOMS).len();
+        if len != followed {
+            return Err(format!("it has {len} entries, and follows {followed}"));
+        }
+        Ok(())
+    }
+
+    /// Compares what `read` returns, if the client follows the collection.
+    fn same<T: Debug + PartialEq>(
+        &self,
+        collection: &impl Collection,
+        read: impl Fn(&Node) -> T,
+    ) -> Result<(), String> {
+        if !self.client.follows(collection) {
+            return Ok(());
+        }
+
+        let found = read(self.client);
+        let expected = read(self.member);
+        if found != expected {
+            return Err(format!("{} has {found:?} instead of {expected:?}", collection.name()));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the number of the lease of a client. It is its incarnation.
+pub(super) fn lease_of(view: &Node) -> u64 {
+    view.status().identity.peer.incarnation.get()
+}
+
+fn open_leases(state: &Node) -> BTreeSet<u64> {
+    let leases = state.leases(&CLIENT_LEASES).iter().flatten();
+    // A lease only shows its index as text.
+    leases
+        .filter_map(|(lease, ())| lease.to_string().strip_prefix("lease ")?.parse().ok())
+        .collect()
+}
+
+/// Returns an entry of the rooms, and a request whose condition contains the version of the entry.
+fn entry_with_version(view: &Node, key: (u64, u64)) -> impl Debug + PartialEq + use<> {
+    let call = ROOMS.update_if_by(view.map(&ROOMS), key, 0, |_| true);
+    let request = call.map(|call| call.map(|call| call.into_parts().map(|(request, _)| request)));
+    (view.map(&ROOMS).get(key), request)
+}
+
+fn require_holding(world: &mut World, has_it: bool, owner: Owner, what: &str) {
+    if !has_it {
+        let text = format!("{owner:?} is certain of a {what} that it does not have");
+        world.judge(Err(EXCLUSIVE.violated(None, text)));
     }
 }

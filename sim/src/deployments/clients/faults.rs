@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use super::fleet::Fleet;
 use super::links::Direction;
-use crate::deployments::log::Subject;
-use crate::deployments::world::World;
+use crate::deployments::world::{Subject, World};
 use crate::recording::PeriodKind;
 use crate::setup::Stream;
 

@@ -3,9 +3,11 @@
 use std::hash::Hasher;
 use std::time::Duration;
 
+use hamok::Bytes;
 use hamok::clients::{ClientInput, ClientOutput, GatewayInput, GatewayOutput};
 use hamok_server::Input;
 
+use super::actor::Owner;
 use super::fleet::Fleet;
 use super::links::{Delivery, Link, TOKEN};
 use crate::deployments::pid::Pid;
@@ -13,7 +15,7 @@ use crate::deployments::world::World;
 
 impl Fleet {
     pub(super) fn deliver(&mut self, world: &mut World) {
-        match self.links.under_way.pop_first().expect("it is due").1 {
+        match self.links.take_next().expect("it is due") {
             Delivery::Gateway(pid, input) if world.processes[pid.0].server.is_some() => {
                 world.pass(pid, Input::Client(input))
             }
@@ -22,66 +24,73 @@ impl Fleet {
         }
     }
 
+    /// Carries out an output of the gateway of a server.
     pub(super) fn pass_on(&mut self, world: &mut World, pid: Pid, output: GatewayOutput) {
-        let now = world.now();
         if let GatewayOutput::Send(id, frame) = output {
-            world.hash.write(&frame);
-            if self.has_users() {
-                self.check_frame(world, id as usize, &frame);
-            }
-            let at = self
-                .links
-                .pass_to_client(now, id as usize, |number| ClientInput::Received(number, frame));
-            // The buffers of the system take a frame at once, unless the connection is blocked.
-            let written = at - self.links.all[id as usize].latency;
-            self.links.post(written, Delivery::Gateway(pid, GatewayInput::Sent(id)));
+            self.send_to_client(world, pid, id as usize, frame);
         } else if let GatewayOutput::Close(id, reason) = output {
-            world.note_of(
-                pid,
-                format_args!("closes client {}: {reason:?}", self.links.all[id as usize].client),
-            );
-            self.links.close(now, id as usize);
+            let client = self.links.all[id as usize].client;
+            world.note_of(pid, format_args!("closes client {client}: {reason:?}"));
+            self.links.close(world.now(), id as usize);
         } else if let GatewayOutput::Authenticate(id, token) = output {
-            let checked = now + Duration::from_micros(self.rng.magnitude(10, 30_000));
-            let rights = (token == TOKEN).then(|| self.admit(id as usize));
-            self.links
-                .post(checked, Delivery::Gateway(pid, GatewayInput::Authenticated(id, rights)));
+            let checked = world.now() + Duration::from_micros(self.rng.magnitude(10, 30_000));
+            let rights = if token == TOKEN { Some(self.admit(id as usize)) } else { None };
+            let input = GatewayInput::Authenticated(id, rights);
+            self.links.post(checked, Delivery::Gateway(pid, input));
         }
     }
 
+    /// Carries out an output of a client.
     pub(super) fn carry_out(&mut self, world: &mut World, client: usize, output: ClientOutput) {
-        let (now, link) = (world.now(), self.clients[client].link);
         if let ClientOutput::Connect { connection, address } = output {
-            self.book
-                .borrow_mut()
-                .connections
-                .insert(super::actor::Owner::Client(client), connection);
+            self.book.borrow_mut().connections.insert(Owner::Client(client), connection);
             self.connect(world, client, connection, address);
-        } else if let (ClientOutput::Send(frame), Some(id)) = (&output, link) {
-            world.hash.write(frame);
-            for frame in self.forge(client, frame) {
-                self.links.pass_to_gateway(now, id, GatewayInput::Received(id as u64, frame));
-            }
+        } else if let ClientOutput::Send(frame) = &output {
+            self.send_to_gateway(world, client, frame);
         } else if let ClientOutput::Close(reason) = output {
             world.note_client(client, format_args!("has lost its connection: {reason:?}"));
             self.check_goodbye(world, client, &reason);
             if let Some(id) = self.clients[client].link.take() {
-                self.links.pass_to_gateway(now, id, GatewayInput::Closed(id as u64));
+                self.links.pass_to_gateway(world.now(), id, GatewayInput::Closed(id as u64));
             }
         } else if output == ClientOutput::Ready {
             world.note_client(client, "is ready");
         }
     }
 
+    fn send_to_client(&mut self, world: &mut World, pid: Pid, id: usize, frame: Bytes) {
+        world.hash.write(&frame);
+        if self.has_users() {
+            self.check_frame(world, id, &frame);
+        }
+
+        let received = |number| ClientInput::Received(number, frame);
+        let arrival = self.links.pass_to_client(world.now(), id, received);
+        // The buffers of the system take a frame at once, unless the connection is blocked.
+        let written = arrival - self.links.all[id].latency;
+        self.links.post(written, Delivery::Gateway(pid, GatewayInput::Sent(id as u64)));
+    }
+
+    fn send_to_gateway(&mut self, world: &mut World, client: usize, frame: &Bytes) {
+        let Some(id) = self.clients[client].link else { return };
+        world.hash.write(frame);
+
+        for frame in self.forge(client, frame) {
+            self.links.pass_to_gateway(world.now(), id, GatewayInput::Received(id as u64, frame));
+        }
+    }
+
     fn connect(&mut self, world: &mut World, client: usize, number: u64, address: usize) {
-        let (now, cut_until) = (world.now(), self.clients[client].cut_until);
+        let now = world.now();
+        let cut_until = self.clients[client].cut_until;
         let latency = Duration::from_micros(self.rng.magnitude(100, self.plan.latency));
-        let Some(server) = world.host(&self.addresses[address]).listener.map(Pid) else {
-            let refused = ClientInput::Closed(number, "refused".into());
-            return self
-                .links
-                .post(cut_until.max(now + latency), Delivery::Client(client, refused));
+
+        let Some(server) = world.host(&self.addresses[address]).listener else {
+            let refused = Delivery::Client(client, ClientInput::Closed(number, "refused".into()));
+            self.links.post(cut_until.max(now + latency), refused);
+            return;
         };
+
         world.note_of(server, format_args!("gets client {client}"));
         let id = self.links.all.len();
         self.links.all.push(Link {
@@ -95,8 +104,9 @@ impl Fleet {
             admission: None,
         });
         self.clients[client].link = Some(id);
+
         self.links.pass_to_gateway(now, id, GatewayInput::Opened(id as u64));
-        self.links
-            .pass_to_client(now + latency, id, |number| ClientInput::Opened(number, TOKEN.into()));
+        let opened = |number| ClientInput::Opened(number, TOKEN.into());
+        self.links.pass_to_client(now + latency, id, opened);
     }
 }

@@ -32,11 +32,13 @@ impl Guests for Fleet {
     /// Delivers the next frame, or makes the next step of a client.
     fn advance(&mut self, world: &mut World) {
         let now = world.now();
-        if self.links.next_time().is_some_and(|it| it <= now) {
+        let is_due = |time: Option<Duration>| time.is_some_and(|time| time <= now);
+        if is_due(self.links.next_time()) {
             return self.deliver(world);
         }
-        let is_due = |it: &ClientProcess| it.next_step().is_some_and(|it| it <= now);
-        let number = self.clients.iter().position(is_due).expect("something is due");
+
+        let number = self.clients.iter().position(|client| is_due(client.next_step()));
+        let number = number.expect("something is due");
         self.step_client(world, number);
     }
 

@@ -14,8 +14,9 @@ pub(super) const TOKEN: &str = "token";
 pub(super) struct Links {
     /// The position of each is its number at the gateway.
     pub(super) all: Vec<Link>,
-    pub(super) under_way: BTreeMap<(Duration, u64), Delivery>,
-    pub(super) sent: u64,
+    /// By the time of their arrival, and then in the order in which they were sent.
+    under_way: BTreeMap<(Duration, u64), Delivery>,
+    sent: u64,
 }
 
 pub(super) struct Link {
@@ -70,6 +71,10 @@ impl Links {
         self.under_way.first_key_value().map(|((time, _), _)| *time)
     }
 
+    pub(super) fn take_next(&mut self) -> Option<Delivery> {
+        self.under_way.pop_first().map(|(_, delivery)| delivery)
+    }
+
     pub(super) fn post(&mut self, at: Duration, delivery: Delivery) {
         self.sent += 1;
         self.under_way.insert((at, self.sent), delivery);
@@ -86,6 +91,7 @@ impl Links {
         self.post(at, Delivery::Gateway(self.all[id].server, input));
     }
 
+    /// `input` gets the number of the connection at the client. Returns when it arrives.
     pub(super) fn pass_to_client(
         &mut self,
         now: Duration,
@@ -108,9 +114,15 @@ impl Links {
         self.pass_to_gateway(now, id, GatewayInput::Closed(id as u64));
     }
 
+    /// The system of a server closes its connections, unless the machine has lost power.
     pub(super) fn on_server_ended(&mut self, now: Duration, pid: Pid, has_power: bool) {
+        if !has_power {
+            return;
+        }
+
         for id in 0..self.all.len() {
-            if has_power && self.all[id].server == pid && self.all[id].is_open {
+            let link = &self.all[id];
+            if link.server == pid && link.is_open {
                 self.close(now, id);
             }
         }

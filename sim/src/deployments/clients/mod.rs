@@ -6,7 +6,7 @@
 //! | `process.rs`, `steps.rs` | a client, its clock and its tasks |
 //! | `workload.rs`, `changes.rs` | the application, part of which also runs on the members |
 //! | `checks.rs` | the rules that hold after every step |
-//! | `permits.rs`, `attempts.rs`, `users.rs` | limited clients: the model of their rights, their calls, and their rules |
+//! | `permits.rs`, `attempts.rs`, `forger.rs`, `users.rs` | limited clients: the model of their rights, their calls, their altered frames, and their rules |
 //! | `run.rs`, `faults.rs` | a random run, the rules that hold at its end, and its faults |
 
 mod actor;
@@ -15,6 +15,7 @@ mod changes;
 mod checks;
 mod faults;
 mod fleet;
+mod forger;
 mod frames;
 mod guests;
 mod links;

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hamok::clients::{AtMost, Rights};
-use hamok::{Bytes, Emitter, Index, JobReceipt, Jobs, Lock, LockRequest, Map, MapPrefix, Queue};
+use hamok::{
+    Bytes, Denial, Emitter, Index, JobReceipt, Jobs, Lock, LockRequest, Map, MapPrefix, Queue,
+};
 
 use crate::deployments::pid::Pid;
 use crate::setup::Rng;
@@ -53,8 +55,11 @@ pub(super) enum Verb {
     Take,
 }
 
+/// The rights of a user. The trace contains their `Debug` text.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Permit(pub(super) BTreeSet<(Verb, Area)>);
+pub(super) struct Permit(pub(super) BTreeSet<Right>);
+
+pub(super) type Right = (Verb, Area);
 
 /// What the checkers know about limited clients. It is empty in a run without them.
 #[derive(Default)]
@@ -80,20 +85,59 @@ pub(super) struct Users {
     pub(super) is_prepared: bool,
     /// The time of the world at the last step of a client.
     pub(super) now: Duration,
-    /// The clock of each server at its last step, and the time that it has counted.
-    pub(super) server_times: BTreeMap<Pid, (Duration, Duration)>,
+    pub(super) server_times: BTreeMap<Pid, ServerTime>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ServerTime {
+    /// The clock of the server at its last step.
+    pub(super) clock: Duration,
+    /// The time that it has counted at least. That leaves out its pauses.
+    pub(super) counted: Duration,
+}
+
+impl Users {
+    /// Returns whether the current or the next connection of a client can have these rights.
+    pub(super) fn may_have(&self, user: usize, client: usize, rights: &[Right]) -> bool {
+        self.admitted.get(&client).unwrap_or(&self.permits[user]).allows_all(rights)
+    }
+
+    /// Returns whether an area was below its quota at this index.
+    pub(super) fn has_room(&self, area: Area, index: Index) -> bool {
+        self.full_at.get(&area).is_none_or(|full_at| index < *full_at)
+    }
+
+    /// Returns whether a call that needs these rights may be denied.
+    pub(super) fn explains_denial(&self, user: usize, rights: &[Right], reason: &Denial) -> bool {
+        let is_full = rights.iter().any(|(_, area)| self.full_at.contains_key(area));
+        !self.permits[user].allows_all(rights)
+            || *reason == Denial::TooFast
+            || (is_full && matches!(reason, Denial::Full { .. }))
+    }
 }
 
 impl Area {
-    pub(super) const ALL: [Self; 14] = {
-        use Area::{Bin, Calls, Chat, Gate, Mail, Notes, Seen, Tally, Tasks, Vault};
-        let (a, b, c, d) = (Notes(0), Notes(1), Notes(2), Notes(3));
-        [a, b, c, d, Seen(0), Seen(1), Tally, Mail, Bin, Tasks, Gate, Chat, Calls, Vault]
-    };
+    pub(super) const ALL: [Self; 14] = [
+        Self::Notes(0),
+        Self::Notes(1),
+        Self::Notes(2),
+        Self::Notes(3),
+        Self::Seen(0),
+        Self::Seen(1),
+        Self::Tally,
+        Self::Mail,
+        Self::Bin,
+        Self::Tasks,
+        Self::Gate,
+        Self::Chat,
+        Self::Calls,
+        Self::Vault,
+    ];
 
     /// Returns the text with which its values begin, unless they are forged.
     pub(super) fn marker(self) -> [u8; 6] {
-        [b'A' + Self::ALL.iter().position(|it| *it == self).expect("it is listed") as u8; 6]
+        let position = Self::ALL.iter().position(|area| *area == self).expect("it is listed");
+        [b'A' + position as u8; 6]
     }
 
     fn verbs(self) -> &'static [Verb] {
@@ -111,13 +155,31 @@ impl Area {
 impl Permit {
     pub(super) fn draw(user: usize, rng: &mut Rng) -> Self {
         let ppm = if user == POLITE { 0 } else { *rng.pick(&[300_000, 500_000, 800_000]) };
-        let all = Area::ALL.into_iter().flat_map(|it| it.verbs().iter().map(move |v| (*v, it)));
-        Self(all.filter(|it| rng.chance(ppm) && (user, it.1) != (FORGER, Area::Calls)).collect())
+
+        let mut rights = BTreeSet::new();
+        for area in Area::ALL {
+            for verb in area.verbs() {
+                if rng.chance(ppm) {
+                    rights.insert((*verb, area));
+                }
+            }
+        }
+
+        // Altered calls would break the order that the end of a run checks.
+        if user == FORGER {
+            rights.remove(&(Verb::Write, Area::Calls));
+        }
+        Self(rights)
     }
 
-    pub(super) fn allows(&self, (verb, area): (Verb, Area)) -> bool {
+    /// A right to write a map includes reading it.
+    pub(super) fn allows(&self, (verb, area): Right) -> bool {
         let is_map = matches!(area, Area::Notes(_) | Area::Seen(_) | Area::Tally);
-        self.0.contains(&(verb, area)) || is_map && self.0.contains(&(Verb::Write, area))
+        self.0.contains(&(verb, area)) || (is_map && self.0.contains(&(Verb::Write, area)))
+    }
+
+    pub(super) fn allows_all(&self, rights: &[Right]) -> bool {
+        rights.iter().all(|right| self.allows(*right))
     }
 
     /// Returns whether a frame may contain values of the area.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::Index;
-use hamok::clients::ClientInput;
-use hamok_app::{AppNode, ClientRunner};
+use hamok::clients::{ClientInput, ClientOutput};
+use hamok_app::{AppNode, ClientRunner, Platform};
 
 use super::permits::POLITE;
-use crate::deployments::process::{Clock, Tasks, Wakeup};
+use crate::deployments::process::{Clock, STEP, Tasks, Wakeup};
 
 pub(super) struct ClientProcess {
     /// `None` once the process has ended.
@@ -28,11 +28,11 @@ pub(super) struct ClientProcess {
     pub(super) due: Duration,
     pub(super) clock: Arc<Clock>,
     pub(super) wakeup: Arc<Wakeup>,
-    /// The steps in the current second.
-    pub(super) steps: (u64, usize),
+    /// The second of its last step.
+    pub(super) second: u64,
+    /// The number of its steps in that second.
+    pub(super) steps: usize,
 }
-
-pub(super) const STEP: Duration = Duration::from_micros(100);
 
 impl ClientProcess {
     pub(super) fn next_step(&self) -> Option<Duration> {
@@ -48,12 +48,43 @@ impl ClientProcess {
         self.due = self.due.min(now + STEP);
     }
 
+    /// Makes one step with the collected inputs.
+    pub(super) fn step(&mut self, now: Duration) -> Vec<ClientOutput> {
+        if let Some(sleep) = self.sleep.take() {
+            self.clock.miss(sleep);
+            self.inputs.insert(0, ClientInput::Resumed);
+        }
+        self.wakeup.take();
+
+        let mut outputs = Vec::new();
+        let deadline = self.runner.as_mut().expect("it runs").step(&mut self.inputs, &mut outputs);
+        let wait = deadline.saturating_sub(self.clock.now()).min(LONGEST_WAIT);
+        self.due = now + self.clock.real(wait).max(STEP);
+
+        if self.second != now.as_secs() {
+            self.second = now.as_secs();
+            self.steps = 0;
+        }
+        self.steps += 1;
+        outputs
+    }
+
+    /// Lets the application continue until it waits.
+    pub(super) fn run_tasks(&mut self, now: Duration) {
+        self.tasks.run();
+        if self.wakeup.is_set() {
+            self.wake(now);
+        }
+    }
+
     /// Returns whether it makes forbidden calls, so that it cannot expect any service.
     pub(super) fn is_unruly(&self) -> bool {
-        self.user.is_some_and(|it| it != POLITE)
+        self.user.is_some_and(|user| user != POLITE)
     }
 
     pub(super) fn is_running(&self) -> bool {
         self.runner.is_some()
     }
 }
+
+const LONGEST_WAIT: Duration = Duration::from_secs(3600);

@@ -1,34 +1,31 @@
 //! Starts, steps and kills the clients.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use hamok::Index;
 use hamok::clients::{Client, ClientInput, GatewayInput};
-use hamok_app::{ClientRunner, Platform};
+use hamok_app::{AppNode, ClientRunner};
 
 use super::actor::Owner;
 use super::fleet::Fleet;
-use super::process::{ClientProcess, STEP};
+use super::process::ClientProcess;
+use super::rules::BOUNDED;
 use super::workload;
-use crate::deployments::log::Subject;
 use crate::deployments::process::{Clock, Tasks, Wakeup};
-use crate::deployments::world::World;
+use crate::deployments::world::{Subject, World};
 
 impl Fleet {
     pub(super) fn start_client(&mut self, world: &mut World, user: Option<usize>) {
         let speed = if self.plan.has_skew { 700 } else { self.rng.between(950, 1_050) as u32 };
-        let (clock, wakeup) = (Clock::new(&world.time, speed), Arc::new(Wakeup(false.into())));
+        let clock = Clock::new(&world.time, speed);
+        let wakeup = Arc::new(Wakeup::default());
         let client = Client::new(self.addresses.len(), self.rng.raw());
+        let runner = ClientRunner::new(client, None, clock.clone(), Arc::clone(&wakeup).into());
+
         world.note_client(self.clients.len(), "starts");
         self.clients.push(ClientProcess {
-            runner: Some(ClientRunner::new(
-                client,
-                None,
-                clock.clone(),
-                Arc::clone(&wakeup).into(),
-            )),
+            runner: Some(runner),
             node: None,
             user,
             link: None,
@@ -41,66 +38,65 @@ impl Fleet {
             due: world.now(),
             clock,
             wakeup,
-            steps: (0, 0),
+            second: 0,
+            steps: 0,
         });
     }
 
-    /// Ends a client without a word to its group.
+    /// Ends a client without notice to its group. Its system may close the connection.
     pub(super) fn kill_client(&mut self, world: &World, number: usize) {
         let client = &mut self.clients[number];
-        (client.runner, client.node, client.tasks) = Default::default();
+        client.runner = None;
+        client.node = None;
+        client.tasks = Tasks::default();
         self.book.borrow_mut().forget(Owner::Client(number));
-        if let Some(id) = client.link.take().filter(|_| self.rng.chance(500_000)) {
+
+        if let Some(id) = client.link.take()
+            && self.rng.chance(500_000)
+        {
             self.links.pass_to_gateway(world.now(), id, GatewayInput::Closed(id as u64));
         }
     }
 
     pub(super) fn step_client(&mut self, world: &mut World, number: usize) {
-        let (now, client, mut outputs) = (world.now(), &mut self.clients[number], Vec::new());
+        let now = world.now();
         self.book.borrow_mut().users.now = now;
-        if let Some(sleep) = client.sleep.take() {
-            client.clock.miss(sleep);
-            client.inputs.insert(0, ClientInput::Resumed);
+
+        let client = &mut self.clients[number];
+        let has_frames =
+            client.inputs.iter().any(|input| matches!(input, ClientInput::Received(..)));
+        let outputs = client.step(now);
+        if let Some(node) = client.runner.as_mut().expect("it runs").take_node() {
+            self.start_application(world, number, node);
         }
-        let has_frames = client.inputs.iter().any(|it| matches!(it, ClientInput::Received(..)));
-        client.wakeup.0.store(false, Relaxed);
-        let runner = client.runner.as_mut().expect("it runs");
-        let wait = runner.step(&mut client.inputs, &mut outputs).saturating_sub(client.clock.now());
-        client.due = now + client.clock.real(wait.min(Duration::from_secs(3600))).max(STEP);
-        if let Some(node) = runner.take_node() {
-            let tasks = workload::of_client(
-                &node,
-                (number, client.user),
-                &self.book,
-                self.plan,
-                &mut self.rng,
-            );
-            tasks.into_iter().for_each(|task| client.tasks.spawn(task));
-            if !client.is_unruly() {
-                let calls =
-                    workload::recorded_calls(&node, &world.calls, &self.book, &mut self.rng);
-                client.tasks.spawn(calls);
-            }
-            client.node = Some(node);
-        }
-        client.tasks.run();
+
+        let client = &mut self.clients[number];
+        client.run_tasks(now);
         world.draw_calls(Subject::Client(number), client.link.map(|id| self.links.all[id].server));
-        if client.wakeup.0.load(Relaxed) {
-            client.wake(now);
+        let is_calm = client.steps <= MAX_STEPS_PER_SECOND;
+        world.require(is_calm, BOUNDED, format_args!("client {number} makes steps without end"));
+
+        for output in outputs {
+            self.carry_out(world, number, output);
         }
-        client.steps =
-            (now.as_secs(), if client.steps.0 == now.as_secs() { client.steps.1 + 1 } else { 1 });
-        let is_calm = client.steps.1 <= MAX_STEPS_PER_SECOND;
-        world.require(
-            is_calm,
-            super::rules::BOUNDED,
-            format_args!("client {number} makes steps without end"),
-        );
-        outputs.into_iter().for_each(|output| self.carry_out(world, number, output));
         if has_frames {
             self.check_view(world, number);
         }
         self.check_holders(world);
+    }
+
+    fn start_application(&mut self, world: &World, number: usize, node: AppNode) {
+        let client = &mut self.clients[number];
+        let mut tasks =
+            workload::of_client(&node, number, client.user, &self.book, self.plan, &mut self.rng);
+        if !client.is_unruly() {
+            tasks.push(workload::recorded_calls(&node, &world.calls, &self.book, &mut self.rng));
+        }
+
+        for task in tasks {
+            client.tasks.spawn(task);
+        }
+        client.node = Some(node);
     }
 }
 

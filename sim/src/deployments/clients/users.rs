@@ -1,15 +1,17 @@
-//! Admits limited clients, revokes their rights, forges their frames, and checks what they get and change.
+//! Admits limited clients, revokes their rights, and checks what they get and change.
 
 use std::time::Duration;
 
 use hamok::clients::{GatewayInput, Rights};
-use hamok::{Bytes, Index, JobState, Map, Node, Queue};
+use hamok::{Index, JobState, Map, Node, Queue};
 use hamok_app::Platform;
 use hamok_server::Input;
 
 use super::actor::{CALLS, SEAT};
 use super::changes::COUNTS;
+use super::checks::lease_of;
 use super::fleet::Fleet;
+use super::forger::find;
 use super::links::Admission;
 use super::permits::{
     Area, BIN, FORGER, GATE, MAIL, MANY, NOTES, POLITE, Permit, QUOTA, RATE, SEEN, TALLY, TASKS,
@@ -18,45 +20,60 @@ use super::permits::{
 use super::rules::{CONFINED, HIDDEN, TYPED};
 use super::workload::{ONLINE, WORK};
 use crate::collections::Kind;
-use crate::deployments::log::Subject;
 use crate::deployments::pid::Pid;
-use crate::deployments::world::World;
+use crate::deployments::world::{Subject, World};
 use crate::setup::Stream;
+
+/// A stored value.
+struct Stored {
+    area: Area,
+    value: String,
+}
 
 impl Fleet {
     pub(super) fn draw_permits(&mut self) {
-        let permits = Vec::from_iter((0..=FORGER).map(|user| Permit::draw(user, &mut self.rng)));
         let users = &mut self.book.borrow_mut().users;
-        (users.first_permits, users.permits) = (permits.clone(), permits);
+        for user in 0..=FORGER {
+            users.permits.push(Permit::draw(user, &mut self.rng));
+        }
+        users.first_permits = users.permits.clone();
     }
 
     pub(super) fn has_users(&self) -> bool {
         !self.book.borrow().users.permits.is_empty()
     }
 
+    /// Returns the rights of a new connection.
     pub(super) fn admit(&mut self, id: usize) -> Rights {
         let link = &mut self.links.all[id];
-        let Some(user) = self.clients[link.client].user else { return Rights::trusted("") };
-        let (users, validity) = (&mut self.book.borrow_mut().users, self.rng.magnitude(2, 20));
-        let (permit, validity) = (users.permits[user].clone(), Duration::from_secs(validity));
+        let client = &self.clients[link.client];
+        let Some(user) = client.user else { return Rights::trusted("") };
+
+        let users = &mut self.book.borrow_mut().users;
+        let permit = users.permits[user].clone();
+        let validity = Duration::from_secs(self.rng.magnitude(2, 20));
         let rights = permit.add_to(Rights::user(&user.to_string()).valid_for(validity), &CALLS);
-        if self.clients[link.client].link == Some(id) {
+
+        // The client may have given up this connection.
+        if client.link == Some(id) {
             users.admitted.insert(link.client, permit.clone());
         }
         link.admission = Some(Admission { user, permit, validity, end: None });
-        if user != POLITE {
-            return rights.configure(|it| (it.rate, it.connections) = (RATE, 4));
+
+        if user == POLITE {
+            return permit_polite_tasks(rights);
         }
-        let rights = rights.lock(&SEAT, MANY).work(&WORK, MANY).push(&CALLS, MANY).read(&COUNTS);
-        let rights = rights.push(&WORK.with_max_attempts(1_000), MANY).write(&ONLINE, MANY);
-        permit_recorded_calls(rights).configure(|it| it.rate = 2_000)
+        rights.configure(|limits| {
+            limits.rate = RATE;
+            limits.connections = 4;
+        })
     }
 
     /// Takes some rights from a user. They end when they expire, unless all servers also disconnect the user.
     pub(super) fn shrink_rights(&mut self, world: &mut World) {
-        let (users, user) = (&mut self.book.borrow_mut().users, self.rng.below(FORGER + 1));
+        let user = self.rng.below(FORGER + 1);
         let mut remaining = Permit::default();
-        for right in &users.permits[user].0 {
+        for right in &self.book.borrow().users.permits[user].0 {
             if self.rng.chance(850_000) {
                 remaining.0.insert(*right);
             }
@@ -68,136 +85,118 @@ impl Fleet {
 
         let text = format!("user {user}  has {remaining:?}; revoked: {is_revoked}");
         world.note_fault(Subject::Run, text);
-        users.permits[user] = remaining;
-        if !is_revoked {
-            return;
-        }
-        users.admitted.retain(|client, _| self.clients[*client].user != Some(user));
-        for link in &mut self.links.all {
-            if let Some(admission) = link.admission.as_mut().filter(|it| it.user == user) {
-                let now = users.server_times.get(&link.server).map_or(Duration::ZERO, |it| it.1);
-                admission.end = Some(admission.end.map_or(now, |it| it.min(now)));
-            }
-        }
-        for pid in (0..world.processes.len()).map(Pid) {
-            if world.processes[pid.0].server.is_some() {
-                world.pass(pid, Input::Client(GatewayInput::Disconnect(user.to_string())));
-            }
+        self.book.borrow_mut().users.permits[user] = remaining;
+        if is_revoked {
+            self.disconnect(world, user);
         }
     }
 
     /// Notes the rights that have expired by the clock of a server that has just made a step.
     pub(super) fn expire_rights(&mut self, world: &World, pid: Pid) {
         let users = &mut self.book.borrow_mut().users;
-        let now = server_time(users, world, pid);
-        users.admitted.retain(|client, _| {
-            let link = self.clients[*client].link.map(|id| &self.links.all[id]);
-            let end = link.filter(|it| it.server == pid).and_then(|it| it.admission.as_ref()?.end);
-            end.is_none_or(|end| now < end)
-        });
-    }
+        let now = advance_server_time(users, world, pid);
 
-    /// Returns what is sent in place of the frame of a client.
-    pub(super) fn forge(&mut self, client: usize, frame: &Bytes) -> Vec<Bytes> {
-        let (rng, mut bytes) = (&mut self.rng, frame.to_vec());
-        if self.clients[client].user != Some(FORGER) {
-            self.overheard = frame.clone();
-            return vec![frame.clone()];
-        }
-        if find(frame, b"Resume").is_some() && rng.chance(500_000) {
-            // It asks for the whole history of several collections, and for the lease of anybody.
-            let leases = Vec::from_iter(self.leases.iter().chain(&[1]).copied());
-            let (prefix, lease) = ([rng.below(4) as u8], rng.pick(&leases).to_be_bytes());
-            let start = b"\x84\x66Resume\x00\x83\x82\x65vault\x40\x82\x64mail\x40\x82\x65notes\x41";
-            return vec![[&start[..], &prefix, b"\x1b", &lease].concat().into()];
-        }
-        let at = rng.below(bytes.len());
-        match rng.below(if find(frame, b"Call").is_some() { 20 } else { 100 }) {
-            0 => bytes.truncate(at),
-            1 => bytes = (0..at).map(|_| rng.raw() as u8).collect(),
-            2 | 3 => bytes[at] ^= 1 << rng.below(8),
-            4..8 => {
-                // Small numbers are ids, prefixes, counts and times. The frame then mostly remains valid.
-                let small = bytes[at..].iter_mut().find(|it| **it < 24);
-                small.into_iter().for_each(|it| *it = rng.below(24) as u8);
-            }
-            8 => return vec![frame.clone(); rng.magnitude(2, 100) as usize],
-            11 | 12 => {
-                // Two numbers in a row may be those of a command in its session.
-                let huge = [
-                    &[0x1b][..],
-                    &(rng.pick(&[1 << 62, 1 << 63, u64::MAX]) - rng.between(0, 1)).to_be_bytes(),
-                ]
-                .concat();
-                let at = bytes.windows(2).position(|it| it[0] < 24 && it[0] == it[1]).unwrap_or(at);
-                bytes.splice(at..bytes.len().min(at + 2), huge.repeat(2));
-            }
-            9 | 10 => {
-                self.book.borrow_mut().users.replayed.push(self.overheard.clone());
-                return vec![self.overheard.clone(), frame.clone()];
-            }
-            _ => {}
-        }
-        vec![bytes.into()]
+        let end_of_rights = |client: usize| {
+            let link = &self.links.all[self.clients[client].link?];
+            if link.server == pid { link.admission.as_ref()?.end } else { None }
+        };
+        users.admitted.retain(|client, _| end_of_rights(*client).is_none_or(|end| now < end));
     }
 
     /// Checks a frame that a gateway sends.
     pub(super) fn check_frame(&mut self, world: &mut World, id: usize, frame: &[u8]) {
-        let (link, users) = (&mut self.links.all[id], &mut self.book.borrow_mut().users);
-        let session = find(frame, b"\x82\x67Session").and_then(number);
-        users.sessions.extend(session.map(|it| (it, self.clients[link.client].user)));
-        let Some(Admission { user, permit, validity, end }) = &mut link.admission else { return };
-        let now = server_time(users, world, link.server);
-        let is_valid = now <= *end.get_or_insert(now + *validity) + Duration::from_secs(1);
+        let link = &mut self.links.all[id];
+        let client = link.client;
+        let users = &mut self.book.borrow_mut().users;
+        if let Some(session) = find(frame, b"\x82\x67Session").and_then(number) {
+            users.sessions.insert(session, self.clients[client].user);
+        }
+        let Some(admission) = &mut link.admission else { return };
+
+        let now = advance_server_time(users, world, link.server);
+        let end = *admission.end.get_or_insert(now + admission.validity);
+        let may_arrive = now <= end + Duration::from_secs(1) || frame.starts_with(b"\x82\x63Bye");
         world.require(
-            is_valid || frame.starts_with(b"\x82\x63Bye"),
+            may_arrive,
             HIDDEN,
-            format_args!("client {} gets a frame after its rights have ended", link.client),
+            format_args!("client {client} gets a frame after its rights have ended"),
         );
+
         // A call that was accepted under earlier rights still has its result.
-        let has_results = find(frame, b"Reply").or(find(frame, b"Holdings")).is_some();
-        let permit = if has_results { &users.first_permits[*user] } else { &*permit };
-        for area in Area::ALL.into_iter().filter(|it| !permit.shows(*it)) {
-            world.require(
-                find(frame, &area.marker()).is_none(),
-                HIDDEN,
-                format_args!("client {} gets {area:?}: {}", link.client, frame.escape_ascii()),
-            );
+        let has_results = find(frame, b"Reply").is_some() || find(frame, b"Holdings").is_some();
+        let permit =
+            if has_results { &users.first_permits[admission.user] } else { &admission.permit };
+        for area in Area::ALL {
+            if !permit.shows(area) && find(frame, &area.marker()).is_some() {
+                let text = format!("client {client} gets {area:?}: {}", frame.escape_ascii());
+                world.judge(Err(HIDDEN.violated(None, text)));
+            }
         }
     }
 
+    /// Checks that a client does not have the lease of another user.
     pub(super) fn check_lease(&mut self, world: &mut World, client: usize, view: &Node) {
-        let (lease, user) =
-            (view.status().identity.peer.incarnation.get(), self.clients[client].user);
+        let lease = lease_of(view);
+        let user = self.clients[client].user;
         let owner = *self.book.borrow_mut().users.owners.entry(Index::new(lease)).or_insert(user);
+
         let is_own = owner == user || !self.leases.contains(&lease);
         world.require(is_own, CONFINED, format_args!("client {client} has the lease of {owner:?}"));
     }
 
     /// Checks that the rights explain the latest state.
     pub(super) fn check_state(&self, world: &mut World) {
-        let (node, users) = (self.latest(), &mut self.book.borrow_mut().users);
-        let Some(values) = values(node) else {
-            return world
-                .judge(Err(TYPED.violated(None, "a stored key or value has another type")));
+        let node = self.latest();
+        let users = &mut self.book.borrow_mut().users;
+        let Some(values) = stored_values(node) else {
+            world.judge(Err(TYPED.violated(None, "a stored key or value has another type")));
+            return;
         };
-        for (area, value) in &values {
+        let count_in = |area| values.iter().filter(|stored| stored.area == area).count() as u64;
+
+        for Stored { area, value } in &values {
             let is_explained = explains(users, *area, value);
             world.require(is_explained, CONFINED, format_args!("{area:?} contains {value:?}"));
         }
-        for area in [0, 1, 2, 3].map(Area::Notes).into_iter().chain([Area::Vault]) {
-            let may_end = users.first_permits.iter().any(|it| it.allows((Verb::Write, area)));
-            let is_kept = !users.is_prepared || values.iter().any(|it| it.0 == area);
+
+        // Members have written a value to each of these areas, and never remove one.
+        for area in [Area::Notes(0), Area::Notes(1), Area::Notes(2), Area::Notes(3), Area::Vault] {
+            let may_end =
+                users.first_permits.iter().any(|permit| permit.allows((Verb::Write, area)));
+            let is_kept = !users.is_prepared || count_in(area) > 0;
             world.require(may_end || is_kept, CONFINED, format_args!("{area:?} is empty"));
         }
+
         let unknown = node.collections().find(|collection| !is_known_collection(collection.name));
         world.require(unknown.is_none(), CONFINED, format_args!("the group has {unknown:?}"));
+
         for area in [Area::Tally, Area::Bin] {
-            if values.iter().filter(|it| it.0 == area).count() as u64 >= QUOTA {
+            if count_in(area) >= QUOTA {
                 users.full_at.entry(area).or_insert(node.status().applied);
             }
         }
         note_holdings(node, users);
+    }
+
+    /// Lets all servers end the connections of a user.
+    fn disconnect(&mut self, world: &mut World, user: usize) {
+        let users = &mut self.book.borrow_mut().users;
+        users.admitted.retain(|client, _| self.clients[*client].user != Some(user));
+
+        for link in &mut self.links.all {
+            if let Some(admission) = &mut link.admission
+                && admission.user == user
+            {
+                let now = users.server_times.get(&link.server).copied().unwrap_or_default().counted;
+                admission.end = Some(admission.end.map_or(now, |end| end.min(now)));
+            }
+        }
+
+        for pid in (0..world.processes.len()).map(Pid) {
+            if world.processes[pid.0].server.is_some() {
+                world.pass(pid, Input::Client(GatewayInput::Disconnect(user.to_string())));
+            }
+        }
     }
 }
 
@@ -213,6 +212,18 @@ fn explains(users: &Users, area: Area, value: &str) -> bool {
     let is_replayed = value.starts_with(&area.marker())
         && users.replayed.iter().any(|frame| find(frame, value).is_some());
     (is_forged || is_replayed) && users.first_permits[FORGER].allows((Verb::Write, area))
+}
+
+/// Permits the tasks of the [`POLITE`] user.
+fn permit_polite_tasks(rights: Rights) -> Rights {
+    let rights = rights
+        .lock(&SEAT, MANY)
+        .work(&WORK, MANY)
+        .push(&CALLS, MANY)
+        .read(&COUNTS)
+        .push(&WORK.with_max_attempts(1_000), MANY)
+        .write(&ONLINE, MANY);
+    permit_recorded_calls(rights).configure(|limits| limits.rate = 2_000)
 }
 
 /// Permits most [recorded calls](crate::deployments::calls) on maps and queues. The others are denied, and must
@@ -234,51 +245,72 @@ fn is_known_collection(name: &str) -> bool {
 }
 
 /// Returns the time that a server has counted at least, during one of its steps. It leaves out its pauses.
-fn server_time(users: &mut Users, world: &World, pid: Pid) -> Duration {
-    let (now, (last, time)) =
-        (world.processes[pid.0].clock.now(), users.server_times.entry(pid).or_default());
-    *time += now.saturating_sub(std::mem::replace(last, now)).min(Duration::from_millis(100));
-    *time
+fn advance_server_time(users: &mut Users, world: &World, pid: Pid) -> Duration {
+    let now = world.processes[pid.0].clock.now();
+    let time = users.server_times.entry(pid).or_default();
+    time.counted += now.saturating_sub(time.clock).min(Duration::from_millis(100));
+    time.clock = now;
+    time.counted
 }
 
 /// Returns all stored values, or `None` if something cannot be decoded or cannot be found by its key.
-fn values(node: &Node) -> Option<Vec<(Area, String)>> {
+fn stored_values(node: &Node) -> Option<Vec<Stored>> {
     let mut all = Vec::new();
+    let mut add = |area, value| all.push(Stored { area, value });
+
     for entry in node.map(&NOTES).iter() {
-        let (key, value) = entry.ok()?;
-        node.map(&NOTES).get(key).ok()?.filter(|it| *it == value)?;
-        all.push(Ok((Area::Notes(key.0), value)));
+        let (key @ (prefix, _), value) = entry.ok()?;
+        if node.map(&NOTES).get(key).ok()?? != value {
+            return None;
+        }
+        add(Area::Notes(prefix), value);
     }
-    all.extend(node.map(&SEEN).iter().map(|it| it.map(|(key, it)| (Area::Seen(key), it))));
-    all.extend(node.map(&VAULT).iter().map(|it| it.map(|(_, it)| (Area::Vault, it))));
-    let area = |prefix| if prefix == 0 { Area::Tally } else { Area::Vault };
-    all.extend(node.map(&TALLY).iter().map(|it| it.map(|((prefix, it), _)| (area(prefix), it))));
-    all.extend(node.queue(&MAIL).iter().map(|it| Ok((Area::Mail, it?))));
-    all.extend(node.queue(&BIN).iter().map(|it| Ok((Area::Bin, it?))));
-    all.extend(node.jobs(&TASKS).iter().map(|it| Ok((Area::Tasks, it.value?))));
-    all.extend(node.lock(&GATE).holders().map(|it| Ok((Area::Gate, it?.value))));
-    all.into_iter().collect::<Result<_, hamok::ValueError>>().ok()
+    for entry in node.map(&SEEN).iter() {
+        let (key, value) = entry.ok()?;
+        add(Area::Seen(key), value);
+    }
+    for entry in node.map(&VAULT).iter() {
+        let (_, value) = entry.ok()?;
+        add(Area::Vault, value);
+    }
+    for entry in node.map(&TALLY).iter() {
+        // Rights only cover the prefix 0. The text in the key is what a call has stored.
+        let ((prefix, text), _) = entry.ok()?;
+        add(if prefix == 0 { Area::Tally } else { Area::Vault }, text);
+    }
+
+    for value in node.queue(&MAIL).iter() {
+        add(Area::Mail, value.ok()?);
+    }
+    for value in node.queue(&BIN).iter() {
+        add(Area::Bin, value.ok()?);
+    }
+    for job in node.jobs(&TASKS).iter() {
+        add(Area::Tasks, job.value.ok()?);
+    }
+    for holder in node.lock(&GATE).holders() {
+        add(Area::Gate, holder.ok()?.value);
+    }
+    Some(all)
 }
 
+/// Notes the claims and the lock request in a state, so that other users can try to end them.
 fn note_holdings(node: &Node, users: &mut Users) {
     let jobs = node.jobs(&TASKS);
-    let claims = jobs
-        .iter()
-        .filter_map(|it| if let JobState::Claimed(claim) = it.state { Some(claim) } else { None });
-    users.receipts = claims.flat_map(|it| jobs.claimed(it)).map(|it| it.receipt).collect();
-    users.holder = node.lock(&GATE).holders().flatten().next().map(|it| it.request);
-}
+    users.receipts.clear();
+    for job in jobs.iter() {
+        if let JobState::Claimed(claim) = job.state {
+            users.receipts.extend(jobs.claimed(claim).map(|job| job.receipt));
+        }
+    }
 
-/// Returns what follows the first occurrence of `part`.
-fn find<'a>(frame: &'a [u8], part: &[u8]) -> Option<&'a [u8]> {
-    let at = frame.windows(part.len()).position(|it| it[0] == part[0] && it == part)?;
-    Some(&frame[at + part.len()..])
+    users.holder = node.lock(&GATE).holders().flatten().next().map(|holder| holder.request);
 }
 
 /// Reads a number of CBOR below 2¹⁶.
 fn number(bytes: &[u8]) -> Option<u64> {
     match *bytes {
-        [it @ 0..24, ..] | [24, it, ..] => Some(it.into()),
+        [small @ 0..24, ..] | [24, small, ..] => Some(small.into()),
         [25, high, low, ..] => Some(u16::from_be_bytes([high, low]).into()),
         _ => None,
     }

@@ -53,14 +53,16 @@ impl Contents {
         }
         self.bytes.resize(length, 0);
         self.synced = self.synced.min(length);
-        self.gaps.retain(|_, gap| {
+
+        for gap in self.gaps.values_mut() {
             gap.bytes.end = gap.bytes.end.min(length);
-            !gap.bytes.is_empty()
-        });
+        }
+        self.gaps.retain(|_, gap| !gap.bytes.is_empty());
     }
 
     pub(super) fn sync(&mut self) {
-        (self.synced, self.before_truncation) = (self.bytes.len(), None);
+        self.synced = self.bytes.len();
+        self.before_truncation = None;
         self.gaps.retain(|_, gap| !gap.is_dirty);
     }
 
@@ -90,12 +92,16 @@ impl Contents {
         let torn = rng.between(synced as u64, length as u64) as usize;
         let kept = *rng.pick(&[synced, torn, torn, length]);
         bytes.truncate(kept);
-        if let Some(before) = before_truncation.filter(|_| rng.chance(500_000)) {
+
+        if let Some(before) = before_truncation
+            && rng.chance(500_000)
+        {
             bytes.extend(before.iter().skip(kept));
         } else if kept < length && rng.chance(500_000) {
             bytes.truncate(synced.max(kept - kept % SECTOR));
             bytes.resize(length, 0);
         }
+
         for gap in gaps.into_values() {
             let is_written = gap.is_dirty && gap.bytes.end <= kept;
             let end = gap.bytes.end.min(bytes.len());

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::mem;
 
 use hamok_server::disk::{File, Operation, Reply};
 
@@ -62,7 +61,8 @@ impl FileSystem {
             }
             Operation::Write { file, offset, ref bytes } => self.write(file, offset, bytes)?,
             Operation::Truncate { file, length } => self.truncate(file, length as usize),
-            Operation::Sync(File::Log) if mem::take(&mut self.faults.fails_sync) => {
+            Operation::Sync(File::Log) if self.faults.fails_sync => {
+                self.faults.fails_sync = false;
                 self.opened(File::Log).fail_to_sync();
                 return Err(io::Error::other("input/output error"));
             }
@@ -93,15 +93,20 @@ impl FileSystem {
     /// Loses each change that is not durable by chance, independently of the others.
     pub(super) fn power_cut(&mut self, rng: &mut Rng) {
         self.names.clone_from(&self.durable_names);
-        for change in self.changes.iter().filter(|_| rng.chance(500_000)) {
-            change.apply(&mut self.names);
+        for change in &self.changes {
+            if rng.chance(500_000) {
+                change.apply(&mut self.names);
+            }
         }
         if !self.is_durable && rng.chance(500_000) {
             self.names.clear();
         }
+
         self.is_durable |= !self.names.is_empty();
         self.sync_folder();
-        self.inodes.values_mut().for_each(|contents| contents.power_cut(rng));
+        for contents in self.inodes.values_mut() {
+            contents.power_cut(rng);
+        }
     }
 
     pub(super) fn copy(&self) -> Self {
@@ -147,8 +152,12 @@ impl FileSystem {
             return Ok(());
         }
 
-        let fitting = bytes.len().min(self.faults.free_bytes.map_or(usize::MAX, |it| it as usize));
-        self.faults.free_bytes = self.faults.free_bytes.map(|free| free - fitting as u64);
+        let mut fitting = bytes.len();
+        if let Some(free) = &mut self.faults.free_bytes {
+            fitting = fitting.min(*free as usize);
+            *free -= fitting as u64;
+        }
+
         self.opened(file).write(offset as usize, &bytes[..fitting]);
         if fitting < bytes.len() { Err(ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
@@ -165,6 +174,7 @@ impl FileSystem {
         let inode = *self.names.get(&from).ok_or(ErrorKind::NotFound)?;
         self.release(self.bytes(to.unwrap_or(from)).map_or(0, <[u8]>::len));
         self.change(Change { removed: Some(from), added: to.zip(Some(inode)) });
+
         let handle = self.handles.remove(&from);
         self.handles.retain(|file, _| Some(*file) != to);
         self.handles.extend(to.zip(handle));

@@ -6,10 +6,10 @@ mod file_system;
 #[cfg(test)]
 mod tests;
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::time::Duration;
 
-use hamok_server::disk::{self, DiskJob, Done, File, Operation};
+use hamok_server::disk::{self, DiskJob, Done, File, Operation, Reply};
 
 use self::file_system::FileSystem;
 use crate::setup::{Draws, Rng, Stream};
@@ -42,19 +42,17 @@ pub(crate) struct Timing {
 impl Folder {
     /// Returns a folder that does not exist yet.
     pub(crate) fn new(seed: u64, timing: Timing) -> Self {
-        let rng = Draws::new(seed, &[]).rng(Stream::DiskLatency, 0, 0);
-        let (files, process, operation, due, is_hung, slowness) = Default::default();
         Self {
-            files,
-            process,
-            operation,
-            due,
-            is_hung,
+            files: FileSystem::default(),
+            process: None,
+            operation: None,
+            due: None,
+            is_hung: false,
             is_copy: false,
             has_failed_sync: false,
-            slowness,
+            slowness: Duration::ZERO,
             timing,
-            rng,
+            rng: Draws::new(seed, &[]).rng(Stream::DiskLatency, 0, 0),
         }
     }
 
@@ -75,23 +73,18 @@ impl Folder {
     pub(crate) fn advance(&mut self, now: Duration) -> Vec<Done> {
         let mut done = Vec::new();
         while self.next_time().is_some_and(|due| due <= now) {
-            let process = self.process.as_mut().expect("it has jobs");
             let completed = self.operation.take();
-            if let Some(operation) = &completed {
-                // After an error of its disk, a file system may refuse further changes.
-                let is_refused = self.has_failed_sync
-                    && matches!(operation, Operation::Truncate { .. })
-                    && self.rng.chance(500_000);
-                let result = if is_refused {
-                    Err(ErrorKind::ReadOnlyFilesystem.into())
-                } else {
-                    self.files.perform(operation)
-                };
-                self.has_failed_sync = matches!(operation, Operation::Sync(_)) && result.is_err();
+            let result = completed.as_ref().map(|operation| self.perform(operation));
+
+            let process = self.process.as_mut().expect("it has jobs");
+            if let Some(result) = result {
                 process.complete(result);
             }
             self.operation = process.next_operation();
-            done.extend(std::iter::from_fn(|| process.next_done()));
+            while let Some(job) = process.next_done() {
+                done.push(job);
+            }
+
             self.due = self.duration().map(|duration| now + duration);
             if completed == Some(Operation::Unlock) {
                 self.process = None;
@@ -102,15 +95,19 @@ impl Folder {
 
     /// Ends the process. The page cache survives, with any part of the operation in progress.
     pub(crate) fn kill(&mut self) {
-        if let Some(mut operation) = self.operation.take().filter(|_| self.rng.chance(500_000)) {
+        if let Some(mut operation) = self.operation.take()
+            && self.rng.chance(500_000)
+        {
             if let Operation::Write { bytes, .. } = &mut operation {
                 bytes.truncate(self.rng.between(0, bytes.len() as u64) as usize);
             }
             // No process receives the result.
             let _ = self.files.perform(&operation);
         }
+
         self.files.unlock();
-        (self.process, self.due) = (None, None);
+        self.process = None;
+        self.due = None;
     }
 
     /// Ends the process, and loses any part of what is not durable.
@@ -131,7 +128,8 @@ impl Folder {
 
     /// Flips a bit of the log. Returns false if there is none.
     pub(crate) fn damage(&mut self) -> bool {
-        self.files.contents_mut(File::Log).is_some_and(|log| log.flip_bit(&mut self.rng))
+        let Some(log) = self.files.contents_mut(File::Log) else { return false };
+        log.flip_bit(&mut self.rng)
     }
 
     /// Ends the process, and removes the folder.
@@ -177,19 +175,35 @@ impl Folder {
         self.files.bytes(File::Log).map(hamok::Stored::decode)
     }
 
+    fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
+        // After an error of its disk, a file system may refuse further changes.
+        let is_refused = self.has_failed_sync
+            && matches!(operation, Operation::Truncate { .. })
+            && self.rng.chance(500_000);
+        let result = if is_refused {
+            Err(ErrorKind::ReadOnlyFilesystem.into())
+        } else {
+            self.files.perform(operation)
+        };
+
+        self.has_failed_sync = matches!(operation, Operation::Sync(_)) && result.is_err();
+        result
+    }
+
     /// Draws the duration of the operation in progress.
     fn duration(&mut self) -> Option<Duration> {
         let operation = self.operation.as_ref()?;
         if let Operation::Wait(duration) = operation {
             return Some(*duration);
         }
+
         let syncs = matches!(
             operation,
             Operation::Sync(_) | Operation::SyncFolder | Operation::SyncParents
         );
         let longest = if syncs { self.timing.sync } else { self.timing.operation };
         let time = Duration::from_nanos(self.rng.between(0, longest.as_nanos() as u64));
-        Some(time + self.slowness * u32::from(syncs))
+        Some(if syncs { time + self.slowness } else { time })
     }
 }
 

@@ -56,12 +56,20 @@ impl Machine {
     /// Starts a server that writes all the time, and returns during its file operation with this number.
     fn run(&mut self, operations: u64) -> Result<(), Error> {
         let mut process = self.start();
-        (0..operations).try_for_each(|_| self.advance(&mut process))
+        self.advance_by(&mut process, operations)
+    }
+
+    fn advance_by(&mut self, process: &mut Process, operations: u64) -> Result<(), Error> {
+        for _ in 0..operations {
+            self.advance(process)?;
+        }
+        Ok(())
     }
 
     /// Runs a server until it has acknowledged this many calls, and kills it.
     fn write(&mut self, calls: u64) -> Result<(), Error> {
-        let (mut process, end) = (self.start(), self.calls + calls);
+        let mut process = self.start();
+        let end = self.calls + calls;
         while !process.is_ready || self.calls - (process.calls.len() as u64) < end {
             self.advance(&mut process)?;
         }
@@ -71,11 +79,14 @@ impl Machine {
 
     fn start(&mut self) -> Process {
         let mut settings = Settings::new("a:1");
-        (settings.has_disk, settings.recover) = (true, self.recover);
+        settings.has_disk = true;
+        settings.recover = self.recover;
         if self.has_short_log {
             settings.configure(|config| config.max_log_entries = 9);
         }
-        let (nanos, random) = (Arc::clone(&self.nanos), [(); 32].map(|()| self.rng.raw() as u8));
+
+        let random = [(); 32].map(|()| self.rng.raw() as u8);
+        let nanos = Arc::clone(&self.nanos);
         let clock = Arc::new(move || Duration::from_nanos(nanos.load(Relaxed)));
         let server = Server::new(settings, random, clock, Waker::noop().clone());
         let server = server.expect("the settings are valid");
@@ -85,7 +96,8 @@ impl Machine {
     /// Steps a server until a file operation completes.
     fn advance(&mut self, process: &mut Process) -> Result<(), Error> {
         for _ in 0..1000 {
-            let (now, mut outputs) = (Duration::from_nanos(self.nanos.load(Relaxed)), Vec::new());
+            let now = Duration::from_nanos(self.nanos.load(Relaxed));
+            let mut outputs = Vec::new();
             let wait = process.server.step(&mut process.inputs, &mut outputs);
             for output in outputs {
                 if let Output::Disk(job) = output {
@@ -96,10 +108,12 @@ impl Machine {
                     return result;
                 }
             }
+
             let wait = if self.call(process) { Duration::from_micros(50) } else { wait };
             let due = self.folder.next_time();
             let next = due.map_or(now + wait, |due| due.min(now + wait));
             self.nanos.store(next.as_nanos() as u64, Relaxed);
+
             let completes = due == Some(next) && self.folder.operation.is_some();
             process.inputs.extend(self.folder.advance(next).into_iter().map(Input::Disk));
             if completes {
@@ -120,20 +134,29 @@ impl Machine {
             }
             let starts = status.identity.life.number();
             assert!(starts > self.starts, "the number of the start {starts} is used twice");
-            (self.starts, process.is_ready) = (starts, true);
+            self.starts = starts;
+            process.is_ready = true;
+
             for (key, text) in self.acknowledged.iter().filter(|_| self.keys.is_none()) {
                 let found = handle.read(|view| view.map(&TEXTS).get(key)).expect("it is a text");
                 assert_eq!(found.as_ref(), Some(text), "the acknowledged key {key} is lost");
             }
         }
-        let acknowledged = &mut self.acknowledged;
-        process.calls.retain_mut(|it| it.try_take().map(|set| acknowledged.extend(set)).is_none());
+
+        for mut call in std::mem::take(&mut process.calls) {
+            match call.try_take() {
+                Some(written) => self.acknowledged.extend(written),
+                None => process.calls.push(call),
+            }
+        }
         if process.calls.len() == 3 {
             return false;
         }
+
         self.calls += 1;
         let key = self.calls % self.keys.unwrap_or(u64::MAX);
-        let (handle, text) = (handle.clone(), "x".repeat(self.rng.magnitude(1, 900) as usize));
+        let text = "x".repeat(self.rng.magnitude(1, 900) as usize);
+        let handle = handle.clone();
         process.calls.push(Pending::new(async move {
             handle.call(TEXTS.set(key, &text)).await.ok().map(|_| (key, text))
         }));
@@ -213,7 +236,7 @@ fn a_start_after_a_failed_sync_survives_a_power_cut() {
             machine.advance(&mut process).expect("it runs");
         }
         machine.folder.files.faults.fails_sync = true;
-        let failed = (0..OPERATIONS).try_for_each(|_| machine.advance(&mut process));
+        let failed = machine.advance_by(&mut process, OPERATIONS);
         assert!(matches!(failed, Err(Error::Disk(DiskError::File { .. }))), "{failed:?}");
     });
 }

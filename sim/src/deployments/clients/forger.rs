@@ -1,0 +1,86 @@
+//! Alters the frames of the client whose user is the [`FORGER`].
+
+use hamok::Bytes;
+
+use super::fleet::Fleet;
+use super::permits::FORGER;
+use crate::setup::Rng;
+
+impl Fleet {
+    /// Returns what is sent in place of the frame of a client.
+    pub(super) fn forge(&mut self, client: usize, frame: &Bytes) -> Vec<Bytes> {
+        if self.clients[client].user != Some(FORGER) {
+            self.overheard = frame.clone();
+            return vec![frame.clone()];
+        }
+        if find(frame, b"Resume").is_some() && self.rng.chance(500_000) {
+            return vec![self.forged_resume()];
+        }
+
+        let rng = &mut self.rng;
+        let mut bytes = frame.to_vec();
+        let at = rng.below(bytes.len());
+        // Calls are altered more often than other frames.
+        let choices = if find(frame, b"Call").is_some() { 20 } else { 100 };
+        match rng.below(choices) {
+            0 => bytes.truncate(at),
+            1 => bytes = (0..at).map(|_| rng.raw() as u8).collect(),
+            2 | 3 => bytes[at] ^= 1 << rng.below(8),
+            4..8 => replace_small_number(&mut bytes[at..], rng),
+            8 => return vec![frame.clone(); rng.magnitude(2, 100) as usize],
+            9 | 10 => {
+                self.book.borrow_mut().users.replayed.push(self.overheard.clone());
+                return vec![self.overheard.clone(), frame.clone()];
+            }
+            11 | 12 => insert_huge_numbers(&mut bytes, at, rng),
+            _ => {}
+        }
+        vec![bytes.into()]
+    }
+
+    /// Asks for the whole history of several collections, and for the lease of anybody.
+    fn forged_resume(&mut self) -> Bytes {
+        let mut leases = Vec::from_iter(self.leases.iter().copied());
+        leases.push(1);
+
+        let mut frame =
+            b"\x84\x66Resume\x00\x83\x82\x65vault\x40\x82\x64mail\x40\x82\x65notes\x41".to_vec();
+        let prefix = self.rng.below(4) as u8;
+        frame.push(prefix);
+        frame.extend(long_number(*self.rng.pick(&leases)));
+        frame.into()
+    }
+}
+
+/// Returns what follows the first occurrence of `part`.
+pub(super) fn find<'a>(frame: &'a [u8], part: &[u8]) -> Option<&'a [u8]> {
+    // Comparing the first byte separately is faster.
+    let at = frame.windows(part.len()).position(|window| window[0] == part[0] && window == part)?;
+    Some(&frame[at + part.len()..])
+}
+
+/// Small numbers are ids, prefixes, counts and times. The frame mostly remains valid.
+fn replace_small_number(bytes: &mut [u8], rng: &mut Rng) {
+    if let Some(number) = bytes.iter_mut().find(|byte| **byte < SMALL_NUMBERS) {
+        *number = rng.below(SMALL_NUMBERS.into()) as u8;
+    }
+}
+
+/// Replaces two equal numbers in a row, which may be those of a command in its session, or else the bytes at
+/// `fallback`.
+fn insert_huge_numbers(bytes: &mut Vec<u8>, fallback: usize, rng: &mut Rng) {
+    let limit = *rng.pick(&[1 << 62, 1 << 63, u64::MAX]);
+    let huge = long_number(limit - rng.between(0, 1));
+
+    let pair = bytes.windows(2).position(|pair| pair[0] < SMALL_NUMBERS && pair[0] == pair[1]);
+    let start = pair.unwrap_or(fallback);
+    bytes.splice(start..bytes.len().min(start + 2), huge.repeat(2));
+}
+
+/// Encodes a number as CBOR with eight bytes.
+fn long_number(number: u64) -> Vec<u8> {
+    [&[0x1b][..], &number.to_be_bytes()].concat()
+}
+
+/// CBOR encodes the numbers below this one as a single byte.
+const SMALL_NUMBERS: u8 = 24;

@@ -1,0 +1,52 @@
+//! Turns a scenario with whole servers into the [`Plan`] of a run.
+
+use super::plan::Plan;
+use super::profile::Profile;
+use super::random::{Draws, Stream};
+use super::servers::{self, Scenario, ServerSetup};
+use super::settings::Settings;
+use super::time::SimTime;
+
+impl Scenario {
+    /// Returns the plan of a seed. Only the step limit and the unchecked invariants of `settings` apply.
+    #[must_use]
+    pub fn plan(self, settings: &Settings, seed: u64) -> Plan {
+        let drawn = servers::Plan::draw(&mut Draws::new(seed, &[]).rng(Stream::Plan, 0, 0));
+        let (deployment, recovery_time) = match self {
+            Self::Deployments => (drawn, RECOVERY_OF_SERVERS),
+            Self::Clients | Self::Rights => (drawn.for_clients(), RECOVERY_OF_CLIENTS),
+        };
+
+        let calm = Settings {
+            profile: Profile::Calm,
+            clients: Some(0),
+            time: SimTime::ZERO,
+            operations: 0,
+            steps: settings.steps,
+            unchecked: settings.unchecked.clone(),
+            ..Settings::new()
+        };
+        let mut plan = Plan::draw(&calm, seed);
+        plan.set_servers(ServerSetup { scenario: self, deployment, recovery_time });
+        plan
+    }
+}
+
+impl Plan {
+    /// Returns the scenario, if this is a run of whole servers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn scenario(&self) -> Option<Scenario> {
+        self.servers.map(|servers| servers.scenario)
+    }
+
+    pub(crate) fn set_servers(&mut self, servers: ServerSetup) {
+        self.nodes = servers.deployment.size as u64;
+        self.spares = 0;
+        self.servers = Some(servers);
+    }
+}
+
+const RECOVERY_OF_SERVERS: u64 = 30_000_000;
+/// Two of the longest waits before a connection, on a slow clock.
+const RECOVERY_OF_CLIENTS: u64 = 90_000_000;
