@@ -243,6 +243,19 @@ fn a_time_that_decreases_counts_as_the_last_one() {
 }
 
 #[test]
+fn a_connection_whose_number_is_reused_is_closed_and_replaced() {
+    let mut group = Group::of_servers();
+    let connections = Vec::from_iter(group.ends.keys().copied());
+    for (server, connection) in connections {
+        group.step(server, Input::Accepted(connection, "elsewhere".into()));
+    }
+    group.run_for(5);
+
+    assert!(group.count(0, "the adapter has reused its number") > 0);
+    assert_eq!(group.call(0, SCORES.set("ada", 7)), None);
+}
+
+#[test]
 fn a_leader_that_has_left_stops_and_the_others_continue() {
     let mut group = Group::of_servers();
     let leader = group.leader();

@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, BytesMut};
 use hamok::MAX_ENVELOPE_BYTES;
 
 use crate::machine::context::Context;
-use crate::machine::io::{Access, Cause, Connection, Lookup, Output};
+use crate::machine::io::{Access, Cause, Connection, Level, Lookup, Output};
 
 /// The connections and the lookups of one endpoint.
 #[derive(Default)]
@@ -125,13 +125,30 @@ impl Sockets {
     }
 
     pub(super) fn connect(&mut self, context: &mut Context, address: &str, target: &str) -> Socket {
-        let connection = Connection(self.next_id());
+        // An adapter may have given an even number to an accepted connection.
+        let mut connection = Connection(self.next_id());
+        while self.connections.contains_key(&connection) {
+            connection = Connection(self.next_id());
+        }
+
         context.outputs.push(Output::Connect {
             connection,
             address: address.to_owned(),
             target: target.to_owned(),
         });
         self.adopt(connection)
+    }
+
+    /// Returns a connection that the adapter has accepted. If its number is in use, closes that number instead,
+    /// since the bytes of two connections would mix.
+    pub(super) fn accept(&mut self, context: &mut Context, id: Connection) -> Option<Socket> {
+        let Some(state) = self.connections.get_mut(&id) else { return Some(self.adopt(id)) };
+
+        state.failure.get_or_insert(Cause::Unreachable("its number was used again".into()));
+        let text = format!("closed a connection, since the adapter has reused its number {}", id.0);
+        context.log(Level::Warn, text);
+        context.outputs.push(Output::Close(id));
+        None
     }
 
     pub(super) fn adopt(&mut self, id: Connection) -> Socket {

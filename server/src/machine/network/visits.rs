@@ -47,12 +47,13 @@ const MAX_WARNINGS: usize = 256;
 
 impl Visits {
     pub(super) fn accept(&mut self, network: &mut Network, connection: Connection, from: String) {
+        let Some(socket) = network.sockets.accept(&mut network.context, connection) else { return };
+
         if self.open.len() == MAX_VISITS {
             self.open.remove(0);
         }
         debug_assert!(self.open.len() < MAX_VISITS, "only this function adds visits");
 
-        let socket = network.sockets.adopt(connection);
         let deadline = network.context.now + HANDSHAKE_TIMEOUT;
         self.open.push(Visit { socket, from, deadline, gate: None, is_welcome: false });
     }
