@@ -196,6 +196,20 @@ const NEVER_STARTS: u32 = u32::MAX;
 mod tests {
     use super::*;
     use crate::Cluster;
+    use crate::log::Payload;
+    use crate::types::Versions;
+
+    #[test]
+    fn a_log_that_begins_with_an_unknown_format_version_is_unsupported() {
+        let mut stored = Cluster::new(1).unwrap().node(1).stored();
+        stored.entries.truncate(1);
+        let Payload::Founding(founding) = &mut stored.entries[0].payload else { unreachable!() };
+        let versions = Versions { format: 181, schema: 0 };
+        founding.configuration = founding.configuration.clone().with_versions(versions);
+
+        let unsupported = ImageError::Unsupported(GroupVersion::Format(181));
+        assert_eq!(Image::of_stored(stored).err(), Some(unsupported));
+    }
 
     #[test]
     fn a_snapshot_whose_state_has_another_digest_is_invalid() {

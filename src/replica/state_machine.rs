@@ -298,15 +298,12 @@ impl StateMachine {
             Payload::Noop => applied.expired = self.state.advance(index),
             Payload::Time(ticks) => applied.changes = self.state.pass_time(index, *ticks),
             Payload::Members(configuration) => {
-                let group = configuration.versions();
-                if let Some(version) = group.unsupported_by(self.limits.versions) {
-                    self.halted = true;
-                    return Err(version);
-                }
+                self.halt_unless_supported(configuration.versions())?;
                 applied.changes = self.state.set_members(index, (**configuration).clone());
                 applied.expired = self.state.advance(index);
             }
             Payload::Founding(founding) => {
+                self.halt_unless_supported(founding.configuration.versions())?;
                 self.state.set_limits(founding.sessions, founding.remote_queue);
                 self.state.set_lock_timeout(founding.lock_timeout);
                 self.state.set_members(index, founding.configuration.clone());
@@ -336,6 +333,12 @@ impl StateMachine {
         }
         self.begin_snapshot_if_due();
         Ok(())
+    }
+
+    fn halt_unless_supported(&mut self, group: Versions) -> Result<(), GroupVersion> {
+        let Some(version) = group.unsupported_by(self.limits.versions) else { return Ok(()) };
+        self.halted = true;
+        Err(version)
     }
 
     /// Freezes the state for a snapshot if enough entries were applied since the last one.
