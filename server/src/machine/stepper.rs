@@ -6,6 +6,7 @@
 //! 2. `requests` before each step of the node, and `observe` for each output of that step;
 //! 3. `flush` after the last step.
 
+use std::mem;
 use std::time::Duration;
 
 use hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewayStatus, Goodbye};
@@ -91,11 +92,10 @@ impl Stepper {
             self.inputs.push(hamok::Input::Request(id, request));
         }
 
-        let traced_inputs = (context.is_traced && self.has_inputs()).then(|| self.inputs.clone());
-        self.due = slot.step(&mut self.ticker, &mut self.inputs, &mut self.of_node);
-        if let Some(inputs) = traced_inputs {
-            let step = NodeStep { inputs, outputs: self.of_node.clone(), after: slot.status() };
-            context.trace(|| Trace::Stepped(Box::new(step)));
+        if context.is_traced {
+            self.step_traced(slot, context);
+        } else {
+            self.due = slot.step(&mut self.ticker, &mut self.inputs, &mut self.of_node);
         }
 
         match &mut self.gateway {
@@ -103,6 +103,24 @@ impl Stepper {
                 outputs.extend(self.of_node.drain(..).filter_map(|output| gateway.observe(output)));
             }
             None => outputs.append(&mut self.of_node),
+        }
+    }
+
+    /// Reports the ticks and what follows them as two steps, so that checkers see the status between them. That
+    /// changes nothing for the node, which finishes a tick before it takes the next input.
+    fn step_traced(&mut self, slot: &mut impl Slot, context: &mut Context) {
+        let last_tick =
+            self.inputs.iter().rposition(|input| matches!(input, hamok::Input::Tick(_)));
+        let rest = self.inputs.split_off(last_tick.map_or(0, |position| position + 1));
+
+        for inputs in [mem::take(&mut self.inputs), rest] {
+            let mut outputs = Vec::new();
+            self.due = slot.step(&mut self.ticker, &mut inputs.clone(), &mut outputs);
+            self.of_node.extend(outputs.iter().cloned());
+            if !inputs.is_empty() {
+                let step = NodeStep { inputs, outputs, after: slot.status() };
+                context.trace(|| Trace::Stepped(Box::new(step)));
+            }
         }
     }
 

@@ -176,7 +176,7 @@ impl Decision<'_> {
         let timeout = self.config.election_timeout.get();
         let is_false = |output: &&Output| match output {
             Output::Event(Event::PeerUnresponsive { peer }) => {
-                self.leader.is_active(*peer, timeout) && !self.replies_after_tick(*peer)
+                self.leader.is_active(*peer, timeout)
             }
             Output::Send(envelope) if envelope.kind() == "AdminReply" => {
                 envelope.to_string().contains("no majority")
@@ -189,13 +189,6 @@ impl Decision<'_> {
             | Output::Remote(_) => false,
         };
         self.step.outputs.iter().find(is_false).map(|it| format!("the members reply, but: {it}"))
-    }
-
-    /// Returns whether the step has a message of this member after a tick. The node has processed the tick first.
-    fn replies_after_tick(&self, peer: Peer) -> bool {
-        let inputs = self.step.inputs.iter();
-        let mut later = inputs.skip_while(|input| !matches!(input, hamok::Input::Tick(_)));
-        later.any(|input| matches!(input, hamok::Input::Receive(envelope) if envelope.from().peer == peer))
     }
 
     /// A requested change that only takes votes away could neither complete nor be reverted, if most
