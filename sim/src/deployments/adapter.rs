@@ -137,8 +137,8 @@ impl World {
         let process = &mut self.processes[pid.0];
         process.counters = start.status.counters;
         process.led_term = None;
-        let is_copy = process.folder.is_some_and(|folder| self.folders[folder.0].is_copy());
-        self.audit.on_start(pid, start, is_copy)
+        process.is_copy = process.folder.is_some_and(|folder| self.folders[folder.0].is_copy());
+        self.audit.on_start(pid, start, process.is_copy)
     }
 
     fn on_node_step(&mut self, pid: Pid, step: &NodeStep) {

@@ -22,6 +22,7 @@ pub(super) struct Calls {
     records: Rc<RefCell<Records>>,
     /// The time of the world, in nanoseconds.
     time: Arc<AtomicU64>,
+    is_recorded: bool,
 }
 
 #[derive(Debug, Default)]
@@ -38,7 +39,13 @@ struct Records {
 
 impl Calls {
     pub(super) fn new(time: &Arc<AtomicU64>) -> Self {
-        Self { records: Rc::default(), time: Arc::clone(time) }
+        Self { records: Rc::default(), time: Arc::clone(time), is_recorded: true }
+    }
+
+    /// Returns the calls of a server that runs from a copied folder. They enter no history: the copy of an only
+    /// voter has the id of its group, and executes calls that the group never sees.
+    pub(super) fn of_copy(&self) -> Self {
+        Self { is_recorded: false, ..self.clone() }
     }
 
     pub(super) fn histories(&self) -> Ref<'_, BTreeMap<GroupId, History>> {
@@ -124,6 +131,10 @@ impl Calls {
     }
 
     fn record(&self, group: GroupId, add: impl FnOnce(&mut History, Moment)) {
+        if !self.is_recorded {
+            return;
+        }
+
         // A history has only the time of its events.
         let at = SimTime::from_micros(self.time.load(Ordering::Relaxed) / 1_000);
         let records = &mut *self.records.borrow_mut();

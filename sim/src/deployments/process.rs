@@ -19,6 +19,8 @@ pub(super) struct Process {
     pub(super) address: String,
     pub(super) host: usize,
     pub(super) folder: Option<FolderId>,
+    /// Whether its node has started from a copied folder.
+    pub(super) is_copy: bool,
     /// `None` once the process has ended.
     pub(super) server: Option<Server>,
     pub(super) handle: Option<Handle>,
@@ -96,6 +98,7 @@ impl Process {
             folder,
             stopped: server.as_ref().err().cloned().map(Err),
             server: server.ok(),
+            is_copy: false,
             handle: None,
             sockets: BTreeMap::new(),
             inputs: Vec::new(),

@@ -51,7 +51,8 @@ impl Load {
 
         let handle = node.clone();
         let goes_on = move || !handle.is_replaced();
-        process.spawn(self.calls.clone().make((**node).clone(), self.rng.fork(), 6_000, goes_on));
+        let calls = if process.is_copy { self.calls.of_copy() } else { self.calls.clone() };
+        process.spawn(calls.make((**node).clone(), self.rng.fork(), 6_000, goes_on));
     }
 }
 
