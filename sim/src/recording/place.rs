@@ -17,13 +17,13 @@ pub(crate) enum Place {
     Run,
 }
 
-/// Shown as `n1`, `c1`, `app1` or `cl1`.
+/// Shown as `n1`, `c1`, `a1` or `cl1`.
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Node(node) => write!(f, "{node}"),
             Self::Client(number) => write!(f, "c{number}"),
-            Self::Application(node) => write!(f, "app{}", node.get()),
+            Self::Application(node) => write!(f, "a{}", node.get()),
             Self::GatewayClient(number) => write!(f, "cl{number}"),
             Self::Run => f.write_str("run"),
         }

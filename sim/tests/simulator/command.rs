@@ -87,7 +87,7 @@ fn a_failing_run_of_servers_is_shrunk_replayed_and_drawn() {
     let (code, again) = json_of("replay hasty/hasty.small.json --shrink-steps 0 --html hasty.html");
     assert_eq!((code, &again["step"]), (Some(1), &shrunk["smaller"]["steps"]), "{again}");
     let page = fs::read_to_string(scratch("hasty.html")).expect("the page is written");
-    assert!(page.contains("violation: "));
+    assert!(page.contains("violation: ") && page.contains(r#""about":"the notices"#));
 
     schedule["plan"]["unchecked"] = serde_json::json!(["CL"]);
     fs::write(scratch("hasty.json"), schedule.to_string()).expect("it can be written");

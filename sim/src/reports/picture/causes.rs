@@ -25,6 +25,8 @@ pub(super) struct Causes {
     pub(super) messages: Vec<bool>,
     /// The row of the violation. All of it is a cause.
     violation: Option<usize>,
+    /// Whether the notices of servers are causes, because the violation names nothing else.
+    follows_notices: bool,
 }
 
 /// What a violation concerns.
@@ -51,6 +53,8 @@ impl Causes {
             Invariant::APPLICATION => Subject::of_application(recording),
             _ => Subject { quorum, ..Subject::of(recording, &violation.text) },
         };
+        let follows_notices = subject == Subject::default()
+            && recording.notes(0).any(|note| note.topic == Topic::Notices);
         let past = past(recording, quorum);
         let mut positions: BTreeMap<Place, Positions> = BTreeMap::new();
         let mut messages = vec![false; recording.messages.len()];
@@ -63,7 +67,7 @@ impl Causes {
             for line in &row.lines {
                 is_cause |= match line {
                     Line::Note(Note { topic: Topic::Faults, .. }) => needs_faults,
-                    Line::Note(Note { topic: Topic::Notices, .. }) => subject == Subject::default(),
+                    Line::Note(Note { topic: Topic::Notices, .. }) => follows_notices,
                     Line::Note(note) => subject.contains(note),
                     Line::Sends(sent) => {
                         let message = &recording.messages[*sent];
@@ -82,7 +86,7 @@ impl Causes {
                 positions.insert(row.place, state.positions);
             }
         }
-        Self { subject, rows, messages, violation: recording.violation }
+        Self { subject, rows, messages, violation: recording.violation, follows_notices }
     }
 
     /// Returns whether a note in this row is a cause. One without a subject belongs to its row.
@@ -97,6 +101,9 @@ impl Causes {
         let Subject { keys, entries, terms, quorum, data } = &self.subject;
         if *data {
             return Some("changes of data".to_owned());
+        }
+        if self.follows_notices {
+            return Some("the notices of the servers".to_owned());
         }
         let kind = |key: &str| if key.contains('.') { "key" } else { "collection" };
         let keys: Vec<String> = keys.iter().map(|key| format!("the {} {key}", kind(key))).collect();

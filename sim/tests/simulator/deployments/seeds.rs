@@ -34,7 +34,7 @@ fn the_picture_has_lanes_with_short_names() {
     let report = run(simulation(Scenario::Clients, 1, 1_000).record_steps(), false).report;
     let text = Picture { report: &report, command: "" }.to_string();
 
-    for part in [" s n1\n", " s app1\n", " s cl0\n", "→ n1 c", "role: leader", "runs as n1#"] {
+    for part in [" s n1\n", " s a1\n", " s cl0\n", "→ n1 c", "role: leader", "runs as n1#"] {
         assert!(text.contains(part), "{part:?} is missing");
     }
     let is_long_id =
@@ -62,7 +62,7 @@ fn a_failing_run_becomes_smaller() {
 /// Returns a deployment whose servers must be ready as soon as the faults end.
 fn without_time_to_recover(seed: u64) -> Schedule {
     let mut settings = Settings::new();
-    settings.steps = Some(1_500);
+    settings.steps = Some(300);
     let schedule = Schedule::new(seed, Scenario::Deployments.plan(&settings, seed));
 
     let mut file = serde_json::to_value(schedule).expect("it can be serialized");
