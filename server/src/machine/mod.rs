@@ -82,7 +82,9 @@
 //! # }
 //! ```
 //!
-//! [The contract of an adapter](crate#the-contract-of-an-adapter) applies to a machine, too.
+//! [The contract of an adapter](crate#the-contract-of-an-adapter) applies to a machine, too. It names the outputs for
+//! a disk, clients and operators. The command `hamok` only administers servers whose adapter serves operators, as
+//! `hamok-tokio` does.
 //!
 //! # What a handle does, on a machine
 //!
