@@ -24,7 +24,7 @@ pub fn swarm(
     })
 }
 
-/// Runs the default swarm. [`Mixture::of`] selects the profiles of each seed.
+/// Runs the default swarm. `Mixture::of` selects the profiles of each seed.
 pub fn mixed_swarm(
     all: &Swarm,
     stopwatch: &dyn Stopwatch,
