@@ -1,6 +1,6 @@
 //! Executes a run in its world: that of nodes, or that of whole servers.
 
-use hamok_sim::deployments::{self, Run, Scenario};
+use hamok_sim::deployments::{self, Scenario, Simulated};
 use hamok_sim::history::{History, Tally};
 use hamok_sim::{Plan, Report, Schedule, Settings};
 
@@ -36,8 +36,8 @@ pub(super) fn execute(schedule: &Schedule, options: Options) -> Execution {
     }
 
     if schedule.plan.scenario().is_some() {
-        let Run { report, history, tally, trace } =
-            deployments::run(simulation, options.is_verbose);
+        let Simulated { report, history, tally, trace } =
+            deployments::simulate(simulation, options.is_verbose);
         return Execution { report, history, tally, log: Some(trace) };
     }
     let (report, clients) = simulation.run_clients();

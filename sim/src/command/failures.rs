@@ -44,7 +44,7 @@ pub(super) fn save_smaller(
     }
     eprintln!("seed {} failed; searching for a smaller run with this failure", report.seed);
     let run = |simulation: Simulation| match report.plan.scenario() {
-        Some(_) => deployments::run(simulation, false).report,
+        Some(_) => deployments::simulate(simulation, false).report,
         None => simulation.run_clients().0,
     };
     let shrunk = shrink(report, &run, steps);

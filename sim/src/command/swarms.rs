@@ -27,7 +27,7 @@ pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
             bar.inc(1);
         };
         if let Some(scenario) = scenario {
-            return deployments::swarm(scenario, swarm, time, go_on, &done);
+            return deployments::observed_swarm(scenario, swarm, time, go_on, &done);
         }
         if arguments.settings.is_default() {
             return mixed_swarm(swarm, time, go_on, &done);
@@ -86,7 +86,7 @@ fn save_failures(
     let (mut files, mut shrunk) = (Vec::new(), None);
     let (folder, steps) = (&arguments.output.out, arguments.shrinking.shrink_steps);
     for failure in report.failures.iter().take(SAVED) {
-        let scenario = Scenario::of_command(&failure.command);
+        let scenario = Scenario::of(failure);
         let schedule = schedule_of(scenario, &swarm.settings, failure.seed);
         let execution = execute(&schedule, Options::default());
         files.extend(failures::save(folder, &execution)?);

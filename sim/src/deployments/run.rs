@@ -10,15 +10,25 @@ use super::{checks, clients};
 use crate::checkers::{ServerGroup, for_servers};
 use crate::coverage::{Coverage, Usage};
 use crate::history::{History, Tally};
-use crate::observation::Invariant;
+use crate::observation::{Invariant, Violation};
 use crate::setup::servers::{Plan, Scenario, ServerSetup};
-use crate::setup::{Draws, Stream};
+use crate::setup::{Draws, Settings, Stream};
 use crate::simulation::{Report, RunVerdict, Simulation};
 use crate::world::catch_panic;
 
-/// The result of a random run.
+/// The verdict and the trace of a seed.
 #[derive(Debug)]
 pub struct Run {
+    pub violation: Option<Violation>,
+    /// The notices of all servers, the faults, and the actions of the operator.
+    pub trace: String,
+    pub hash: u64,
+    pub ended: Duration,
+}
+
+/// All results of a random run.
+#[derive(Debug)]
+pub struct Simulated {
     pub report: Report,
     /// The recorded calls in the first group that got any.
     pub history: History,
@@ -28,12 +38,25 @@ pub struct Run {
     pub trace: String,
 }
 
+/// [Simulates](simulate) a seed with the default settings.
+#[must_use]
+pub fn run(scenario: Scenario, seed: u64, is_verbose: bool) -> Run {
+    let simulation = Simulation::new(seed).plan(scenario.plan(&Settings::new(), seed));
+    let Simulated { report, trace, .. } = simulate(simulation, is_verbose);
+    Run {
+        violation: report.verdict.violation().cloned(),
+        trace,
+        hash: report.trace_hash,
+        ended: Duration::from_micros(report.ended.at.micros()),
+    }
+}
+
 /// Executes a run. With `is_verbose`, the trace also contains the events of all nodes and each notice.
 ///
 /// # Panics
 /// If the plan of the run is not that of a [`Scenario`].
 #[must_use]
-pub fn run(simulation: Simulation, is_verbose: bool) -> Run {
+pub fn simulate(simulation: Simulation, is_verbose: bool) -> Simulated {
     let plan = simulation.complete_plan();
     let setup = plan.servers.expect("the run has whole servers");
 
@@ -69,7 +92,7 @@ pub fn run(simulation: Simulation, is_verbose: bool) -> Run {
         invariants,
         recording: recording.unwrap_or_default(),
     };
-    Run {
+    Simulated {
         report,
         history: world.calls.first_history(),
         tally: world.calls.tally(),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::run::{Run, run};
+use super::run::{Simulated, simulate};
 use crate::checkers::same_trace;
 use crate::setup::servers::Scenario;
 use crate::simulation::{
@@ -11,6 +11,17 @@ use crate::simulation::{
 
 /// Runs the seeds of a swarm with whole servers. See [`Swarm::run`].
 pub fn swarm(
+    scenario: Scenario,
+    swarm: &Swarm,
+    stopwatch: &dyn Stopwatch,
+    go_on: &(dyn Fn() -> bool + Sync),
+    done: &(dyn Fn() + Sync),
+) -> SwarmReport {
+    observed_swarm(scenario, swarm, stopwatch, go_on, &|_| done())
+}
+
+/// Like [`swarm`], but passes the result of each seed to `done`.
+pub fn observed_swarm(
     scenario: Scenario,
     swarm: &Swarm,
     stopwatch: &dyn Stopwatch,
@@ -73,12 +84,22 @@ pub fn summarize(report: &Report, wall: u64, command: &str) -> SwarmReport {
 
     if is_repeated(seed) {
         summary.repeated = 1;
-        let second = run(Schedule::of(report).simulation(), false).report;
+        let second = simulate(Schedule::of(report).simulation(), false).report;
         if let Err(violation) = same_trace(report.trace_hash, second.trace_hash) {
             summary.nondeterministic.push(result(violation.to_string()));
         }
     }
     summary
+}
+
+impl Scenario {
+    /// Returns the scenario of a failure in a [`mixed_swarm`], if it had one.
+    #[must_use]
+    pub fn of(failure: &SeedResult) -> Option<Self> {
+        let is_named =
+            |scenario: &Self| failure.command.split(' ').any(|word| word == scenario.name());
+        Self::ALL.into_iter().find(is_named)
+    }
 }
 
 /// What the default swarm runs for one seed.
@@ -111,7 +132,7 @@ fn run_seed(
 ) -> SwarmReport {
     let began = stopwatch.micros();
     let simulation = Simulation::new(seed).plan(scenario.plan(&swarm.settings, seed));
-    let Run { report, tally, .. } = run(simulation, false);
+    let Simulated { report, tally, .. } = simulate(simulation, false);
     let wall = stopwatch.micros() - began;
 
     let command = scenario.command_line(&swarm.settings, seed);

@@ -237,7 +237,7 @@ impl World {
     }
 
     /// Lets the checkers judge the whole run. No further time may pass.
-    pub(super) fn finish(&mut self) {
+    pub fn finish(&mut self) {
         let verdict = self.audit.finish(self.moment(), &self.calls.histories());
         self.judge(verdict);
     }

@@ -104,14 +104,6 @@ impl Scenario {
     pub fn command_line(self, settings: &Settings, seed: u64) -> String {
         settings.command_line_of(self.name(), seed)
     }
-
-    /// Returns the scenario of a [command](Self::command_line), if it has one.
-    #[must_use]
-    pub fn of_command(command: &str) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|scenario| command.split(' ').any(|word| word == scenario.name()))
-    }
 }
 
 impl Plan {
