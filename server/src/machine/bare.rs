@@ -17,7 +17,7 @@ use crate::settings::Settings;
 
 /// A whole server as one deterministic state machine. [The module](super) explains how to run it.
 pub struct Machine {
-    lifecycle: Lifecycle<Owned>,
+    pub(super) lifecycle: Lifecycle<Owned>,
     next_step: Duration,
 }
 

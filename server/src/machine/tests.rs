@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hamok::{Call, Lock, Map, ProblemKind, Reply, RequestId, Role};
 
-use super::{Input, Machine, Output, Rejection};
+use super::{Input, Machine, Output, Rejection, Trace};
 use crate::health::{Certificate, CertificateRole};
 use crate::{Access, Cause, Command, Connection, RecoverError, Settings};
 
@@ -181,6 +181,23 @@ fn recorded_inputs_give_the_same_outputs_again() {
     for machine in machines {
         assert_eq!(machine.node().expect("it runs").map(&SCORES).get("ada"), Ok(Some(8)));
     }
+}
+
+#[test]
+fn a_trace_has_the_status_between_the_ticks_and_the_other_inputs() {
+    let Group { mut machines, now, .. } = Group::of_servers();
+    machines[0].lifecycle.endpoint.network.context.is_traced = true;
+
+    let mut steps = Vec::new();
+    for output in machines[0].step(now + Duration::from_millis(100), request(1)) {
+        if let Output::Trace(trace) = output
+            && let Trace::Stepped(step) = *trace
+        {
+            steps.push(step.inputs);
+        }
+    }
+    assert!(matches!(steps[0][..], [hamok::Input::Tick(_)]), "{steps:?}");
+    assert!(matches!(steps[1][..], [hamok::Input::Request(..)]), "{steps:?}");
 }
 
 #[test]

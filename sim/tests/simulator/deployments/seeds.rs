@@ -1,6 +1,8 @@
 //! Random deployments.
 
-use hamok_sim::deployments::{Scenario, run};
+use std::time::Duration;
+
+use hamok_sim::deployments::{Scenario, Spec, World, run, simulate};
 use hamok_sim::reports::Picture;
 use hamok_sim::{Report, Schedule, Settings, Simulation, shrink};
 
@@ -14,8 +16,8 @@ fn simulation(scenario: Scenario, seed: u64, steps: u64) -> Simulation {
 fn a_seed_repeats_exactly_however_much_is_traced_and_recorded() {
     for scenario in Scenario::ALL {
         let whole = simulation(scenario, 1, u64::MAX);
-        let short = run(whole.clone(), false);
-        let long = run(whole.record_steps(), true);
+        let short = simulate(whole.clone(), false);
+        let long = simulate(whole.record_steps(), true);
 
         assert!(short.report.passed(), "{}", short.report);
         assert_eq!(short.report.trace_hash, long.report.trace_hash);
@@ -25,13 +27,42 @@ fn a_seed_repeats_exactly_however_much_is_traced_and_recorded() {
 
 #[test]
 fn another_seed_gives_another_run() {
-    let hash = |seed| run(simulation(Scenario::Deployments, seed, 100), false).report.trace_hash;
+    let hash =
+        |seed| simulate(simulation(Scenario::Deployments, seed, 100), false).report.trace_hash;
     assert_ne!(hash(1), hash(2));
 }
 
 #[test]
+fn a_term_that_a_start_has_only_read_from_the_cache_may_be_lost() {
+    let run = run(Scenario::Deployments, 462, false);
+    assert_eq!(run.violation, None);
+    assert!(
+        run.trace.contains("has stopped: data/log: input/output error"),
+        "the seed has changed"
+    );
+}
+
+#[test]
+fn the_calls_of_the_copy_of_an_only_voter_are_not_those_of_its_group() {
+    let mut world = World::new(1);
+    world.run_workload();
+    let [address, other] = world.addresses();
+    let folder = world.folder();
+    let original = world.start_ready(Spec::new(&address, &[]).folder(folder));
+    world.run_for(Duration::from_secs(5));
+
+    let folder = world.copy_of(folder);
+    let copy = world.start_ready(Spec::new(&other, &[]).folder(folder));
+    world.run_for(Duration::from_secs(20));
+
+    assert_eq!(world.status(copy).group, world.status(original).group);
+    assert!(!world.is_logged("no longer checked"));
+    world.finish();
+}
+
+#[test]
 fn the_picture_has_lanes_with_short_names() {
-    let report = run(simulation(Scenario::Clients, 1, 1_000).record_steps(), false).report;
+    let report = simulate(simulation(Scenario::Clients, 1, 1_000).record_steps(), false).report;
     let text = Picture { report: &report, command: "" }.to_string();
 
     for part in [" s n1\n", " s a1\n", " s cl0\n", "→ n1 c", "role: leader", "runs as n1#"] {
@@ -46,7 +77,7 @@ fn the_picture_has_lanes_with_short_names() {
 
 #[test]
 fn a_failing_run_becomes_smaller() {
-    let execute = |simulation| run(simulation, false).report;
+    let execute = |simulation| simulate(simulation, false).report;
     let has_faults = |report: &Report| !report.passed() && report.events.len() > 1;
     let mut reports = (0..100).map(|seed| execute(without_time_to_recover(seed).simulation()));
     let report = reports.find(has_faults).expect("servers need time to recover from some faults");
