@@ -121,6 +121,8 @@
 pub mod address;
 pub mod disk;
 mod error;
+#[doc(hidden)]
+pub mod guest;
 pub mod health;
 mod hosted;
 mod lobby;
@@ -135,8 +137,6 @@ pub use hamok;
 pub use hamok_app::{AppNode, Pending, Platform};
 
 pub use crate::error::Error;
-#[doc(hidden)]
-pub use crate::hosted::guest;
 pub use crate::hosted::handle::Handle;
 pub use crate::hosted::io::{Input, Output};
 pub use crate::hosted::server::Server;

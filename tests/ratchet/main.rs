@@ -62,7 +62,8 @@ const SERVER: &[&[&str]] = &[
     &["error", "lobby", "os"],
     &["settings"],
     &["machine"],
-    &["health", "hosted"],
+    &["hosted"],
+    &["guest", "health"],
     &["lib"],
 ];
 

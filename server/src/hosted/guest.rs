@@ -1,7 +1,5 @@
 //! Members that run elsewhere, and use the connections of a server: the pages of the npm package's relay.
 //!
-//! Only that package uses this module, so any version may change it.
-//!
 //! Released servers expect one node per address. So each guest has its own listener and endpoint, and
 //! appears as a server without a disk. Envelopes between a server and its guests use no connection, since
 //! many networks drop the packets that a machine sends to its own public address.

@@ -3,7 +3,7 @@
 //! It decides nothing about the group. It turns the calls of handles into inputs of the machine, and its outputs
 //! into results, streams and handles.
 
-pub mod guest;
+pub(crate) mod guest;
 pub(crate) mod handle;
 pub(crate) mod io;
 mod overview;
