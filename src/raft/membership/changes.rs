@@ -261,6 +261,12 @@ impl Core {
         self.peers.retain_members(self.configurations.configuration());
         self.seats.changed_at = self.clock.elapsed;
         self.record_admission_of_voter();
+
+        // The entry with this node's metadata may be lost, or one of an earlier life may be late.
+        if self.is_member() && !self.hard.join_requested {
+            self.announce_new_metadata();
+        }
+
         let configuration = Arc::clone(self.configurations.configuration());
         self.emit(Event::MembersChanged { configuration });
     }

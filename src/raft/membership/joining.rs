@@ -111,12 +111,16 @@ impl Raft {
 impl Core {
     /// Sends this node's metadata to the group, if that has other metadata.
     pub(crate) fn announce_new_metadata(&mut self) {
-        let (own, member) =
-            (&self.config.metadata, self.configurations.configuration().member(self.me.peer));
-        let is_new = !own.is_empty() && member.is_some_and(|member| member.metadata != *own);
-        if is_new && self.discovery.is_none() {
+        if self.has_new_metadata() && self.discovery.is_none() {
             self.begin_group_discovery(JoinRole::Former);
         }
+    }
+
+    /// Whether the configuration in force lists this node with other metadata than it has now.
+    pub(super) fn has_new_metadata(&self) -> bool {
+        let own = &self.config.metadata;
+        let member = self.configurations.configuration().member(self.me.peer);
+        !own.is_empty() && member.is_some_and(|member| member.metadata != *own)
     }
 
     /// Starts to join again in the former role, since the group removed this node only because it

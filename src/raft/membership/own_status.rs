@@ -50,12 +50,14 @@ impl Raft {
             && (votes || !voter)
     }
 
-    /// Whether the committed configuration contains this node with its current metadata.
+    /// Whether the committed configuration contains this node with its current metadata, and the
+    /// one in force has no other.
     pub(super) fn is_registered(&self) -> bool {
         let metadata = &self.core.config.metadata;
         let committed =
             self.core.configurations.at(self.core.commit_index).1.member(self.core.me.peer);
         self.is_admitted_member()
+            && !self.core.has_new_metadata()
             && committed.is_some_and(|me| metadata.is_empty() || me.metadata == *metadata)
     }
 }
