@@ -1,7 +1,8 @@
 //! Passes the steps of the servers' nodes to the [checkers](crate::checkers) that the world of nodes has.
 //!
 //! A deployment can have several groups: strangers, a second group after a mistake, and recovered ones. Each has
-//! its own checkers. A node without a group is checked, from its start, by each group that gets its request to join.
+//! its own checkers. A node without a group is checked, from its start, by each group that gets its request to join,
+//! or that lists it and gets a message from it.
 //!
 //! Raft assumes that a member exists once. A *twin* is a node that runs from a copied folder, or with the id of a
 //! node that still runs. Its steps are not checked, and it changes nothing for the checkers of the original. Only if
@@ -136,9 +137,15 @@ impl Audit {
         Ok(())
     }
 
-    /// Shows a group the nodes whose requests to join it receives in this step.
+    /// Shows a group the nodes without a group from which it receives a message in this step, if they ask to
+    /// join or are its members. A member has no group if it has crashed before its disk stored that.
     fn admit_applicants(&mut self, group: GroupId, step: &NodeStep) -> Result<(), Violation> {
-        for envelope in received(step).filter(|envelope| envelope.kind() == "Join") {
+        for envelope in received(step) {
+            let is_member = step.after.configuration.contains(envelope.from().peer);
+            if !is_member && envelope.kind() != "Join" {
+                continue;
+            }
+
             let sender = self.nodes.iter().find(|(_, node)| node.identity == envelope.from());
             if let Some((&pid, node)) = sender
                 && node.past.is_some()

@@ -43,6 +43,15 @@ fn a_term_that_a_start_has_only_read_from_the_cache_may_be_lost() {
 }
 
 #[test]
+fn the_checkers_know_the_restart_of_a_member_that_has_not_stored_its_group() {
+    let run = run(Scenario::Deployments, 12_010_797, false);
+    assert_eq!(run.violation, None);
+
+    let waits = "process 7 at 10.0.0.3:7401  Waiting: waiting for the lobby to elect a leader";
+    assert!(run.trace.contains(waits), "the seed has changed");
+}
+
+#[test]
 fn the_calls_of_the_copy_of_an_only_voter_are_not_those_of_its_group() {
     let mut world = World::new(1);
     world.run_workload();
