@@ -1,8 +1,6 @@
 //! Random deployments.
 
-use std::time::Duration;
-
-use hamok_sim::deployments::{Scenario, Spec, World, run, simulate};
+use hamok_sim::deployments::{Scenario, run, simulate};
 use hamok_sim::reports::Picture;
 use hamok_sim::{Report, Schedule, Settings, Simulation, shrink};
 
@@ -53,20 +51,12 @@ fn the_checkers_know_the_restart_of_a_member_that_has_not_stored_its_group() {
 
 #[test]
 fn the_calls_of_the_copy_of_an_only_voter_are_not_those_of_its_group() {
-    let mut world = World::new(1);
-    world.run_workload();
-    let [address, other] = world.addresses();
-    let folder = world.folder();
-    let original = world.start_ready(Spec::new(&address, &[]).folder(folder));
-    world.run_for(Duration::from_secs(5));
+    let run = run(Scenario::Deployments, 12_001_801, false);
+    assert_eq!(run.violation, None);
 
-    let folder = world.copy_of(folder);
-    let copy = world.start_ready(Spec::new(&other, &[]).folder(folder));
-    world.run_for(Duration::from_secs(20));
-
-    assert_eq!(world.status(copy).group, world.status(original).group);
-    assert!(!world.is_logged("no longer checked"));
-    world.finish();
+    for part in ["Plan { size: 1,", "the operator: copies"] {
+        assert!(run.trace.contains(part), "the seed has changed");
+    }
 }
 
 #[test]
