@@ -30,6 +30,12 @@ fn a_leader_repeats_its_transfer_that_has_waited_behind_another_one() {
 }
 
 #[test]
+fn a_member_that_is_added_again_is_not_told_of_its_removal() {
+    let (report, _) = run(12_100_183, Profile::Swarm, None);
+    assert!(report.passed(), "{report}");
+}
+
+#[test]
 fn groups_of_any_size_survive_storms() {
     for nodes in 1..=7 {
         let (report, tally) = run(nodes, Profile::Storm, Some(nodes));
