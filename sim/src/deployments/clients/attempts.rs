@@ -235,7 +235,7 @@ impl Attempts {
         })
     }
 
-    /// Checks that a call only ends a claim or a lock request of its own user.
+    /// Checks that a user cannot end the claim or the lock request of another user.
     fn end_holding(&self, index: Index, call: Call<bool>) -> Task {
         let actor = Rc::clone(&self.actor);
         let user = self.user;

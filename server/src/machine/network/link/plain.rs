@@ -121,7 +121,8 @@ mod tests {
 
     #[test]
     fn messages_wait_while_the_unsent_bytes_are_at_the_limit() {
-        let (mut context, mut queue) = (Context::new([0; 32]), queue(2, 0));
+        let mut context = Context::new([0; 32]);
+        let mut queue = queue(2, 0);
         let mut sockets = Sockets::default();
         let socket = sockets.adopt(Connection(1));
         sockets.send(&mut context, &socket, |output| output.resize(MAX_UNSENT + 1, 0));

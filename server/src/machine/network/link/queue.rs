@@ -217,7 +217,8 @@ pub(super) mod tests {
 
     #[test]
     fn a_full_queue_drops_messages_until_one_is_written() {
-        let (mut context, envelope) = (Context::new([0; 32]), envelope());
+        let mut context = Context::new([0; 32]);
+        let envelope = envelope();
         let bundle = Bundle::with_buffer(&envelope, Vec::new());
         let may_overtake = bundle.may_overtake();
         let size = bundle.into_bytes().len();

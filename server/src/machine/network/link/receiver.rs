@@ -149,7 +149,8 @@ mod tests {
 
     #[test]
     fn acknowledgements_become_rarer_and_never_block_the_sender() {
-        let (mut context, mut stream) = (Context::new([0; 32]), Stream::default());
+        let mut context = Context::new([0; 32]);
+        let mut stream = Stream::default();
         let mut sockets = Sockets::default();
         let socket = sockets.adopt(Connection(1));
         Kind::Start.write_numbers([7, 0], sockets.input(&socket));
