@@ -275,7 +275,7 @@ impl Candidate {
 impl Follower {
     /// Returns the leader, until the minimum election timeout ends.
     pub(super) fn live_leader(&self, core: &Core) -> Option<Identity> {
-        self.leader.filter(|_| core.clock.now < self.earliest_election)
+        self.leader.filter(|_| core.clock.now < self.leader_alive_until)
     }
 }
 

@@ -27,6 +27,7 @@ impl Raft {
         match &mut self.role {
             Role::Follower(follower) if follower.leader == Some(from) => {
                 follower.earliest_election = earliest_election;
+                follower.leader_alive_until = earliest_election;
                 return true;
             }
             Role::Follower(Follower { leader: None, .. })

@@ -18,6 +18,8 @@ pub(super) struct Follower {
     /// The end of the minimum election timeout. It restarts when the leader sends a message, and when
     /// this node grants a vote.
     pub(super) earliest_election: u64,
+    /// The time until which the leader counts as alive. Only its messages extend it.
+    pub(super) leader_alive_until: u64,
     /// How much longer than the minimum the election timeout is.
     random_delay: u64,
 }
@@ -147,9 +149,11 @@ impl Follower {
         timeout: u64,
     ) -> Self {
         let min_timeout = min_timeout.get();
+        let earliest_election = now.saturating_add(min_timeout);
         Self {
             leader,
-            earliest_election: now.saturating_add(min_timeout),
+            earliest_election,
+            leader_alive_until: earliest_election,
             random_delay: timeout - min_timeout,
         }
     }

@@ -77,6 +77,7 @@ impl Raft {
             && follower.leader.is_some_and(|leader| leader.peer.id == id)
         {
             follower.earliest_election = follower.earliest_election.min(self.core.clock.now);
+            follower.leader_alive_until = self.core.clock.now;
         }
     }
 
