@@ -59,7 +59,7 @@ pub struct Config {
     /// At most 16 MiB; default 64 KiB.
     pub max_message_bytes: u64,
     /// The maximum size of unacknowledged log entries per follower, and of its commands that wait at the
-    /// leader for earlier ones. Default 1 MiB.
+    /// leader for earlier ones. Those commands may always have 1 KiB. Default 1 MiB.
     pub max_inflight_bytes: u64,
     /// The maximum number of unacknowledged messages with log entries per follower. Default 64.
     pub max_inflight_messages: u64,

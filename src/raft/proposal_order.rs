@@ -82,5 +82,9 @@ impl Forwarded {
     }
 }
 
+/// The lowest limit for kept proposals. Without room for a few, a network that reorders messages lets about one
+/// command pass per election timeout.
+pub(super) const MIN_KEPT_BYTES: u64 = 1024;
+
 /// The bytes that a kept proposal counts besides its command.
 const OVERHEAD: u64 = 64;

@@ -1,6 +1,6 @@
 //! Proposed commands: a node appends them if it leads, and forwards them to the leader if not.
 
-use super::proposal_order::{EarlyProposals, Forwarded};
+use super::proposal_order::{EarlyProposals, Forwarded, MIN_KEPT_BYTES};
 use super::roles::{DuplicateFilter, Leader};
 use super::state::{Core, Raft, Role};
 use crate::commands::Command;
@@ -100,7 +100,7 @@ impl Leader {
                 Command::id_of(&forwarded.proposal.command)
             && let Some(mut early) = self.early_proposals.remove(&session)
         {
-            let limit = core.config.max_inflight_bytes;
+            let limit = core.config.max_inflight_bytes.max(MIN_KEPT_BYTES);
             early.add((sequence, answered_below), forwarded, limit, &mut |it| {
                 self.append_forwarded(core, it)
             });

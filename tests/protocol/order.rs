@@ -83,13 +83,26 @@ fn a_burst_above_the_limits_of_the_leader_does_not_fill_the_log_with_skipped_com
 fn a_burst_completes_although_the_network_always_reverses_it() {
     let mut group = three(|_| {});
     (0..300).for_each(|step| drop(group.begin(MOVES.push(step))));
-    for _ in 0..40 {
+    run_reversed(&mut group, 40);
+    assert_eq!(group.moves(), Vec::from_iter(0..300));
+}
+
+#[test]
+fn a_leader_with_the_smallest_window_still_sorts_a_few_calls() {
+    let mut group = three(|config| config.max_inflight_bytes = 1);
+    (0..10).for_each(|step| drop(group.begin(MOVES.push(step))));
+    run_reversed(&mut group, 45);
+    assert_eq!(group.moves(), Vec::from_iter(0..10));
+}
+
+/// Reverses the order of all messages in each tick.
+fn run_reversed(group: &mut Group, ticks: u64) {
+    for _ in 0..ticks {
         let (times, envelopes): (Vec<_>, Vec<_>) =
             std::mem::take(&mut group.in_transit).into_iter().unzip();
         group.in_transit = times.into_iter().zip(envelopes.into_iter().rev()).collect();
         group.run(1);
     }
-    assert_eq!(group.moves(), Vec::from_iter(0..300));
 }
 
 #[test]
