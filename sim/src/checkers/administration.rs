@@ -51,6 +51,8 @@ struct Asked {
     deadline: u64,
     /// The last tick in which its node has sent a request to a leader, and the number of such messages.
     sent: (u64, u64),
+    /// The last tick in which a leader has told its node to ask again later. The wait for the next copy begins then.
+    deferred_at: u64,
     /// Whether its node has had no other such request since the call.
     is_alone: bool,
     /// Whether it asks a leader for a transfer during another one. It is repeated an election timeout later.
@@ -120,6 +122,7 @@ impl Administration {
             is_replaced: false,
             deadline,
             sent: (0, 0),
+            deferred_at: 0,
             is_alone: true,
             may_be_unknown: false,
         };
@@ -199,7 +202,13 @@ impl Administration {
                 asked.unanswered +=
                     i64::from(std::mem::replace(&mut asked.last_number, number) != number);
             }
-            step.received().for_each(|it| asked.unanswered -= i64::from(it.kind() == "AdminReply"));
+            for reply in step.received().filter(|it| it.kind() == "AdminReply") {
+                asked.unanswered -= 1;
+                let (number, outcome) = numbered(reply);
+                if outcome == "later" && asked.last_number == Some(number) {
+                    asked.deferred_at = cluster.node(step.node).ticks;
+                }
+            }
             for event in events(step) {
                 if let Event::LeaderChanged { leader, .. } = event {
                     asked.leaders.extend(leader);
@@ -230,7 +239,8 @@ impl Asked {
             let interval = node.config.election_timeout.get() * if is_transfer { 3 } else { 1 };
             return !self.needs_only_leader()
                 || step.before.leader.is_none_or(|leader| leader == step.node)
-                || earliest_tick(cluster, step) <= self.sent.0 + interval + 1;
+                || earliest_tick(cluster, step)
+                    <= self.sent.0.max(self.deferred_at) + interval + 1;
         }
         let copies =
             self.sent.1 + self.leaders.iter().filter(|it| **it == step.node).count() as u64;

@@ -35,6 +35,13 @@ fn a_member_that_is_added_again_is_not_told_of_its_removal() {
     assert!(report.passed(), "{report}");
 }
 
+/// The checker AD took the wait after that reply for a node that had stopped asking.
+#[test]
+fn a_request_may_time_out_after_the_leader_has_deferred_it() {
+    let (report, _) = run(12_200_967, Profile::Storm, None);
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn groups_of_any_size_survive_storms() {
     for nodes in 1..=7 {
