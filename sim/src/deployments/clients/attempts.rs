@@ -12,6 +12,7 @@ use hamok::{
 };
 
 use super::actor::{Actor, CALLS, Owner, Task};
+use super::forger::FORGED;
 use super::permits::Verb::{Read, Take, Write};
 use super::permits::{
     Area, BIN, CHAT, FORGER, GATE, MAIL, NOTES, RATE, Right, SEEN, TALLY, TASKS, VAULT, notes,
@@ -300,7 +301,7 @@ impl Attempts {
     fn value(&mut self, area: Area) -> String {
         self.number += 1;
         if self.user == Some(FORGER) {
-            return format!("forged {}", self.number);
+            return format!("{FORGED} {:?} {}", self.actor.owner, self.number);
         }
 
         let value =

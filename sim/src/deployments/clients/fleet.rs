@@ -25,6 +25,8 @@ pub(super) struct Fleet {
     pub(super) leases: BTreeSet<u64>,
     /// The last frame of a client that is not forged.
     pub(super) overheard: Bytes,
+    /// How many frames the forger has altered.
+    pub(super) forgeries: u64,
 }
 
 impl Fleet {
@@ -39,6 +41,7 @@ impl Fleet {
             views: BTreeMap::new(),
             leases: BTreeSet::new(),
             overheard: Bytes::default(),
+            forgeries: 0,
         }
     }
 }

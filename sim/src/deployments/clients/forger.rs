@@ -6,6 +6,9 @@ use super::fleet::Fleet;
 use super::permits::FORGER;
 use crate::setup::Rng;
 
+/// The word with which the values of the forger begin.
+pub(super) const FORGED: &str = "forged";
+
 impl Fleet {
     /// Returns what is sent in place of the frame of a client.
     pub(super) fn forge(&mut self, client: usize, frame: &Bytes) -> Vec<Bytes> {
@@ -35,6 +38,11 @@ impl Fleet {
             11 | 12 => insert_huge_numbers(&mut bytes, at, rng),
             _ => {}
         }
+
+        if bytes != **frame {
+            self.forgeries += 1;
+            rename_values(&mut bytes, self.forgeries);
+        }
         vec![bytes.into()]
     }
 
@@ -57,6 +65,17 @@ pub(super) fn find<'a>(frame: &'a [u8], part: &[u8]) -> Option<&'a [u8]> {
     // Comparing the first byte separately is faster.
     let at = frame.windows(part.len()).position(|window| window[0] == part[0] && window == part)?;
     Some(&frame[at + part.len()..])
+}
+
+/// With another session or number, an altered call is a new one, and may run beside the original. So it gets
+/// values of its own, since the checkers take two equal values for a call that has run twice.
+fn rename_values(bytes: &mut [u8], forgery: u64) {
+    let mark = FORGED.as_bytes();
+    while let Some(rest) = find(bytes, mark) {
+        let end = bytes.len() - rest.len();
+        let name = format!("{forgery:0width$}", width = mark.len());
+        bytes[end - mark.len()..end].copy_from_slice(&name.as_bytes()[..mark.len()]);
+    }
 }
 
 /// Small numbers are ids, prefixes, counts and times. The frame mostly remains valid.
@@ -84,3 +103,15 @@ fn long_number(number: u64) -> Vec<u8> {
 
 /// CBOR encodes the numbers below this one as a single byte.
 const SMALL_NUMBERS: u8 = 24;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_forgery_has_values_of_its_own() {
+        let mut frame = *b"Push forged 1, Push forged 2";
+        rename_values(&mut frame, 17);
+        assert_eq!(&frame, b"Push 000017 1, Push 000017 2");
+    }
+}
