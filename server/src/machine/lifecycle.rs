@@ -282,7 +282,7 @@ impl<S: Slot> Lifecycle<S> {
 
         if let Phase::Claiming(claim) = &mut self.phase {
             self.endpoint.greet(&Progress::default);
-            match claim.poll(&mut self.endpoint.network, &mut self.storage)? {
+            match claim.poll(&mut self.endpoint.network, &mut self.storage, &mut self.settings)? {
                 Some(survey) => self.start_node(&survey),
                 None => self.endpoint.receive(&mut drop),
             }

@@ -13,12 +13,12 @@ use crate::error::Error;
 use crate::lobby::Lobby;
 use crate::machine::identity::card::{Profile, fingerprint};
 use crate::machine::identity::own::Own;
-use crate::machine::identity::seats::inherited_id;
+use crate::machine::identity::seats::{inherited_id, may_still_run};
 use crate::machine::identity::survey::Survey;
-use crate::machine::identity::{claims, diagnosis};
+use crate::machine::identity::{claims, diagnosis, founding};
 use crate::machine::io::Level;
 use crate::machine::lobby::rank_of_log;
-use crate::machine::network::{Network, Round, Seeds};
+use crate::machine::network::{Addresses, Network, Round, Seeds};
 use crate::machine::storage::Storage;
 use crate::settings::Settings;
 
@@ -37,6 +37,8 @@ pub(crate) struct Claim {
     is_restored: bool,
     /// Whether a survey has found a conflict.
     had_conflict: bool,
+    /// Whether the last survey has found that its group is [abandoned](founding::is_abandoned).
+    seems_abandoned: bool,
     pub(crate) begun: Duration,
     stage: Stage,
 }
@@ -57,8 +59,8 @@ pub(crate) struct Contents {
     pub(crate) can_append: bool,
 }
 
-/// How long a server waits until a competing process that is also starting has given up, or until a second
-/// survey confirms a conflict.
+/// How long a server waits until a competing process that is also starting has given up, until a second survey
+/// confirms a conflict, or until a silent member replies whose id it would take.
 const MAX_CONTEST: Duration = Duration::from_secs(10);
 const CONTEST_DELAY: Duration = Duration::from_millis(50);
 
@@ -167,6 +169,7 @@ impl Claim {
             is_new,
             is_restored,
             had_conflict: false,
+            seems_abandoned: false,
             begun,
             stage,
         })
@@ -178,6 +181,7 @@ impl Claim {
         &mut self,
         network: &mut Network,
         storage: &mut Storage,
+        settings: &mut Settings,
     ) -> Result<Option<Survey>, Error> {
         loop {
             self.stage = match &mut self.stage {
@@ -185,7 +189,9 @@ impl Claim {
                     Stage::Surveying(Box::new(Round::new(network, &self.seeds)))
                 }
                 Stage::Surveying(round) => match round.poll(network) {
-                    Some(survey) => self.on_survey(network, storage, survey)?,
+                    Some(survey) => {
+                        self.on_survey(Folder { network, storage, settings }, survey)?
+                    }
                     None => return Ok(None),
                 },
                 Stage::Storing(survey) if !storage.is_busy() => {
@@ -200,14 +206,9 @@ impl Claim {
         }
     }
 
-    fn on_survey(
-        &mut self,
-        network: &mut Network,
-        storage: &mut Storage,
-        survey: Survey,
-    ) -> Result<Stage, Error> {
-        let me = network.card();
-        let now = network.context.now;
+    fn on_survey(&mut self, mut folder: Folder<'_>, survey: Survey) -> Result<Stage, Error> {
+        let me = folder.network.card();
+        let now = folder.network.context.now;
         let second_group = diagnosis::of_restored(&me, &survey).filter(|_| self.is_restored);
         if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
             // A handshake has no checksum, so one flipped bit can look like a conflict.
@@ -217,20 +218,47 @@ impl Claim {
             self.had_conflict = true;
             return Ok(Stage::Waiting(now));
         }
+
+        // This, too, needs a second survey.
+        let was_suspected = self.seems_abandoned;
+        self.seems_abandoned = founding::is_abandoned(&me, &self.node.status(), &survey);
+        if self.seems_abandoned {
+            if was_suspected {
+                self.discard_group(&mut folder)?;
+            }
+            return Ok(Stage::Waiting(now));
+        }
+
         // A competitor may have completed its survey before this process listened, or missed this survey.
         let is_contested =
             self.had_conflict || survey.cards().any(|other| claims::competes(&me, other));
-        if is_contested && now - self.begun <= MAX_CONTEST {
+        let inherited = inherited_id(&me, &survey, &self.config.admission).filter(|_| self.is_new);
+        let is_doubtful = inherited.is_some_and(|id| may_still_run(id, &me, &survey));
+        if (is_contested || is_doubtful) && now - self.begun <= MAX_CONTEST {
             return Ok(Stage::Waiting(now + CONTEST_DELAY));
         }
+
         if self.is_new {
-            if let Some(id) = inherited_id(&me, &survey, &self.config.admission) {
+            if let Some(id) = inherited {
                 self.config.id = id;
                 self.node = Node::new(self.config.clone()).map_err(Error::Config)?;
             }
-            storage.submit(&mut network.context, Job::StoreId(self.config.id));
+            folder.storage.submit(&mut folder.network.context, Job::StoreId(self.config.id));
         }
         Ok(Stage::Storing(survey))
+    }
+
+    /// Replaces the node by a new incarnation, which joins the other group. Its first write replaces the log.
+    fn discard_group(&mut self, folder: &mut Folder<'_>) -> Result<(), Error> {
+        let text = "this server has founded a group that never began; it joins the group of the other founders";
+        folder.network.context.log(Level::Warn, text.into());
+
+        self.node = Node::new(self.config.clone()).map_err(Error::Config)?;
+        self.traced_data = None;
+        self.has_begun_to_join = true;
+        folder.network.addresses = Addresses::default();
+        folder.describe(&self.node);
+        Ok(())
     }
 }
 

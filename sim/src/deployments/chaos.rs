@@ -277,7 +277,6 @@ impl Deployment<'_> {
 
 impl Repair {
     fn apply(self, world: &mut World) {
-        let now = world.now();
         match self {
             Self::Host(address) => {
                 let host = world.host(&address);
@@ -286,7 +285,7 @@ impl Repair {
                 host.link.bytes_per_second = None;
             }
             Self::FullDisk(folder) => world.folders[folder.0].set_free_bytes(None),
-            Self::HungDisk(folder) => world.folders[folder.0].set_hung(now, false),
+            Self::HungDisk(folder) => world.set_disk_hung(folder, false),
             Self::NoDescriptors(folder) => world.folders[folder.0].set_out_of_descriptors(false),
             Self::FailedSync(folder) => world.folders[folder.0].set_failing_sync(false),
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::network::Outage;
 use super::pid::Pid;
 use super::pipe::EndId;
+use super::spec::FolderId;
 use super::world::{Subject, World};
 use crate::recording::PeriodKind;
 
@@ -39,6 +40,12 @@ impl World {
             self.folders[folder.0].power_cut();
         }
         self.cut(pid, Cut::Host, time);
+    }
+
+    /// Lets the disk of a folder hang, or continue.
+    pub fn set_disk_hung(&mut self, folder: FolderId, is_hung: bool) {
+        let now = self.now();
+        self.folders[folder.0].set_hung(now, is_hung);
     }
 
     /// Stops a process. Its system keeps accepting connections and bytes.

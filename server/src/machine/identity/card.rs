@@ -125,6 +125,14 @@ impl Card {
         is_listed(self) && is_listed(other) && common < most.min(2)
     }
 
+    /// Whether it names no group, and one of the two lists all members of the other. They may then be in one
+    /// group, whose only voter has lost the entry that admitted a server.
+    pub(crate) fn may_be_in_group_of(&self, other: &Self) -> bool {
+        let contains =
+            |all: &Self, part: &Self| part.members.iter().all(|(id, _)| all.has_member(*id));
+        self.profile.is_none() && (contains(self, other) || contains(other, self))
+    }
+
     pub(crate) fn is_in_group_of(&self, other: &Self) -> bool {
         self.has_group && other.has_group && !self.is_foreign_to(other)
     }

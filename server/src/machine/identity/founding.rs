@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{NodeId, Problem, ProblemKind};
+use hamok::{NodeId, Peer, Problem, ProblemKind, Status};
 
 use super::card::Card;
 use super::survey::{Reason, Survey};
@@ -50,6 +50,25 @@ pub(crate) fn founders(
         return Err(Problem::new(ProblemKind::Waiting, text));
     }
     Ok(founders)
+}
+
+/// Whether this server has founded a group that can never begin, since the other founders are in another one.
+///
+/// That happens if it ended before they got its first message. Its log then has only the first entry, and no data.
+pub(crate) fn is_abandoned(me: &Card, status: &Status, survey: &Survey) -> bool {
+    if status.last.index.get() != 1 || status.snapshot.index.get() != 0 {
+        return false;
+    }
+
+    // Another deployment may have the same ids, but not the same incarnations.
+    let founders = &status.configuration;
+    let is_founder =
+        |card: &Card| card.profile.is_some() && founders.peers().any(|it| card.is_of(it));
+    survey.cards().filter(|card| card.is_foreign_to(me) && is_founder(card)).any(|card| {
+        let remains =
+            |peer: Peer| peer.id == me.id || peer.id != card.id && !card.has_member(peer.id);
+        !founders.is_quorum(remains)
+    })
 }
 
 /// Fails unless all founders have published this list.

@@ -8,7 +8,7 @@ use hamok::{Admission, Config, Configuration, NodeId, Peer, Ticks};
 
 use super::card::{Card, fingerprint};
 use super::joining::group_to_join;
-use super::survey::Survey;
+use super::survey::{Reason, Survey};
 
 /// Returns the id that a server without data uses in place of its random one.
 ///
@@ -39,6 +39,19 @@ pub(crate) fn inherited_id(me: &Card, survey: &Survey, admission: &Admission) ->
         None => silent.find(|(id, _)| needs_same_id && has_ended(*id)).map(|(id, _)| *id),
     };
     predecessor.or(listed.filter(|id| !member.has_member(*id)))
+}
+
+/// Whether the member with this id has only missed a survey: its address has neither refused the connection, nor
+/// does it lead to another server.
+pub(crate) fn may_still_run(id: NodeId, me: &Card, survey: &Survey) -> bool {
+    let Ok(Some(member)) = group_to_join(me, survey) else { return false };
+    let Some((_, address)) = member.members.iter().find(|(other, _)| *other == id) else {
+        return false;
+    };
+
+    *address != me.address
+        && survey.reason(address) != Some(Reason::Closed)
+        && survey.count_at(address) == 0
 }
 
 /// Determines how long the group keeps a free seat for which no server arrives.

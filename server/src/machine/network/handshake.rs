@@ -120,7 +120,9 @@ pub(super) fn read_welcome(
     }
     welcome.members.retain(|(_, address)| address.len() <= MAX_ADDRESS_BYTES);
     if purpose == Purpose::Messages {
-        if welcome.is_foreign_to(&network.card()) {
+        // If the cards leave a doubt, the node decides: each message names its group.
+        let me = network.card();
+        if welcome.is_foreign_to(&me) && !welcome.may_be_in_group_of(&me) {
             return Err(HandshakeError::OtherGroup);
         }
         if let Some(by) = welcome.profile.as_mut().and_then(|profile| profile.rival.take()) {

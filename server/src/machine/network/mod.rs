@@ -35,6 +35,7 @@ mod sockets;
 mod visits;
 mod watch;
 
+pub(crate) use self::addresses::Addresses;
 pub(crate) use self::endpoint::Endpoint;
 pub use self::handshake::FOR_OPERATORS;
 pub(crate) use self::seeds::{Probes, Round, Seeds};

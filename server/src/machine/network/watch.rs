@@ -221,7 +221,12 @@ impl Watch {
             };
             !card.has_group && card.reports(|profile| profile.data.is_some_and(is_listed))
         };
-        let contacts = learn(network, survey, |card| card.is_in_group_of(me) || is_invited(card));
+        let mut contacts =
+            learn(network, survey, |card| card.is_in_group_of(me) || is_invited(card));
+        // Their addresses are not learned, since those may have been reused.
+        let uncertain =
+            survey.cards().filter(|card| card.is_foreign_to(me) && card.may_be_in_group_of(me));
+        contacts.extend(uncertain.map(|card| card.id));
         Plan { contacts, problem, ..Plan::default() }
     }
 

@@ -189,3 +189,35 @@ fn all_members_of_two_groups_in_one_deployment_report_it() {
         }
     }
 }
+
+#[test]
+fn a_founder_that_has_reached_nobody_joins_the_group_that_the_others_have_founded() {
+    let world = &mut World::new(1);
+    let pods = world.addresses::<3>();
+    let folders = [(); 3].map(|()| world.folder());
+    let spec = |world: &mut World, n: usize| {
+        with_name(world, &pods[n], "all", &pods).max_servers(3).folder(folders[n])
+    };
+    let nodes = [0, 1, 2].map(|n| {
+        let spec = spec(world, n);
+        world.start(spec)
+    });
+
+    let founder = |world: &World| (0..3).find(|n| world.status(nodes[*n]).group.is_some());
+    world.wait_until("one has founded a group", |it| founder(it).is_some());
+    let founder = founder(world).expect("one has");
+    let abandoned = world.status(nodes[founder]).group;
+    world.cut(nodes[founder], Cut::Host, 200 * MS);
+    world.run_for(100 * MS);
+    world.kill(nodes[founder]);
+
+    let other = nodes[(founder + 1) % 3];
+    world.ready(other);
+    world.write(other, 1);
+    assert_ne!(world.status(other).group, abandoned);
+
+    let spec = spec(world, founder);
+    let returned = world.start_ready(spec);
+    assert!(world.is_logged("founded a group that never began"));
+    assert_eq!((world.keys(returned), world.voters(returned)), (1, 3));
+}
