@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::ProblemKind;
+use hamok::{Configuration, ProblemKind};
 
 use super::checks::{DURABLE, ONE_GROUP, READY};
 use super::deployment::Deployment;
@@ -101,11 +101,27 @@ impl Deployment<'_> {
             Some(format!("has its role in {members}"))
         } else if members.members().any(|(_, member)| member.metadata.is_empty()) {
             Some("lacks addresses".into())
+        } else if let Some(address) = self.unpublished_address(members) {
+            Some(format!("has a former address of {address}"))
         } else if self.groups() > 1 {
             Some("is in one of several groups".into())
         } else {
             None
         }
+    }
+
+    /// Returns the address of a server that has moved, if `members` still has its former one. Until that changes, a
+    /// later leader could not know whom a new server at this address succeeds.
+    fn unpublished_address(&self, members: &Configuration) -> Option<&str> {
+        for (n, machine) in self.machines.iter().enumerate() {
+            if let Some(pid) = self.running(n)
+                && let Some(member) = members.member(self.world.status(pid).identity.peer)
+                && *member.metadata != *machine.address.as_bytes()
+            {
+                return Some(&machine.address);
+            }
+        }
+        None
     }
 
     /// Returns what a machine fails to report.
