@@ -101,8 +101,8 @@ impl Deployment<'_> {
             Some(format!("has its role in {members}"))
         } else if members.members().any(|(_, member)| member.metadata.is_empty()) {
             Some("lacks addresses".into())
-        } else if let Some(address) = self.unpublished_address(members) {
-            Some(format!("has a former address of {address}"))
+        } else if let Some(address) = self.misplaced(pid, members) {
+            Some(format!("has another address for the server at {address}"))
         } else if self.groups() > 1 {
             Some("is in one of several groups".into())
         } else {
@@ -110,14 +110,20 @@ impl Deployment<'_> {
         }
     }
 
-    /// Returns the address of a server that has moved, if `members` still has its former one. Until that changes, a
-    /// later leader could not know whom a new server at this address succeeds.
-    fn unpublished_address(&self, members: &Configuration) -> Option<&str> {
+    /// Returns the address of a member for which a process, or its configuration, has another one.
+    ///
+    /// A move takes time to reach the configuration. A bit that has flipped in a handshake is corrected by the next
+    /// survey.
+    fn misplaced(&self, pid: Pid, members: &Configuration) -> Option<&str> {
         for (n, machine) in self.machines.iter().enumerate() {
-            if let Some(pid) = self.running(n)
-                && let Some(member) = members.member(self.world.status(pid).identity.peer)
-                && *member.metadata != *machine.address.as_bytes()
-            {
+            let Some(other) = self.running(n) else { continue };
+            let peer = self.world.status(other).identity.peer;
+            let Some(member) = members.member(peer) else { continue };
+
+            let is_published = *member.metadata == *machine.address.as_bytes();
+            let is_known =
+                self.world.node(pid).address_of(peer.id).as_ref() == Some(&machine.address);
+            if !is_published || !is_known {
                 return Some(&machine.address);
             }
         }
