@@ -46,6 +46,11 @@ impl Addresses {
         }
     }
 
+    /// Whether this process is the one that was last accepted in its seat.
+    pub(super) fn has_accepted(&self, card: &Card) -> bool {
+        card.process().is_some() && self.processes.get(&card.id) == Some(&card.process())
+    }
+
     /// Returns the address at which another process may run in the seat of this one.
     pub(super) fn other_holder(&self, card: &Card) -> Option<String> {
         let is_other =

@@ -90,7 +90,9 @@ impl Gate {
             return self.poll(network);
         }
         let is_member = visitor.is_running() && visitor.is_in_group_of(&network.card());
-        if *purpose == Purpose::Messages || is_member {
+        // A handshake has no checksum, so a later one corrects what an earlier one has said.
+        let is_accepted = network.addresses.has_accepted(visitor);
+        if *purpose == Purpose::Messages || is_member || is_accepted {
             network.addresses.learn(visitor);
         }
         Some(Ok(()))

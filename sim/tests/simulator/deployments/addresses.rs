@@ -3,7 +3,7 @@
 use hamok::ProblemKind;
 use hamok_sim::deployments::{Cut, Spec, World};
 
-use super::{SECOND, newcomer};
+use super::{MS, SECOND, newcomer};
 
 #[test]
 fn servers_cannot_advertise_the_same_address() {
@@ -44,5 +44,22 @@ fn addresses_that_do_not_answer_are_passed_over() {
     for node in world.group(specs) {
         world.write(node, 1);
         assert_eq!(world.members(node), 3);
+    }
+}
+
+/// A handshake has no checksum. The leader kept the wrong address for as long as the connection lasted.
+#[test]
+fn a_server_joins_although_a_bit_of_its_address_has_flipped_in_a_handshake() {
+    // The address begins after the length, the header, the name of the cluster and the id.
+    for byte in 24..44 {
+        let world = &mut World::new(1);
+        world.set_links(|link| link.round_trip = 20 * MS);
+        let [first, second] = world.addresses();
+        world.start_ready(Spec::new(&first, &[]));
+
+        let joiner = world.start(Spec::new(&second, std::slice::from_ref(&first)));
+        world.host(&first).damage.flips[0] = Some(8 * byte + 1);
+        world.ready(joiner);
+        assert_eq!(world.host(&first).damage.flips[0], None);
     }
 }
