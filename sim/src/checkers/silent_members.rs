@@ -18,6 +18,9 @@ pub(super) struct SilentMembers {
     contacts: Contacts,
     /// The format and the schema version of each process run.
     versions: BTreeMap<Identity, (u8, u32)>,
+    /// The process runs that have started, or from which a node has received a message. The checkers of a group do
+    /// not see the start of a server that has ended before it stored the group.
+    runs: BTreeSet<Identity>,
     /// The nodes that an administrator has named as the next leader.
     named: BTreeSet<NodeId>,
     /// The members that each server has marked as replaceable.
@@ -43,6 +46,7 @@ impl Rule for SilentMembers {
         let node = cluster.node(id);
         let versions = (node.config.newest_version, node.config.schema_version);
         self.versions.extend(node.status.as_ref().map(|status| (status.identity, versions)));
+        self.runs.extend(node.status.as_ref().map(|status| status.identity));
         Ok(())
     }
 
@@ -51,6 +55,7 @@ impl Rule for SilentMembers {
     }
 
     fn on_step(&mut self, cluster: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
+        self.runs.extend(step.received().map(|envelope| envelope.from()));
         for (_, request) in requests(step) {
             if let Some(AdminRequest::Transfer(to)) = request.administration() {
                 self.named.extend(to);
@@ -83,7 +88,7 @@ impl Rule for SilentMembers {
         let entries = appended(cluster, step).take_while(|_| step.received().next().is_none());
         for content in entries.flatten().filter_map(hamok::Entry::content) {
             let EntryContent::End { processes, .. } = content else { continue };
-            mistake = mistake.or_else(|| decision.early_end(&processes, &self.versions));
+            mistake = mistake.or_else(|| decision.early_end(&processes, &self.runs));
         }
         mistake.map_or(Ok(()), Err)
     }
@@ -270,13 +275,9 @@ impl Decision<'_> {
         ))
     }
 
-    fn early_end(
-        &self,
-        ended: &[Identity],
-        runs: &BTreeMap<Identity, (u8, u32)>,
-    ) -> Option<String> {
+    fn early_end(&self, ended: &[Identity], runs: &BTreeSet<Identity>) -> Option<String> {
         let is_last =
-            |it: &&Identity| !runs.keys().any(|run| run.peer == it.peer && run.life > it.life);
+            |it: &&Identity| !runs.iter().any(|run| run.peer == it.peer && run.life > it.life);
         let mut silences =
             ended.iter().filter(is_last).map(|it| (it, self.leader.longest_silence(it.peer)));
         let (process, silence) = silences.find(|(_, it)| *it <= self.config.lock_timeout.get())?;

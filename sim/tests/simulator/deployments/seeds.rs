@@ -50,6 +50,15 @@ fn the_checkers_know_the_restart_of_a_member_that_has_not_stored_its_group() {
 }
 
 #[test]
+fn the_checkers_know_a_restart_whose_first_message_arrives_after_its_end() {
+    let run = run(Scenario::Deployments, 12_610_312, false);
+    assert_eq!(run.violation, None);
+
+    let ends = "36.333  process 20 at 10.0.0.1:7401  loses power";
+    assert!(run.trace.contains(ends), "the seed has changed");
+}
+
+#[test]
 fn the_calls_of_the_copy_of_an_only_voter_are_not_those_of_its_group() {
     let run = run(Scenario::Deployments, 12_001_801, false);
     assert_eq!(run.violation, None);
