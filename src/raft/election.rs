@@ -245,6 +245,7 @@ impl Leader {
             has_appended_limit: false,
             uncommitted_bytes,
             admin: AdminQueue::default(),
+            round_at_change: 0,
             removed_members: Vec::new(),
             applicants: LiteMap::new(),
             transfer: None,

@@ -71,6 +71,8 @@ pub(super) struct Leader {
     pub(super) has_appended_limit: bool,
     pub(super) uncommitted_bytes: u64,
     pub(super) admin: AdminQueue,
+    /// The last round of heartbeats before this leader last changed the members.
+    pub(super) round_at_change: u64,
     /// Removed members, to be notified once their removal is committed.
     pub(super) removed_members: Vec<Identity>,
     /// Nodes that asked to join and have not yet answered the leader's `Hello`.

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use hamok::{
-    Admission, Bootstrap, Config, Event, JoinRefusal, MemberChange, Membership, change_members,
+    Admission, Bootstrap, Config, Event, JoinRefusal, MemberChange, Membership, Ticks,
+    change_members,
 };
 
 use crate::support::group::{Addresses, Group, config, ends, join};
@@ -18,6 +19,25 @@ fn a_node_joins_through_a_follower_and_each_envelope_has_an_address() {
             assert_all_had_an_address(group);
         }
     }
+}
+
+#[test]
+fn a_new_voter_takes_the_seat_of_an_ended_one_whose_last_replies_arrive_late() {
+    let mut group = Group::settled(3, |_| {});
+    let (leader, ended) = (group.leader(), group.follower());
+    let peer = group.status(ended).identity.peer;
+    let node = group.nodes.get_mut(&leader).expect("it runs");
+    node.set_replaceable([(peer, Ticks::new(1_000))]);
+
+    group.set_link(move |envelope| Some(if ends(envelope).0 == ended { 8 } else { 0 }));
+    group.run(4);
+    group.kill(ended);
+    group.start(config(4, join(leader)));
+    group.run_until(|group| group.status(4).membership == Membership::Voter);
+    group.run(5);
+
+    let members = group.status(leader).configuration;
+    assert!(!members.contains(peer), "{members}");
 }
 
 #[test]

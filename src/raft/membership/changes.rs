@@ -145,6 +145,7 @@ impl Leader {
     /// Appends a configuration. It is in force at once (Raft §6).
     pub(super) fn append_configuration(&mut self, core: &mut Core, configuration: Configuration) {
         core.counters.changes_started += 1;
+        self.round_at_change = self.round;
         let others = core.configurations.others();
         let removed_members: Vec<Identity> = others
             .iter()

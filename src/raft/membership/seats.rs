@@ -67,9 +67,9 @@ impl Leader {
     /// may arrive within an election timeout of its end.
     fn has_replied_since_change(&self, core: &Core, peer: Peer) -> bool {
         let has_replied = self.progress.get(&peer).is_some_and(|progress| {
-            // Until the first reply, `last_reply_at` is the time of the election.
+            // The time of a reply proves nothing, since the network may have delayed it.
             progress.match_index() >= core.configurations.index()
-                || progress.capabilities.is_some() && progress.last_reply_at > core.seats.changed_at
+                || progress.acked_round > self.round_at_change
         });
         has_replied && self.is_responsive(core, peer)
     }
