@@ -46,9 +46,18 @@ impl Addresses {
         }
     }
 
-    /// Whether this process is the one that was last accepted in its seat.
-    pub(super) fn has_accepted(&self, card: &Card) -> bool {
-        card.process().is_some() && self.processes.get(&card.id) == Some(&card.process())
+    /// Takes the address from a later handshake of the process that was accepted in a seat. A handshake has no
+    /// checksum, so a bit of the earlier address may have flipped.
+    ///
+    /// The processes of the first release look alike, so a member only gets the address that it has published.
+    pub(super) fn correct(&mut self, card: &Card) {
+        let is_accepted = self.processes.get(&card.id) == Some(&card.process());
+        let published = self.members.get(&card.id).and_then(Option::as_ref);
+        let is_plausible = published.is_none_or(|address| *address == card.address);
+
+        if is_accepted && is_plausible && self.get(card.id) != Some(&card.address) {
+            self.set(card.id, card.address.clone());
+        }
     }
 
     /// Returns the address at which another process may run in the seat of this one.

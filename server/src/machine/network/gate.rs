@@ -56,6 +56,8 @@ impl Gate {
             return Some(Err(HandshakeError::OtherGroup));
         }
 
+        network.addresses.correct(visitor);
+
         // In the first release, a node that searches for its group may not have its final id.
         let is_anonymous = visitor.profile.is_none() && *purpose == Purpose::Search;
         if *purpose == Purpose::Probe || is_anonymous || visitor.is_same_process(&me) {
@@ -90,9 +92,7 @@ impl Gate {
             return self.poll(network);
         }
         let is_member = visitor.is_running() && visitor.is_in_group_of(&network.card());
-        // A handshake has no checksum, so a later one corrects what an earlier one has said.
-        let is_accepted = network.addresses.has_accepted(visitor);
-        if *purpose == Purpose::Messages || is_member || is_accepted {
+        if *purpose == Purpose::Messages || is_member {
             network.addresses.learn(visitor);
         }
         Some(Ok(()))
