@@ -24,7 +24,8 @@ fn a_node_joins_through_a_follower_and_each_envelope_has_an_address() {
 #[test]
 fn a_new_voter_takes_the_seat_of_an_ended_one_whose_last_replies_arrive_late() {
     let mut group = Group::settled(3, |_| {});
-    let (leader, ended) = (group.leader(), group.follower());
+    let leader = group.leader();
+    let ended = group.follower();
     let peer = group.status(ended).identity.peer;
     let node = group.nodes.get_mut(&leader).expect("it runs");
     node.set_replaceable([(peer, Ticks::new(1_000))]);

@@ -90,7 +90,9 @@ fn a_burst_completes_although_the_network_always_reverses_it() {
 #[test]
 fn a_leader_with_the_smallest_window_still_sorts_a_few_calls() {
     let mut group = three(|config| config.max_inflight_bytes = 1);
-    (0..10).for_each(|step| drop(group.begin(MOVES.push(step))));
+    for step in 0..10 {
+        group.begin(MOVES.push(step));
+    }
     run_reversed(&mut group, 45);
     assert_eq!(group.moves(), Vec::from_iter(0..10));
 }

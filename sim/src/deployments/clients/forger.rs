@@ -67,8 +67,10 @@ pub(super) fn find<'a>(frame: &'a [u8], part: &[u8]) -> Option<&'a [u8]> {
     Some(&frame[at + part.len()..])
 }
 
-/// With another session or number, an altered call is a new one, and may run beside the original. So it gets
-/// values of its own, since the checkers take two equal values for a call that has run twice.
+/// Gives an altered call unique values.
+///
+/// With another session or sequence number, it is a new call and may run beside the original. The checkers would
+/// report two equal values as one call that has run twice.
 fn rename_values(bytes: &mut [u8], forgery: u64) {
     let mark = FORGED.as_bytes();
     while let Some(rest) = find(bytes, mark) {

@@ -141,14 +141,16 @@ fn beside_the_first_release_a_new_server_takes_only_the_id_of_a_member_that_stay
 #[test]
 fn a_server_joins_again_if_the_only_voter_of_the_first_release_has_lost_its_admission() {
     let world = &mut World::new(1);
-    let (seeds, folder) = (world.addresses::<1>(), world.folder());
+    let seeds = world.addresses::<1>();
+    let folder = world.folder();
     let voter = || Spec::new(&seeds[0], &seeds).dialect(Dialect::FirstRelease).folder(folder);
     let first = world.start_ready(voter());
     world.write(first, 0);
     world.run_for(SECOND);
 
     world.set_disk_hung(folder, true);
-    let (address, second_folder) = (world.address(), world.folder());
+    let address = world.address();
+    let second_folder = world.folder();
     let joiner = || Spec::new(&address, &seeds).folder(second_folder);
     let second = world.start(joiner());
     world.wait_until("it has the admission", |it| it.members(second) == 2);
