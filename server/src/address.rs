@@ -9,9 +9,11 @@ pub const MAX_ADDRESS_BYTES: usize = 255;
 #[must_use]
 pub fn split(address: &str) -> Option<(&str, u16)> {
     let (host, port) = address.rsplit_once(':')?;
+    let port = port.parse().ok()?;
+
     let is_name = !host.is_empty() && !host.contains([':', '/', ',', ' ']);
     let without_zone = host.split('%').next()?.trim_matches(['[', ']']);
-    (is_name || without_zone.parse::<Ipv6Addr>().is_ok()).then_some((host, port.parse().ok()?))
+    (is_name || without_zone.parse::<Ipv6Addr>().is_ok()).then_some((host, port))
 }
 
 /// Returns an address for a message. The URL of a store or a key may have been passed in its place.
@@ -28,12 +30,10 @@ pub(crate) fn is_own(seed: &str, local: SocketAddr, resolved: Option<SocketAddr>
         let is_covered = local.ip().is_unspecified() && target.ip().is_loopback();
         target == local || is_covered && target.port() == local.port()
     };
-    match (seed.parse(), split(seed)) {
-        (Ok(target), _) => accepts(target) || resolved == Some(target),
-        (Err(_), Some(("localhost", port))) => {
-            accepts((Ipv4Addr::LOCALHOST, port).into())
-                || accepts((Ipv6Addr::LOCALHOST, port).into())
-        }
-        (Err(_), _) => false,
+    if let Ok(target) = seed.parse() {
+        return accepts(target) || resolved == Some(target);
     }
+
+    let Some(("localhost", port)) = split(seed) else { return false };
+    accepts((Ipv4Addr::LOCALHOST, port).into()) || accepts((Ipv6Addr::LOCALHOST, port).into())
 }

@@ -9,8 +9,8 @@ use super::operation::{File, Operation, Reply};
 
 /// Provides jobs, performs operations, and receives outcomes.
 pub(crate) trait Host {
-    /// Adds the jobs that have arrived to `jobs`. With `waits`, waits for at least one.
-    async fn receive(&mut self, jobs: &mut VecDeque<Job>, waits: bool);
+    /// Adds the jobs that have arrived to `jobs`.
+    async fn receive(&mut self, jobs: &mut VecDeque<Job>, wait: Wait);
 
     async fn perform(&mut self, operation: &Operation) -> io::Result<Reply>;
 
@@ -18,6 +18,13 @@ pub(crate) trait Host {
 
     /// Whether a write may begin before the end of its file.
     fn can_overwrite(&self) -> bool;
+}
+
+/// Whether [`Host::receive`] waits while there is no job.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Wait {
+    ForJob,
+    No,
 }
 
 /// A host, and the jobs that wait.
@@ -77,8 +84,8 @@ impl<H: Host> Files<H> {
 
     /// Whether the server has stopped.
     pub(super) async fn is_closing(&mut self) -> bool {
-        self.host.receive(&mut self.jobs, false).await;
-        matches!(self.jobs.back(), Some(Job::Close { .. }))
+        self.host.receive(&mut self.jobs, Wait::No).await;
+        matches!(self.jobs.back(), Some(Job::Close(_)))
     }
 
     pub(super) fn warn(&mut self, text: String) {

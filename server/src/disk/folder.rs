@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
-use super::files::Host;
+use super::files::{Host, Wait};
 use super::job::{DiskJob, Done, Job, Outcome};
 use super::operation::{Operation, Reply};
 use super::run::run;
@@ -111,10 +111,10 @@ impl Shared {
 }
 
 impl Host for Shared {
-    async fn receive(&mut self, jobs: &mut VecDeque<Job>, waits: bool) {
+    async fn receive(&mut self, jobs: &mut VecDeque<Job>, wait: Wait) {
         poll_fn(|_| {
             jobs.append(&mut self.lock().jobs);
-            if waits && jobs.is_empty() { Poll::Pending } else { Poll::Ready(()) }
+            if wait == Wait::ForJob && jobs.is_empty() { Poll::Pending } else { Poll::Ready(()) }
         })
         .await;
     }

@@ -19,10 +19,16 @@ pub(crate) enum Job {
     /// Renames the log to `log.damaged`.
     SetAside,
     Write(Write),
-    /// Unlocks the folder. With `has_left`, it first renames the log to `log.left`. It is always the last job.
-    Close {
-        has_left: bool,
-    },
+    /// Unlocks the folder. It is always the last job.
+    Close(Ending),
+}
+
+/// Why a folder is closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    Stopped,
+    /// The node has left its group, so the log is renamed to `log.left`.
+    Left,
 }
 
 /// The result of one or several [`DiskJob`]s.

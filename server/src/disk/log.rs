@@ -61,6 +61,7 @@ impl Log {
         };
         // A killed process may have left it, and it may fill the disk.
         files.attempt(Operation::Remove(File::NewLog)).await;
+
         let mut reader = FileReader::new();
         let mut offset = 0;
         loop {
@@ -71,6 +72,7 @@ impl Log {
             if let Err(error) = reader.push(&piece) {
                 return Ok(Some(Err(error)));
             }
+
             offset += piece.len() as u64;
             if let State::Inherited(end) = &mut state {
                 end.push(piece);
@@ -113,6 +115,7 @@ impl Log {
             } else {
                 write.encode_to(&mut self.buffer);
             }
+
             match files.jobs.pop_front() {
                 Some(Job::Write(next)) if count < MAX_BATCH => {
                     write = next;
@@ -125,6 +128,7 @@ impl Log {
                 None => break id,
             }
         };
+
         if !self.buffer.is_empty() {
             self.append(files).await?;
         }
@@ -165,6 +169,7 @@ impl Log {
             if !self.is_being_replaced() {
                 return Err(error);
             }
+
             // The new file may have taken the space.
             warn_not_shortened(files, &error);
             self.abandon_replacement(files).await;
@@ -192,6 +197,7 @@ impl Log {
         // Nothing more is appended to the old file, and the new one may need its descriptor.
         files.attempt(Operation::Close(File::Log)).await;
         create_when_possible(files).await?;
+
         let replacement = self.replacement.insert(Replacement::new(image, self.bytes));
         replacement.write_part(files, u64::MAX, self.bytes).await?;
         self.finish_replacement(files).await
@@ -206,6 +212,7 @@ impl Log {
         if self.is_being_replaced() {
             return Ok(());
         }
+
         let end = self.bytes + self.buffer.len() as u64;
         match files.perform(Operation::Create(File::NewLog)).await {
             Ok(()) => self.replacement = Some(Replacement::new(image, end)),
@@ -225,6 +232,7 @@ impl Log {
         files: &mut Files<impl Host>,
     ) -> io::Result<()> {
         let Some(replacement) = &mut self.replacement else { return Ok(()) };
+
         // More than was appended meanwhile, so that the new file catches up.
         let size = PART_BYTES as u64 + mem::take(&mut replacement.appended);
         match replacement.write_part(files, size, self.bytes).await {
@@ -271,29 +279,37 @@ impl Replacement {
         let limit = self.bytes.saturating_add(size);
         let mut is_complete = false;
         while self.bytes < limit && !is_complete {
-            let mut piece = self.frames.next().unwrap_or_default();
-            while piece.len() < MIN_WRITE_BYTES
-                && let Some(frame) = self.frames.next()
-            {
-                piece.extend(frame);
-            }
-            if piece.is_empty() && self.copied < end {
-                let length = (end - self.copied).min(PART_BYTES as u64);
-                piece = files.read(File::Log, self.copied, length as usize).await?;
-                if piece.is_empty() {
-                    return Err(ErrorKind::UnexpectedEof.into());
-                }
-                self.copied += piece.len() as u64;
-            }
+            let mut piece = self.next_piece(files, end).await?;
             is_complete = piece.is_empty();
             if !is_complete {
                 files.write(File::NewLog, self.bytes, &mut piece).await?;
                 self.bytes += piece.len() as u64;
             }
         }
+
         // Each part is synced. The file system might otherwise write all parts with the next append.
         files.perform(Operation::Sync(File::NewLog)).await?;
         Ok(is_complete)
+    }
+
+    /// Returns the next bytes of the image, and then those of the old file up to `end`. After that, it returns none.
+    async fn next_piece(&mut self, files: &mut Files<impl Host>, end: u64) -> io::Result<Vec<u8>> {
+        let mut piece = self.frames.next().unwrap_or_default();
+        while piece.len() < MIN_WRITE_BYTES
+            && let Some(frame) = self.frames.next()
+        {
+            piece.extend(frame);
+        }
+
+        if piece.is_empty() && self.copied < end {
+            let length = (end - self.copied).min(PART_BYTES as u64);
+            piece = files.read(File::Log, self.copied, length as usize).await?;
+            if piece.is_empty() {
+                return Err(ErrorKind::UnexpectedEof.into());
+            }
+            self.copied += piece.len() as u64;
+        }
+        Ok(piece)
     }
 }
 
@@ -307,7 +323,9 @@ async fn create_when_possible(files: &mut Files<impl Host>) -> io::Result<()> {
         if !is_too_many_files(&error) || files.is_closing().await {
             return Err(error);
         }
-        if !mem::replace(&mut has_warned, true) {
+
+        if !has_warned {
+            has_warned = true;
             files.warn(format!("writes wait for a file descriptor; raise `ulimit -n`: {error}"));
         }
         files.attempt(Operation::Wait(OPEN_RETRY)).await;

@@ -12,10 +12,10 @@ mod operation;
 mod run;
 
 #[cfg(feature = "os")]
-pub(crate) use self::files::Host;
+pub(crate) use self::files::{Host, Wait};
 pub use self::folder::Folder;
 pub use self::job::{DiskError, DiskJob, Done};
-pub(crate) use self::job::{Job, Outcome};
+pub(crate) use self::job::{Ending, Job, Outcome};
 pub use self::operation::{File, Operation, Reply};
 #[cfg(feature = "os")]
 pub(crate) use self::run::run;

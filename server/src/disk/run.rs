@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use hamok::NodeId;
 
-use super::files::{Files, Host};
-use super::job::{DiskError, Job, Outcome};
+use super::files::{Files, Host, Wait};
+use super::job::{DiskError, Ending, Job, Outcome};
 use super::log::Log;
 use super::operation::{File, Operation, Reply};
 
@@ -16,14 +16,15 @@ use super::operation::{File, Operation, Reply};
 pub(crate) async fn run(path: PathBuf, host: impl Host) {
     let files = Files { host, jobs: VecDeque::new() };
     let mut worker = Worker { files, path, is_locked: false, log: Log::default() };
-    let has_left = match worker.perform_jobs().await {
-        Ok(has_left) => has_left,
+
+    let ending = match worker.perform_jobs().await {
+        Ok(ending) => ending,
         Err(error) => {
             worker.files.host.report(Outcome::Failed(error));
             worker.skip_jobs().await
         }
     };
-    worker.close(has_left).await;
+    worker.close(ending).await;
 }
 
 struct Worker<H> {
@@ -35,10 +36,11 @@ struct Worker<H> {
 
 impl<H: Host> Worker<H> {
     /// Returns the argument of `Close`. Between the jobs, the log is replaced in parts.
-    async fn perform_jobs(&mut self) -> Result<bool, DiskError> {
+    async fn perform_jobs(&mut self) -> Result<Ending, DiskError> {
         loop {
-            let waits = self.files.jobs.is_empty() && !self.log.is_being_replaced();
-            self.files.host.receive(&mut self.files.jobs, waits).await;
+            let wait = if self.log.is_being_replaced() { Wait::No } else { Wait::ForJob };
+            self.files.host.receive(&mut self.files.jobs, wait).await;
+
             if let Some(job) = self.files.jobs.pop_front() {
                 let outcome = match job {
                     Job::Open => Ok(self.open().await?),
@@ -50,23 +52,24 @@ impl<H: Host> Worker<H> {
                         self.move_log(File::DamagedLog).await.map(|()| Outcome::Finished)
                     }
                     Job::Write(write) => self.log.write(&mut self.files, write).await,
-                    Job::Close { has_left } => return Ok(has_left),
+                    Job::Close(ending) => return Ok(ending),
                 };
                 let outcome = outcome.map_err(|error| self.error(File::Log, error))?;
                 self.files.host.report(outcome);
             }
+
             let continued = self.log.continue_replacement(&mut self.files).await;
             continued.map_err(|error| self.error(File::Log, error))?;
         }
     }
 
     /// Ignores all jobs before `Close`, and returns its argument.
-    async fn skip_jobs(&mut self) -> bool {
+    async fn skip_jobs(&mut self) -> Ending {
         loop {
             match self.files.jobs.pop_front() {
-                Some(Job::Close { has_left }) => return has_left,
+                Some(Job::Close(ending)) => return ending,
                 Some(Job::Open | Job::StoreId(_) | Job::SetAside | Job::Write(_)) => {}
-                None => self.files.host.receive(&mut self.files.jobs, true).await,
+                None => self.files.host.receive(&mut self.files.jobs, Wait::ForJob).await,
             }
         }
     }
@@ -74,6 +77,7 @@ impl<H: Host> Worker<H> {
     async fn open(&mut self) -> Result<Outcome, DiskError> {
         let created = self.files.host.perform(&Operation::CreateFolder).await;
         let created = created.map_err(|error| file_error(&self.path, error))?;
+
         match self.files.perform(Operation::Lock).await {
             Ok(()) => self.is_locked = true,
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
@@ -84,6 +88,7 @@ impl<H: Host> Worker<H> {
         if let Reply::Path(resolved) = created {
             self.path = resolved;
         }
+
         let id = self.load_id().await.map_err(|error| self.error(File::Id, error))?;
         let log = self.log.load(&mut self.files).await;
         let log = log.map_err(|error| self.error(File::Log, error))?;
@@ -97,6 +102,7 @@ impl<H: Host> Worker<H> {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             read => read?,
         };
+
         let id = String::from_utf8_lossy(&bytes).trim().parse().map(NodeId::new);
         // The file is written atomically, so this is damage. The log has the same id.
         if let Err(error) = &id {
@@ -124,9 +130,9 @@ impl<H: Host> Worker<H> {
         self.files.rename(File::Log, to).await
     }
 
-    async fn close(mut self, has_left: bool) {
+    async fn close(mut self, ending: Ending) {
         self.log.abandon_replacement(&mut self.files).await;
-        if has_left
+        if ending == Ending::Left
             && self.is_locked
             && let Err(error) = self.move_log(File::LeftLog).await
         {
@@ -136,6 +142,7 @@ impl<H: Host> Worker<H> {
                 path.display()
             ));
         }
+
         self.files.attempt(Operation::Unlock).await;
         self.files.host.report(Outcome::Closed);
     }

@@ -68,7 +68,11 @@ impl Relay {
     /// Adds a guest, which the other servers reach at this address.
     pub fn open(&mut self, number: u64, peer: Peer, address: String) {
         let host = &mut self.server.machine.endpoint.network;
-        let random = [(); 32].map(|()| host.context.random().to_le_bytes()[0]);
+        let mut random = [0; 32];
+        for byte in &mut random {
+            *byte = host.context.random().to_le_bytes()[0];
+        }
+
         let mut network = Network::new(address, host.cluster.clone(), random);
         let profile = Profile {
             // It is the same on each relay, so a guest that moves is not taken for a copy.
@@ -84,6 +88,7 @@ impl Relay {
         network.own = Own::new(peer.id, profile);
         host.addresses.learn(&network.card());
         host.bypass.local.insert(peer.id);
+
         let guest = Guest {
             endpoint: Endpoint::new(network),
             progress: Progress::default(),
@@ -174,8 +179,11 @@ impl Relay {
     /// Keeps surveys away from the guests of all relays, which are many. Returns the other servers if it
     /// is time for guests to connect: a guest publishes no address, so each learns it from a connection.
     fn check_members(&mut self, now: Duration) -> Vec<NodeId> {
-        let is_due = self.checked_at.is_none_or(|at| now >= at + CHECK_INTERVAL);
-        let Some(runner) = self.server.runner().filter(|_| is_due) else { return Vec::new() };
+        if self.checked_at.is_some_and(|at| now < at + CHECK_INTERVAL) {
+            return Vec::new();
+        }
+        let Some(runner) = self.server.runner() else { return Vec::new() };
+
         let members = runner.node().status().configuration;
         let Network { own, addresses, bypass, .. } = &mut self.server.machine.endpoint.network;
         let mut servers = Vec::new();
@@ -187,10 +195,12 @@ impl Relay {
                 bypass.unsurveyed.extend(addresses.get(peer.id).map(str::to_owned));
             }
         }
+
         // A server may have the port that a guest had before.
         for address in servers.iter().filter_map(|id| addresses.get(*id)) {
             bypass.unsurveyed.remove(address);
         }
+
         self.checked_at = Some(now);
         servers
     }
@@ -213,6 +223,7 @@ impl Guest {
         let Self { endpoint, progress, inputs, outgoing } = self;
         mem::swap(&mut endpoint.network.addresses, &mut host.addresses);
         endpoint.network.own.profile.has_leader = host.own.profile.has_leader;
+
         endpoint.network.context.begin_step(now);
         for input in inputs.drain(..) {
             endpoint.take_input(input.into());
@@ -227,17 +238,13 @@ impl Guest {
             endpoint.send(&envelope, Ticks::ZERO);
         }
         endpoint.flush();
+
         let network = &mut endpoint.network;
         mem::swap(&mut network.addresses, &mut host.addresses);
         let wait = network.end_step(CHECK_INTERVAL);
-        outputs.extend(
-            network
-                .context
-                .outputs
-                .drain(..)
-                .filter_map(for_adapter)
-                .map(|output| GuestOutput::Network(number, output)),
-        );
+        for output in network.context.outputs.drain(..).filter_map(for_adapter) {
+            outputs.push(GuestOutput::Network(number, output));
+        }
         wait
     }
 }

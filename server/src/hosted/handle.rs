@@ -10,7 +10,7 @@ use hamok::{Failure, NodeId, Role, Status, leave, sync, transfer_leadership};
 use hamok_app::AppNode;
 
 use crate::error::Error;
-use crate::hosted::overview::{Overview, Recovered, Stop};
+use crate::hosted::overview::{Overview, Recovered, Stop, Successor};
 use crate::lobby::{Invitation, RecoverError};
 use crate::machine::lobby::check_recovery;
 
@@ -58,12 +58,15 @@ impl Handle {
     /// # Errors
     /// See [`RecoverError`]. The node continues, unless it has stopped.
     pub async fn recover(&self) -> Result<Self, RecoverError> {
-        self.invitation.as_ref().ok_or(RecoverError::NoLobby)?;
+        if self.invitation.is_none() {
+            return Err(RecoverError::NoLobby);
+        }
+
         let result = self.request_recovery()?;
         let _replaced = result.await.ok().transpose()?;
 
         let successor = self.overview.state().successor.take();
-        let (app, overview) = successor.ok_or(RecoverError::Stopped)?;
+        let Successor { app, overview } = successor.ok_or(RecoverError::Stopped)?;
         Ok(Self { app, overview, ..self.clone() })
     }
 
@@ -117,6 +120,7 @@ impl Handle {
         } else {
             None
         };
+
         self.call(leave()).await?;
         // A failure no longer matters to the group.
         let _ = self.stop(Stop::Left).await;

@@ -36,8 +36,14 @@ pub(crate) struct State {
     /// Whether a recovery has ended the node, and the server continues with another one.
     pub(crate) is_replaced: bool,
     /// That node, once it runs, until a call of `recover` takes it.
-    pub(crate) successor: Option<(AppNode, Arc<Overview>)>,
+    pub(crate) successor: Option<Successor>,
     pub(crate) ending: Option<Result<(), Error>>,
+}
+
+/// The node with which a server continues after a recovery.
+pub(crate) struct Successor {
+    pub(crate) app: AppNode,
+    pub(crate) overview: Arc<Overview>,
 }
 
 /// What a call of `recover` waits for.
@@ -82,8 +88,9 @@ impl Overview {
     }
 
     /// Offers the node that has replaced this one to the calls of `recover`.
-    pub(crate) fn pass_on(self: Arc<Self>, successor: (AppNode, Arc<Self>)) {
+    pub(crate) fn pass_on(self: Arc<Self>, successor: Successor) {
         self.state().successor = Some(successor);
+
         let calls = std::mem::take(&mut self.state().recoveries);
         let replaced = Arc::new(Replaced(self));
         for call in calls {

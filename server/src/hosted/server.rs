@@ -12,7 +12,7 @@ use hamok_app::{Platform, Runner};
 
 use super::handle::Handle;
 use super::io::{Input, Output, for_adapter};
-use super::overview::{Overview, Stop};
+use super::overview::{Overview, Stop, Successor};
 use super::runners::Runners;
 use crate::error::Error;
 use crate::lobby::RecoverError;
@@ -289,7 +289,7 @@ impl Server {
         let app = self.machine.slot.started.take().expect("the slot has got the node");
         let overview = Arc::clone(self.overview());
         if let Some(former) = self.former.take() {
-            former.pass_on((app.clone(), Arc::clone(&overview)));
+            former.pass_on(Successor { app: app.clone(), overview: Arc::clone(&overview) });
         }
 
         Handle {

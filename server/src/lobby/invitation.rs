@@ -79,6 +79,7 @@ impl fmt::Display for Invitation {
                 }
             }
         }
+
         // The name is last and has a fixed length, so no prefix of an invitation is valid.
         write!(f, "/{}", self.name())
     }
@@ -91,12 +92,14 @@ impl FromStr for Invitation {
     fn from_str(text: &str) -> Result<Self, InvitationError> {
         let text: String = text.split_whitespace().collect();
         let rest = text.strip_prefix(SCHEME).ok_or(InvitationError::NoInvitation)?;
-        let (addresses, name) = rest.rsplit_once('/').ok_or(InvitationError::Incomplete)?;
+        let (list, name) = rest.rsplit_once('/').ok_or(InvitationError::Incomplete)?;
         let lobby = hexadecimal(name, 16).ok_or(InvitationError::Incomplete)?;
-        let addresses = addresses.split(',').enumerate().map(|(position, address)| {
-            decode(address).ok_or(InvitationError::InvalidAddress { position })
-        });
-        Ok(Self { lobby, addresses: addresses.collect::<Result<_, _>>()? })
+
+        let mut addresses = Vec::new();
+        for (position, address) in list.split(',').enumerate() {
+            addresses.push(decode(address).ok_or(InvitationError::InvalidAddress { position })?);
+        }
+        Ok(Self { lobby, addresses })
     }
 }
 
@@ -124,11 +127,15 @@ fn decode(address: &str) -> Option<String> {
         bytes.push(hexadecimal(digits, 2)?.try_into().ok()?);
         bytes.extend(rest.bytes());
     }
+
     String::from_utf8(bytes).ok().filter(|text| (1..=MAX_ADDRESS_BYTES).contains(&text.len()))
 }
 
 fn hexadecimal(text: &str, digits: usize) -> Option<u64> {
-    u64::from_str_radix(text, 16).ok().filter(|_| text.len() == digits && !text.starts_with('+'))
+    if text.len() != digits || text.starts_with('+') {
+        return None;
+    }
+    u64::from_str_radix(text, 16).ok()
 }
 
 const SCHEME: &str = "hamok:";

@@ -69,10 +69,15 @@ impl Context {
 
     /// Returns whether a deadline has passed. Otherwise there is a step when it does.
     pub(crate) fn is_due(&mut self, deadline: Duration) -> bool {
+        self.wake_at(deadline);
+        deadline <= self.now
+    }
+
+    /// Requests a step at a deadline, unless it has passed.
+    pub(crate) fn wake_at(&mut self, deadline: Duration) {
         if deadline > self.now {
             self.alarm = self.alarm.min(deadline);
         }
-        deadline <= self.now
     }
 
     /// Requests another step at once, because a state machine that was already polled may have work.

@@ -19,7 +19,7 @@ use super::health::{Checks, Facts};
 use super::identity::card::Progress;
 use super::identity::survey::Survey;
 use super::io::{Command, Input, Level, Output, Rejection};
-use super::lobby::{Recovery, check_recovery};
+use super::lobby::{Recovery, Verdict, check_recovery};
 use super::members::MemberReport;
 use super::network::{Endpoint, Network, Probes};
 use super::running::{Running, member_reports};
@@ -27,7 +27,7 @@ use super::slot::Slot;
 use super::start::{self, Claim, Contents};
 use super::stepper::{Stepper, turn_away};
 use super::storage::Storage;
-use crate::disk::{Job, Outcome};
+use crate::disk::{Ending, Job, Outcome};
 use crate::error::Error;
 use crate::lobby::{Invitation, RecoverError};
 use crate::settings::Settings;
@@ -147,7 +147,8 @@ impl<S: Slot> Lifecycle<S> {
         let context = &mut self.endpoint.network.context;
         context.outputs.push(Output::Stopping);
         let has_left = matches!(self.phase, Phase::Leaving { .. });
-        self.storage.submit(context, Job::Close { has_left });
+        let ending = if has_left { Ending::Left } else { Ending::Stopped };
+        self.storage.submit(context, Job::Close(ending));
         self.phase = Phase::Closing { result, until: context.now + MAX_CLOSE_TIME };
     }
 
@@ -198,10 +199,12 @@ impl<S: Slot> Lifecycle<S> {
     }
 
     fn on_request(&mut self, id: RequestId, request: Request) {
-        let rejection = match self.stepper() {
-            _ if Gateway::owns(id) => Rejection::ReservedId,
-            None => Rejection::NotRunning,
-            Some(stepper) => return stepper.request(id, request),
+        let rejection = if Gateway::owns(id) {
+            Rejection::ReservedId
+        } else if let Some(stepper) = self.stepper() {
+            return stepper.request(id, request);
+        } else {
+            Rejection::NotRunning
         };
         self.endpoint.network.context.outputs.push(Output::Rejected(id, rejection));
     }
@@ -361,20 +364,23 @@ impl<S: Slot> Lifecycle<S> {
     /// Carries out or refuses a recovery, if the program wants one and a survey has just decided.
     fn answer_recovery(&mut self) -> Result<(), Error> {
         let running = self.running.as_mut().expect("a node runs in this phase");
-        let Some(verdict) = mem::replace(&mut running.watch.verdict, Ok(None)).transpose() else {
-            return Ok(());
-        };
-        if !mem::take(&mut self.wants_recovery) {
+        let verdict = mem::replace(&mut running.watch.verdict, Verdict::Undecided);
+        if !self.wants_recovery {
             return Ok(());
         }
 
         match verdict {
-            Ok(recovery) => self.recover(recovery),
-            Err(error) => {
+            Verdict::Undecided => {}
+            Verdict::Recover(recovery) => {
+                self.wants_recovery = false;
+                self.recover(recovery)?;
+            }
+            Verdict::Refuse(error) => {
+                self.wants_recovery = false;
                 self.endpoint.network.context.outputs.push(Output::RecoveryRefused(error));
-                Ok(())
             }
         }
+        Ok(())
     }
 
     /// Ends the node of a lobby, and claims the seat for another one. Its first write replaces the log.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use hamok::{Peer, Problem, ProblemKind, Status};
+use hamok::{NodeId, Peer, Problem, ProblemKind, Status};
 
 use crate::lobby::RecoverError;
-use crate::machine::identity::card::Card;
+use crate::machine::identity::card::{Card, LastEntry};
 use crate::machine::identity::diagnosis;
 use crate::machine::identity::survey::{Reason, Survey};
 
@@ -34,8 +34,28 @@ pub(crate) enum Recovery {
     Join,
 }
 
-/// What a call of `recover` does after a survey. With `Ok(None)`, it waits for the next one.
-pub(crate) type Verdict = Result<Option<Recovery>, RecoverError>;
+/// What a call of `recover` does after a survey.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// It waits for the next survey.
+    Undecided,
+    Recover(Recovery),
+    Refuse(RecoverError),
+}
+
+/// What follows from a survey for a player that has a group.
+pub(crate) struct Assessment {
+    pub(crate) problem: Option<Problem>,
+    pub(crate) verdict: Verdict,
+}
+
+/// The survivor with the highest rank founds the new group. Ranks are compared in the order of the fields.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    has_group: bool,
+    last_entry: Option<LastEntry>,
+    id: NodeId,
+}
 
 impl Observer {
     pub(crate) fn new(election_timeout: Duration, lock_timeout: Duration, now: Duration) -> Self {
@@ -61,11 +81,12 @@ impl Observer {
         status: &Status,
         survey: &Survey,
         now: Duration,
-    ) -> (Option<Problem>, Verdict) {
+    ) -> Assessment {
         // A voter that has recovered keeps its incarnation, but votes in the new group.
         let group = survey.cards().filter(|card| !card.is_foreign_to(me)).chain([me]);
         let is_present = |peer| group.clone().any(|card| card.is_of(peer));
         let voters = &status.configuration;
+
         let successor = survey.cards().find(|card| card.is_foreign_to(me) && has_leader(card));
         let is_led = status.leader.is_some() || diagnosis::has_leader(me, survey);
         self.is_superseded = successor.is_some() && !is_led && !self.had_leader;
@@ -77,27 +98,31 @@ impl Observer {
             self.was_first = false;
             let problem = successor.map(second_group).or_else(|| self.slow_network(status, survey));
             let problem = problem.or_else(|| diagnosis::delay(me, status, survey));
-            return (problem, Err(RecoverError::HasMajority));
+            return Assessment { problem, verdict: Verdict::Refuse(RecoverError::HasMajority) };
         }
+
         if let Some(Card { address, .. }) = successor {
             let text = format!(
                 "the lobby has continued without this player, as a new group at {address}; call \
                  `recover` to discard this player's data and join it"
             );
-            return (Some(Problem::new(ProblemKind::MajorityLost, text)), Ok(Some(Recovery::Join)));
+            let problem = Some(Problem::new(ProblemKind::MajorityLost, text));
+            return Assessment { problem, verdict: Verdict::Recover(Recovery::Join) };
         }
+
         // A recovered log outranks the one that it was made from, also before its group has a leader.
         let first =
             survey.cards().filter(|card| rank(card) > rank(me)).max_by_key(|card| rank(card));
-        // One survey may miss a survivor, which closes its connections when it recovers.
-        let was_first = std::mem::replace(&mut self.was_first, first.is_none());
         let verdict = match first {
-            None if status.last.index.get() == 0 => Err(RecoverError::NoData),
-            None => Ok(was_first.then_some(Recovery::Found)),
-            Some(_) => Ok(None),
+            None if status.last.index.get() == 0 => Verdict::Refuse(RecoverError::NoData),
+            // One survey may miss a survivor, which closes its connections when it recovers.
+            None if self.was_first => Verdict::Recover(Recovery::Found),
+            Some(_) | None => Verdict::Undecided,
         };
+        self.was_first = first.is_none();
+
         let missing = voters.voters().filter(|peer| !is_present(*peer));
-        (Some(self.no_majority(me, missing, first, now)), verdict)
+        Assessment { problem: Some(self.no_majority(me, missing, first, now)), verdict }
     }
 
     fn no_majority(
@@ -128,17 +153,20 @@ impl Observer {
         let suffices = |limit: &Duration| {
             voters.is_quorum(|peer| round_trip(peer).is_some_and(|time| time <= *limit))
         };
+
         let time = voters.voters().filter_map(round_trip).filter(suffices).min()?;
-        (time > self.election_timeout / 2).then(|| {
-            // Rounded, since a changed text is logged again.
-            let text = format!(
-                "a round trip to a majority of the players takes about {} ms, which exceeds half the \
-                 election timeout of {} ms; raise `election_timeout` on all players",
-                time.as_millis().next_multiple_of(50),
-                self.election_timeout.as_millis()
-            );
-            Problem::new(ProblemKind::SlowNetwork, text)
-        })
+        if time <= self.election_timeout / 2 {
+            return None;
+        }
+
+        // Rounded, since a changed text is logged again.
+        let text = format!(
+            "a round trip to a majority of the players takes about {} ms, which exceeds half the \
+             election timeout of {} ms; raise `election_timeout` on all players",
+            time.as_millis().next_multiple_of(50),
+            self.election_timeout.as_millis()
+        );
+        Some(Problem::new(ProblemKind::SlowNetwork, text))
     }
 }
 
@@ -158,41 +186,40 @@ pub(crate) fn check_recovery(status: &Status) -> Result<(), RecoverError> {
 /// It waits for a leader, since a group without one may be replaced by a recovery.
 pub(crate) fn group_to_join<'a>(me: &Card, survey: &'a Survey) -> Result<&'a Card, Problem> {
     let led = survey.cards().filter(|card| has_leader(card));
-    led.max_by_key(|card| card.members.len()).ok_or_else(|| {
-        let seeds: Vec<&str> = survey.other_seeds(me).collect();
-        let is_foreign = |seed: &&str| survey.reason(seed) == Some(Reason::OtherCluster);
-        let (kind, text) = if survey
-            .cards()
-            .any(|card| card.reports(|profile| profile.has_lost_majority))
-        {
-            let text =
-                "the lobby has lost its majority; this player joins once the others call `recover`";
-            (ProblemKind::MajorityLost, text.to_owned())
-        } else if survey.cards().any(|card| card.has_group) {
-            (ProblemKind::Waiting, "waiting for the lobby to elect a leader".to_owned())
-        } else if !seeds.is_empty() && seeds.iter().all(is_foreign) {
-            let text =
-                "only other lobbies run at the addresses of the invitation; ask for a new one";
-            (ProblemKind::WrongGroup, text.to_owned())
-        } else {
-            let text = format!(
-                "waiting for a player of the lobby at {}; if it has ended, host a new one",
-                survey.seeds.join(", ")
-            );
-            (ProblemKind::Waiting, text)
-        };
-        Problem::new(kind, text)
-    })
+    led.max_by_key(|card| card.members.len()).ok_or_else(|| nothing_to_join(me, survey))
 }
 
-/// Returns the term and the index of the last entry. Raft §5.4.1: the log with the highest contains the
-/// committed entries of all others.
-pub(crate) fn rank_of_log(status: &Status) -> (u64, u64) {
-    (status.last.term.get(), status.last.index.get())
+fn nothing_to_join(me: &Card, survey: &Survey) -> Problem {
+    if survey.cards().any(|card| card.reports(|profile| profile.has_lost_majority)) {
+        let text =
+            "the lobby has lost its majority; this player joins once the others call `recover`";
+        return Problem::new(ProblemKind::MajorityLost, text);
+    }
+    if survey.cards().any(|card| card.has_group) {
+        return Problem::new(ProblemKind::Waiting, "waiting for the lobby to elect a leader");
+    }
+
+    let seeds: Vec<&str> = survey.other_seeds(me).collect();
+    let is_foreign = |seed: &&str| survey.reason(seed) == Some(Reason::OtherCluster);
+    if !seeds.is_empty() && seeds.iter().all(is_foreign) {
+        let text = "only other lobbies run at the addresses of the invitation; ask for a new one";
+        return Problem::new(ProblemKind::WrongGroup, text);
+    }
+
+    let text = format!(
+        "waiting for a player of the lobby at {}; if it has ended, host a new one",
+        survey.seeds.join(", ")
+    );
+    Problem::new(ProblemKind::Waiting, text)
 }
 
-fn rank(card: &Card) -> impl Ord {
-    (card.has_group, card.profile.as_ref().and_then(|profile| profile.last_entry), card.id)
+pub(crate) fn last_entry_of(status: &Status) -> LastEntry {
+    LastEntry { term: status.last.term.get(), index: status.last.index.get() }
+}
+
+fn rank(card: &Card) -> Rank {
+    let last_entry = card.profile.as_ref().and_then(|profile| profile.last_entry);
+    Rank { has_group: card.has_group, last_entry, id: card.id }
 }
 
 fn has_leader(card: &Card) -> bool {

@@ -44,10 +44,11 @@ pub(crate) fn reports<'a>(
         let progress = card.and_then(|card| card.profile.as_ref()?.progress);
         let condition = card.and_then(Card::condition);
         let since = own.missing_since.get(&peer).copied().unwrap_or(now);
-        let known = me.members.iter().find(|(id, _)| *id == peer.id).map(|(_, address)| address);
+        let address = card.map(|card| card.address.as_str()).or(me.address_of(peer.id));
+
         MemberReport {
             peer,
-            address: card.map(|card| &card.address).or(known).cloned(),
+            address: address.map(str::to_owned),
             missing_for: card.is_none().then(|| now - since),
             is_ready: card.is_some() && progress.is_none_or(|progress| progress.is_ready),
             index: progress.map(|progress| progress.index),

@@ -4,12 +4,20 @@ use std::time::Duration;
 
 use hamok::{Problem, ProblemKind};
 
-use crate::machine::io::Level;
+use crate::machine::io::{Level, Output};
 
 #[derive(Debug, Default)]
 pub(crate) struct Problems {
     suspected: Option<Suspicion>,
     logged: Option<Line>,
+}
+
+/// How far a server has come in finding its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// It has neither a group nor a node to contact.
+    Founding,
+    InContact,
 }
 
 /// What the latest surveys have found.
@@ -38,7 +46,7 @@ impl Problems {
     pub(crate) fn confirm(
         &mut self,
         found: Option<Problem>,
-        is_founding: bool,
+        stage: Stage,
         now: Duration,
     ) -> Option<Problem> {
         let before = self.suspected.take();
@@ -48,17 +56,14 @@ impl Problems {
             Some(_) | None => now,
         };
         self.suspected = Some(Suspicion { kind, since });
+
         let is_certain = matches!(kind, ProblemKind::SecondGroup | ProblemKind::CopiedData)
-            || kind == ProblemKind::Waiting && is_founding;
-        found.filter(|_| is_certain || now - since >= GRACE)
+            || kind == ProblemKind::Waiting && stage == Stage::Founding;
+        if is_certain || now - since >= GRACE { found } else { None }
     }
 
     /// Returns a line for the current problem if it is new, and then at increasing intervals.
-    pub(crate) fn line(
-        &mut self,
-        problem: Option<Problem>,
-        now: Duration,
-    ) -> Option<(Level, Problem)> {
+    pub(crate) fn line(&mut self, problem: Option<Problem>, now: Duration) -> Option<Output> {
         let Some(problem) = problem else {
             self.logged = None;
             return None;
@@ -84,7 +89,7 @@ impl Problems {
         } else {
             Level::Info
         };
-        Some((level, problem))
+        Some(Output::Problem(level, problem))
     }
 }
 
@@ -95,12 +100,15 @@ mod tests {
     #[test]
     fn a_lasting_problem_is_repeated_at_least_once_a_minute() {
         let mut problems = Problems::default();
-        let lines = (0..180).filter(|second| {
-            let (found, now) =
-                (Problem::new(ProblemKind::MajorityLost, "lost"), Duration::from_secs(*second));
-            let confirmed = problems.confirm(Some(found), false, now);
-            problems.line(confirmed, now).is_some()
-        });
-        assert_eq!(lines.collect::<Vec<_>>(), [2, 12, 32, 72, 122, 172]);
+        let mut lines = Vec::new();
+        for second in 0..180 {
+            let now = Duration::from_secs(second);
+            let found = Problem::new(ProblemKind::MajorityLost, "lost");
+            let confirmed = problems.confirm(Some(found), Stage::InContact, now);
+            if problems.line(confirmed, now).is_some() {
+                lines.push(second);
+            }
+        }
+        assert_eq!(lines, [2, 12, 32, 72, 122, 172]);
     }
 }

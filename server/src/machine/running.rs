@@ -12,10 +12,10 @@ use hamok::{Config, Envelope, Event, Input, NodeId, RemoteResult, Role, Status, 
 
 use super::context::Context;
 use super::identity::card::{Card, Progress};
-use super::identity::seats::Vacancies;
+use super::identity::seats::{Vacancies, Vacancy};
 use super::identity::survey::Survey;
 use super::io::Output;
-use super::lobby::{Observer, rank_of_log};
+use super::lobby::{Observer, last_entry_of};
 use super::members::{self, MemberReport};
 use super::network::{Endpoint, Network, Probes, Watch};
 use super::slot::Slot;
@@ -106,13 +106,14 @@ impl Running {
         endpoint: &mut Endpoint,
         storage: &mut Storage,
     ) -> Result<(), Error> {
-        let is_disk_hung = storage.is_hung(endpoint.network.context.now);
-        endpoint.greet(&|| progress(slot, is_disk_hung));
+        let now = endpoint.network.context.now;
+        endpoint.greet(&|| progress(slot, storage, now));
         endpoint.receive(&mut |envelope| self.stepper().push(Input::Receive(envelope)));
         if let Some(contacts) = self.watch.poll(&mut endpoint.network, slot) {
             self.on_surveyed(slot, endpoint, contacts);
         }
 
+        storage.warn_if_hung(&mut endpoint.network.context);
         // Another disk may take longer, for example to write a large snapshot. But no node can take over
         // from this leader, and the group would reject all changes.
         if storage.has_timed_out(&mut endpoint.network.context)
@@ -224,14 +225,20 @@ impl Running {
         } else if let Event::GroupExists { .. } = event {
             self.watch.begin_to_join(slot);
         } else if let Event::LeaderChanged { leader, .. } = event {
-            self.on_leader_changed(slot, network, leader.is_some());
+            self.on_leader_changed(slot, network, *leader);
         } else if let Event::MembersChanged { configuration } = event {
             network.addresses.members_changed(configuration);
             self.update_seats(slot, network);
         }
     }
 
-    fn on_leader_changed(&mut self, slot: &mut impl Slot, network: &mut Network, has_leader: bool) {
+    fn on_leader_changed(
+        &mut self,
+        slot: &mut impl Slot,
+        network: &mut Network,
+        leader: Option<NodeId>,
+    ) {
+        let has_leader = leader.is_some();
         if has_leader || network.own.profile.has_leader {
             self.watch.problem.on_leader();
         }
@@ -239,9 +246,9 @@ impl Running {
             lobby.on_leader();
         }
 
-        network.own.on_leader_changed(has_leader, network.context.now);
+        network.own.on_leader_changed(leader, network.context.now);
         if let Some(last_entry) = &mut network.own.profile.last_entry {
-            *last_entry = rank_of_log(&slot.status());
+            *last_entry = last_entry_of(&slot.status());
         }
         self.update_seats(slot, network);
     }
@@ -271,7 +278,8 @@ impl Running {
             // Servers of the first release do not report it. All usually run the same program.
             let has_disk = addresses.has_disk(peer.id).unwrap_or(own.profile.has_disk);
             if !has_disk || addresses.is_displaced(peer.id) {
-                replaceable.push((peer, self.vacancies.expiry(peer, has_disk, members)));
+                let vacancy = if has_disk { Vacancy::Displaced } else { Vacancy::NoDisk };
+                replaceable.push((peer, self.vacancies.expiry(peer, vacancy, members)));
             }
         }
         slot.node_mut().set_replaceable(replaceable.iter().copied());
@@ -309,13 +317,13 @@ pub(crate) fn member_reports<'a>(
     replies: impl Iterator<Item = &'a Card> + Clone,
 ) -> Vec<MemberReport> {
     let now = network.context.now;
-    let me = network.card_with(progress(slot, storage.is_hung(now)));
+    let me = network.card_with(progress(slot, storage, now));
     members::reports(&me, &network.own, &slot.status().configuration, replies, now)
 }
 
-fn progress(slot: &impl Slot, is_disk_hung: bool) -> Progress {
+fn progress(slot: &impl Slot, storage: &Storage, now: Duration) -> Progress {
     let status = slot.status();
-    let is_ready = status.ready && !status.halted && !is_disk_hung;
+    let is_ready = status.ready && !status.halted && !storage.is_hung(now);
     Progress { index: status.applied.min(status.durable).get(), is_ready }
 }
 

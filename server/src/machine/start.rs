@@ -17,7 +17,7 @@ use crate::machine::identity::seats::{inherited_id, may_still_run};
 use crate::machine::identity::survey::Survey;
 use crate::machine::identity::{claims, diagnosis, founding};
 use crate::machine::io::Level;
-use crate::machine::lobby::rank_of_log;
+use crate::machine::lobby::last_entry_of;
 use crate::machine::network::{Addresses, Network, Round, Seeds};
 use crate::machine::storage::Storage;
 use crate::settings::Settings;
@@ -69,9 +69,11 @@ pub(crate) fn check(settings: &mut Settings) -> Result<(), Error> {
     if settings.address.len() > MAX_ADDRESS_BYTES {
         return Err(Error::AddressTooLong { bytes: settings.address.len() });
     }
+
     // Invitations contain the address, so it needs the port that the system has chosen.
-    if let (Some(_), Some(socket), Some((host, 0))) =
-        (settings.lobby, settings.listens_at, address::split(&settings.address))
+    if settings.lobby.is_some()
+        && let Some(socket) = settings.listens_at
+        && let Some((host, 0)) = address::split(&settings.address)
     {
         settings.address = format!("{host}:{}", socket.port());
     }
@@ -102,13 +104,17 @@ fn check_address(address: &str) -> Result<(), Error> {
 
 /// Whether the program asks for a group of one.
 fn is_alone(settings: &Settings) -> bool {
+    if let Some(lobby) = settings.lobby {
+        return lobby.is_new;
+    }
+
     let Settings { address, seeds, max_servers, listens_at, resolves_to, .. } = settings;
     let is_own = |seed: &String| {
         seed == address
             || listens_at.is_some_and(|local| address::is_own(seed, local, *resolves_to))
     };
     let is_only_seed = max_servers.is_none_or(|most| most <= 1) && seeds.iter().all(is_own);
-    settings.lobby.map_or(seeds.is_empty() || is_only_seed, |lobby| lobby.is_new)
+    seeds.is_empty() || is_only_seed
 }
 
 impl Claim {
@@ -137,7 +143,7 @@ impl Claim {
             .as_ref()
             .is_some_and(|stored| stored.group().is_some() && stored.life().number() == 0);
         let mut has_begun_to_join = stored.as_ref().is_some_and(Stored::forbids_founding);
-        let mut traced_data = stored.as_ref().filter(|_| folder.network.context.is_traced).cloned();
+        let mut traced_data = if folder.network.context.is_traced { stored.clone() } else { None };
         let restart = if can_append { Node::resume } else { Node::restore };
 
         let node = match stored.map(|stored| restart(config.clone(), stored)) {
@@ -151,6 +157,7 @@ impl Claim {
             None => Node::new(config.clone()).map_err(Error::Config)?,
         };
         folder.describe(&node);
+
         let seeds = Seeds {
             addresses: settings.seeds.clone(),
             max_servers: settings.max_servers,
@@ -209,7 +216,9 @@ impl Claim {
     fn on_survey(&mut self, mut folder: Folder<'_>, survey: Survey) -> Result<Stage, Error> {
         let me = folder.network.card();
         let now = folder.network.context.now;
-        let second_group = diagnosis::of_restored(&me, &survey).filter(|_| self.is_restored);
+
+        let second_group =
+            if self.is_restored { diagnosis::of_restored(&me, &survey) } else { None };
         if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
             // A handshake has no checksum, so one flipped bit can look like a conflict.
             if self.had_conflict {
@@ -232,7 +241,8 @@ impl Claim {
         // A competitor may have completed its survey before this process listened, or missed this survey.
         let is_contested =
             self.had_conflict || survey.cards().any(|other| claims::competes(&me, other));
-        let inherited = inherited_id(&me, &survey, &self.config.admission).filter(|_| self.is_new);
+        let inherited =
+            if self.is_new { inherited_id(&me, &survey, &self.config.admission) } else { None };
         let is_doubtful = inherited.is_some_and(|id| may_still_run(id, &me, &survey));
         if (is_contested || is_doubtful) && now - self.begun <= MAX_CONTEST {
             return Ok(Stage::Waiting(now + CONTEST_DELAY));
@@ -291,10 +301,12 @@ impl Folder<'_> {
         let Some(lost) = self.settings.recover.filter(|lost| stored.group() == Some(*lost)) else {
             return Ok(stored);
         };
+
         let me = stored.peer();
         let path = self.storage.path.clone();
         let recovered =
             Node::recover(stored, me).map_err(|error| Error::Restore { path, error })?;
+
         let text = format!("founding a new group with the data of this server lost={lost}");
         self.network.context.log(Level::Warn, text);
         Ok(recovered)
@@ -302,12 +314,14 @@ impl Folder<'_> {
 
     /// Refuses the data of another lobby. A log without a group has no data, and is replaced.
     fn check_lobby(&self, stored: Option<Stored>) -> Result<Option<Stored>, Error> {
-        match (self.settings.lobby, stored) {
-            (Some(lobby), Some(stored)) if !lobby.owns(&stored) => match stored.group() {
-                Some(_) => Err(Error::OtherLobby { path: self.storage.path.clone() }),
-                None => Ok(None),
-            },
-            (_, stored) => Ok(stored),
+        let Some(stored) = stored else { return Ok(None) };
+        if self.settings.lobby.is_none_or(|lobby| lobby.owns(&stored)) {
+            return Ok(Some(stored));
+        }
+
+        match stored.group() {
+            Some(_) => Err(Error::OtherLobby { path: self.storage.path.clone() }),
+            None => Ok(None),
         }
     }
 
@@ -321,6 +335,7 @@ impl Folder<'_> {
         if !self.settings.rejoins_if_damaged || is_alone(self.settings) {
             return Err(Error::Damaged { path, error });
         }
+
         let text = format!("the log is damaged; this node rejoins without its data error={error}");
         context.log(Level::Warn, text);
         self.storage.submit(context, Job::SetAside);
@@ -341,6 +356,7 @@ impl Folder<'_> {
         let join =
             Bootstrap::Join { contacts: vec![context.random().into()], voter: settings.is_voter };
         let bootstrap = if is_alone(settings) { Bootstrap::Found } else { join };
+
         let mut config = Config::latest(id, incarnation, bootstrap.clone());
         // With a known seed, a client could choose keys whose hashes collide.
         config.seed = context.random();
@@ -370,7 +386,8 @@ impl Folder<'_> {
         let settings = &*self.settings;
         let stored = status.configuration.member(status.identity.peer);
         // The invitations of players differ, and servers distrust a group that lists other seeds.
-        let seeds = settings.seeds.iter().filter(|_| settings.lobby.is_none());
+        let seeds = if settings.lobby.is_some() { &[] } else { settings.seeds.as_slice() };
+
         let profile = Profile {
             process: self.network.context.random(),
             pid: settings.pid,
@@ -380,10 +397,11 @@ impl Folder<'_> {
                 .is_some_and(|member| *member.metadata == *settings.address.as_bytes()),
             has_disk: settings.has_disk,
             group: status.group,
-            seeds: seeds.map(|seed| fingerprint(seed)).collect(),
-            last_entry: settings.lobby.map(|_| rank_of_log(&status)),
+            seeds: seeds.iter().map(|seed| fingerprint(seed)).collect(),
+            last_entry: settings.lobby.map(|_| last_entry_of(&status)),
             ..Profile::default()
         };
+
         self.network.own = Own::new(status.identity.peer.id, profile);
         self.network.addresses.members_changed(&status.configuration);
     }

@@ -59,6 +59,7 @@ impl Storage {
         if !self.has_disk {
             return Some(write.id());
         }
+
         let since = self.unconfirmed.map_or(context.now, |earlier| earlier.since);
         self.unconfirmed = Some(Unconfirmed { last: write.id(), since });
         context.outputs.push(Output::Disk(DiskJob(Job::Write(write))));
@@ -97,15 +98,20 @@ impl Storage {
         self.wait(now) >= SLOW_WRITE_TIME
     }
 
-    /// Returns whether the disk has failed to respond. Logs a warning long before that.
-    pub(crate) fn has_timed_out(&mut self, context: &mut Context) -> bool {
-        let Some(Unconfirmed { since, .. }) = self.unconfirmed else { return false };
+    /// Logs one warning for each confirmation that is late.
+    pub(crate) fn warn_if_hung(&mut self, context: &mut Context) {
+        let Some(Unconfirmed { since, .. }) = self.unconfirmed else { return };
 
         if context.is_due(since + SLOW_WRITE_TIME) && !self.has_warned {
             self.has_warned = true;
             let path = self.path.display();
             context.log(Level::Warn, format!("the disk does not respond; check it path={path}"));
         }
+    }
+
+    /// Returns whether the disk has failed to respond.
+    pub(crate) fn has_timed_out(&self, context: &mut Context) -> bool {
+        let Some(Unconfirmed { since, .. }) = self.unconfirmed else { return false };
         context.is_due(since + MAX_WRITE_TIME)
     }
 

@@ -34,16 +34,26 @@ fn ends_with_leader(problem: &Problem) -> bool {
 fn most_useful(core: Option<Problem>, found: Option<Problem>) -> Option<Problem> {
     // The survey detects a missing majority, too. It names addresses, and the commands of a server.
     let core = core.filter(|problem| problem.kind() != ProblemKind::Waiting);
-    // The survey has the cause of what the core observes on the network, unless it only waits.
-    let rank = |problem: &Problem| {
-        let kind = problem.kind();
-        (
-            matches!(kind, ProblemKind::Removed | ProblemKind::SnapshotTooLarge),
-            kind != ProblemKind::Waiting,
-        )
-    };
     // Of equal ones, this returns the last.
-    core.into_iter().chain(found).max_by_key(rank)
+    core.into_iter().chain(found).max_by_key(usefulness)
+}
+
+/// The survey has the cause of what the core observes on the network, unless it only waits.
+fn usefulness(problem: &Problem) -> Usefulness {
+    if matches!(problem.kind(), ProblemKind::Removed | ProblemKind::SnapshotTooLarge) {
+        Usefulness::Decisive
+    } else if problem.kind() == ProblemKind::Waiting {
+        Usefulness::Symptom
+    } else {
+        Usefulness::Cause
+    }
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Usefulness {
+    Symptom,
+    Cause,
+    Decisive,
 }
 
 #[cfg(test)]
@@ -65,7 +75,7 @@ mod tests {
         ] {
             let found = found.map(|kind| Problem::new(kind, "survey"));
             let chosen = most_useful(Some(Problem::new(core, "core")), found);
-            assert_eq!(chosen.map(|it| it.to_string()).as_deref(), expected, "{core:?}");
+            assert_eq!(chosen.map(|problem| problem.to_string()).as_deref(), expected, "{core:?}");
         }
     }
 }

@@ -9,20 +9,27 @@ use std::time::{Duration, Instant};
 /// [`Instant`].
 #[must_use]
 pub fn now() -> Duration {
-    let (awake, total) = *FIRST;
-    since_boot().map_or_else(|| awake.elapsed(), |now| now.saturating_sub(total))
+    let first = &*FIRST;
+    since_boot().map_or_else(|| first.awake.elapsed(), |now| now.saturating_sub(first.total))
 }
 
 /// Returns the part of [`now`] that [`Instant`] does not count, because the machine has slept.
 #[must_use]
 pub fn slept() -> Duration {
-    now().saturating_sub(FIRST.0.elapsed())
+    now().saturating_sub(FIRST.awake.elapsed())
+}
+
+/// One moment on both clocks.
+struct Reading {
+    awake: Instant,
+    /// It includes the sleep of the machine.
+    total: Duration,
 }
 
 /// In this order, and in the opposite one in `slept`, a delay between two readings never looks like
 /// sleep.
-static FIRST: LazyLock<(Instant, Duration)> =
-    LazyLock::new(|| (Instant::now(), since_boot().unwrap_or_default()));
+static FIRST: LazyLock<Reading> =
+    LazyLock::new(|| Reading { awake: Instant::now(), total: since_boot().unwrap_or_default() });
 
 #[cfg(any(target_os = "linux", target_os = "android", target_vendor = "apple"))]
 fn since_boot() -> Option<Duration> {

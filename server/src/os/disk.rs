@@ -10,7 +10,7 @@ use std::thread::{self, Thread};
 use std::time::Instant;
 
 use super::files::Handles;
-use crate::disk::{DiskJob, Done, Host, Job, Operation, Outcome, Reply, run};
+use crate::disk::{DiskJob, Done, Ending, Host, Job, Operation, Outcome, Reply, Wait, run};
 
 /// A thread that performs the jobs of one server in its data folder.
 ///
@@ -31,6 +31,7 @@ impl Disk {
         let queue = Arc::default();
         let handles = Handles::new(folder.clone());
         let host = Blocking { queue: Arc::clone(&queue), handles, on_done, begun: Instant::now() };
+
         let thread = thread::Builder::new().name("hamok-disk".into()).spawn(move || {
             let polled = pin!(run(folder, host)).poll(&mut Context::from_waker(Waker::noop()));
             assert!(polled.is_ready(), "the calls of this host block");
@@ -48,7 +49,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        self.submit(DiskJob(Job::Close { has_left: false }));
+        self.submit(DiskJob(Job::Close(Ending::Stopped)));
     }
 }
 
@@ -61,10 +62,10 @@ struct Blocking<F> {
 }
 
 impl<F: FnMut(Done)> Host for Blocking<F> {
-    async fn receive(&mut self, jobs: &mut VecDeque<Job>, waits: bool) {
+    async fn receive(&mut self, jobs: &mut VecDeque<Job>, wait: Wait) {
         loop {
             jobs.append(&mut self.queue.lock().unwrap_or_else(PoisonError::into_inner));
-            if !waits || !jobs.is_empty() {
+            if wait == Wait::No || !jobs.is_empty() {
                 break;
             }
             thread::park();

@@ -13,7 +13,7 @@ use tempfile::{TempDir, tempdir};
 
 use super::Disk;
 use super::files::Handles;
-use crate::disk::{DiskError, DiskJob, File, Folder, Job, Operation, Outcome};
+use crate::disk::{DiskError, DiskJob, Ending, File, Folder, Job, Operation, Outcome};
 
 const TEXTS: Map<u64, String> = Map::new("texts");
 
@@ -28,9 +28,9 @@ impl Manual {
     fn open() -> Self {
         let root = tempdir().expect("a folder");
         let path = root.path().to_owned();
-        let mut it = Self { folder: Folder::new(path.clone()), handles: Handles::new(path), root };
-        it.perform([Job::Open], |_| None);
-        it
+        let mut manual = Self { folder: Folder::new(path.clone()), handles: Handles::new(path), root };
+        manual.perform([Job::Open], |_| None);
+        manual
     }
 
     /// Performs jobs and all their operations, except those for which `fault` returns an error.
@@ -39,7 +39,9 @@ impl Manual {
         jobs: impl IntoIterator<Item = Job>,
         mut fault: impl FnMut(&Operation) -> Option<io::Error>,
     ) -> Vec<Outcome> {
-        jobs.into_iter().for_each(|job| self.folder.submit(DiskJob(job)));
+        for job in jobs {
+            self.folder.submit(DiskJob(job));
+        }
         while let Some(operation) = self.folder.next_operation() {
             let result = fault(&operation).map_or_else(|| self.handles.perform(&operation), Err);
             self.folder.complete(result);
@@ -50,7 +52,8 @@ impl Manual {
     /// Performs operations until a job has an outcome. The replacement of the log remains unfinished.
     fn perform_until_outcome(&mut self, job: Job) {
         self.folder.submit(DiskJob(job));
-        while iter::from_fn(|| self.folder.next_done()).all(|it| matches!(it.0, Outcome::Debug(_)))
+        while iter::from_fn(|| self.folder.next_done())
+            .all(|done| matches!(done.0, Outcome::Debug(_)))
         {
             let operation = self.folder.next_operation().expect("the job has an outcome");
             self.folder.complete(self.handles.perform(&operation));
@@ -70,7 +73,8 @@ fn writes(count: u64, bytes: usize) -> Vec<Write> {
 fn writes_within(count: u64, bytes: usize, max_log_bytes: u64) -> Vec<Write> {
     let mut config = Config::latest(NodeId::new(1), Incarnation::new(1), Bootstrap::Found);
     config.max_log_bytes = max_log_bytes;
-    let (mut node, text) = (Node::new(config).expect("it is valid"), "x".repeat(bytes));
+    let mut node = Node::new(config).expect("it is valid");
+    let text = "x".repeat(bytes);
     let requests = (1..=count).map(|number| {
         let (request, _) = TEXTS.set(number % 10, &text).into_parts().expect("a string is valid");
         Input::Request(RequestId::new(number), request)
@@ -96,14 +100,18 @@ fn stored_in(folder: &Path) -> Stored {
 
 fn applied(writes: &[Write]) -> Stored {
     let mut stored = Stored::new();
-    writes.iter().for_each(|write| stored.apply(write).expect("they are in order"));
+    for write in writes {
+        stored.apply(write).expect("they are in order");
+    }
     stored
 }
 
 /// Performs jobs on a thread, drops it, and returns the outcomes once it has ended.
 fn on_thread(folder: &Path, jobs: impl IntoIterator<Item = Job>) -> Vec<Outcome> {
     let (disk, outcomes) = start(folder);
-    jobs.into_iter().for_each(|job| disk.submit(DiskJob(job)));
+    for job in jobs {
+        disk.submit(DiskJob(job));
+    }
     drop(disk);
     outcomes.iter().collect()
 }
@@ -116,7 +124,8 @@ fn start(folder: &Path) -> (Disk, mpsc::Receiver<Outcome>) {
 
 #[test]
 fn waiting_writes_share_one_write_and_one_sync() {
-    let (mut folder, mut writes) = (Manual::open(), writes(5, 1000).into_iter().map(Job::Write));
+    let mut folder = Manual::open();
+    let mut writes = writes(5, 1000).into_iter().map(Job::Write);
     folder.perform(writes.next(), |_| None);
     let mut operations = Vec::new();
     let outcomes = folder.perform(writes, |operation| {
@@ -129,11 +138,13 @@ fn waiting_writes_share_one_write_and_one_sync() {
 
 #[test]
 fn a_sync_covers_at_most_1024_writes_and_none_is_lost() {
-    let (mut folder, writes) = (Manual::open(), writes_within(2_051, 1, 1 << 30));
+    let mut folder = Manual::open();
+    let writes = writes_within(2_051, 1, 1 << 30);
     let mut count = 0;
     for (batch, syncs) in [(&writes[..1_024], 1), (&writes[1_024..2_049], 2)] {
         let outcomes = folder.perform(batch.iter().cloned().map(Job::Write), |_| None);
-        let persisted = outcomes.iter().filter(|it| matches!(it, Outcome::Persisted { .. }));
+        let persisted =
+            outcomes.iter().filter(|outcome| matches!(outcome, Outcome::Persisted { .. }));
         assert_eq!(persisted.count(), syncs);
         count += batch.len();
         assert!(stored_in(folder.root.path()) == applied(&writes[..count]));
@@ -197,8 +208,10 @@ fn a_start_writes_the_end_of_its_log_again_if_the_adapter_can_overwrite() {
 
 #[test]
 fn a_log_is_complete_at_all_times_while_it_is_replaced_in_parts() {
-    let (mut folder, writes) = (Manual::open(), writes(40, 300_000));
-    let (mut expected, mut parts) = (Stored::new(), 0);
+    let mut folder = Manual::open();
+    let writes = writes(40, 300_000);
+    let mut expected = Stored::new();
+    let mut parts = 0;
     for write in &writes {
         expected.apply(write).expect("they are in order");
         folder.perform_until_outcome(Job::Write(write.clone()));
@@ -207,31 +220,33 @@ fn a_log_is_complete_at_all_times_while_it_is_replaced_in_parts() {
     }
     let images = writes.iter().filter(|write| write.to_append().is_some()).count();
     assert!(images > 1 && parts > 2 * images, "{images} images in {parts} parts");
-    folder.perform([Job::Close { has_left: false }], |_| None);
+    folder.perform([Job::Close(Ending::Stopped)], |_| None);
     let whole = stored_in(folder.root.path());
     assert!(whole.start().index > Index::ZERO, "it has a snapshot");
 
     let outcomes = on_thread(folder.root.path(), [Job::Open]);
     let is_whole =
-        matches!(&outcomes[0], Outcome::Opened { log: Some(Ok(it)), .. } if **it == whole);
+        matches!(&outcomes[0], Outcome::Opened { log: Some(Ok(log)), .. } if **log == whole);
     assert!(is_whole, "the pieces of the log have another result");
 }
 
 #[test]
 fn a_server_that_stops_leaves_no_incomplete_log() {
-    let (mut folder, mut writes) = (Manual::open(), writes(20, 300_000).into_iter());
+    let mut folder = Manual::open();
+    let mut writes = writes(20, 300_000).into_iter();
     folder.perform_until_outcome(Job::Write(writes.next().expect("the first image")));
     while !folder.has(File::NewLog) {
         folder.perform_until_outcome(Job::Write(writes.next().expect("one is an image")));
     }
-    folder.perform([Job::Close { has_left: false }], |_| None);
+    folder.perform([Job::Close(Ending::Stopped)], |_| None);
     assert!(!folder.has(File::NewLog));
     assert_eq!(stored_in(folder.root.path()).start().index, Index::ZERO, "it is the old log");
 }
 
 #[test]
 fn an_append_takes_the_space_of_an_incomplete_log() {
-    let (mut folder, writes) = (Manual::open(), writes(20, 1000));
+    let mut folder = Manual::open();
+    let writes = writes(20, 1000);
     let mut jobs = writes.iter().cloned().map(Job::Write);
     folder.perform(jobs.next(), |_| None);
     let new = folder.root.path().join("log.new");
@@ -249,22 +264,24 @@ fn a_necessary_file_is_awaited_until_the_server_stops() {
     let image = || Job::Write(writes(0, 1000).remove(0));
     let run = |jobs| {
         let mut errors = [24, 24, 23].map(io::Error::from_raw_os_error).into_iter();
-        Manual::open()
-            .perform(jobs, |it| matches!(it, Operation::Create(_)).then(|| errors.next())?)
+        Manual::open().perform(jobs, |operation| {
+            matches!(operation, Operation::Create(_)).then(|| errors.next())?
+        })
     };
     let outcomes = run(vec![image()]);
     assert!(matches!(outcomes[..], [Outcome::Warning(_), _, Outcome::Persisted { .. }]));
-    let outcomes = run(vec![image(), Job::Close { has_left: false }]);
+    let outcomes = run(vec![image(), Job::Close(Ending::Stopped)]);
     assert!(matches!(outcomes[..], [Outcome::Failed(_), Outcome::Closed]), "{outcomes:?}");
 }
 
 #[test]
 fn a_dropped_thread_finishes_its_writes_and_unlocks_the_folder() {
-    let (root, writes) = (tempdir().expect("a folder"), writes(5, 1000));
+    let root = tempdir().expect("a folder");
+    let writes = writes(5, 1000);
     let folder = root.path().join("not/yet");
     let jobs = writes.iter().cloned().map(Job::Write);
     on_thread(&folder, [Job::Open, Job::StoreId(NodeId::new(7))].into_iter().chain(jobs));
-    let outcomes = on_thread(&folder, [Job::Open, Job::Close { has_left: true }]);
+    let outcomes = on_thread(&folder, [Job::Open, Job::Close(Ending::Left)]);
     let [Outcome::Opened { id, log: Some(Ok(stored)), can_append: true, .. }, Outcome::Closed] =
         &outcomes[..]
     else {
@@ -281,9 +298,10 @@ fn a_folder_that_is_in_use_is_not_changed() {
     first.submit(DiskJob(Job::Open));
     opened.recv().expect("it is open");
     let files = ["log", "log.new"].map(|name| root.path().join(name));
-    files.iter().for_each(|file| fs::write(file, "").expect("it is written"));
-    let outcomes =
-        on_thread(root.path(), [Job::Open, Job::SetAside, Job::Close { has_left: true }]);
+    for file in &files {
+        fs::write(file, "").expect("it is written");
+    }
+    let outcomes = on_thread(root.path(), [Job::Open, Job::SetAside, Job::Close(Ending::Left)]);
     assert!(matches!(outcomes[..], [Outcome::Failed(DiskError::InUse { .. }), Outcome::Closed]));
     assert!(files.iter().all(|file| file.exists()));
 }
@@ -324,7 +342,7 @@ fn only_the_first_4096_bytes_of_an_id_are_read() {
 #[cfg(unix)]
 fn a_link_that_changes_later_does_not_redirect_the_writes() {
     let root = tempdir().expect("a folder");
-    let [link, first, second] = ["current", "first", "second"].map(|it| root.path().join(it));
+    let [link, first, second] = ["current", "first", "second"].map(|name| root.path().join(name));
     let point_to = |target| {
         fs::create_dir(target).expect("the name is free");
         std::os::unix::fs::symlink(target, &link).expect("the name is free");
@@ -337,7 +355,7 @@ fn a_link_that_changes_later_does_not_redirect_the_writes() {
     point_to(&second);
     disk.submit(DiskJob(Job::Write(writes(0, 1000).remove(0))));
     drop(disk);
-    outcomes.iter().for_each(drop);
+    while outcomes.recv().is_ok() {}
     assert!(first.join("log").exists() && !second.join("log").exists());
 }
 
@@ -354,8 +372,9 @@ fn a_replaced_log_of_any_size_is_closed() -> io::Result<()> {
         assert!(fs::read(path.join("log"))? == vec![7; size]);
     }
     for _ in 0..1000 {
-        let open = fs::read_dir("/proc/self/fd")?.flatten().flat_map(|it| fs::read_link(it.path()));
-        if open.filter(|it| it.starts_with(&path)).count() == 1 {
+        let open =
+            fs::read_dir("/proc/self/fd")?.flatten().flat_map(|entry| fs::read_link(entry.path()));
+        if open.filter(|target| target.starts_with(&path)).count() == 1 {
             return Ok(());
         }
         std::thread::sleep(std::time::Duration::from_millis(10));

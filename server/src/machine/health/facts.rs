@@ -57,7 +57,8 @@ impl Facts {
 
     /// Returns the first text if the command `hamok` can administer this server, and else the second one.
     pub(super) fn advice(&self, with_command: &str, without: &str) -> String {
-        if self.serves_operators { with_command } else { without }.replace("ADDRESS", &self.address)
+        let text = if self.serves_operators { with_command } else { without };
+        text.replace("ADDRESS", &self.address)
     }
 }
 
@@ -92,7 +93,9 @@ mod tests {
             serves_operators: false,
             election_timeout: Duration::ZERO,
         };
-        state::cases(&facts, &[]).any(|it| it.problem.kind() == ProblemKind::StateTooLarge)
+        state::cases(&facts, &[])
+            .iter()
+            .any(|case| case.problem.kind() == ProblemKind::StateTooLarge)
     }
 
     #[test]
@@ -100,7 +103,7 @@ mod tests {
         const VALUES: Queue<Vec<u8>> = Queue::new("values");
 
         for (count, bytes) in [(3, 10_001), (301, 1), (77, 333)] {
-            let mut cluster = Cluster::with_config(1, |it| it.trailing_log_bytes = 0)?;
+            let mut cluster = Cluster::with_config(1, |config| config.trailing_log_bytes = 0)?;
             for _ in 0..2 {
                 cluster.call(VALUES.push_all(vec![vec![0; bytes]; count]))?;
                 assert!(is_too_large(&cluster, (count * bytes) as u64), "before its snapshot");

@@ -89,11 +89,15 @@ mod tests {
     /// Returns the seconds in which a problem is logged.
     fn logged(kind: ProblemKind, applies: impl Fn(u64) -> bool) -> Vec<u64> {
         let mut log = Log::default();
-        let is_logged = |second: &u64| {
-            let cases = Vec::from_iter(applies(*second).then(|| Case::new(kind, String::new())));
-            !log.lines(cases, Duration::from_secs(*second), Duration::from_millis(500)).is_empty()
-        };
-        (0..200).filter(is_logged).collect()
+        let mut seconds = Vec::new();
+        for second in 0..200 {
+            let cases = Vec::from_iter(applies(second).then(|| Case::new(kind, String::new())));
+            let lines = log.lines(cases, Duration::from_secs(second), Duration::from_millis(500));
+            if !lines.is_empty() {
+                seconds.push(second);
+            }
+        }
+        seconds
     }
 
     #[test]
@@ -101,7 +105,7 @@ mod tests {
         for kind in ProblemKind::ALL {
             let lines = logged(*kind, |_| true);
             let count = if kind.severity() == Severity::Notice { 1 } else { 3 };
-            let expected: Vec<u64> = (0..count).map(|it| lines[0] + 60 * it).collect();
+            let expected: Vec<u64> = (0..count).map(|minute| lines[0] + 60 * minute).collect();
             assert!(
                 lines[0] <= 60 && lines[..lines.len().min(3)] == expected,
                 "{kind:?}: {lines:?}"

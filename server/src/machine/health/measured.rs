@@ -44,75 +44,90 @@ impl Measured {
 
     fn slow_disk(&self, facts: &Facts) -> Option<Case> {
         let slow = self.slow_seconds.count_ones();
-        (slow >= u16::BITS / 2).then(|| {
-            let transfer = facts.advice("use `hamok transfer ADDRESS`", "transfer its leadership");
-            let text = format!(
-                "the disk is slow: a write took over {SLOW_WRITE:?} in {slow} of the last 16 seconds; \
-                 check the disk, and if this server leads, {transfer}"
-            );
-            Case::new(ProblemKind::DiskSlow, text)
-        })
+        if slow < u16::BITS / 2 {
+            return None;
+        }
+
+        let transfer = facts.advice("use `hamok transfer ADDRESS`", "transfer its leadership");
+        let text = format!(
+            "the disk is slow: a write took over {SLOW_WRITE:?} in {slow} of the last 16 seconds; \
+             check the disk, and if this server leads, {transfer}"
+        );
+        Some(Case::new(ProblemKind::DiskSlow, text))
     }
 }
 
 fn full_disk(space: DiskSpace) -> Option<Case> {
-    (space.free < space.needed()).then(|| {
-        let free = space.free >> 20;
-        let needed = space.needed().div_ceil(1 << 20);
-        let text = format!(
-            "the disk is nearly full: {free} MiB are free, and {needed} MiB should be; free or add \
-             space, since the node stops when a write fails"
-        );
-        Case::new(ProblemKind::DiskNearlyFull, text)
-    })
+    if space.free >= space.needed() {
+        return None;
+    }
+
+    let free = space.free >> 20;
+    let needed = space.needed().div_ceil(1 << 20);
+    let text = format!(
+        "the disk is nearly full: {free} MiB are free, and {needed} MiB should be; free or add \
+         space, since the node stops when a write fails"
+    );
+    Some(Case::new(ProblemKind::DiskNearlyFull, text))
 }
 
 fn expiring(all: &[Certificate], elapsed: i64) -> Vec<Case> {
-    let left = |certificate: &Certificate| certificate.seconds_left.saturating_sub(elapsed);
-    let case = |certificate: &Certificate| {
-        let (name, is_authority) = match certificate.role {
-            CertificateRole::Own => ("certificate of this server", false),
-            CertificateRole::Intermediate => ("intermediate certificate", false),
-            CertificateRole::Authority => ("certificate of the servers' authority", true),
-            CertificateRole::Operators => ("certificate of the operators' authority", true),
-        };
-        let subject: String = certificate.subject.chars().take(100).collect();
-        let name = format!("the {name} {subject:?}");
-        // While an authority is changed, its file also contains the next one.
-        let has_successor =
-            all.iter().any(|other| other.role == certificate.role && left(other) >= 0);
-        let time = span(left(certificate).unsigned_abs());
-        let has_expired = left(certificate) < 0;
-        let remedy = match is_authority {
-            true => "replace it, or remove it if nothing uses it",
-            false => "renew it, since new connections need it",
-        };
-        let case = if !has_expired {
-            Case::new(
-                ProblemKind::CertificateExpiring,
-                format!("{name} expires in {time}; {remedy}"),
-            )
-        } else {
-            let is_spare = is_authority && has_successor;
-            let kind = if is_spare {
-                ProblemKind::CertificateExpiring
-            } else {
-                ProblemKind::CertificateExpired
-            };
-            Case::new(kind, format!("{name} expired {time} ago; {remedy}"))
-        };
-        case.about(name)
+    all.iter().filter_map(|certificate| expiry(certificate, all, elapsed)).collect()
+}
+
+/// Returns the case of a certificate that has expired, or expires soon.
+fn expiry(certificate: &Certificate, all: &[Certificate], elapsed: i64) -> Option<Case> {
+    let left = certificate.seconds_left.saturating_sub(elapsed);
+    if left > (certificate.lifetime / 3).clamp(0, 30 * DAY) {
+        return None;
+    }
+
+    let role = certificate.role;
+    let is_authority = matches!(role, CertificateRole::Authority | CertificateRole::Operators);
+    // While an authority is changed, its file also contains the next one.
+    let has_successor = all.iter().any(|other| other.role == role && other.seconds_left >= elapsed);
+    let is_spare = is_authority && has_successor;
+    let has_expired = left < 0;
+    let kind = if has_expired && !is_spare {
+        ProblemKind::CertificateExpired
+    } else {
+        ProblemKind::CertificateExpiring
     };
-    all.iter()
-        .filter(|certificate| left(certificate) <= (certificate.lifetime / 3).clamp(0, 30 * DAY))
-        .map(case)
-        .collect()
+
+    let name = name(certificate);
+    let time = span(left.unsigned_abs());
+    let remedy = if is_authority {
+        "replace it, or remove it if nothing uses it"
+    } else {
+        "renew it, since new connections need it"
+    };
+    let text = if has_expired {
+        format!("{name} expired {time} ago; {remedy}")
+    } else {
+        format!("{name} expires in {time}; {remedy}")
+    };
+    Some(Case::new(kind, text).about(name))
+}
+
+fn name(certificate: &Certificate) -> String {
+    let role = match certificate.role {
+        CertificateRole::Own => "certificate of this server",
+        CertificateRole::Intermediate => "intermediate certificate",
+        CertificateRole::Authority => "certificate of the servers' authority",
+        CertificateRole::Operators => "certificate of the operators' authority",
+    };
+    let subject: String = certificate.subject.chars().take(100).collect();
+    format!("the {role} {subject:?}")
 }
 
 fn span(seconds: u64) -> String {
-    let units = [(DAY.unsigned_abs(), "days"), (60 * 60, "hours"), (60, "minutes")];
-    let (size, unit) = units.into_iter().find(|(size, _)| seconds >= 2 * size).unwrap_or((1, "s"));
-    format!("{} {unit}", seconds / size)
+    for (size, unit) in [(DAY.unsigned_abs(), "days"), (60 * 60, "hours"), (60, "minutes")] {
+        let count = seconds / size;
+        if count >= 2 {
+            return format!("{count} {unit}");
+        }
+    }
+    format!("{seconds} s")
 }
 
 #[cfg(test)]
@@ -126,11 +141,11 @@ mod tests {
     fn a_disk_needs_space_for_a_longer_and_a_new_log() {
         let text = |free: u64, total: u64, log: u64| {
             full_disk(DiskSpace::new(free << 20, total << 20, log << 20))
-                .map(|it| it.problem.to_string())
+                .map(|case| case.problem.to_string())
         };
         assert_eq!(text(90, 100, 8), None);
         assert_eq!(text(5000, 1_000_000, 8), None);
-        assert!(text(5000, 10_000, 3000).is_some_and(|it| it.contains("7000 MiB should be")));
+        assert!(text(5000, 10_000, 3000).is_some_and(|text| text.contains("7000 MiB should be")));
         assert!(text(5, 100, 0).is_some());
     }
 
@@ -142,7 +157,7 @@ mod tests {
                 Certificate::new(role, "CN=a".into(), (0, lifetime * DAY), (lifetime - left) * DAY)
             };
             let all: Vec<Certificate> = all.iter().map(certificate).collect();
-            expiring(&all, elapsed * DAY).iter().map(|it| it.problem.kind()).collect::<Vec<_>>()
+            expiring(&all, elapsed * DAY).iter().map(|case| case.problem.kind()).collect::<Vec<_>>()
         };
         for role in [Own, Intermediate, Authority, Operators] {
             assert_eq!(kinds(&[(role, 365, 31), (role, 9, 4)], 0), []);

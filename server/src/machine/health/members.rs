@@ -5,7 +5,6 @@ use std::time::Duration;
 use hamok::{Configuration, MemberRole, Membership, Peer, ProblemKind};
 
 use super::facts::{Case, Facts};
-use crate::machine::identity::survey::Reason;
 use crate::machine::members::MemberReport;
 use crate::machine::network::Network;
 
@@ -48,6 +47,7 @@ pub(super) fn cases(facts: &Facts, members: &[MemberReport], network: &Network) 
         let applies = is_member || status.problem.is_none();
         return Vec::from_iter(applies.then(|| no_leader(facts, members, network)));
     }
+
     let bypass = &network.bypass;
     let is_surveyed = |member: &&MemberReport| {
         !bypass.local.contains(&member.peer.id)
@@ -77,28 +77,32 @@ pub(super) fn cases(facts: &Facts, members: &[MemberReport], network: &Network) 
 fn no_leader(facts: &Facts, members: &[MemberReport], network: &Network) -> Case {
     let configuration = &facts.status.configuration;
     let voters = || members.iter().filter(|report| configuration.is_voter(report.peer));
-    let absent = || voters().filter_map(|report| Some((report, report.missing_for?)));
     let all = voters().count();
-    let present = all - absent().count();
     let spare = spare(configuration, members, |report| report.missing_for.is_none());
-    let answering = absent().find_map(|(member, _)| match absence(member, network) {
-        Absence::Answers(reason) => Some(answers(member, &reason)),
-        Absence::Silent | Absence::Unclear => None,
-    });
-    let mut names: Vec<String> = absent().map(|(member, time)| name_with(member, time)).collect();
-    names.sort();
-    let recovery = "stop all servers and use `hamok recover` or `hamok restore`";
-    let advice = match answering {
-        _ if spare >= 0 || names.is_empty() => {
-            "check their logs, their disks and the network".into()
+
+    let mut missing = Vec::new();
+    let mut answering = None;
+    for voter in voters() {
+        let Some(time) = voter.missing_for else { continue };
+        missing.push(name_with(voter, time));
+        if let Absence::Answers(reason) = absence(voter, network) {
+            answering.get_or_insert(answers(voter, &reason));
         }
-        Some(advice) => format!("missing: {}; {advice}", names.join(", ")),
-        None => format!(
-            "missing: {}; start them, or if their data is lost for good, {}",
-            names.join(", "),
-            facts.advice(recovery, "recover the group")
-        ),
+    }
+    missing.sort();
+
+    let names = missing.join(", ");
+    let advice = if spare >= 0 || missing.is_empty() {
+        "check their logs, their disks and the network".into()
+    } else if let Some(advice) = answering {
+        format!("missing: {names}; {advice}")
+    } else {
+        let command = "stop all servers and use `hamok recover` or `hamok restore`";
+        let recovery = facts.advice(command, "recover the group");
+        format!("missing: {names}; start them, or if their data is lost for good, {recovery}")
     };
+
+    let present = all - missing.len();
     let age = facts.now.saturating_sub(network.own.leaderless_since);
     let text = format!(
         "no leader for {} s: {present} of {all} voters answer, and {} are needed; {advice}{}",
@@ -118,10 +122,12 @@ fn missing(
 ) -> Case {
     let spare = spare(&facts.status.configuration, members, |report| report.is_ready);
     let absence = absence(member, network);
+
     // The command refuses an address that several members have.
     let is_shared =
         members.iter().any(|report| report.peer != member.peer && report.address == member.address);
     let target = if is_shared { member.peer.id.to_string() } else { name(member) };
+
     let advice = match &absence {
         Absence::Answers(reason) => answers(member, reason),
         Absence::Silent if spare >= 0 => format!(
@@ -135,6 +141,7 @@ fn missing(
         name_with(member, age),
         spare.max(0)
     );
+
     // Other advice is logged at once.
     let subject = format!("{} {}", member.peer.id, absence == Absence::Silent);
     Case { age, ..Case::new(ProblemKind::MemberMissing, text).about(subject) }
@@ -147,14 +154,19 @@ fn absence(member: &MemberReport, network: &Network) -> Absence {
         return Absence::Unclear;
     }
     let Some(address) = &member.address else { return Absence::Silent };
+
+    if survey.count_at(address) > 0 {
+        return Absence::Answers("it has other data".into());
+    }
+    if let Some(failure) = survey.failures.get(address)
+        && failure.reason.is_refusal()
+    {
+        return Absence::Answers(failure.text.clone());
+    }
+
     let has_connected = own.visitors(network.context.now).any(|card| card.address == *address)
         || survey.cards().any(|card| card.reports(|profile| profile.contacts.contains(address)));
-    match survey.failures.get(address) {
-        _ if survey.count_at(address) > 0 => Absence::Answers("it has other data".into()),
-        Some((Reason::Incompatible | Reason::OtherCluster, text)) => Absence::Answers(text.clone()),
-        _ if has_connected => Absence::Unclear,
-        Some((Reason::Closed | Reason::Unreachable, _)) | None => Absence::Silent,
-    }
+    if has_connected { Absence::Unclear } else { Absence::Silent }
 }
 
 fn answers(member: &MemberReport, reason: &str) -> String {

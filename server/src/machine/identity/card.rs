@@ -57,7 +57,7 @@ pub(crate) struct Profile {
     /// Only in a lobby: the term and the index of its last entry when it started, or when its leader last
     /// changed. Follows after the progress.
     #[serde(skip)]
-    pub(crate) last_entry: Option<(u64, u64)>,
+    pub(crate) last_entry: Option<LastEntry>,
     /// In a reply. Follows after the last entry. Releases up to 0.1.1 send none.
     #[serde(skip)]
     pub(crate) condition: Option<Condition>,
@@ -69,6 +69,13 @@ pub(crate) struct Progress {
     /// The last entry that is durable and applied.
     pub(crate) index: u64,
     pub(crate) is_ready: bool,
+}
+
+/// The end of a log. Raft §5.4.1: the log with the highest contains the committed entries of all others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct LastEntry {
+    pub(crate) term: u64,
+    pub(crate) index: u64,
 }
 
 /// What a server has found out about itself.
@@ -92,8 +99,10 @@ impl Card {
     }
 
     pub(crate) fn is_same_process(&self, other: &Self) -> bool {
-        self.process() == other.process()
-            && (self.profile.is_some() || (self.id, &self.address) == (other.id, &other.address))
+        match (self.process(), other.process()) {
+            (None, None) => self.id == other.id && self.address == other.address,
+            (ours, theirs) => ours == theirs,
+        }
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -106,7 +115,18 @@ impl Card {
     }
 
     pub(crate) fn has_member(&self, id: NodeId) -> bool {
-        self.members.iter().any(|(member, _)| *member == id)
+        self.address_of(id).is_some()
+    }
+
+    /// Returns the address of a member of its group.
+    pub(crate) fn address_of(&self, id: NodeId) -> Option<&str> {
+        let (_, address) = self.members.iter().find(|(member, _)| *member == id)?;
+        Some(address)
+    }
+
+    /// Returns another process that runs in the seat of the server that has received this card.
+    pub(crate) fn rival(&self) -> Option<&str> {
+        self.profile.as_ref()?.rival.as_deref()
     }
 
     /// Whether both have a group, and not the same one.
@@ -117,6 +137,7 @@ impl Card {
         if let (Some(ours), Some(theirs)) = (&self.profile, &other.profile) {
             return ours.group != theirs.group;
         }
+
         // The first release does not name its group, and derives ids from addresses. So two groups
         // have one id in common if one has reused an address of the other.
         let common = self.members.iter().filter(|(id, _)| other.has_member(*id)).count();
@@ -148,22 +169,26 @@ impl Card {
     /// Whether both list the same seeds, and are therefore meant to be in one group. For a lobby, its random
     /// cluster name shows that.
     pub(crate) fn has_seeds_of(&self, other: &Self) -> bool {
-        self.is_in_lobby() && other.is_in_lobby()
-            || self.reports(|ours| {
-                !ours.seeds.is_empty() && other.reports(|profile| profile.seeds == ours.seeds)
-            })
+        if self.is_in_lobby() && other.is_in_lobby() {
+            return true;
+        }
+
+        let Some(ours) = &self.profile else { return false };
+        !ours.seeds.is_empty() && other.reports(|theirs| theirs.seeds == ours.seeds)
     }
 
     /// Whether it has the seeds of `other`, or is in a group that knows two of them. Seeds change over time,
     /// but one common address may have been reused.
     pub(crate) fn is_deployed_with(&self, other: &Self) -> bool {
+        if self.has_seeds_of(other) {
+            return true;
+        }
+
         let knows = |seed: &&u64| {
             self.reports(|profile| profile.seeds.contains(seed))
                 || self.members.iter().any(|(_, address)| fingerprint(address) == **seed)
         };
-        self.has_seeds_of(other)
-            || self.has_group
-                && other.reports(|profile| profile.seeds.iter().filter(knows).count() >= 2)
+        self.has_group && other.reports(|profile| profile.seeds.iter().filter(knows).count() >= 2)
     }
 
     /// Returns the name of its group, for messages.

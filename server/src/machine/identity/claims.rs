@@ -9,18 +9,19 @@ use super::survey::Survey;
 
 /// Returns the conflict with a process that has precedence over this one, or that runs as well.
 pub(crate) fn conflict(me: &Card, survey: &Survey) -> Option<Problem> {
-    let wins = |other: &Card| other.is_running() || rank(other) > rank(me);
-    match survey.replies.iter().find(|(other, _)| competes(me, other) && wins(other)) {
-        Some((other, _)) if has_seat_of(other, me) && me.has_group => Some(copied(me, other)),
-        Some((other, at)) if other.address == me.address => {
-            Some(same_address(me, format_args!("the server that replies at {}", at.first()?)))
-        }
-        Some((other, _)) => Some(copied(me, other)),
+    let wins = |other: &Card| competes(me, other) && (other.is_running() || rank(other) > rank(me));
+    let Some(winner) = survey.replies.iter().find(|reply| wins(&reply.card)) else {
         // A member may reach a process that this one does not.
-        None => {
-            survey.cards().find_map(|card| Some(copied(me, card.profile.as_ref()?.rival.as_ref()?)))
-        }
+        let rival = survey.cards().find_map(Card::rival)?;
+        return Some(copied(me, rival));
+    };
+
+    let other = &winner.card;
+    let is_same_member = has_seat_of(other, me) && me.has_group;
+    if is_same_member || other.address != me.address {
+        return Some(copied(me, other));
     }
+    Some(same_address(me, format_args!("the server that replies at {}", winner.at.first()?)))
 }
 
 /// Whether another process claims the seat or the address of this one.

@@ -4,7 +4,7 @@ use hamok::{Configuration, Peer, Problem, ProblemKind, Status};
 
 use super::card::Card;
 use super::claims::same_address;
-use super::survey::{Reason, Survey};
+use super::survey::Survey;
 
 /// Returns the problem of a server that has a group.
 pub(crate) fn of_member(
@@ -17,19 +17,23 @@ pub(crate) fn of_member(
     if status.leader.is_some() || has_leader(me, survey) {
         return second_group.or_else(|| delay(me, status, survey));
     }
+
     let voters = &status.configuration;
     let copies = claimants.iter().filter(|other| other.id == me.id).count();
     let is_alone = !voters.voters().any(|peer| peer.id != me.id && is_present(peer, survey));
     let has_data = |peer| peer == status.identity.peer || !is_lost(peer, me, voters, survey);
-    let cause = if voters.is_empty() {
-        None
-    } else if is_alone && copies * 2 >= voters.voters().count() {
-        Some("the other servers were started from copies of this server's data")
-    } else {
-        (!voters.is_quorum(has_data)).then_some("a majority of the voters has lost its data")
-    };
-    let lost = cause.map(|cause| majority_lost(cause, me));
-    lost.or(second_group).or_else(|| Some(no_leader(me, voters, survey)))
+
+    if !voters.is_empty() {
+        if is_alone && copies * 2 >= voters.voters().count() {
+            let cause = "the other servers were started from copies of this server's data";
+            return Some(majority_lost(cause, me));
+        }
+        if !voters.is_quorum(has_data) {
+            return Some(majority_lost("a majority of the voters has lost its data", me));
+        }
+    }
+
+    second_group.or_else(|| Some(no_leader(me, voters, survey)))
 }
 
 /// Returns what a member waits for, if its group has a majority.
@@ -37,17 +41,18 @@ pub(crate) fn delay(me: &Card, status: &Status, survey: &Survey) -> Option<Probl
     if status.leader.is_some() {
         return (!status.ready).then(|| not_caught_up(me, status));
     }
+    if has_leader(me, survey) {
+        return Some(not_contacted(me, me));
+    }
+
     let text = "waiting for a leader; a majority of the voters replies";
-    let election = || Problem::new(ProblemKind::Waiting, text);
-    Some(if has_leader(me, survey) { not_contacted(me, me) } else { election() })
+    Some(Problem::new(ProblemKind::Waiting, text))
 }
 
 /// Lists members by their addresses, as far as those are known.
 pub(crate) fn addresses(me: &Card, peers: impl Iterator<Item = Peer>) -> String {
-    let name = |peer: Peer| {
-        let member = me.members.iter().find(|(id, _)| *id == peer.id);
-        member.map_or_else(|| peer.id.to_string(), |(_, address)| address.clone())
-    };
+    let name =
+        |peer: Peer| me.address_of(peer.id).map_or_else(|| peer.id.to_string(), str::to_owned);
     peers.map(name).collect::<Vec<_>>().join(", ")
 }
 
@@ -56,9 +61,11 @@ pub(crate) fn of_applicant(me: &Card, member: &Card, survey: &Survey) -> Problem
     let is_survivor = |card: &&Card| {
         card.is_in_group_of(member) && card.reports(|profile| profile.has_lost_majority)
     };
-    match survey.cards().find(is_survivor).filter(|_| !has_leader(member, survey)) {
-        Some(survivor) => majority_lost("a majority of the voters has lost its data", survivor),
-        None => not_contacted(me, member),
+    match survey.cards().find(is_survivor) {
+        Some(survivor) if !has_leader(member, survey) => {
+            majority_lost("a majority of the voters has lost its data", survivor)
+        }
+        Some(_) | None => not_contacted(me, member),
     }
 }
 
@@ -96,26 +103,34 @@ fn is_present(peer: Peer, survey: &Survey) -> bool {
 
 /// Whether a server without the data of a voter has succeeded it. Silence alone proves nothing.
 fn is_lost(peer: Peer, me: &Card, voters: &Configuration, survey: &Survey) -> bool {
+    if is_present(peer, survey) {
+        return false;
+    }
+
     let is_new = |card: &Card| {
         let is_voter = voters.old_voters().any(|voter| voter.id == card.id && voter != peer);
         !card.is_foreign_to(me) && !is_voter
     };
-    let Some((_, address)) = me.members.iter().find(|(id, _)| *id == peer.id) else {
+    let Some(address) = me.address_of(peer.id) else {
         // The group has stopped before it stored the address of this founder, which was one of the seeds.
         let all_reply = survey.seeds.len() >= voters.voters().count()
             && survey.silent_seeds(me).next().is_none();
-        return all_reply && !is_present(peer, survey) && survey.at_seeds(me).any(is_new);
+        return all_reply && survey.at_seeds(me).any(is_new);
     };
-    let has_ended = me.reports(|profile| profile.disks.contains(&(peer.id, false)))
-        && (survey.reason(address) == Some(Reason::Closed) || survey.count_at(address) > 0);
-    let mut successors = survey.at(address).chain((*address == me.address).then_some(me));
-    !is_present(peer, survey)
-        && (successors.any(is_new) || has_ended && survey.cards().any(|card| !card.has_group))
+
+    let mut successors = survey.at(address).chain((address == me.address).then_some(me));
+    if successors.any(is_new) {
+        return true;
+    }
+
+    let has_no_disk = me.reports(|profile| profile.disks.contains(&(peer.id, false)));
+    has_no_disk && !survey.is_silent_at(address) && survey.cards().any(|card| !card.has_group)
 }
 
 fn second_group(me: &Card, survey: &Survey) -> Option<Problem> {
     let mut others = survey.deployment(me).chain(survey.unreached(me));
     let other = others.find(|card| card.is_foreign_to(me))?;
+
     let is_seed = survey.at_seeds(me).any(|card| card == other);
     let text = format!(
         "this server belongs to {}, but the {} at {} belongs to {}, a different group with other \
@@ -139,6 +154,7 @@ fn majority_lost(cause: &str, survivor: &Card) -> Problem {
 fn no_leader(me: &Card, voters: &Configuration, survey: &Survey) -> Problem {
     let is_silent = |peer: &Peer| peer.id != me.id && !is_present(*peer, survey);
     let silent = addresses(me, voters.voters().filter(is_silent));
+
     let text = if voters.is_empty() {
         "waiting for the first data of the group; if all servers report this, start them again \
          with empty data folders"
@@ -156,12 +172,12 @@ fn no_leader(me: &Card, voters: &Configuration, survey: &Survey) -> Problem {
 }
 
 fn not_caught_up(me: &Card, status: &Status) -> Problem {
-    let leader = me.members.iter().find(|(id, _)| Some(*id) == status.leader);
+    let leader = status.leader.and_then(|id| me.address_of(id));
     let text = format!(
         "waiting for the data of {} from its leader{}; if this lasts, check the network between the \
          two servers, and their disks",
         me.group_name(),
-        leader.map_or_else(String::new, |(_, address)| format!(" at {address}")),
+        leader.map_or_else(String::new, |address| format!(" at {address}")),
     );
     Problem::new(ProblemKind::Waiting, text)
 }
@@ -179,12 +195,9 @@ fn not_contacted(me: &Card, member: &Card) -> Problem {
 /// Returns how to continue with the data of one server.
 fn recovery(survivor: &Card) -> String {
     let address = &survivor.address;
-    match survivor
-        .profile
-        .as_ref()
-        .filter(|profile| profile.has_disk)
-        .and_then(|profile| profile.group)
-    {
+    let with_disk = survivor.profile.as_ref().filter(|profile| profile.has_disk);
+
+    match with_disk.and_then(|profile| profile.group) {
         Some(group) => format!(
             "stop all servers and run `hamok recover` once with all surviving folders, or restart \
              one server that has data, such as {address}, with `recover(GroupId::new({:#018x}))`; \
@@ -221,7 +234,9 @@ mod tests {
         let kind = |replies: &[Card]| {
             let mut survey =
                 Survey { seeds: ["a", "b", "c"].map(String::from).into(), ..Survey::default() };
-            replies.iter().for_each(|card| survey.record(card.address.clone(), card.clone()));
+            for card in replies {
+                survey.record(card.address.clone(), card.clone());
+            }
             of_member(&card(1, "a", true), &status, &survey, &[])
                 .expect("there is no leader")
                 .kind()

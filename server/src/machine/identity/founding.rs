@@ -26,12 +26,14 @@ pub(crate) fn founders(
         );
         return Err(Problem::new(ProblemKind::Waiting, text));
     }
+
     let direct: Vec<&Card> = if max_servers.is_some() {
         survey.deployment(me).collect()
     } else {
         require_one_server_per_seed(me, survey)?;
         survey.at_seeds(me).collect()
     };
+
     let is_named = |id: &NodeId| {
         direct
             .iter()
@@ -63,7 +65,8 @@ pub(crate) fn is_abandoned(me: &Card, status: &Status, survey: &Survey) -> bool 
     // Another deployment may have the same ids, but not the same incarnations.
     let founders = &status.configuration;
     let is_founder =
-        |card: &Card| card.profile.is_some() && founders.peers().any(|it| card.is_of(it));
+        |card: &Card| card.profile.is_some() && founders.peers().any(|peer| card.is_of(peer));
+
     survey.cards().filter(|card| card.is_foreign_to(me) && is_founder(card)).any(|card| {
         let remains =
             |peer: Peer| peer.id == me.id || peer.id != card.id && !card.has_member(peer.id);
@@ -80,6 +83,7 @@ pub(crate) fn require_agreement(
         founders.contains(&card.id) && card.reports(|profile| profile.founders != *founders)
     };
     let Some(card) = survey.cards().find(differs) else { return Ok(()) };
+
     let text = format!("waiting for {} to reach all servers that found the group", card.address);
     Err(Problem::new(ProblemKind::Waiting, text))
 }
@@ -87,24 +91,25 @@ pub(crate) fn require_agreement(
 /// A silent seed may have the data of a group.
 fn require_all_seeds(me: &Card, survey: &Survey) -> Result<(), Problem> {
     let explain = |seed: &str| {
-        let reason = survey.failures.get(seed).map_or("no reply", |(_, text)| text);
+        let reason = survey.failures.get(seed).map_or("no reply", |failure| &failure.text);
         format!("{seed} ({reason})")
     };
     let silent = survey.silent_seeds(me).map(explain).collect::<Vec<_>>().join(", ");
     if silent.is_empty() {
         return Ok(());
     }
+
     let is_foreign =
         |seed| survey.count_at(seed) == 0 && survey.reason(seed) == Some(Reason::OtherCluster);
-    Err(if survey.other_seeds(me).all(is_foreign) {
+    if survey.other_seeds(me).all(is_foreign) {
         let text = format!("all seeds refuse this server: {silent}; correct `seeds` or `cluster`");
-        Problem::new(ProblemKind::WrongGroup, text)
-    } else {
-        let text = format!(
-            "waiting for {silent}; a new group needs all seeds, and joining needs one that is a member"
-        );
-        Problem::new(ProblemKind::Waiting, text)
-    })
+        return Err(Problem::new(ProblemKind::WrongGroup, text));
+    }
+
+    let text = format!(
+        "waiting for {silent}; a new group needs all seeds, and joining needs one that is a member"
+    );
+    Err(Problem::new(ProblemKind::Waiting, text))
 }
 
 fn require_one_server_per_seed(me: &Card, survey: &Survey) -> Result<(), Problem> {
@@ -115,6 +120,7 @@ fn require_one_server_per_seed(me: &Card, survey: &Survey) -> Result<(), Problem
             || survey.at_seeds(me).next().is_none()
             || survey.seeds.len() == 1 && survey.at(seed).any(is_shared)
     };
+
     let Some(seed) = survey.other_seeds(me).find(is_ambiguous) else { return Ok(()) };
     let text = format!(
         "there is no group yet, and the seed {seed} may lead to any number of servers; call \

@@ -12,6 +12,7 @@ pub(crate) fn group_to_join<'a>(
 ) -> Result<Option<&'a Card>, Problem> {
     let members: Vec<&Card> = survey.deployment(me).filter(|card| card.has_group).collect();
     let Some(&first) = members.first() else { return Ok(None) };
+
     if let Some(other) = members.iter().find(|other| other.is_foreign_to(first)) {
         let text = format!(
             "the seeds lead to different groups: {} belongs to {}, and {} to {}; this server joins \
@@ -23,9 +24,13 @@ pub(crate) fn group_to_join<'a>(
         );
         return Err(Problem::new(ProblemKind::WrongGroup, text));
     }
-    let objections: Option<Vec<ProblemKind>> =
-        members.iter().map(|member| objection(me, member, survey)).collect();
-    let Some(&[kind, ..]) = objections.as_deref() else { return Ok(Some(first)) };
+
+    // One member without an objection confirms the group.
+    let Some(kind) = objection(me, first, survey) else { return Ok(Some(first)) };
+    if members.iter().any(|member| objection(me, member, survey).is_none()) {
+        return Ok(Some(first));
+    }
+
     let text = format!(
         "not joining {} at {}: it lists other seeds than this server, so another deployment may \
          have reused that address; start the other seeds or correct `seeds`, and list only \
@@ -39,12 +44,12 @@ pub(crate) fn group_to_join<'a>(
 /// Whether the group of `member` is known to have stored its first entry. Before that, a crash of its founder
 /// ends the group, and the same servers must be able to found another one.
 pub(crate) fn is_established(member: &Card, survey: &Survey) -> bool {
-    let proves_it = |profile: &Profile| {
+    let has_proof = |profile: &Profile| {
         profile.has_leader
             || profile.has_lost_majority
             || profile.progress.is_some_and(|progress| progress.index > 0)
     };
-    survey.cards().any(|card| card.is_in_group_of(member) && card.reports(proves_it))
+    survey.cards().any(|card| card.is_in_group_of(member) && card.reports(has_proof))
 }
 
 /// Returns a problem if `member` may have reused an address that an outdated name still contains: it has neither
@@ -79,17 +84,20 @@ fn objection(me: &Card, member: &Card, survey: &Survey) -> Option<ProblemKind> {
             || member.members.iter().any(|(_, known)| known == address)
             || survey.at(address).any(|card| card.is_in_group_of(member))
     };
+
     let (leading, further): (Vec<&str>, Vec<&str>) = survey
         .other_seeds(me)
         .partition(|seed| survey.at(seed).any(|card| card.is_same_process(member)));
     if theirs.is_empty() || is_known(&me.address) || further.iter().any(|seed| is_known(seed)) {
         return None;
     }
+
     let lists_itself = lists(&member.address) || leading.iter().any(|seed| lists(seed));
     if lists_itself && theirs.len() == 1 {
         // It has founded its group alone, which is right unless a silent seed has another one.
         return survey.silent_seeds(me).next().map(|_| ProblemKind::Waiting);
     }
+
     let names_others = further.iter().any(|seed| !survey.own.contains(*seed));
     let is_disjoint = !lists_itself && survey.seeds.len() > leading.len();
     (names_others || is_disjoint).then_some(ProblemKind::WrongGroup)

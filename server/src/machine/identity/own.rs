@@ -27,8 +27,15 @@ pub(crate) struct Own {
     surveyed_at: Duration,
     /// When the node has started, or has last lost its leader.
     pub(crate) leaderless_since: Duration,
-    /// Servers that no seed may lead to, and when they last connected. The latest is first.
-    visitors: VecDeque<(Card, Duration)>,
+    /// Servers that no seed may lead to. The latest is first.
+    visitors: VecDeque<Visitor>,
+}
+
+#[derive(Debug)]
+struct Visitor {
+    card: Card,
+    /// When it last connected.
+    at: Duration,
 }
 
 const MAX_VISITORS: usize = 64;
@@ -85,19 +92,17 @@ impl Own {
     /// Records that a server has connected. Returns whether it is new, or has made progress towards
     /// a group.
     pub(crate) fn record_visit(&mut self, card: &Card, now: Duration) -> bool {
-        let position = self.visitors.iter().position(|(other, _)| other.is_same_process(card));
-        let before = position.and_then(|position| self.visitors.remove(position));
-        self.visitors.push_front((card.clone(), now));
+        let before = self.visitors.iter().find(|visitor| visitor.card.is_same_process(card));
+        let is_news = before.is_none_or(|before| has_advanced(&before.card, card));
+
+        self.visitors.retain(|visitor| !visitor.card.is_same_process(card));
+        self.visitors.push_front(Visitor { card: card.clone(), at: now });
         self.visitors.truncate(MAX_VISITORS);
-        let progress = |card: &Card| {
-            card.profile
-                .as_ref()
-                .map(|profile| (profile.is_running, profile.group, profile.founders.clone()))
-        };
-        before.is_none_or(|(before, _)| progress(&before) != progress(card))
+        is_news
     }
 
-    pub(crate) fn on_leader_changed(&mut self, has_leader: bool, now: Duration) {
+    pub(crate) fn on_leader_changed(&mut self, leader: Option<NodeId>, now: Duration) {
+        let has_leader = leader.is_some();
         if has_leader || self.profile.has_leader {
             self.claimants.clear();
             self.profile.has_lost_majority = false;
@@ -114,9 +119,20 @@ impl Own {
 
     /// Returns the servers that have recently connected.
     pub(crate) fn visitors(&self, now: Duration) -> impl Iterator<Item = &Card> {
-        let recent = self.visitors.iter().take_while(move |(_, at)| now - *at < VISITOR_TIME);
-        recent.map(|(card, _)| card)
+        let recent =
+            self.visitors.iter().take_while(move |visitor| now - visitor.at < VISITOR_TIME);
+        recent.map(|visitor| &visitor.card)
     }
+}
+
+/// Whether a process has made progress towards a group between two of its cards.
+fn has_advanced(before: &Card, after: &Card) -> bool {
+    let Some(before) = &before.profile else { return false };
+    after.reports(|after| {
+        after.is_running != before.is_running
+            || after.group != before.group
+            || after.founders != before.founders
+    })
 }
 
 #[cfg(test)]
@@ -125,19 +141,21 @@ mod tests {
 
     #[test]
     fn the_latest_visitors_and_claimants_are_kept() {
-        let (mut own, mut plain) = (Own::new(NodeId::new(1), Profile::default()), Vec::new());
+        let mut own = Own::new(NodeId::new(1), Profile::default());
+        let mut plain = Vec::new();
         for step in 0..400_u64 {
-            let (address, now) = ((step * step % 199).to_string(), Duration::ZERO);
-            let is_new = !plain.iter().take(MAX_VISITORS).any(|it| *it == address);
-            plain.retain(|it| *it != address);
+            let address = (step * step % 199).to_string();
+            let now = Duration::ZERO;
+            let is_new = !plain.iter().take(MAX_VISITORS).any(|known| *known == address);
+            plain.retain(|known| *known != address);
             plain.insert(0, address.clone());
             let card =
                 Card { id: own.id, address, has_group: false, members: Vec::new(), profile: None };
             assert_eq!(own.record_visit(&card, now), is_new);
             own.record_claim(&card);
             let latest = plain.iter().take(MAX_VISITORS);
-            assert!(own.visitors(now).map(|it| &it.address).eq(latest.clone()));
-            assert!(own.claimants.iter().map(|it| &it.address).eq(latest));
+            assert!(own.visitors(now).map(|card| &card.address).eq(latest.clone()));
+            assert!(own.claimants.iter().map(|card| &card.address).eq(latest));
         }
         assert!(plain.len() > MAX_VISITORS);
         assert_eq!(own.visitors(VISITOR_TIME).count(), 0);

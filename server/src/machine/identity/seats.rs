@@ -8,7 +8,7 @@ use hamok::{Admission, Config, Configuration, NodeId, Peer, Ticks};
 
 use super::card::{Card, fingerprint};
 use super::joining::group_to_join;
-use super::survey::{Reason, Survey};
+use super::survey::Survey;
 
 /// Returns the id that a server without data uses in place of its random one.
 ///
@@ -17,20 +17,12 @@ pub(crate) fn inherited_id(me: &Card, survey: &Survey, admission: &Admission) ->
     // A program can only list ids that are predictable.
     let listed = matches!(admission, Admission::Only(_)).then(|| fingerprint(&me.address).into());
     let Ok(Some(member)) = group_to_join(me, survey) else { return listed };
-    let group = survey.cards().filter(|card| card.is_in_group_of(member));
+
+    let group: Vec<&Card> = survey.cards().filter(|card| card.is_in_group_of(member)).collect();
     // A leader of the first release only replaces a member by a server with the same id.
-    let needs_same_id = group.clone().any(|card| card.profile.is_none());
-    let has_ended = |id: NodeId| {
-        let is_reported = |has_disk| {
-            group
-                .clone()
-                .any(|card| card.reports(|profile| profile.disks.contains(&(id, has_disk))))
-        };
-        let has_disks = group.clone().any(|card| card.reports(|profile| profile.has_disk));
-        !me.reports(|profile| profile.has_disk)
-            && !is_reported(true)
-            && (is_reported(false) || !has_disks)
-    };
+    let needs_same_id = group.iter().any(|card| card.profile.is_none());
+    let has_ended = |id: NodeId| !me.reports(|profile| profile.has_disk) && lacks_disk(id, &group);
+
     let is_silent =
         |id: NodeId| !survey.cards().any(|card| card.id == id && !card.is_foreign_to(member));
     let mut silent = member.members.iter().filter(|(id, _)| is_silent(*id));
@@ -38,20 +30,28 @@ pub(crate) fn inherited_id(me: &Card, survey: &Survey, admission: &Admission) ->
         Some((id, _)) => (needs_same_id || listed.is_some() || has_ended(*id)).then_some(*id),
         None => silent.find(|(id, _)| needs_same_id && has_ended(*id)).map(|(id, _)| *id),
     };
+
     predecessor.or(listed.filter(|id| !member.has_member(*id)))
+}
+
+/// Whether a member has no disk, according to the servers of its group. If none reports it, it is like them.
+fn lacks_disk(id: NodeId, group: &[&Card]) -> bool {
+    let profiles = || group.iter().filter_map(|card| card.profile.as_ref());
+    if profiles().any(|profile| profile.disks.contains(&(id, true))) {
+        return false;
+    }
+
+    profiles().any(|profile| profile.disks.contains(&(id, false)))
+        || profiles().all(|profile| !profile.has_disk)
 }
 
 /// Whether the member with this id has only missed a survey: its address has neither refused the connection, nor
 /// does it lead to another server.
 pub(crate) fn may_still_run(id: NodeId, me: &Card, survey: &Survey) -> bool {
     let Ok(Some(member)) = group_to_join(me, survey) else { return false };
-    let Some((_, address)) = member.members.iter().find(|(other, _)| *other == id) else {
-        return false;
-    };
+    let Some(address) = member.address_of(id) else { return false };
 
-    *address != me.address
-        && survey.reason(address) != Some(Reason::Closed)
-        && survey.count_at(address) == 0
+    address != me.address && survey.is_silent_at(address)
 }
 
 /// Determines how long the group keeps a free seat for which no server arrives.
@@ -60,6 +60,15 @@ pub(crate) struct Vacancies {
     /// The members whose addresses have refused a connection.
     ended: BTreeSet<Peer>,
     lock_timeout: Ticks,
+}
+
+/// Why the seat of a member is free when that member is silent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Vacancy {
+    /// Its data ends with its process.
+    NoDisk,
+    /// It has a disk, but another member has its address.
+    Displaced,
 }
 
 /// The time that a successor has, in lock timeouts. A minute by default.
@@ -80,8 +89,11 @@ impl Vacancies {
     /// A rolling update that starts each server before it stops another one ends with a dead voter.
     /// Of an even number of voters, that one raises the majority, so it is removed soon. A learner
     /// delays nobody, and may be a page whose relay restarts.
-    pub(crate) fn expiry(&self, peer: Peer, has_disk: bool, members: &Configuration) -> Ticks {
-        if has_disk || !members.is_voter(peer) || members.voters().count() % 2 == 1 {
+    pub(crate) fn expiry(&self, peer: Peer, vacancy: Vacancy, members: &Configuration) -> Ticks {
+        if vacancy == Vacancy::Displaced
+            || !members.is_voter(peer)
+            || members.voters().count() % 2 == 1
+        {
             Ticks::new(self.lock_timeout.get().saturating_mul(PATIENCE))
         } else if self.ended.contains(&peer) {
             Ticks::ZERO

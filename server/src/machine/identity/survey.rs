@@ -12,15 +12,28 @@ pub(crate) struct Survey {
     pub(crate) seeds: Vec<String>,
     /// The number of targets to which each address was resolved.
     pub(crate) targets: BTreeMap<String, usize>,
-    /// The other processes that replied, and the addresses at which each did.
-    pub(crate) replies: Vec<(Card, BTreeSet<String>)>,
+    pub(crate) replies: Vec<Reply>,
     /// The duration of the handshake with each server that replied.
     pub(crate) round_trips: BTreeMap<NodeId, Duration>,
     /// The addresses at which this process replied.
     pub(crate) own: BTreeSet<String>,
-    pub(crate) failures: BTreeMap<String, (Reason, String)>,
+    pub(crate) failures: BTreeMap<String, Failure>,
     /// The servers that have recently connected to this one.
     pub(crate) visitors: Vec<Card>,
+}
+
+/// Another process that has replied.
+#[derive(Clone, Debug)]
+pub(crate) struct Reply {
+    pub(crate) card: Card,
+    /// The addresses at which it has replied.
+    pub(crate) at: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Failure {
+    pub(crate) reason: Reason,
+    pub(crate) text: String,
 }
 
 /// Why there is no reply from an address.
@@ -36,25 +49,24 @@ pub(crate) enum Reason {
 
 impl Survey {
     pub(crate) fn record(&mut self, address: String, card: Card) {
-        if let Some((_, addresses)) =
-            self.replies.iter_mut().find(|(other, _)| other.is_same_process(&card))
+        if let Some(reply) = self.replies.iter_mut().find(|reply| reply.card.is_same_process(&card))
         {
-            addresses.insert(address);
+            reply.at.insert(address);
             return;
         }
 
-        self.replies.push((card, BTreeSet::from([address])));
+        self.replies.push(Reply { card, at: BTreeSet::from([address]) });
         // Messages must not depend on who replies first.
-        self.replies.sort_by(|(one, _), (other, _)| one.address.cmp(&other.address));
+        self.replies.sort_by(|one, other| one.card.address.cmp(&other.card.address));
     }
 
     pub(crate) fn cards(&self) -> impl Iterator<Item = &Card> + Clone {
-        self.replies.iter().map(|(card, _)| card)
+        self.replies.iter().map(|reply| &reply.card)
     }
 
     /// Returns the other processes that replied at an address.
     pub(crate) fn at<'a>(&'a self, address: &'a str) -> impl Iterator<Item = &'a Card> {
-        self.replies.iter().filter(move |(_, at)| at.contains(address)).map(|(card, _)| card)
+        self.replies.iter().filter(move |reply| reply.at.contains(address)).map(|reply| &reply.card)
     }
 
     /// Returns the seeds, except for the address of this server.
@@ -74,11 +86,13 @@ impl Survey {
 
     /// Returns the visitors of this deployment that may still run, although they have not replied.
     pub(crate) fn unreached<'a>(&'a self, me: &'a Card) -> impl Iterator<Item = &'a Card> {
-        let is_silent =
-            |at: &str| self.count_at(at) == 0 && self.reason(at) != Some(Reason::Closed);
-        self.visitors
-            .iter()
-            .filter(move |card| card.is_deployed_with(me) && is_silent(&card.address))
+        let deployed = self.visitors.iter().filter(|card| card.is_deployed_with(me));
+        deployed.filter(|card| self.is_silent_at(&card.address))
+    }
+
+    /// Whether no process has replied at an address, and its host has not refused the connection.
+    pub(crate) fn is_silent_at(&self, address: &str) -> bool {
+        self.count_at(address) == 0 && self.reason(address) != Some(Reason::Closed)
     }
 
     /// Returns how many processes replied at an address, including this one.
@@ -91,6 +105,13 @@ impl Survey {
     }
 
     pub(crate) fn reason(&self, address: &str) -> Option<Reason> {
-        self.failures.get(address).map(|(reason, _)| *reason)
+        self.failures.get(address).map(|failure| failure.reason)
+    }
+}
+
+impl Reason {
+    /// Whether a process has replied, and one side does not accept the other.
+    pub(crate) fn is_refusal(self) -> bool {
+        matches!(self, Self::OtherCluster | Self::Incompatible)
     }
 }

@@ -62,9 +62,11 @@ impl Addresses {
 
     /// Returns the address at which another process may run in the seat of this one.
     pub(super) fn other_holder(&self, card: &Card) -> Option<String> {
-        let is_other =
+        let address = self.known.get(&card.id)?;
+        let is_other_process =
             self.processes.get(&card.id).is_some_and(|process| *process != card.process());
-        self.known.get(&card.id).filter(|address| is_other || **address != card.address).cloned()
+
+        (is_other_process || *address != card.address).then(|| address.clone())
     }
 
     pub(crate) fn has_disk(&self, id: NodeId) -> Option<bool> {
@@ -80,6 +82,7 @@ impl Addresses {
     fn set(&mut self, id: NodeId, address: String) {
         self.has_changed = true;
         self.known.insert(id, address);
+
         if self.known.len() > self.members.len() + MAX_STRANGERS {
             let is_kept = |other: &NodeId| *other == id || self.members.contains_key(other);
             self.known.retain(|id, _| is_kept(id));
@@ -102,6 +105,7 @@ impl Addresses {
             .members()
             .map(|(peer, member)| (peer.id, address(&member.metadata)))
             .collect();
+
         for (id, address) in &members {
             if let Some(address) = address
                 && self.members.get(id).and_then(Option::as_ref) != Some(address)
@@ -109,6 +113,7 @@ impl Addresses {
                 self.known.insert(*id, address.clone());
             }
         }
+
         self.members = members;
         self.has_changed = true;
     }
@@ -121,9 +126,10 @@ impl Addresses {
 
 /// Returns the address in the metadata of a member.
 fn address(metadata: &[u8]) -> Option<String> {
-    let is_valid = (1..=MAX_ADDRESS_BYTES).contains(&metadata.len());
-    let address = std::str::from_utf8(metadata).ok().filter(|_| is_valid)?;
-    Some(address.to_owned())
+    if !(1..=MAX_ADDRESS_BYTES).contains(&metadata.len()) {
+        return None;
+    }
+    String::from_utf8(metadata.to_vec()).ok()
 }
 
 #[cfg(test)]

@@ -26,7 +26,9 @@ impl Backoff {
     pub(crate) fn next(&mut self, context: &mut Context) -> Duration {
         let delay = self.next;
         self.next = (delay * 2).min(self.limit);
-        delay / 2048 * (1024 + (context.random() % 1024) as u32)
+
+        let parts = 1024 + (context.random() % 1024) as u32;
+        delay / 2048 * parts
     }
 }
 
@@ -36,8 +38,8 @@ mod tests {
 
     #[test]
     fn delays_grow_up_to_the_limit() {
-        let (mut backoff, mut context) =
-            (Backoff::new(Duration::from_millis(300)), Context::new([0; 32]));
+        let mut backoff = Backoff::new(Duration::from_millis(300));
+        let mut context = Context::new([0; 32]);
         for longest in [50, 100, 200, 300, 300] {
             let delay = backoff.next(&mut context).as_millis();
             assert!((longest / 2..=longest).contains(&delay), "{delay} of {longest} ms");

@@ -6,10 +6,10 @@ use std::time::Duration;
 use hamok::NodeId;
 
 use super::backoff::Backoff;
-use super::handshake::{self, HandshakeError, Purpose};
+use super::handshake::{self, HandshakeError, Purpose, Welcome};
 use super::routes::Route;
 use super::shared::Network;
-use super::sockets::{Query, Socket, timed_out};
+use super::sockets::{Query, Socket, Sought, timed_out};
 use crate::machine::identity::card::Card;
 use crate::machine::io::Cause;
 
@@ -105,13 +105,16 @@ impl Attempt {
             handshake::introduce(network, socket, self.purpose);
             self.introduced_at = Some(network.context.now);
         }
+
         if let Some(begun) = self.introduced_at
             && let Some(frame) = network.sockets.take_frame(socket)?
         {
-            let (card, features) = handshake::read_welcome(network, &frame, self.purpose)?;
+            let Welcome { card, features } =
+                handshake::read_welcome(network, &frame, self.purpose)?;
             let round_trip = network.context.now - begun;
             return Ok(Some(Greeted { socket: socket.clone(), card, features, round_trip }));
         }
+
         network.sockets.check(socket)?;
         if network.context.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(None) }
     }
@@ -120,7 +123,7 @@ impl Attempt {
 impl Dial {
     /// Only checks which process replies at an address.
     pub(super) fn probe(network: &mut Network, address: &str, limit: Duration) -> Self {
-        let lookup = Some(network.sockets.resolve(&mut network.context, address, false));
+        let lookup = Some(network.sockets.resolve(&mut network.context, address, Sought::Server));
         Self { lookup, ..Self::new(address.to_owned(), None, network.context.now + limit) }
     }
 
@@ -152,11 +155,13 @@ impl Dial {
                     self.follow(network.routes.on_resolved(&self.address, targets))
                 }
                 Some(Err(cause)) => return Some(Err(cause.into())),
-                None => {
-                    return network.context.is_due(self.deadline).then(|| Err(timed_out().into()));
+                None if network.context.is_due(self.deadline) => {
+                    return Some(Err(timed_out().into()));
                 }
+                None => return None,
             }
         }
+
         // A failure lets the next target begin at once.
         while let Some((attempt, result)) =
             take_ready(&mut self.attempts, |attempt| attempt.poll(network))
@@ -225,7 +230,8 @@ impl Redial {
         let address = network.address_of(id);
         let now = network.context.now;
         let next_at = now + network.routes.known(&address).attempt_delay();
-        let lookup = Some(network.sockets.resolve(&mut network.context, &address, false));
+
+        let lookup = Some(network.sockets.resolve(&mut network.context, &address, Sought::Server));
         let dials = vec![Dial { lookup, ..Dial::new(address, Some(id), now + CONNECT_TIMEOUT) }];
         Self { dials, next_at, ..Self::new(network, id) }
     }
@@ -267,7 +273,8 @@ impl Redial {
             last.address != address || now >= last.begun + pause
         });
         if needs_lookup {
-            let query = Some(network.sockets.resolve(&mut network.context, &address, false));
+            let query =
+                Some(network.sockets.resolve(&mut network.context, &address, Sought::Server));
             self.last_lookup = Some(LastLookup { address: address.clone(), begun: now, query });
         }
 

@@ -92,6 +92,7 @@ impl Endpoint {
             copies.push(envelope.clone());
         }
         self.network.context.trace(|| Trace::Sent(envelope.clone()));
+
         self.connect(envelope.to());
         if let Some(link) = self.links.get_mut(&envelope.to()) {
             link.queue.add(&mut self.network.context, envelope, uptime);
@@ -117,7 +118,10 @@ impl Endpoint {
         self.links.retain(|id, _| !self.network.bypass.local.contains(id));
 
         let mut ended = Vec::new();
-        self.links.retain(|_, link| link.poll(&mut self.network, &mut ended));
+        for link in self.links.values_mut() {
+            link.poll(&mut self.network, &mut ended);
+        }
+        self.links.retain(|_, link| link.is_needed(&self.network));
         ended
     }
 
@@ -127,9 +131,11 @@ impl Endpoint {
         if !self.links.values().any(Link::is_refused) {
             return;
         }
+
         let Network { addresses, context, .. } = &self.network;
         let used = self.links.iter().filter(|(_, link)| link.is_in_use(context.now));
         let used: Vec<_> = used.map(|(id, _)| addresses.get(*id)).collect();
+
         for (id, link) in &mut self.links {
             if link.is_refused() && used.contains(&addresses.get(*id)) {
                 link.hold(context.now);

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::dialing::Dial;
+use super::dialing::{Dial, Greeted};
 use super::handshake::{HandshakeError, Hello, Purpose};
 use super::shared::Network;
 use crate::machine::identity::claims::{competes, has_seat_of};
@@ -31,7 +31,9 @@ impl Gate {
         let Some(probe) = &mut self.probe else {
             return self.check_identity(network).or_else(|| self.check_seat(network, None));
         };
-        if let Ok(other) = probe.poll(network)?.map(|greeted| greeted.card)
+
+        let reply = probe.poll(network)?;
+        if let Ok(Greeted { card: other, .. }) = reply
             && other.is_running()
             && has_seat_of(&other, &self.hello.card)
             && !other.is_same_process(&self.hello.card)
@@ -39,6 +41,7 @@ impl Gate {
         {
             return Some(Err(HandshakeError::SeatTaken { by: other.to_string() }));
         }
+
         // Another process may have taken the seat during the probe.
         let silent = self.probe.take().map(|probe| probe.address);
         self.check_seat(network, silent)
@@ -91,6 +94,7 @@ impl Gate {
             self.probe = Some(Dial::probe(network, &holder, PROBE_TIMEOUT));
             return self.poll(network);
         }
+
         let is_member = visitor.is_running() && visitor.is_in_group_of(&network.card());
         if *purpose == Purpose::Messages || is_member {
             network.addresses.learn(visitor);

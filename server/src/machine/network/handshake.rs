@@ -61,7 +61,18 @@ struct Extension {
 }
 
 /// What the other node replies.
-type Welcome = Card;
+pub(super) struct Welcome {
+    pub(super) card: Card,
+    /// The features of the transport that it supports.
+    pub(super) features: u64,
+}
+
+/// The parts of a frame.
+struct Decoded<T> {
+    message: T,
+    features: u64,
+    extension: Extension,
+}
 
 /// Why a node refuses a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,34 +113,37 @@ pub(super) fn introduce(network: &mut Network, socket: &Socket, purpose: Purpose
     let Card { id, address, profile, .. } = network.card();
     let is_probe = purpose == Purpose::Probe;
     let purpose = if is_probe { Purpose::Search } else { purpose };
+
     let introduction = Introduction { cluster: network.cluster.clone(), id, address, purpose };
     send(network, socket, &introduction, Extension { profile, is_probe });
 }
 
-/// Reads the reply to an introduction. Returns the card and the features of the other side.
+/// Reads the reply to an introduction.
 pub(super) fn read_welcome(
     network: &Network,
     frame: &[u8],
     purpose: Purpose,
-) -> Result<(Card, u64), HandshakeError> {
-    let (reply, features, extension) = decode::<Result<Welcome, Refusal>>(frame)?;
-    let mut welcome =
-        Card { profile: extension.profile, ..reply.map_err(HandshakeError::Refused)? };
-    if welcome.address.len() > MAX_ADDRESS_BYTES {
+) -> Result<Welcome, HandshakeError> {
+    let Decoded { message, features, extension } = decode::<Result<Card, Refusal>>(frame)?;
+    let mut card = message.map_err(HandshakeError::Refused)?;
+    card.profile = extension.profile;
+
+    if card.address.len() > MAX_ADDRESS_BYTES {
         return Err(HandshakeError::NotHamok);
     }
-    welcome.members.retain(|(_, address)| address.len() <= MAX_ADDRESS_BYTES);
+    card.members.retain(|(_, address)| address.len() <= MAX_ADDRESS_BYTES);
+
     if purpose == Purpose::Messages {
         // If the cards leave a doubt, the node decides: each message names its group.
         let me = network.card();
-        if welcome.is_foreign_to(&me) && !welcome.may_be_in_group_of(&me) {
+        if card.is_foreign_to(&me) && !card.may_be_in_group_of(&me) {
             return Err(HandshakeError::OtherGroup);
         }
-        if let Some(by) = welcome.profile.as_mut().and_then(|profile| profile.rival.take()) {
-            return Err(HandshakeError::SeatTaken { by });
+        if let Some(by) = card.rival() {
+            return Err(HandshakeError::SeatTaken { by: by.to_owned() });
         }
     }
-    Ok((welcome, features))
+    Ok(Welcome { card, features })
 }
 
 /// Reads the first frame of a connection, and refuses other versions and clusters.
@@ -143,15 +157,18 @@ pub(super) fn read_hello(
         // The start of each handshake contains the version.
         send(network, socket, &(), Extension::default());
     }
-    let (Introduction { cluster, id, address, purpose }, features, extension) = decoded?;
+    let Decoded { message, features, extension } = decoded?;
+    let Introduction { cluster, id, address, purpose } = message;
+
     if address.len() > MAX_ADDRESS_BYTES {
         return Err(HandshakeError::NotHamok);
     }
     if cluster != network.cluster {
         let refusal = Refusal::OtherCluster { expected: network.cluster.clone(), found: cluster };
-        send(network, socket, &Err::<Welcome, _>(&refusal), Extension::default());
+        send(network, socket, &Err::<Card, _>(&refusal), Extension::default());
         return Err(HandshakeError::Refused(refusal));
     }
+
     let Extension { profile, is_probe } = extension;
     let has_group = profile.as_ref().is_some_and(|profile| profile.group.is_some());
     let card = Card { id, address, has_group, members: Vec::new(), profile };
@@ -167,9 +184,12 @@ pub(super) fn welcome(
 ) {
     let mut card = network.card_with(progress);
     let mut profile = card.profile.take();
-    if let (Some(HandshakeError::SeatTaken { by }), Some(profile)) = (refusal, &mut profile) {
+    if let Some(HandshakeError::SeatTaken { by }) = refusal
+        && let Some(profile) = &mut profile
+    {
         profile.rival = Some(by.clone());
     }
+
     send(network, socket, &Ok::<_, Refusal>(card), Extension { profile, is_probe: false });
 }
 
@@ -196,17 +216,19 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     }
 }
 
-fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<(T, u64, Extension), HandshakeError> {
+fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<Decoded<T>, HandshakeError> {
     let (found, body) =
         bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(HandshakeError::NotHamok)?;
     if *found != VERSION {
         return Err(HandshakeError::OtherVersion { found: *found });
     }
+
     let (message, rest) = postcard::take_from_bytes(body).map_err(|_| HandshakeError::NotHamok)?;
     let (features, rest) = postcard::take_from_bytes(rest).unwrap_or((0, &[]));
     if rest.is_empty() {
-        return Ok((message, features, Extension::default()));
+        return Ok(Decoded { message, features, extension: Extension::default() });
     }
+
     let (mut extension, rest): (Extension, _) =
         postcard::take_from_bytes(rest).map_err(|_| HandshakeError::NotHamok)?;
     if let Some(profile) = &mut extension.profile {
@@ -216,7 +238,7 @@ fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<(T, u64, Extension
         profile.last_entry = last_entry;
         profile.condition = postcard::from_bytes(rest).unwrap_or(None);
     }
-    Ok((message, features, extension))
+    Ok(Decoded { message, features, extension })
 }
 
 impl HandshakeError {
@@ -238,7 +260,7 @@ impl HandshakeError {
 
     /// Whether a process has replied, and one side does not accept the other.
     pub(super) fn is_refusal(&self) -> bool {
-        matches!(self.reason(), Reason::OtherCluster | Reason::Incompatible)
+        self.reason().is_refusal()
     }
 
     /// Whether the host of the other node is reachable, but no process accepts connections.
@@ -286,6 +308,8 @@ impl fmt::Display for HandshakeError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::finding::Finding;
+    use crate::machine::identity::card::{Condition, LastEntry};
 
     fn hex(frame: &[u8]) -> String {
         frame.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -293,13 +317,14 @@ mod tests {
 
     #[test]
     fn an_introduction_has_the_bytes_in_the_manual() {
-        let (cluster, address) = ("c".to_owned(), "a:1".to_owned());
+        let cluster = "c".to_owned();
+        let address = "a:1".to_owned();
         let hello = Introduction { cluster, id: NodeId::new(7), address, purpose: Purpose::Search };
         let mut frame = bytes::BytesMut::new();
         write_frame(&encode(&hello, Extension::default()), &mut frame);
         let manual = include_str!("../../../../docs/protocol.md").replace(' ', "");
         assert!(manual.lines().any(|line| line == hex(&frame)), "{}", hex(&frame));
-        let (_, features, extension) =
+        let Decoded { features, extension, .. } =
             decode::<Introduction>(&frame[4..18]).expect("0.1.0 sends it");
         assert!(features == 0 && extension.profile.is_none());
     }
@@ -307,22 +332,19 @@ mod tests {
     #[test]
     fn a_condition_arrives_with_and_without_a_lobby() {
         let problem = hamok::Problem::new(hamok::ProblemKind::DiskSlow, "slow");
-        let findings = vec![crate::machine::finding::Finding::new(&problem, Some("a"))];
-        let condition = Some(crate::machine::identity::card::Condition {
-            max_snapshot_bytes: 9,
-            findings,
-            clients: Some(3),
-        });
-        for last_entry in [None, Some((1, 2))] {
+        let findings = vec![Finding::new(&problem, Some("a"))];
+        let condition = Some(Condition { max_snapshot_bytes: 9, findings, clients: Some(3) });
+        for last_entry in [None, Some(LastEntry { term: 1, index: 2 })] {
             let sent = Profile { last_entry, condition: condition.clone(), ..Profile::default() };
             let frame = encode(&(), Extension { profile: Some(sent.clone()), is_probe: false });
-            assert_eq!(decode::<()>(&frame).expect("it is valid").2.profile, Some(sent));
+            assert_eq!(decode::<()>(&frame).expect("it is valid").extension.profile, Some(sent));
         }
     }
 
     #[test]
     fn a_reply_keeps_its_released_bytes() {
-        let (id, address) = (NodeId::new(7), "a".to_owned());
+        let id = NodeId::new(7);
+        let address = "a".to_owned();
         let profile = Profile {
             process: 1,
             pid: 2,

@@ -33,6 +33,8 @@ enum State {
     Interrupted {
         until: Duration,
     },
+    /// The stream cannot continue.
+    Ended,
 }
 
 /// A connection on which messages arrive.
@@ -64,25 +66,25 @@ impl Incoming {
 
     /// Passes the messages that have arrived to `deliver`.
     pub(super) fn poll(&mut self, network: &mut Network, deliver: &mut dyn FnMut(Envelope)) {
-        self.senders.retain(|id, sender| {
-            let remains = sender.poll(network, *id, deliver);
-            if !remains {
+        for (id, sender) in &mut self.senders {
+            sender.poll(network, *id, deliver);
+            if sender.has_ended() {
                 self.ended.truncate(MAX_CONNECTIONS);
                 self.ended.push_front(sender.stream.id);
             }
-            remains
-        });
+        }
+
+        self.senders.retain(|_, sender| !sender.has_ended());
     }
 }
 
 impl Sender {
-    /// Delivers the messages of the node `id`. Returns whether its stream may continue.
-    fn poll(
-        &mut self,
-        network: &mut Network,
-        id: NodeId,
-        deliver: &mut dyn FnMut(Envelope),
-    ) -> bool {
+    fn has_ended(&self) -> bool {
+        matches!(self.state, State::Ended)
+    }
+
+    /// Delivers the messages of the node `id`.
+    fn poll(&mut self, network: &mut Network, id: NodeId, deliver: &mut dyn FnMut(Envelope)) {
         let Network { context, sockets, reconnected_at, .. } = network;
         let mut on_message = |bytes: &[u8]| {
             for envelope in decode(bytes, id)? {
@@ -90,6 +92,7 @@ impl Sender {
             }
             Ok(())
         };
+
         let result = match &mut self.state {
             State::Connected(Source::Stream(receiver)) => {
                 receiver.poll(context, sockets, &mut self.stream, &mut on_message)
@@ -97,18 +100,22 @@ impl Sender {
             State::Connected(Source::Plain(receiver)) => {
                 receiver.poll(context, sockets, *reconnected_at, &mut on_message)
             }
-            State::Interrupted { until } => return !context.is_due(*until),
+            State::Interrupted { until } if context.is_due(*until) => {
+                self.state = State::Ended;
+                return;
+            }
+            State::Interrupted { .. } | State::Ended => return,
         };
-        let Err(cause) = result else { return true };
+        let Err(cause) = result else { return };
 
         let address = &self.address;
         if matches!(cause, Cause::Incompatible(_)) {
             context.log(Level::Warn, format!("closed a connection peer={address} error={cause}"));
-            return false;
+            self.state = State::Ended;
+        } else {
+            context.log(Level::Debug, format!("a connection ended peer={address} error={cause}"));
+            self.state = State::Interrupted { until: context.now + MAX_STALL };
         }
-        context.log(Level::Debug, format!("a connection ended peer={address} error={cause}"));
-        self.state = State::Interrupted { until: context.now + MAX_STALL };
-        true
     }
 }
 
@@ -116,6 +123,7 @@ impl Sender {
 fn decode(bytes: &[u8], id: NodeId) -> Result<impl IntoIterator<Item = Envelope>, Cause> {
     let envelopes =
         Bundle::decode(bytes).map_err(|error| Cause::Incompatible(error.to_string()))?;
+
     // The gate has only checked this seat.
     if envelopes.iter().any(|envelope| envelope.from().peer.id != id) {
         return Err(Cause::Incompatible("a message has another sender".into()));
@@ -134,7 +142,7 @@ mod tests {
         let socket = network.sockets.adopt(Connection::new(number));
         incoming.admit(network, &card, Source::Plain(plain::Receiver::new(socket, Duration::ZERO)));
         network.end_step(Duration::ZERO);
-        let closed = |output| if let Output::Close(it) = output { Some(it.get()) } else { None };
+        let closed = |output| if let Output::Close(id) = output { Some(id.get()) } else { None };
         network.context.outputs.drain(..).filter_map(closed).collect()
     }
 

@@ -73,9 +73,10 @@ impl Link {
 
     /// Returns the uptime at which the node sent the oldest message that waits for a working link.
     pub(super) fn backlog_since(&self) -> Option<Ticks> {
-        let is_flowing =
-            matches!(self.state, State::Stream { replacement: Replacement::Unneeded, .. });
-        self.queue.backlog.front().filter(|_| is_flowing).map(|oldest| oldest.uptime)
+        let State::Stream { replacement: Replacement::Unneeded, .. } = self.state else {
+            return None;
+        };
+        self.queue.backlog.front().map(|oldest| oldest.uptime)
     }
 
     /// Whether all messages have arrived, as far as the connection shows that.
@@ -105,37 +106,53 @@ impl Link {
         self.queue.drop_older_than(now);
     }
 
-    /// Sends what the connection allows. Adds the node to `ended` if its process has ended. Returns whether
-    /// the link is still needed.
-    pub(super) fn poll(&mut self, network: &mut Network, ended: &mut Vec<NodeId>) -> bool {
+    /// Sends what the connection allows. Adds the node to `ended` if its process has ended.
+    pub(super) fn poll(&mut self, network: &mut Network, ended: &mut Vec<NodeId>) {
         self.queue.end_bundle(&mut network.context);
+
+        loop {
+            self.open(network, ended);
+            match self.send(network) {
+                Ok(()) => break,
+                Err(cause) => self.on_disconnected(network, &cause),
+            }
+        }
+        network.context.wake_at(self.idle_at());
+    }
+
+    /// Whether it was used recently, or its connection still has messages to deliver.
+    pub(super) fn is_needed(&self, network: &Network) -> bool {
+        let is_connected = matches!(self.state, State::Plain(_) | State::Stream { .. });
+        let is_sending = is_connected && !self.is_drained(&network.sockets);
+        network.context.now < self.idle_at() || is_sending
+    }
+
+    fn idle_at(&self) -> Duration {
+        self.queue.used_at + MAX_IDLE
+    }
+
+    fn on_disconnected(&mut self, network: &mut Network, cause: &Cause) {
+        let id = self.id;
+        let now = network.context.now;
+        network.context.log(Level::Debug, format!("a connection ended id={id} error={cause}"));
+        self.queue.drop_backlog();
+
+        if self.connected_at.is_some_and(|at| now - at > SHORT_CONNECTION) {
+            // No pause: if the process has ended, all nodes should detect it at the same time.
+            self.backoff.reset();
+            self.state = State::Paused(now);
+        } else {
+            self.state = State::Paused(now + self.backoff.next(&mut network.context));
+        }
+    }
+
+    fn open(&mut self, network: &mut Network, ended: &mut Vec<NodeId>) {
         if let State::Paused(until) = self.state
             && network.context.is_due(until)
         {
             self.state = State::Opening(Redial::with_lookup(network, self.id));
         }
-        self.open(network, ended);
 
-        if let Err(cause) = self.send(network) {
-            let id = self.id;
-            let now = network.context.now;
-            network.context.log(Level::Debug, format!("a connection ended id={id} error={cause}"));
-            self.queue.drop_backlog();
-            self.state = if self.connected_at.is_some_and(|at| now - at > SHORT_CONNECTION) {
-                // No pause: if the process has ended, all nodes should detect it at the same time.
-                self.backoff.reset();
-                State::Paused(now)
-            } else {
-                State::Paused(now + self.backoff.next(&mut network.context))
-            };
-            return self.poll(network, ended);
-        }
-        let is_connected = matches!(self.state, State::Plain(_) | State::Stream { .. });
-        !network.context.is_due(self.queue.used_at + MAX_IDLE)
-            || is_connected && !self.is_drained(&network.sockets)
-    }
-
-    fn open(&mut self, network: &mut Network, ended: &mut Vec<NodeId>) {
         while let State::Opening(redial) = &mut self.state
             && let Some(result) = redial.poll(network)
         {
@@ -143,6 +160,7 @@ impl Link {
                 Ok(greeted) => return self.on_connected(network, greeted),
                 Err(error) => error,
             };
+
             let address = network.address_of(self.id);
             let problem = error.to_string();
             let is_new = error.is_refusal() && problem != self.refusal;
@@ -151,6 +169,7 @@ impl Link {
             if is_new {
                 self.refusal = problem;
             }
+
             if error.is_from_ended_process() && self.connected_at.is_some() {
                 self.connected_at = None;
                 ended.push(self.id);
@@ -162,10 +181,12 @@ impl Link {
     fn on_connected(&mut self, network: &mut Network, greeted: Greeted) {
         let now = network.context.now;
         let features = greeted.features;
+
         // Messages from the time of an outage would only delay later ones. The handshakes of TCP, TLS and
         // the servers need three round trips.
         let age = 2 * ATTEMPT_DELAY + 5 * greeted.round_trip;
         self.queue.drop_older_than(now.saturating_sub(age));
+
         self.queue.splits_bundles = features & BUNDLES == 0;
         self.connected_at = Some(now);
         self.refusal.clear();
@@ -197,10 +218,13 @@ impl Link {
             }
             State::Stream { sender, features, replacement } => (sender, *features, replacement),
         };
-        if sender.poll(&mut network.context, &mut network.sockets, &mut self.queue)?.is_flowing() {
+
+        let state = sender.poll(&mut network.context, &mut network.sockets, &mut self.queue)?;
+        if state.is_flowing() {
             *replacement = Replacement::Unneeded;
             return Ok(());
         }
+
         if let Replacement::Unneeded = replacement {
             network.context.log(Level::Debug, format!("a connection is silent id={}", self.id));
             *replacement = Replacement::Opening(Redial::new(network, self.id));

@@ -29,6 +29,7 @@ impl Routes {
         if self.0.len() >= MAX_ROUTES {
             self.0.clear();
         }
+
         let route = self.0.entry(address.to_owned()).or_default();
         route.targets = targets;
         route.clone()

@@ -7,9 +7,9 @@ use std::time::Duration;
 use super::dialing::{Attempt, Dial, take_ready};
 use super::handshake::{HandshakeError, Purpose};
 use super::shared::Network;
-use super::sockets::Query;
+use super::sockets::{Query, Sought};
 use crate::machine::identity::card::Card;
-use crate::machine::identity::survey::Survey;
+use crate::machine::identity::survey::{Failure, Survey};
 
 /// How a server finds the others.
 #[derive(Clone, Debug, Default)]
@@ -38,8 +38,14 @@ struct PendingLookup {
 struct Question {
     address: String,
     attempt: Attempt,
-    /// Whether to connect again if the address may be that of a load balancer.
-    may_repeat: bool,
+    turn: Turn,
+}
+
+/// Whether to connect again if the address may be that of a load balancer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    MayRepeat,
+    Last,
 }
 
 /// Asks only the members, and causes no further connections.
@@ -94,9 +100,9 @@ impl Round {
             match result {
                 Ok(targets) => {
                     // A load balancer has at most one address for each version of IP.
-                    let may_repeat = targets.len() <= 2;
+                    let turn = if targets.len() <= 2 { Turn::MayRepeat } else { Turn::Last };
                     for target in targets.iter().take(MAX_ADDRESSES) {
-                        self.dial(network, &lookup.address, target, may_repeat);
+                        self.dial(network, &lookup.address, target, turn);
                     }
                 }
                 Err(cause) => self.on_failure(lookup.address, &cause.into()),
@@ -119,6 +125,7 @@ impl Round {
         if !is_complete && !network.context.is_due(self.begun + self.limit()) {
             return None;
         }
+
         self.survey.visitors = network.own.visitors(network.context.now).cloned().collect();
         Some(mem::take(&mut self.survey))
     }
@@ -127,6 +134,7 @@ impl Round {
         if self.me.is_running() && self.me.is_in_lobby() {
             return LOBBY_TIMEOUT;
         }
+
         let is_blocked = self.me.is_running()
             && !self.me.reports(|profile| profile.has_leader)
             && self.survey.silent_seeds(&self.me).any(|seed| self.survey.reason(seed).is_none())
@@ -135,23 +143,26 @@ impl Round {
     }
 
     fn on_failure(&mut self, address: String, error: &HandshakeError) {
-        self.survey.failures.insert(address, (error.reason(), error.to_string()));
+        let failure = Failure { reason: error.reason(), text: error.to_string() };
+        self.survey.failures.insert(address, failure);
     }
 
     fn on_reply(&mut self, network: &mut Network, question: Question, card: Card) {
-        let Question { address, attempt: Attempt { target, .. }, may_repeat } = question;
+        let Question { address, attempt: Attempt { target, .. }, turn } = question;
         let is_seed = self.survey.seeds.contains(&address);
         let is_indirect = is_seed && card.address != address && card.address != target;
         let is_claimed = address == self.me.address && !self.me.is_running();
-        if may_repeat && (is_indirect || is_claimed) {
+        if turn == Turn::MayRepeat && (is_indirect || is_claimed) {
             for _ in 0..SAMPLES {
-                self.dial(network, &address, &target, false);
+                self.dial(network, &address, &target, Turn::Last);
             }
         }
+
         if card.is_same_process(&self.me) {
             self.survey.own.insert(address);
             return;
         }
+
         let is_related = is_seed || card.has_seeds_of(&self.me) || card.is_in_group_of(&self.me);
         if is_related && !card.is_foreign_to(&self.me) {
             self.follow(network, &card);
@@ -179,24 +190,30 @@ impl Round {
         }
 
         self.asked.insert(address.clone());
-        let is_seed = self.survey.seeds.contains(address);
-        let query = network.sockets.resolve(&mut network.context, address, is_seed);
+        let sought =
+            if self.survey.seeds.contains(address) { Sought::Seed } else { Sought::Server };
+        let query = network.sockets.resolve(&mut network.context, address, sought);
         self.lookups.push(PendingLookup { address: address.clone(), query });
     }
 
-    fn dial(&mut self, network: &mut Network, address: &str, target: &str, may_repeat: bool) {
+    fn dial(&mut self, network: &mut Network, address: &str, target: &str, turn: Turn) {
         let limit = if address == self.me.address { OWN_TIMEOUT } else { LONG_TIMEOUT };
         let deadline = network.context.now + limit;
         let attempt = Attempt::new(network, address, target.to_owned(), Purpose::Search, deadline);
-        self.questions.push(Question { address: address.to_owned(), attempt, may_repeat });
+        self.questions.push(Question { address: address.to_owned(), attempt, turn });
     }
 }
 
 impl Probes {
     pub(crate) fn new(network: &mut Network) -> Self {
         let me = network.card();
-        let others = me.members.iter().filter(|(id, _)| *id != me.id);
-        let dials = others.map(|(_, address)| Dial::probe(network, address, 2 * TIMEOUT)).collect();
+        let mut dials = Vec::new();
+        for (id, address) in &me.members {
+            if *id != me.id {
+                dials.push(Dial::probe(network, address, 2 * TIMEOUT));
+            }
+        }
+
         Self { dials, replies: Vec::new() }
     }
 
@@ -234,7 +251,7 @@ mod tests {
         for (seeds, expected) in [(most - 1, most - 1), (most, most), (most + 1, most)] {
             let outputs = begin(seeds).1.context.outputs;
             assert_eq!(
-                outputs.iter().filter(|it| matches!(it, Output::Resolve(..))).count(),
+                outputs.iter().filter(|output| matches!(output, Output::Resolve(..))).count(),
                 expected
             );
         }
@@ -250,8 +267,11 @@ mod tests {
             };
             network.sockets.on_resolved(lookup, Ok(names(targets)));
             round.poll(&mut network);
-            let dials =
-                network.context.outputs.iter().filter(|it| matches!(it, Output::Connect { .. }));
+            let dials = network
+                .context
+                .outputs
+                .iter()
+                .filter(|output| matches!(output, Output::Connect { .. }));
             assert_eq!(dials.count(), expected);
         }
     }

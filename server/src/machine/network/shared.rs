@@ -75,6 +75,7 @@ impl Network {
         let disks = addresses.members().filter_map(|(id, _)| Some((id, addresses.has_disk(id)?)));
         let contacts = own.visitors(self.context.now).map(|card| card.address.clone()).collect();
         let profile = Profile { contacts, disks: disks.collect(), ..own.profile.clone() };
+
         let address = self.address.clone();
         let has_group = profile.group.is_some();
         Card { id: own.id, address, has_group, members, profile: Some(profile) }

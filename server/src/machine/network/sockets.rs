@@ -37,6 +37,13 @@ pub(crate) struct Query {
     _owner: Arc<()>,
 }
 
+/// What a lookup searches for. [`Lookup::is_for_seed`] reads it from the lowest bit of the id.
+#[derive(Clone, Copy)]
+pub(super) enum Sought {
+    Server = 0,
+    Seed = 1,
+}
+
 type Targets = Result<Vec<String>, Cause>;
 
 #[derive(Default)]
@@ -103,10 +110,9 @@ impl Sockets {
         &mut self,
         context: &mut Context,
         address: &str,
-        is_for_seed: bool,
+        sought: Sought,
     ) -> Query {
-        // `Lookup::is_for_seed` reads the lowest bit.
-        let id = Lookup(self.next_id() | u64::from(is_for_seed));
+        let id = Lookup(self.next_id() + sought as u64);
         let owner = Arc::new(());
         self.lookups.insert(id, QueryState { owner: Arc::downgrade(&owner), targets: None });
 

@@ -38,6 +38,12 @@ struct Visit {
     is_welcome: bool,
 }
 
+/// The state of a visit that has not failed.
+enum Outcome {
+    Pending,
+    Complete,
+}
+
 /// The most connections without a completed handshake. Beyond it, the oldest one is closed.
 const MAX_VISITS: usize = 128;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -72,8 +78,8 @@ impl Visits {
     ) {
         for mut visit in mem::take(&mut self.open) {
             match visit.poll(network, incoming, progress) {
-                Ok(true) => self.open.push(visit),
-                Ok(false) => self.open.retain(|older| !visit.supersedes(older)),
+                Ok(Outcome::Pending) => self.open.push(visit),
+                Ok(Outcome::Complete) => self.open.retain(|older| !visit.supersedes(older)),
                 Err(error) => report(&mut self.refused, network, &error, &visit.from),
             }
         }
@@ -90,13 +96,13 @@ impl Visit {
             && gate.hello.card.is_same_process(&older_gate.hello.card)
     }
 
-    /// Returns whether the visit continues.
+    /// Reads the introduction, replies to it, and waits until the sender uses the connection.
     fn poll(
         &mut self,
         network: &mut Network,
         incoming: &mut Incoming,
         progress: &dyn Fn() -> Progress,
-    ) -> Result<bool, HandshakeError> {
+    ) -> Result<Outcome, HandshakeError> {
         let socket = &self.socket;
         if self.gate.is_none()
             && let Some(frame) = network.sockets.take_frame(socket)?
@@ -105,8 +111,9 @@ impl Visit {
                 network.sockets.check(socket)?;
                 let connection = network.sockets.release(socket);
                 network.context.outputs.push(Output::Operator(connection, frame.freeze()));
-                return Ok(false);
+                return Ok(Outcome::Complete);
             }
+
             if network.sockets.access(socket) != Some(Access::Member) {
                 return Err(HandshakeError::Operator);
             }
@@ -120,8 +127,9 @@ impl Visit {
             handshake::welcome(network, socket, progress(), verdict.as_ref().err());
             if gate.hello.purpose != Purpose::Messages {
                 network.arrivals += 1;
-                return Ok(false);
+                return Ok(Outcome::Complete);
             }
+
             verdict?;
             network.arrivals += 1;
             network.sockets.allow_envelopes(socket);
@@ -141,11 +149,16 @@ impl Visit {
             };
             if let Some(source) = source {
                 incoming.admit(network, &hello.card, source);
-                return Ok(false);
+                return Ok(Outcome::Complete);
             }
         }
+
         network.sockets.check(socket)?;
-        if network.context.is_due(self.deadline) { Err(timed_out().into()) } else { Ok(true) }
+        if network.context.is_due(self.deadline) {
+            Err(timed_out().into())
+        } else {
+            Ok(Outcome::Pending)
+        }
     }
 }
 
@@ -207,10 +220,12 @@ mod tests {
         let mut accept = |number| {
             visits.accept(network, Connection::accepted(number), "b:1".into());
             network.end_step(Duration::ZERO);
-            let closed = |output| if let Output::Close(it) = output { Some(it) } else { None };
+            let closed = |output| if let Output::Close(id) = output { Some(id) } else { None };
             Vec::from_iter(network.context.outputs.drain(..).filter_map(closed))
         };
-        (0..MAX_VISITS as u64).for_each(|number| assert_eq!(accept(number), []));
+        for number in 0..MAX_VISITS as u64 {
+            assert_eq!(accept(number), []);
+        }
         assert_eq!(accept(1000), [Connection::accepted(0)]);
         assert_eq!(accept(1001), [Connection::accepted(1)]);
     }
@@ -227,7 +242,9 @@ mod tests {
             };
             level
         };
-        (0..MAX_WARNINGS).for_each(|host| assert_eq!(level(host, Duration::ZERO), Level::Warn));
+        for host in 0..MAX_WARNINGS {
+            assert_eq!(level(host, Duration::ZERO), Level::Warn);
+        }
         assert_eq!(level(MAX_WARNINGS, Duration::ZERO), Level::Debug);
         assert_eq!(level(MAX_WARNINGS, WARNING_INTERVAL), Level::Warn);
     }

@@ -9,11 +9,11 @@ use super::backoff::Backoff;
 use super::seeds::{Round, Seeds};
 use super::shared::Network;
 use crate::machine::identity::card::Card;
-use crate::machine::identity::survey::{Reason, Survey};
+use crate::machine::identity::survey::{Failure, Survey};
 use crate::machine::identity::{claims, diagnosis, founding, joining};
-use crate::machine::io::{Level, Output};
+use crate::machine::io::Level;
 use crate::machine::lobby::{self, Observer, Verdict};
-use crate::machine::problems::Problems;
+use crate::machine::problems::{Problems, Stage};
 use crate::machine::slot::Slot;
 use crate::machine::survey_problem::SurveyProblem;
 
@@ -82,7 +82,7 @@ impl Watch {
             doubts_since: None,
             refusals: BTreeMap::new(),
             lobby: None,
-            verdict: Ok(None),
+            verdict: Verdict::Undecided,
         }
     }
 
@@ -97,10 +97,11 @@ impl Watch {
         {
             lobby.had_majority_at = network.context.now;
         }
-        if self.round.is_none() && self.needs_survey(network, slot) {
-            network.has_news = false;
-            self.round = Some(Round::new(network, &self.seeds));
+
+        if self.round.is_none() {
+            self.begin_survey_if_needed(network, slot);
         }
+
         let survey = self.round.as_mut()?.poll(network)?;
         self.round = None;
         Some(self.on_survey(network, slot, &survey))
@@ -117,40 +118,39 @@ impl Watch {
         slot.node_mut().forbid_founding();
     }
 
-    fn needs_survey(&mut self, network: &mut Network, slot: &impl Slot) -> bool {
-        if network.has_news {
-            return network.context.is_due(self.surveyed_at + MIN_DELAY);
+    fn begin_survey_if_needed(&mut self, network: &mut Network, slot: &impl Slot) {
+        let due = self.next_check(network);
+        if !network.context.is_due(due) {
+            return;
         }
-        if !network.context.is_due(self.check_at) {
-            return false;
+
+        let is_recent = network.context.now < self.surveyed_at + INTERVAL;
+        if is_recent && !network.has_news {
+            let status = slot.status();
+            if is_settled(&status, &network.address) {
+                return self.plan_check(network, status);
+            }
         }
-        // A node needs no contacts once it has a leader, and has published its address.
-        let status = slot.status();
-        let member = status.configuration.member(status.identity.peer);
-        let is_settled = status.leader.is_some()
-            && status.ready
-            && member.is_some_and(|member| *member.metadata == *network.address.as_bytes());
-        if !is_settled || network.context.now >= self.surveyed_at + INTERVAL {
-            return true;
-        }
-        self.plan_check(network, status);
-        false
+
+        network.has_news = false;
+        self.round = Some(Round::new(network, &self.seeds));
+    }
+
+    fn next_check(&self, network: &Network) -> Duration {
+        if network.has_news { self.surveyed_at + MIN_DELAY } else { self.check_at }
     }
 
     /// Logs the problem if that is due, and sets the time of the next check.
     fn plan_check(&mut self, network: &mut Network, mut status: Status) {
         let now = network.context.now;
         self.problem.complete(&mut status);
-        if let Some((level, problem)) = self.problems.line(status.problem, now) {
-            network.context.outputs.push(Output::Problem(level, problem));
-        }
+        network.context.outputs.extend(self.problems.line(status.problem, now));
 
         self.check_at = now + MIN_DELAY + self.backoff.next(&mut network.context);
         if now < self.listens_until {
             self.check_at = self.check_at.min(self.listens_until);
         }
-        // This only requests a step at that time.
-        network.context.is_due(if network.has_news { now + MIN_DELAY } else { self.check_at });
+        network.context.wake_at(self.next_check(network));
     }
 
     /// Acts on a survey. Returns the nodes that need a connection from this one, to learn its address.
@@ -163,12 +163,16 @@ impl Watch {
         let me = network.card();
         let now = network.context.now;
         let status = slot.status();
+
         let conflict = claims::conflict(&me, survey);
-        let plan = match &conflict {
-            _ if me.has_group => self.plan_as_member(network, &me, &status, survey),
-            None => self.plan_without_group(network, &me, survey),
-            Some(_) => Plan::default(),
+        let plan = if me.has_group {
+            self.plan_as_member(network, &me, &status, survey)
+        } else if conflict.is_none() {
+            self.plan_without_group(network, &me, survey)
+        } else {
+            Plan::default()
         };
+
         if plan.joins {
             self.begin_to_join(slot);
         }
@@ -188,7 +192,8 @@ impl Watch {
             && problem.as_ref().is_some_and(|problem| problem.kind() == ProblemKind::MajorityLost);
 
         let is_founding = !me.has_group && contacts.is_empty();
-        let confirmed = self.problems.confirm(problem.clone(), is_founding, now);
+        let stage = if is_founding { Stage::Founding } else { Stage::InContact };
+        let confirmed = self.problems.confirm(problem.clone(), stage, now);
         // A lobby has already waited for a lock timeout.
         let is_certain = self.lobby.is_some() && profile.has_lost_majority;
         self.problem = SurveyProblem(if is_certain { problem } else { confirmed });
@@ -208,11 +213,14 @@ impl Watch {
     ) -> Plan {
         let now = network.context.now;
         network.own.record_survey(me, survey, &status.configuration, now);
-        let (problem, verdict) = match &mut self.lobby {
-            Some(lobby) => lobby.on_survey(me, status, survey, now),
-            None => (diagnosis::of_member(me, status, survey, &network.own.claimants), Ok(None)),
+        let problem = match &mut self.lobby {
+            Some(lobby) => {
+                let assessment = lobby.on_survey(me, status, survey, now);
+                self.verdict = assessment.verdict;
+                assessment.problem
+            }
+            None => diagnosis::of_member(me, status, survey, &network.own.claimants),
         };
-        self.verdict = verdict;
 
         // A founder enters the group with its first message from another one.
         let is_invited = |card: &Card| {
@@ -223,6 +231,7 @@ impl Watch {
         };
         let mut contacts =
             learn(network, survey, |card| card.is_in_group_of(me) || is_invited(card));
+
         // Their addresses are not learned, since those may have been reused.
         let uncertain =
             survey.cards().filter(|card| card.is_foreign_to(me) && card.may_be_in_group_of(me));
@@ -235,28 +244,43 @@ impl Watch {
             Some(_) => lobby::group_to_join(me, survey).map(Some),
             None => joining::group_to_join(me, survey),
         };
-        let plan = member.and_then(|member| {
-            let Some(member) = member else { return self.plan_founding(network, me, survey) };
-            if self.seeds.max_servers.is_some_and(|most| most > 1)
-                && self.lobby.is_none()
-                && let Some(doubt) = joining::doubt(me, member, survey)
-                && network.context.now
-                    < *self.doubts_since.get_or_insert(network.context.now) + DOUBT_TIME
-            {
-                return Err(doubt);
-            }
+        let plan = match member {
+            Ok(Some(member)) => self.plan_joining(network, me, member, survey),
+            Ok(None) => self.plan_founding(network, me, survey),
+            Err(problem) => Err(problem),
+        };
 
-            let mut contacts = learn(network, survey, |card| card.is_in_group_of(member));
-            // The leader may not have replied in time.
-            contacts.extend(member.members.iter().map(|(id, _)| *id));
-            let problem = Some(diagnosis::of_applicant(me, member, survey));
-            let joins = joining::is_established(member, survey);
-            Ok(Plan { contacts, joins, problem, ..Plan::default() })
-        });
         plan.unwrap_or_else(|problem| {
             let cause = diagnosis::of_founder(me, survey, &network.own.claimants);
             Plan { problem: cause.or(Some(problem)), ..Plan::default() }
         })
+    }
+
+    fn plan_joining(
+        &mut self,
+        network: &mut Network,
+        me: &Card,
+        member: &Card,
+        survey: &Survey,
+    ) -> Result<Plan, Problem> {
+        if self.seeds.max_servers.is_some_and(|most| most > 1)
+            && self.lobby.is_none()
+            && let Some(doubt) = joining::doubt(me, member, survey)
+        {
+            let now = network.context.now;
+            let since = *self.doubts_since.get_or_insert(now);
+            if now < since + DOUBT_TIME {
+                return Err(doubt);
+            }
+        }
+
+        let mut contacts = learn(network, survey, |card| card.is_in_group_of(member));
+        // The leader may not have replied in time.
+        contacts.extend(member.members.iter().map(|(id, _)| *id));
+
+        let problem = Some(diagnosis::of_applicant(me, member, survey));
+        let joins = joining::is_established(member, survey);
+        Ok(Plan { contacts, joins, problem, ..Plan::default() })
     }
 
     fn plan_founding(
@@ -278,14 +302,17 @@ impl Watch {
                 "waiting for two election timeouts, in case members of a former group connect";
             return Err(Problem::new(ProblemKind::Waiting, text));
         }
+
         let agreement = founding::require_agreement(&founders, survey);
         let is_complete = self.seeds.max_servers.is_none_or(|most| founders.len() >= most);
         let may_found = agreement.is_ok()
             && me.reports(|profile| profile.founders == founders)
             && (is_complete || now - self.founders_since >= FOUNDING_DELAY);
+
         // The core would join any group that a contact founds with others.
         let is_contact = |card: &Card| agreement.is_ok() && founders.contains(&card.id);
         let contacts = learn(network, survey, is_contact);
+
         let problem = agreement.err().unwrap_or_else(|| {
             let text = format!("waiting for the founders to connect to {}", me.address);
             Problem::new(ProblemKind::Waiting, text)
@@ -295,14 +322,25 @@ impl Watch {
 
     fn log_refusals(&mut self, network: &mut Network, survey: &Survey) {
         self.refusals.retain(|seed, _| survey.failures.contains_key(seed));
-        for (seed, (reason, text)) in &survey.failures {
-            let is_refusal = matches!(reason, Reason::OtherCluster | Reason::Incompatible);
-            if is_refusal && survey.seeds.contains(seed) && self.refusals.get(seed) != Some(text) {
+
+        for (seed, Failure { reason, text }) in &survey.failures {
+            if reason.is_refusal()
+                && survey.seeds.contains(seed)
+                && self.refusals.get(seed) != Some(text)
+            {
                 self.refusals.insert(seed.clone(), text.clone());
                 network.context.log(Level::Warn, format!("cannot connect to {seed}: {text}"));
             }
         }
     }
+}
+
+/// A node needs no contacts once it has a leader, and has published its address.
+fn is_settled(status: &Status, address: &str) -> bool {
+    let member = status.configuration.member(status.identity.peer);
+    status.leader.is_some()
+        && status.ready
+        && member.is_some_and(|member| *member.metadata == *address.as_bytes())
 }
 
 /// Records the addresses of the selected servers, and returns their ids. If two claim a seat, the

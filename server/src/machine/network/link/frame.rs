@@ -38,6 +38,8 @@ const HEADER: usize = 8;
 impl Kind {
     /// Appends a frame with at most [`MAX_CONTENT`] bytes of content.
     pub(super) fn write(self, content: &[u8], output: &mut BytesMut) {
+        debug_assert!(content.len() <= MAX_CONTENT, "the receiver accepts the frame");
+
         let length = u16::try_from(content.len() + 4).expect("the content is limited");
         let [high, low] = length.to_be_bytes();
         let kind = self as u8;
@@ -60,11 +62,13 @@ impl Frame {
         if check != [!high, !low, !kind] || !(HEADER..=HEADER + MAX_CONTENT).contains(&size) {
             return Err(damaged());
         }
+
         let kinds = [Kind::Start, Kind::Whole, Kind::Piece, Kind::LastPiece, Kind::Received];
         let kind = *kinds.get(usize::from(kind)).ok_or_else(damaged)?;
         if input.len() < size {
             return Ok(None);
         }
+
         input.advance(HEADER);
         Ok(Some(Self { kind, content: input.split_to(size - HEADER) }))
     }

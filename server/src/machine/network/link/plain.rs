@@ -39,6 +39,7 @@ pub(crate) fn send(
     if !sockets.input(socket).is_empty() {
         return Err(damaged());
     }
+
     let room = MAX_UNSENT.saturating_sub(sockets.unsent(socket));
     sockets.send(context, socket, |output| {
         while output.len() < room
@@ -48,6 +49,7 @@ pub(crate) fn send(
             queue.on_written(message);
         }
     });
+
     if room > 0 && !queue.is_empty() {
         // An adapter that writes everything at once only reports that with the next step.
         context.step_again();
@@ -107,10 +109,12 @@ impl Receiver {
 /// Whether an incomplete frame would be a valid message with one bit less in its length.
 fn has_flipped_length(frame: &[u8]) -> bool {
     let Some((length, content)) = frame.split_first_chunk() else { return false };
-    let lengths = (0..u32::BITS).map(|bit| (u32::from_be_bytes(*length) & !(1 << bit)) as usize);
-    lengths
-        .filter_map(|length| content.get(..length))
-        .any(|message| Envelope::decode(message).is_ok())
+    let length = u32::from_be_bytes(*length);
+
+    (0..u32::BITS).any(|bit| {
+        let shorter = (length & !(1 << bit)) as usize;
+        content.get(..shorter).is_some_and(|message| Envelope::decode(message).is_ok())
+    })
 }
 
 #[cfg(test)]

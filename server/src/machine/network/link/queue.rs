@@ -31,7 +31,14 @@ struct OpenBundle {
     uptime: Ticks,
 }
 
-/// A number of bytes for each kind of message.
+/// Whether a message [may overtake](Envelope::may_overtake) those that wait for a slow link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Lane {
+    InOrder,
+    Overtaking,
+}
+
+/// A number of bytes for each lane.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Sizes {
     in_order: usize,
@@ -42,7 +49,7 @@ struct Sizes {
 #[derive(Debug)]
 pub(crate) struct Queued {
     pub(super) bytes: Vec<u8>,
-    pub(super) may_overtake: bool,
+    pub(super) lane: Lane,
     /// The uptime of the node before it sent the envelope.
     pub(crate) uptime: Ticks,
     queued_at: Duration,
@@ -89,12 +96,12 @@ impl Queue {
     /// Queues the last envelopes, or drops them if the queue is full.
     pub(crate) fn end_bundle(&mut self, context: &mut Context) {
         let Some(OpenBundle { bundle, uptime }) = self.open.take() else { return };
-        let may_overtake = bundle.may_overtake();
+        let lane = Lane::of(&bundle);
         let mut bytes = bundle.into_bytes();
         self.used_at = context.now;
 
-        let queued = self.bytes.of(may_overtake);
-        if queued > 0 && queued + bytes.len() > MAX_BYTES.of(may_overtake) {
+        let queued = self.bytes.of(lane);
+        if queued > 0 && queued + bytes.len() > MAX_BYTES.of(lane) {
             context.outputs.push(Output::MessageDropped);
             return;
         }
@@ -103,8 +110,8 @@ impl Queue {
         if self.waiting.len() + self.backlog.len() > MAX_SPARE {
             bytes.shrink_to_fit();
         }
-        *self.bytes.of_mut(may_overtake) += bytes.len();
-        self.waiting.push_back(Queued { bytes, may_overtake, uptime, queued_at: context.now });
+        *self.bytes.of_mut(lane) += bytes.len();
+        self.waiting.push_back(Queued { bytes, lane, uptime, queued_at: context.now });
     }
 
     /// Returns the next message for the connection. Pass it to [`on_written`](Self::on_written) later.
@@ -115,10 +122,11 @@ impl Queue {
             && let Ok([first, later @ ..]) = Bundle::decode(&message.bytes).as_deref()
             && !later.is_empty()
         {
-            let total = self.bytes.of_mut(message.may_overtake);
+            let total = self.bytes.of_mut(message.lane);
             *total -= message.bytes.len();
             message.bytes = first.encode();
             *total += message.bytes.len();
+
             for bytes in later.iter().rev().map(Envelope::encode) {
                 *total += bytes.len();
                 self.waiting.push_front(Queued { bytes, ..message });
@@ -129,11 +137,12 @@ impl Queue {
 
     /// Frees the room of a message, and keeps its memory.
     pub(super) fn on_written(&mut self, message: Queued) {
-        *self.bytes.of_mut(message.may_overtake) -= message.bytes.len();
+        *self.bytes.of_mut(message.lane) -= message.bytes.len();
         debug_assert!(
             !self.is_empty() || self.bytes == Sizes::default(),
             "an empty queue has no bytes"
         );
+
         if self.spare.len() < MAX_SPARE && message.bytes.capacity() <= MAX_SPARE_BYTES {
             self.spare.push(message.bytes);
         }
@@ -156,13 +165,25 @@ impl Queue {
     }
 }
 
+impl Lane {
+    fn of(bundle: &Bundle) -> Self {
+        if bundle.may_overtake() { Self::Overtaking } else { Self::InOrder }
+    }
+}
+
 impl Sizes {
-    fn of(self, may_overtake: bool) -> usize {
-        if may_overtake { self.overtaking } else { self.in_order }
+    fn of(self, lane: Lane) -> usize {
+        match lane {
+            Lane::InOrder => self.in_order,
+            Lane::Overtaking => self.overtaking,
+        }
     }
 
-    fn of_mut(&mut self, may_overtake: bool) -> &mut usize {
-        if may_overtake { &mut self.overtaking } else { &mut self.in_order }
+    fn of_mut(&mut self, lane: Lane) -> &mut usize {
+        match lane {
+            Lane::InOrder => &mut self.in_order,
+            Lane::Overtaking => &mut self.overtaking,
+        }
     }
 }
 
@@ -176,7 +197,8 @@ pub(super) mod tests {
     fn envelope() -> Envelope {
         let bootstrap = Bootstrap::Discover { peers: vec![NodeId::new(2)] };
         let config = Config::latest(NodeId::new(1), Incarnation::new(1), bootstrap);
-        let (mut node, mut inputs) = (Node::new(config).expect("it is valid"), Vec::new());
+        let mut node = Node::new(config).expect("it is valid");
+        let mut inputs = Vec::new();
         loop {
             for output in node.step(inputs.pop().unwrap_or(Input::Tick(Ticks::new(1)))) {
                 if let hamok::Output::Persist(write) = output {
@@ -190,8 +212,9 @@ pub(super) mod tests {
 
     /// Queues messages, each of which finds a spare buffer of this size.
     pub(crate) fn queue(messages: usize, capacity: usize) -> Queue {
-        let (mut queue, mut context, envelope) =
-            (Queue::new(Duration::ZERO), Context::new([0; 32]), envelope());
+        let mut queue = Queue::new(Duration::ZERO);
+        let mut context = Context::new([0; 32]);
+        let envelope = envelope();
         for _ in 0..messages {
             queue.spare.push(Vec::with_capacity(capacity));
             queue.add(&mut context, &envelope, Ticks::ZERO);
@@ -212,7 +235,9 @@ pub(super) mod tests {
     #[test]
     fn small_messages_that_wait_do_not_keep_large_buffers() {
         let queue = queue(1_000, 60_000);
-        assert!(queue.waiting.iter().map(|it| it.bytes.capacity()).sum::<usize>() < 2 << 20);
+        assert!(
+            queue.waiting.iter().map(|message| message.bytes.capacity()).sum::<usize>() < 2 << 20
+        );
     }
 
     #[test]
@@ -220,19 +245,21 @@ pub(super) mod tests {
         let mut context = Context::new([0; 32]);
         let envelope = envelope();
         let bundle = Bundle::with_buffer(&envelope, Vec::new());
-        let may_overtake = bundle.may_overtake();
+        let lane = Lane::of(&bundle);
         let size = bundle.into_bytes().len();
         for (room, accepted) in [(3 * size - 1, 2), (3 * size, 3), (3 * size + 1, 3)] {
             let mut queue = Queue::new(Duration::ZERO);
             // The messages of the other kind do not count.
             queue.bytes = MAX_BYTES;
-            *queue.bytes.of_mut(may_overtake) -= room;
+            *queue.bytes.of_mut(lane) -= room;
             for dropped in [5 - accepted, 4] {
                 for _ in 0..5 {
                     queue.add(&mut context, &envelope, Ticks::ZERO);
                     queue.end_bundle(&mut context);
                 }
-                assert!(context.outputs.iter().all(|it| matches!(it, Output::MessageDropped)));
+                assert!(
+                    context.outputs.iter().all(|output| matches!(output, Output::MessageDropped))
+                );
                 assert_eq!(
                     (queue.waiting.len(), context.outputs.drain(..).len()),
                     (accepted, dropped)

@@ -132,6 +132,7 @@ impl Stream {
                 if *kind == Kind::Piece {
                     return Ok(());
                 }
+
                 let delivered = deliver(&self.pieces);
                 self.pieces.clear();
                 self.pieces.shrink_to(SPARE_BYTES);
@@ -159,7 +160,8 @@ mod tests {
         let mut of_sender = Window::new(Duration::ZERO);
         for _ in 0..2 {
             context.now += Duration::from_secs(1);
-            let (mut open, mut acknowledged) = (0, Vec::new());
+            let mut open = 0;
+            let mut acknowledged = Vec::new();
             while acknowledged.len() < 20 {
                 assert!(open < of_sender.size(context.now), "{acknowledged:?}");
                 Kind::Whole.write(&[0; 4088], sockets.input(&socket));

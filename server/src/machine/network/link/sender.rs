@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::{Buf, BytesMut};
 
 use super::frame::{Frame, Kind, MAX_CONTENT, damaged, ends_with_frame};
-use super::queue::Queue;
+use super::queue::{Lane, Queue};
 use super::window::{self, Window};
 use crate::machine::context::Context;
 use crate::machine::io::Cause;
@@ -188,13 +188,15 @@ impl Sender {
         if queue.is_empty() {
             return;
         }
+
         let before = self.unacknowledged.len();
         let window = self.window.size(context.now);
         self.write_pieces(queue, window);
+
         while self.unacknowledged.len() < 2 * window::MAX_BYTES
             && let Some(message) = queue.take()
         {
-            if message.may_overtake && message.bytes.len() <= MAX_CONTENT {
+            if message.lane == Lane::Overtaking && message.bytes.len() <= MAX_CONTENT {
                 Kind::Whole.write(&message.bytes, &mut self.unacknowledged);
                 queue.on_written(message);
             } else {
@@ -202,6 +204,7 @@ impl Sender {
                 self.write_pieces(queue, window);
             }
         }
+
         sockets.send(context, &self.socket, |output| {
             output.extend_from_slice(&self.unacknowledged[before..])
         });

@@ -67,7 +67,8 @@ mod tests {
     #[test]
     fn it_follows_the_recent_arrivals_between_its_bounds() {
         let round_trip = Duration::from_millis(7);
-        let (mut window, mut plain) = (Window::new(round_trip), Vec::new());
+        let mut window = Window::new(round_trip);
+        let mut plain = Vec::new();
         let mut sizes = Vec::new();
         for step in 0..700_usize {
             let now = Duration::from_millis(step as u64);
