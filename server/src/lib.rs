@@ -125,6 +125,7 @@ mod error;
 pub mod guest;
 pub mod health;
 mod hosted;
+mod limits;
 mod lobby;
 pub mod machine;
 #[cfg(feature = "os")]
@@ -140,6 +141,8 @@ pub use crate::error::Error;
 pub use crate::hosted::handle::Handle;
 pub use crate::hosted::io::{Input, Output};
 pub use crate::hosted::server::Server;
+#[doc(hidden)]
+pub use crate::limits::Limits;
 pub use crate::lobby::{Invitation, InvitationError, RecoverError};
 pub use crate::machine::io::{Access, Cause, Command, Connection, Level, Lookup};
 pub use crate::machine::members::MemberReport;

@@ -58,6 +58,7 @@ const SIMULATOR: &[&[&str]] = &[
 
 /// The same for the server.
 const SERVER: &[&[&str]] = &[
+    &["limits"],
     &["address", "disk"],
     &["error", "lobby", "os"],
     &["settings"],

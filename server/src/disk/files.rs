@@ -6,6 +6,7 @@ use std::mem;
 
 use super::job::{Job, Outcome};
 use super::operation::{File, Operation, Reply};
+use crate::limits::Limits;
 
 /// Provides jobs, performs operations, and receives outcomes.
 pub(crate) trait Host {
@@ -18,6 +19,10 @@ pub(crate) trait Host {
 
     /// Whether a write may begin before the end of its file.
     fn can_overwrite(&self) -> bool;
+
+    fn limits(&self) -> Limits {
+        Limits::DEFAULT
+    }
 }
 
 /// Whether [`Host::receive`] waits while there is no job.

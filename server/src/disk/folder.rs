@@ -13,6 +13,7 @@ use super::files::{Host, Wait};
 use super::job::{DiskJob, Done, Job, Outcome};
 use super::operation::{Operation, Reply};
 use super::run::run;
+use crate::limits::Limits;
 
 /// Turns the jobs of one server into file operations. It performs no IO.
 ///
@@ -36,6 +37,7 @@ struct Exchange {
     result: Option<io::Result<Reply>>,
     outcomes: VecDeque<Outcome>,
     can_overwrite: bool,
+    limits: Option<Limits>,
 }
 
 impl Folder {
@@ -56,6 +58,12 @@ impl Folder {
     pub fn with_overwrites(self) -> Self {
         self.shared.lock().can_overwrite = true;
         self
+    }
+
+    /// Changes the sizes of its operations. Only for the simulator.
+    #[doc(hidden)]
+    pub fn set_limits(&mut self, limits: Limits) {
+        self.shared.lock().limits = Some(limits);
     }
 
     /// Adds a job.
@@ -130,5 +138,9 @@ impl Host for Shared {
 
     fn can_overwrite(&self) -> bool {
         self.lock().can_overwrite
+    }
+
+    fn limits(&self) -> Limits {
+        self.lock().limits.unwrap_or(Limits::DEFAULT)
     }
 }

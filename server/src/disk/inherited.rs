@@ -10,9 +10,10 @@ use std::io;
 
 use super::files::{Files, Host};
 use super::operation::{File, Operation};
+use crate::limits::Limits;
 
 /// The most bytes at the end of a log that no successful sync has covered.
-pub(super) const MAX_UNSYNCED_BYTES: usize = 4 << 20;
+const MAX_UNSYNCED_BYTES: usize = Limits::DEFAULT.unsynced_bytes;
 
 /// The end of a log, as the node has read it. A second read could differ, once the system has dropped its cache.
 #[derive(Default)]
@@ -39,6 +40,10 @@ impl InheritedEnd {
         while self.pieces.get(1).is_some_and(|second| second.offset <= durable) {
             self.pieces.pop_front();
         }
+        debug_assert!(
+            self.pieces[0].offset <= durable,
+            "it keeps all bytes that may not be durable"
+        );
     }
 
     /// Makes the first `valid` bytes of the file durable, and removes the others.
@@ -47,6 +52,7 @@ impl InheritedEnd {
         files: &mut Files<impl Host>,
         valid: u64,
     ) -> io::Result<()> {
+        debug_assert!(valid <= self.length, "the records are a part of the file");
         if files.host.can_overwrite() {
             for Piece { offset, mut bytes } in self.pieces {
                 if offset >= valid {

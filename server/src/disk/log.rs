@@ -8,7 +8,7 @@ use hamok::backup::FileReader;
 use hamok::{RestoreError, Stored, Write};
 
 use super::files::{Files, Host};
-use super::inherited::{InheritedEnd, MAX_UNSYNCED_BYTES};
+use super::inherited::InheritedEnd;
 use super::job::{Job, Outcome};
 use super::operation::{File, Operation};
 
@@ -65,7 +65,7 @@ impl Log {
         let mut reader = FileReader::new();
         let mut offset = 0;
         loop {
-            let piece = files.read(File::Log, offset, PART_BYTES).await?;
+            let piece = files.read(File::Log, offset, files.host.limits().part_bytes).await?;
             if piece.is_empty() {
                 break;
             }
@@ -117,7 +117,7 @@ impl Log {
             }
 
             match files.jobs.pop_front() {
-                Some(Job::Write(next)) if count < MAX_BATCH => {
+                Some(Job::Write(next)) if count < files.host.limits().batch => {
                     write = next;
                     count += 1;
                 }
@@ -133,7 +133,7 @@ impl Log {
             self.append(files).await?;
         }
         self.buffer.clear();
-        self.buffer.shrink_to(PART_BYTES);
+        self.buffer.shrink_to(files.host.limits().part_bytes);
         Ok(Outcome::Persisted { id, bytes: self.bytes, duration: None })
     }
 
@@ -144,14 +144,16 @@ impl Log {
             end.make_durable(files, self.bytes).await?;
         }
 
+        let most = files.host.limits().unsynced_bytes;
         let mut buffer = mem::take(&mut self.buffer);
-        if buffer.len() <= MAX_UNSYNCED_BYTES {
+        if buffer.len() <= most {
             self.append_part(files, &mut buffer).await?;
         } else {
             // Zeros within a frame only count as a torn end if they begin at a sector boundary.
-            let (first, rest) =
-                buffer.split_at(MAX_UNSYNCED_BYTES - (self.bytes % PAGE_BYTES) as usize);
-            for part in iter::once(first).chain(rest.chunks(MAX_UNSYNCED_BYTES)) {
+            let (first, rest) = buffer.split_at(most - (self.bytes % PAGE_BYTES) as usize);
+            debug_assert_eq!((self.bytes + first.len() as u64) % PAGE_BYTES, 0);
+            for part in iter::once(first).chain(rest.chunks(most)) {
+                debug_assert!(part.len() <= most, "the next start writes only that much again");
                 self.append_part(files, &mut part.to_vec()).await?;
             }
         }
@@ -234,7 +236,7 @@ impl Log {
         let Some(replacement) = &mut self.replacement else { return Ok(()) };
 
         // More than was appended meanwhile, so that the new file catches up.
-        let size = PART_BYTES as u64 + mem::take(&mut replacement.appended);
+        let size = files.host.limits().part_bytes as u64 + mem::take(&mut replacement.appended);
         match replacement.write_part(files, size, self.bytes).await {
             Ok(true) => return self.finish_replacement(files).await,
             Ok(false) => {}
@@ -255,7 +257,10 @@ impl Log {
 
     async fn finish_replacement(&mut self, files: &mut Files<impl Host>) -> io::Result<()> {
         files.rename(File::NewLog, File::Log).await?;
-        self.bytes = self.replacement.take().expect("it has just been written").bytes;
+
+        let replacement = self.replacement.take().expect("it has just been written");
+        debug_assert!(replacement.copied >= self.bytes, "the new file has all records");
+        self.bytes = replacement.bytes;
         self.state = State::Durable;
         files.host.report(Outcome::Debug(format!("replaced the log; it has {} bytes", self.bytes)));
         Ok(())
@@ -302,7 +307,7 @@ impl Replacement {
         }
 
         if piece.is_empty() && self.copied < end {
-            let length = (end - self.copied).min(PART_BYTES as u64);
+            let length = (end - self.copied).min(files.host.limits().part_bytes as u64);
             piece = files.read(File::Log, self.copied, length as usize).await?;
             if piece.is_empty() {
                 return Err(ErrorKind::UnexpectedEof.into());
@@ -348,13 +353,9 @@ fn warn_not_shortened(files: &mut Files<impl Host>, error: &io::Error) {
     files.warn(format!("cannot shorten the log, which remains valid: {error}"));
 }
 
-/// The size of the parts in which a file is read or replaced. Each delays the writes after it.
-const PART_BYTES: usize = 1 << 20;
 /// A multiple of the size of a sector.
 const PAGE_BYTES: u64 = 4096;
 /// Smaller frames of an image share one operation.
 const MIN_WRITE_BYTES: usize = 1 << 15;
-/// The most writes that share one sync. It bounds the time until the first one is confirmed.
-const MAX_BATCH: usize = 1024;
 /// The time between two attempts to open a file while too many are open.
 const OPEN_RETRY: Duration = Duration::from_millis(20);

@@ -15,6 +15,7 @@ use super::io::{Input, Output, for_adapter};
 use super::overview::{Overview, Stop, Successor};
 use super::runners::Runners;
 use crate::error::Error;
+use crate::limits::Limits;
 use crate::lobby::RecoverError;
 use crate::machine::finding::Finding;
 use crate::machine::health::{Certificate, DiskSpace};
@@ -165,6 +166,12 @@ impl Server {
     pub fn observe(&mut self, observe: impl FnMut(&hamok::Envelope, bool) + Send + 'static) {
         self.observer = Some(Box::new(observe));
         self.machine.endpoint.network.context.is_traced = true;
+    }
+
+    /// Changes the limits of its connections. Only for the simulator.
+    #[doc(hidden)]
+    pub fn set_limits(&mut self, limits: Limits) {
+        self.machine.endpoint.network.context.limits = limits;
     }
 
     pub(super) fn overview(&self) -> &Arc<Overview> {

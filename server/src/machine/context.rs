@@ -10,6 +10,7 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::io::{Level, Output};
 use super::trace::Trace;
+use crate::limits::Limits;
 
 /// What every part of a machine uses during a step.
 pub(crate) struct Context {
@@ -25,6 +26,7 @@ pub(crate) struct Context {
     pub(crate) outputs: Vec<Output>,
     /// Whether the outputs include [traces](Trace).
     pub(crate) is_traced: bool,
+    pub(crate) limits: Limits,
     random: ChaCha8Rng,
 }
 
@@ -41,6 +43,7 @@ impl Context {
             wait: None,
             outputs: Vec::new(),
             is_traced: false,
+            limits: Limits::DEFAULT,
             random: ChaCha8Rng::from_seed(random),
         }
     }

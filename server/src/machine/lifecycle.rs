@@ -123,7 +123,29 @@ impl<S: Slot> Lifecycle<S> {
         let wait = network.end_step(node_due.saturating_sub(clock).min(MAX_WAIT));
         outputs.append(&mut network.context.outputs);
         outputs.extend(ending.map(Output::Stopped));
+
+        if cfg!(debug_assertions) {
+            self.assert_phase();
+        }
         clock.saturating_add(wait)
+    }
+
+    /// Checks after a step that the server holds only what its phase needs.
+    fn assert_phase(&self) {
+        let has_node = self.running.as_ref().is_some_and(|running| running.stepper.is_some());
+        match self.phase {
+            Phase::Opening | Phase::Claiming(_) => {
+                assert!(!has_node, "no node runs before its claim")
+            }
+            Phase::Running | Phase::Leaving { .. } => {
+                assert!(has_node, "a node runs in this phase");
+                assert!(!self.storage.has_open_jobs(), "a node only runs once its id is stored");
+            }
+            Phase::Closing { .. } | Phase::Stopped => {
+                assert!(!has_node, "the node ends before its folder is closed");
+                assert!(self.endpoint.is_closed(), "no connection or lookup remains");
+            }
+        }
     }
 
     /// Ends the node and its connections, and closes the folder. The first failure is the result.

@@ -126,6 +126,10 @@ impl Stepper {
 
     /// Sends the results and the changes of the last steps to the clients.
     pub(crate) fn flush(&mut self, slot: &mut impl Slot, context: &mut Context) {
+        debug_assert!(
+            self.requests.is_empty() && self.of_node.is_empty(),
+            "a step leaves nothing over"
+        );
         let Some(gateway) = &mut self.gateway else { return };
 
         let next = gateway.flush(context.now, &mut slot.node_mut(), &mut self.of_gateway);

@@ -52,6 +52,7 @@ impl Storage {
             self.open_jobs += 1;
             context.outputs.push(Output::Disk(DiskJob(job)));
         }
+        debug_assert_eq!(self.is_busy(), self.has_disk, "the server waits for each job of a disk");
     }
 
     /// Requests a write. Returns its id if it needs no confirmation from the disk.
@@ -91,7 +92,12 @@ impl Storage {
     }
 
     pub(crate) fn is_busy(&self) -> bool {
-        self.open_jobs > 0 || self.unconfirmed.is_some()
+        self.has_open_jobs() || self.unconfirmed.is_some()
+    }
+
+    /// Whether the result of a job other than a write is outstanding.
+    pub(crate) fn has_open_jobs(&self) -> bool {
+        self.open_jobs > 0
     }
 
     pub(crate) fn is_hung(&self, now: Duration) -> bool {

@@ -28,7 +28,8 @@ impl Manual {
     fn open() -> Self {
         let root = tempdir().expect("a folder");
         let path = root.path().to_owned();
-        let mut manual = Self { folder: Folder::new(path.clone()), handles: Handles::new(path), root };
+        let mut manual =
+            Self { folder: Folder::new(path.clone()), handles: Handles::new(path), root };
         manual.perform([Job::Open], |_| None);
         manual
     }

@@ -89,6 +89,7 @@ impl Addresses {
             self.processes.retain(|id, _| is_kept(id));
             self.disks.retain(|id, _| is_kept(id));
         }
+        debug_assert!(self.known.contains_key(&id), "the latest address is kept");
     }
 
     /// Records the address of a node that another node has sent, unless there is one.

@@ -152,7 +152,8 @@ impl Dial {
         if let Some(query) = &self.lookup {
             match network.sockets.take_targets(query) {
                 Some(Ok(targets)) => {
-                    self.follow(network.routes.on_resolved(&self.address, targets))
+                    let limit = network.context.limits.routes;
+                    self.follow(network.routes.on_resolved(&self.address, targets, limit));
                 }
                 Some(Err(cause)) => return Some(Err(cause.into())),
                 None if network.context.is_due(self.deadline) => {
@@ -186,6 +187,7 @@ impl Dial {
         if !self.attempts.is_empty() {
             return None;
         }
+        debug_assert!(self.targets.is_empty(), "a dial tries all targets before it fails");
 
         let no_address = || Cause::Unreachable("the name has no address".into()).into();
         Some(Err(self.error.take().unwrap_or_else(no_address)))
@@ -296,7 +298,7 @@ impl Redial {
         if network.routes.known(&lookup.address).targets.is_empty() && !targets.is_empty() {
             self.next_at = Duration::ZERO;
         }
-        network.routes.on_resolved(&lookup.address, targets);
+        network.routes.on_resolved(&lookup.address, targets, network.context.limits.routes);
     }
 }
 

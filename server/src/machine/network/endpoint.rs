@@ -153,6 +153,11 @@ impl Endpoint {
         self.links.values().all(|link| link.is_drained(&self.network.sockets))
     }
 
+    /// Whether it has no connection, lookup or queue.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.links.is_empty() && self.network.sockets.is_empty()
+    }
+
     /// Ends all connections.
     pub(crate) fn close(&mut self) {
         self.visits = Visits::default();

@@ -75,6 +75,14 @@ impl Incoming {
         }
 
         self.senders.retain(|_, sender| !sender.has_ended());
+        debug_assert!(
+            self.senders.values().all(|sender| match sender.state {
+                State::Connected(_) => true,
+                State::Interrupted { until } => until > network.context.now,
+                State::Ended => false,
+            }),
+            "no sender is stale"
+        );
     }
 }
 

@@ -118,6 +118,13 @@ impl Link {
             }
         }
         network.context.wake_at(self.idle_at());
+
+        if cfg!(debug_assertions) {
+            self.queue.assert_sums();
+            let has_stream = matches!(self.state, State::Stream { .. });
+            assert!(has_stream || self.queue.backlog.is_empty(), "a backlog ends with its stream");
+            assert!(!has_stream || !self.is_refused(), "a connection ends a refusal");
+        }
     }
 
     /// Whether it was used recently, or its connection still has messages to deliver.

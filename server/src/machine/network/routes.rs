@@ -17,18 +17,23 @@ pub(super) struct Route {
     round_trip: Duration,
 }
 
-const MAX_ROUTES: usize = 1024;
 /// The time before the next attempt begins, besides a round trip (RFC 8305, section 5).
 pub(super) const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
 /// A longer handshake shows a paused process or lost packets, and not a long way.
 const MAX_ROUND_TRIP: Duration = Duration::from_secs(1);
 
 impl Routes {
-    /// Stores the result of a lookup. The targets keep their order.
-    pub(super) fn on_resolved(&mut self, address: &str, targets: Vec<String>) -> Route {
-        if self.0.len() >= MAX_ROUTES {
+    /// Stores the result of a lookup. The targets keep their order. At most `limit` results are kept.
+    pub(super) fn on_resolved(
+        &mut self,
+        address: &str,
+        targets: Vec<String>,
+        limit: usize,
+    ) -> Route {
+        if self.0.len() >= limit {
             self.0.clear();
         }
+        debug_assert!(self.0.len() < limit, "there is room for another route");
 
         let route = self.0.entry(address.to_owned()).or_default();
         route.targets = targets;
@@ -64,12 +69,13 @@ mod tests {
 
     #[test]
     fn the_routes_are_bounded_and_the_latest_is_known() {
+        let limit = 5;
         let mut routes = Routes::default();
-        for number in 0..2 * MAX_ROUTES + 3 {
+        for number in 0..2 * limit + 3 {
             let address = number.to_string();
-            routes.on_resolved(&address, vec![address.clone()]);
+            routes.on_resolved(&address, vec![address.clone()], limit);
             assert_eq!(routes.known(&address).targets, [address]);
-            assert_eq!(routes.0.len(), number % MAX_ROUTES + 1);
+            assert_eq!(routes.0.len(), number % limit + 1);
         }
     }
 }

@@ -100,6 +100,9 @@ impl Sockets {
             }
         }
         self.connections.retain(|_, state| state.is_owned());
+
+        debug_assert!(self.lookups.values().all(|query| query.owner.upgrade().is_some()));
+        debug_assert!(self.connections.values().all(|state| state.owner.upgrade().is_some()));
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -114,6 +117,7 @@ impl Sockets {
     ) -> Query {
         let id = Lookup(self.next_id() + sought as u64);
         let owner = Arc::new(());
+        debug_assert!(!self.lookups.contains_key(&id), "each lookup has its own number");
         self.lookups.insert(id, QueryState { owner: Arc::downgrade(&owner), targets: None });
 
         context.outputs.push(Output::Resolve(id, address.to_owned()));
@@ -137,6 +141,7 @@ impl Sockets {
             connection = Connection(self.next_id());
         }
 
+        debug_assert!(connection.0.is_multiple_of(2), "accepted connections have the odd numbers");
         context.outputs.push(Output::Connect {
             connection,
             address: address.to_owned(),
@@ -267,6 +272,7 @@ impl Sockets {
             state.sent_at = context.now;
         }
         state.unsent += bytes.len();
+        debug_assert!(state.unsent >= bytes.len(), "the system has not taken the new bytes");
         context.outputs.push(Output::Send(socket.id, bytes));
     }
 

@@ -44,8 +44,6 @@ enum Outcome {
     Complete,
 }
 
-/// The most connections without a completed handshake. Beyond it, the oldest one is closed.
-const MAX_VISITS: usize = 128;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time after which the same refusal is logged as a warning again.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60 * 60);
@@ -55,13 +53,14 @@ impl Visits {
     pub(super) fn accept(&mut self, network: &mut Network, connection: Connection, from: String) {
         let Some(socket) = network.sockets.accept(&mut network.context, connection) else { return };
 
-        if self.open.len() == MAX_VISITS {
+        let limit = network.context.limits.visits;
+        while self.open.len() >= limit {
             self.open.remove(0);
         }
-        debug_assert!(self.open.len() < MAX_VISITS, "only this function adds visits");
 
         let deadline = network.context.now + HANDSHAKE_TIMEOUT;
         self.open.push(Visit { socket, from, deadline, gate: None, is_welcome: false });
+        debug_assert!(self.open.len() <= limit, "visits");
     }
 
     /// Whether a connection may get a reply in the next poll.
@@ -83,6 +82,10 @@ impl Visits {
                 Err(error) => report(&mut self.refused, network, &error, &visit.from),
             }
         }
+
+        let now = network.context.now;
+        debug_assert!(self.open.iter().all(|visit| visit.deadline > now), "no visit is stale");
+        debug_assert!(self.refused.len() <= MAX_WARNINGS, "logged refusals");
     }
 }
 
@@ -217,13 +220,14 @@ mod tests {
     fn a_visit_above_the_limit_closes_the_oldest_one() {
         let network = &mut Network::new("a".into(), "hamok".into(), [0; 32]);
         let mut visits = Visits::default();
+        let limit = network.context.limits.visits;
         let mut accept = |number| {
             visits.accept(network, Connection::accepted(number), "b:1".into());
             network.end_step(Duration::ZERO);
             let closed = |output| if let Output::Close(id) = output { Some(id) } else { None };
             Vec::from_iter(network.context.outputs.drain(..).filter_map(closed))
         };
-        for number in 0..MAX_VISITS as u64 {
+        for number in 0..limit as u64 {
             assert_eq!(accept(number), []);
         }
         assert_eq!(accept(1000), [Connection::accepted(0)]);

@@ -21,8 +21,6 @@ pub(crate) struct Receiver {
     checked_bytes: usize,
 }
 
-/// Further messages wait in the queue while the system has not taken this many bytes.
-const MAX_UNSENT: usize = 256 << 10;
 /// A frame that has begun must grow by this number of bytes in this time. Heartbeats that fill a frame
 /// with a damaged length are slower.
 const PROGRESS_BYTES: usize = 8 << 10;
@@ -40,7 +38,7 @@ pub(crate) fn send(
         return Err(damaged());
     }
 
-    let room = MAX_UNSENT.saturating_sub(sockets.unsent(socket));
+    let room = context.limits.unsent_bytes.saturating_sub(sockets.unsent(socket));
     sockets.send(context, socket, |output| {
         while output.len() < room
             && let Some(message) = queue.take()
@@ -49,6 +47,10 @@ pub(crate) fn send(
             queue.on_written(message);
         }
     });
+    debug_assert!(
+        queue.is_empty() || sockets.unsent(socket) >= context.limits.unsent_bytes,
+        "messages only wait for a full connection"
+    );
 
     if room > 0 && !queue.is_empty() {
         // An adapter that writes everything at once only reports that with the next step.
@@ -126,17 +128,18 @@ mod tests {
     #[test]
     fn messages_wait_while_the_unsent_bytes_are_at_the_limit() {
         let mut context = Context::new([0; 32]);
+        let limit = context.limits.unsent_bytes;
         let mut queue = queue(2, 0);
         let mut sockets = Sockets::default();
         let socket = sockets.adopt(Connection(1));
-        sockets.send(&mut context, &socket, |output| output.resize(MAX_UNSENT + 1, 0));
+        sockets.send(&mut context, &socket, |output| output.resize(limit + 1, 0));
         // The bytes that the system takes, whether a message follows, and whether one still waits.
         for (taken, sends, waits) in [
             (0, false, true),
             (1, false, true),
             (1, true, true),
             (1, false, true),
-            (MAX_UNSENT, true, false),
+            (limit, true, false),
         ] {
             context.outputs.clear();
             sockets.on_sent(Connection(1), taken, context.now);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hamok::{Bundle, Envelope, Ticks};
 
+use crate::limits::Limits;
 use crate::machine::context::Context;
 use crate::machine::io::Output;
 
@@ -55,12 +56,10 @@ pub(crate) struct Queued {
     queued_at: Duration,
 }
 
-/// The most bytes that wait for a slow node: in order, and of messages that may overtake. Further messages
-/// are dropped. A single larger message is sent by itself.
-const MAX_BYTES: Sizes = Sizes { in_order: 16 << 20, overtaking: 2 << 20 };
 /// The most spare buffers for a peer, and the size of the largest.
 const MAX_SPARE: usize = 16;
 const MAX_SPARE_BYTES: usize = 64 << 10;
+const MAX_CHECKED_MESSAGES: usize = 256;
 
 impl Queue {
     pub(crate) fn new(now: Duration) -> Self {
@@ -100,8 +99,11 @@ impl Queue {
         let mut bytes = bundle.into_bytes();
         self.used_at = context.now;
 
+        let limit = Sizes::most(&context.limits).of(lane);
+        let size = bytes.len();
         let queued = self.bytes.of(lane);
-        if queued > 0 && queued + bytes.len() > MAX_BYTES.of(lane) {
+        if queued > 0 && queued + size > limit {
+            debug_assert!(!self.is_empty(), "a single message of any size is sent");
             context.outputs.push(Output::MessageDropped);
             return;
         }
@@ -110,8 +112,9 @@ impl Queue {
         if self.waiting.len() + self.backlog.len() > MAX_SPARE {
             bytes.shrink_to_fit();
         }
-        *self.bytes.of_mut(lane) += bytes.len();
+        *self.bytes.of_mut(lane) += size;
         self.waiting.push_back(Queued { bytes, lane, uptime, queued_at: context.now });
+        debug_assert!(self.bytes.of(lane) <= limit.max(size), "a queue keeps its limit");
     }
 
     /// Returns the next message for the connection. Pass it to [`on_written`](Self::on_written) later.
@@ -138,14 +141,26 @@ impl Queue {
     /// Frees the room of a message, and keeps its memory.
     pub(super) fn on_written(&mut self, message: Queued) {
         *self.bytes.of_mut(message.lane) -= message.bytes.len();
-        debug_assert!(
-            !self.is_empty() || self.bytes == Sizes::default(),
-            "an empty queue has no bytes"
-        );
-
         if self.spare.len() < MAX_SPARE && message.bytes.capacity() <= MAX_SPARE_BYTES {
             self.spare.push(message.bytes);
         }
+    }
+
+    /// Checks its counters between two steps. Takes linear time, so it skips a long queue.
+    pub(crate) fn assert_sums(&self) {
+        assert!(self.open.is_none(), "no envelope waits for a later step");
+        assert!(self.spare.len() <= MAX_SPARE, "spare buffers");
+        assert!(self.spare.iter().all(|buffer| buffer.capacity() <= MAX_SPARE_BYTES));
+
+        let mut messages = self.waiting.iter().chain(&self.backlog);
+        let mut sum = Sizes::default();
+        for message in messages.by_ref().take(MAX_CHECKED_MESSAGES) {
+            match message.lane {
+                Lane::InOrder => sum.in_order += message.bytes.len(),
+                Lane::Overtaking => sum.overtaking += message.bytes.len(),
+            }
+        }
+        assert!(messages.next().is_some() || self.bytes == sum, "{:?} for {sum:?}", self.bytes);
     }
 
     /// Drops the messages of a stream that has failed.
@@ -172,6 +187,10 @@ impl Lane {
 }
 
 impl Sizes {
+    fn most(limits: &Limits) -> Self {
+        Self { in_order: limits.in_order_bytes, overtaking: limits.overtaking_bytes }
+    }
+
     fn of(self, lane: Lane) -> usize {
         match lane {
             Lane::InOrder => self.in_order,
@@ -250,7 +269,7 @@ pub(super) mod tests {
         for (room, accepted) in [(3 * size - 1, 2), (3 * size, 3), (3 * size + 1, 3)] {
             let mut queue = Queue::new(Duration::ZERO);
             // The messages of the other kind do not count.
-            queue.bytes = MAX_BYTES;
+            queue.bytes = Sizes::most(&context.limits);
             *queue.bytes.of_mut(lane) -= room;
             for dropped in [5 - accepted, 4] {
                 for _ in 0..5 {

@@ -93,6 +93,12 @@ impl Receiver {
 
         sockets.check(&self.socket)?;
         self.acknowledge(context, sockets);
+        debug_assert!(
+            self.position <= stream.position,
+            "the stream has all frames of the connection"
+        );
+        debug_assert!(self.position - self.acknowledged < MAX_OPEN_BYTES as u64, "open bytes");
+        debug_assert!(self.due.is_none_or(|due| due > now), "no acknowledgement is overdue");
 
         // The sender detects a frame that makes no progress, and replaces the connection.
         if context.is_due(self.since + MAX_SILENCE) { Err(timed_out()) } else { Ok(()) }
@@ -102,8 +108,9 @@ impl Receiver {
     fn acknowledge(&mut self, context: &mut Context, sockets: &mut Sockets) {
         let open = usize::try_from(self.position - self.acknowledged).unwrap_or(usize::MAX);
         debug_assert_eq!(self.due.is_some(), open > 0, "exactly the open frames have a deadline");
+        let window = self.window.size(context.now, context.limits.window_bytes);
         // Below this, no sender waits for an acknowledgement.
-        let is_much = open >= (self.window.size(context.now) / 4).clamp(MIN_BYTES, MAX_OPEN_BYTES);
+        let is_much = open >= (window / 4).clamp(MIN_BYTES, MAX_OPEN_BYTES);
 
         let Some(due) = self.due else { return };
         if is_much || context.is_due(due) {
@@ -163,7 +170,10 @@ mod tests {
             let mut open = 0;
             let mut acknowledged = Vec::new();
             while acknowledged.len() < 20 {
-                assert!(open < of_sender.size(context.now), "{acknowledged:?}");
+                assert!(
+                    open < of_sender.size(context.now, context.limits.window_bytes),
+                    "{acknowledged:?}"
+                );
                 Kind::Whole.write(&[0; 4088], sockets.input(&socket));
                 open += 4096;
                 receiver

@@ -6,7 +6,7 @@ use bytes::{Buf, BytesMut};
 
 use super::frame::{Frame, Kind, MAX_CONTENT, damaged, ends_with_frame};
 use super::queue::{Lane, Queue};
-use super::window::{self, Window};
+use super::window::Window;
 use crate::machine::context::Context;
 use crate::machine::io::Cause;
 use crate::machine::network::sockets::{MAX_STALL, Socket, Sockets, release_memory, timed_out};
@@ -118,6 +118,10 @@ impl Sender {
         self.read_acknowledgements(context, sockets)?;
         sockets.check(&self.socket)?;
         self.write(context, sockets, queue);
+        debug_assert!(
+            self.written == 0 || self.written < queue.backlog[0].bytes.len(),
+            "`written` counts a part of the first message"
+        );
 
         let overdue = self.waiting_since + self.patience + 2 * self.window.round_trip();
         if self.is_acknowledged() || !context.is_due(overdue) {
@@ -190,10 +194,11 @@ impl Sender {
         }
 
         let before = self.unacknowledged.len();
-        let window = self.window.size(context.now);
+        let limit = context.limits.window_bytes;
+        let window = self.window.size(context.now, limit);
         self.write_pieces(queue, window);
 
-        while self.unacknowledged.len() < 2 * window::MAX_BYTES
+        while self.unacknowledged.len() < 2 * limit
             && let Some(message) = queue.take()
         {
             if message.lane == Lane::Overtaking && message.bytes.len() <= MAX_CONTENT {
@@ -204,6 +209,11 @@ impl Sender {
                 self.write_pieces(queue, window);
             }
         }
+
+        let open = self.unacknowledged.len();
+        debug_assert!(queue.is_empty() || open >= window, "messages only wait for the window");
+        debug_assert!(open == before || open < 2 * (limit + MAX_CONTENT), "{open} bytes are open");
+        debug_assert!(ends_with_frame(&self.unacknowledged[before..]), "it writes whole frames");
 
         sockets.send(context, &self.socket, |output| {
             output.extend_from_slice(&self.unacknowledged[before..])

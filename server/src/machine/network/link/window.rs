@@ -24,7 +24,6 @@ struct Arrival {
 
 const DELAY: Duration = Duration::from_millis(50);
 pub(super) const MIN_BYTES: usize = 16 << 10;
-pub(super) const MAX_BYTES: usize = 4 << 20;
 
 impl Window {
     pub(super) fn new(round_trip: Duration) -> Self {
@@ -44,25 +43,30 @@ impl Window {
         self.arrived += bytes;
     }
 
-    pub(super) fn size(&mut self, now: Duration) -> usize {
+    pub(super) fn size(&mut self, now: Duration, limit: usize) -> usize {
         while let Some(&Arrival { at, bytes }) = self.arrivals.front()
             && now - at > self.round_trip + DELAY
         {
             self.arrivals.pop_front();
             self.arrived -= bytes;
         }
+        debug_assert_eq!(
+            self.arrived,
+            self.arrivals.iter().map(|arrival| arrival.bytes).sum::<usize>()
+        );
         debug_assert!(
-            !self.arrivals.is_empty() || self.arrived == 0,
-            "`arrived` is the sum of `arrivals`"
+            self.arrivals.iter().all(|arrival| arrival.at + self.round_trip + DELAY >= now)
         );
 
-        (MIN_BYTES + self.arrived).min(MAX_BYTES)
+        (MIN_BYTES + self.arrived).min(limit)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const MAX_BYTES: usize = 4 << 20;
 
     #[test]
     fn it_follows_the_recent_arrivals_between_its_bounds() {
@@ -77,7 +81,7 @@ mod tests {
             window.on_arrived(bytes, now);
             plain.push(bytes);
             let recent: usize = plain.iter().rev().take(7 + 50 + 1).sum();
-            sizes.push(window.size(now));
+            sizes.push(window.size(now, MAX_BYTES));
             assert_eq!(sizes[step], (MIN_BYTES + recent).min(MAX_BYTES), "{step}");
         }
         assert_eq!([sizes[0], sizes[300], sizes[699]], [MIN_BYTES, MAX_BYTES, MIN_BYTES]);
