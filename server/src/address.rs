@@ -37,3 +37,46 @@ pub(crate) fn is_own(seed: &str, local: SocketAddr, resolved: Option<SocketAddr>
     let Some(("localhost", port)) = split(seed) else { return false };
     accepts((Ipv4Addr::LOCALHOST, port).into()) || accepts((Ipv6Addr::LOCALHOST, port).into())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_has_a_name_or_an_ip_address_and_a_port() {
+        for host in ["a", "127.0.0.1", "[::1]", "::1", "[::1%lo]"] {
+            assert_eq!(split(&format!("{host}:7")), Some((host, 7)));
+        }
+        for invalid in ["a", ":7", "a:", "a:65536", "a:1,b:7", "tcp://a:7", "a b:7"] {
+            assert_eq!(split(invalid), None, "{invalid}");
+        }
+    }
+
+    #[test]
+    fn a_possible_secret_is_not_shown() {
+        assert_eq!(shown("a:7"), "a:7");
+        for secret in ["user:word@a", "password=word", "-----BEGIN KEY"] {
+            assert!(shown(secret).starts_with("(not shown"), "{secret}");
+        }
+    }
+
+    #[test]
+    fn a_seed_is_its_own_only_if_it_cannot_lead_to_another_server() {
+        for (seed, local, expected) in [
+            ("192.0.2.1:7", "192.0.2.1:7", true),
+            ("192.0.2.1:7", "0.0.0.0:7", false),
+            ("192.0.2.9:9", "0.0.0.0:7", true),
+            ("127.0.0.1:7", "0.0.0.0:7", true),
+            ("127.0.0.1:8", "0.0.0.0:7", false),
+            ("127.0.0.1:7", "192.0.2.1:7", false),
+            ("localhost:7", "127.0.0.1:7", true),
+            ("localhost:7", "[::1]:7", true),
+            ("localhost:8", "[::1]:7", false),
+            ("a:7", "0.0.0.0:7", false),
+        ] {
+            let found =
+                is_own(seed, local.parse().expect("it is valid"), "192.0.2.9:9".parse().ok());
+            assert_eq!(found, expected, "{seed} at {local}");
+        }
+    }
+}

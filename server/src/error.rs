@@ -94,3 +94,27 @@ impl fmt::Display for Error {
 }
 
 impl std::error::Error for Error {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_names_its_values() {
+        let invalid = |address: &str| Error::InvalidAddress { address: address.into() };
+        let error = std::io::Error::other("full").into();
+        for (error, expected) in [
+            (Error::AddressTooLong { bytes: 300 }, "300 bytes exceeds the limit of 255"),
+            (invalid("a"), "\"a\"; write a host and a port: \"a:7401\""),
+            (invalid(""), "\"server1:7401\""),
+            (invalid("a,b"), "\"server1:7401\""),
+            (Error::NoSeeds, "set `seeds`"),
+            (Error::Disk(DiskError::InUse { path: "data".into() }), "uses the data folder data"),
+            (Error::Disk(DiskError::File { path: "log".into(), error }), "log: full"),
+            (Error::Damaged { path: "data/log".into(), error: RestoreError::Empty }, "data/log: "),
+            (Error::OtherLobby { path: "log".into() }, "log has the data of another lobby"),
+        ] {
+            assert!(error.to_string().contains(expected), "{error}");
+        }
+    }
+}

@@ -135,3 +135,16 @@ impl fmt::Debug for Settings {
             .finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_debug_form_has_the_addresses_but_no_secret() {
+        let mut settings = Settings::new("a:1");
+        settings.seeds = vec!["b:1".into(), "user:secret@c".into()];
+        let text = format!("{settings:?}");
+        assert!(text.contains("a:1") && text.contains("b:1") && !text.contains("secret"), "{text}");
+    }
+}

@@ -144,3 +144,50 @@ impl Host for Shared {
         self.lock().limits.unwrap_or(Limits::DEFAULT)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::{DiskError, File};
+
+    /// Opens a folder with empty files, in which one operation fails. Describes the outcome.
+    fn open(failing: &Operation, kind: io::ErrorKind) -> String {
+        let mut folder = Folder::new("data".into());
+        folder.submit(DiskJob(Job::Open));
+        while let Some(operation) = folder.next_operation() {
+            let is_read = matches!(operation, Operation::Read { .. });
+            let reply = if is_read { Reply::Bytes(Vec::new()) } else { Reply::Done };
+            folder.complete(if operation == *failing { Err(kind.into()) } else { Ok(reply) });
+        }
+
+        match std::iter::from_fn(|| folder.next_done()).last().map(|done| done.0) {
+            Some(Outcome::Opened { can_append: true, .. }) => "appends".into(),
+            Some(Outcome::Opened { can_append: false, .. }) => "needs an image".into(),
+            Some(Outcome::Failed(DiskError::InUse { .. })) => "in use".into(),
+            Some(Outcome::Failed(DiskError::File { path, .. })) => {
+                format!("fails at {}", path.file_name().unwrap_or_default().display())
+            }
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn each_error_while_a_folder_is_opened_has_its_outcome() {
+        use io::ErrorKind::{NotFound, Other, PermissionDenied, WouldBlock};
+
+        let read_id = Operation::Read { file: File::Id, offset: 0, length: 4096 };
+        for (operation, kind, expected) in [
+            (Operation::CreateFolder, Other, "fails at data"),
+            (Operation::Lock, WouldBlock, "in use"),
+            (Operation::Lock, Other, "fails at lock"),
+            (read_id.clone(), NotFound, "appends"),
+            (read_id, Other, "fails at id"),
+            (Operation::Open(File::Log), NotFound, "needs an image"),
+            (Operation::Open(File::Log), PermissionDenied, "needs an image"),
+            (Operation::Open(File::Log), Other, "fails at log"),
+            (Operation::Remove(File::NewLog), Other, "appends"),
+        ] {
+            assert_eq!(open(&operation, kind), expected, "{operation:?}: {kind:?}");
+        }
+    }
+}

@@ -53,6 +53,7 @@ impl InheritedEnd {
         valid: u64,
     ) -> io::Result<()> {
         debug_assert!(valid <= self.length, "the records are a part of the file");
+
         if files.host.can_overwrite() {
             for Piece { offset, mut bytes } in self.pieces {
                 if offset >= valid {
@@ -71,5 +72,19 @@ impl InheritedEnd {
 
         // The earlier process may have been killed right after it had renamed the file.
         files.perform(Operation::SyncFolder).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_keeps_exactly_the_pieces_with_the_last_four_mebibytes() {
+        let mut end = InheritedEnd::default();
+        for (bytes, first_offset) in [(10, 0), (20, 0), ((4 << 20) - 21, 0), (1, 10), (25, 30)] {
+            end.push(vec![0; bytes]);
+            assert_eq!(end.pieces[0].offset, first_offset, "{bytes}");
+        }
     }
 }

@@ -93,3 +93,18 @@ pub enum DiskError {
         error: Arc<io::Error>,
     },
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::write_ids;
+
+    #[test]
+    fn only_a_timed_write_has_a_measurement() {
+        let time = Duration::from_millis(3);
+        let write = |duration| Done(Outcome::Persisted { id: write_ids()[0], bytes: 7, duration });
+        assert_eq!(write(Some(time)).measured_write(), Some((time, 7)));
+        assert_eq!(write(None).measured_write(), None);
+        assert_eq!(Done(Outcome::Finished).measured_write(), None);
+    }
+}

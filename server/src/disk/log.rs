@@ -359,3 +359,23 @@ const PAGE_BYTES: u64 = 4096;
 const MIN_WRITE_BYTES: usize = 1 << 15;
 /// The time between two attempts to open a file while too many are open.
 const OPEN_RETRY: Duration = Duration::from_millis(20);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_lack_of_descriptors_space_or_memory_is_a_shortage() {
+        for (error, lacks_descriptors, lacks_anything) in [
+            (io::Error::from_raw_os_error(24), cfg!(unix), cfg!(unix)),
+            (ErrorKind::WouldBlock.into(), true, true),
+            (ErrorKind::StorageFull.into(), false, true),
+            (ErrorKind::QuotaExceeded.into(), false, true),
+            (ErrorKind::OutOfMemory.into(), false, true),
+            (ErrorKind::PermissionDenied.into(), false, false),
+        ] {
+            assert_eq!(is_too_many_files(&error), lacks_descriptors, "{error}");
+            assert_eq!(is_shortage(&error), lacks_anything, "{error}");
+        }
+    }
+}

@@ -49,3 +49,44 @@ impl Lobby {
         Invitation { lobby: self.name, addresses: vec![address.to_owned()] }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lobby_owns_the_data_whose_incarnation_begins_like_its_name() {
+        let lobby = Lobby { name: 0x1234_5678_9abc_def0, is_new: false };
+        let incarnation = lobby.mark(0xfedc_ba11_2233_4455);
+        assert_eq!(incarnation.get(), 0x1234_5611_2233_4455);
+
+        let config = Config::latest(1.into(), incarnation, hamok::Bootstrap::Found);
+        let mut node = hamok::Node::new(config).expect("it is valid");
+        let _ = node.step(hamok::Input::Tick(Ticks::new(1)));
+        let stored = node.stored();
+        assert!(lobby.owns(&stored));
+        assert!(!Lobby { is_new: true, ..lobby }.owns(&stored));
+        assert!(!Lobby { name: 0x1234_5778_9abc_def0, ..lobby }.owns(&stored));
+    }
+
+    #[test]
+    fn an_invitation_lists_each_member_once() {
+        let invitation = Lobby { name: 0xab, is_new: true }
+            .invitation("b")
+            .with_members(["a", "b", "c"].into_iter());
+        assert_eq!(invitation.addresses(), ["b", "a", "c"]);
+        assert_eq!(invitation.name(), "00000000000000ab");
+    }
+
+    #[test]
+    fn errors_explain_themselves() {
+        for (text, expected) in [
+            (InvitationError::NoInvitation.to_string(), "starts with `hamok:`"),
+            (InvitationError::InvalidAddress { position: 2 }.to_string(), "address 3 of"),
+            (RecoverError::NoLobby.to_string(), "use `hamok recover`"),
+            (RecoverError::HasMajority.to_string(), "needs no recovery"),
+        ] {
+            assert!(text.contains(expected), "{text}");
+        }
+    }
+}

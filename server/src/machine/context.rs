@@ -102,3 +102,27 @@ impl Context {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::ms;
+
+    #[test]
+    fn the_earliest_future_deadline_causes_the_next_step_and_pauses_do_not_count() {
+        let mut context = Context::new([0; 32]);
+        for (clock, now, wait) in
+            [(7_000, 0, 30), (7_030, 30, 470), (5, 30, 470), (99_000, 600, 1_000)]
+        {
+            context.begin_step(ms(clock));
+            assert_eq!(context.now, ms(now));
+            for deadline in [30, 500] {
+                assert_eq!(context.is_due(ms(deadline)), now >= deadline);
+            }
+            assert_eq!(context.end_step(ms(1_000)), ms(wait));
+        }
+
+        context.step_again();
+        assert_eq!(context.end_step(ms(1_000)), ms(0));
+    }
+}

@@ -254,3 +254,29 @@ pub enum Level {
     /// It needs attention.
     Error,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_show_the_origin_of_a_connection_and_the_purpose_of_a_lookup() {
+        assert_eq!([0, 1, 6].map(|number| Connection::accepted(number).get()), [1, 3, 13]);
+        assert_eq!([6, 7].map(|number| Lookup::new(number).is_for_seed()), [false, true]);
+        assert_eq!(Lookup::new(6).get(), 6);
+    }
+
+    #[test]
+    fn only_a_refused_connection_proves_that_a_process_has_ended() {
+        let cause = |kind| Cause::from(io::Error::new(kind, "text"));
+        assert_eq!(cause(io::ErrorKind::ConnectionRefused), Cause::Refused("text".into()));
+        assert_eq!(cause(io::ErrorKind::ConnectionReset), Cause::Unreachable("text".into()));
+        assert_eq!(cause(io::ErrorKind::TimedOut).to_string(), "text");
+    }
+
+    #[test]
+    fn a_rejection_names_its_remedy() {
+        assert!(Rejection::NotRunning.to_string().ends_with("after `Output::Started`"));
+        assert!(Rejection::ReservedId.to_string().ends_with("use ids below 2^63"));
+    }
+}

@@ -234,3 +234,107 @@ fn second_group(other: &Card) -> Problem {
     );
     Problem::new(ProblemKind::SecondGroup, text)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::{assert_problems, card, id, ms, status, survey};
+
+    const ME: &str = "a group=1 members=abc lobby=5";
+    const HAS_MAJORITY: Verdict = Verdict::Refuse(RecoverError::HasMajority);
+
+    fn observer() -> Observer {
+        Observer::new(ms(1_000), ms(6_000), ms(1_000))
+    }
+
+    #[test]
+    fn the_survivor_with_the_most_recent_log_recovers_after_two_surveys() {
+        let found = Verdict::Recover(Recovery::Found);
+        for (results, verdict, problem) in [
+            ("", found, "MajorityLost … from b, c; … data of a"),
+            ("d group=1 lobby=4, e lobby=9", found, "data of a"),
+            ("d group=1 lobby=7, e group=1 lobby=6", Verdict::Undecided, "data of d"),
+            ("b group=2 lobby=5", Verdict::Undecided, "data of b"),
+        ] {
+            let mut observer = observer();
+            let survey = survey("", results);
+
+            let first = observer.on_survey(&card(ME), &status(None), &survey, ms(6_999));
+            assert_eq!(first.verdict, Verdict::Undecided, "{results}");
+            assert_problems(first.problem, "Waiting … no reply from b, c", results);
+
+            let second = observer.on_survey(&card(ME), &status(None), &survey, ms(7_000));
+            assert_eq!(second.verdict, verdict, "{results}");
+            assert_problems(second.problem, problem, results);
+        }
+    }
+
+    #[test]
+    fn a_player_joins_a_recovered_lobby_unless_its_own_group_continues() {
+        let join = Verdict::Recover(Recovery::Join);
+        for (had_leader, results, verdict, is_superseded, problem) in [
+            (false, "b group=1", HAS_MAJORITY, false, "a majority of the voters replies"),
+            (false, "d group=1 led", HAS_MAJORITY, false, "waiting for the leader"),
+            (false, "b group=1, c group=2 led", join, true, "a new group at c"),
+            (true, "c group=2 led", join, false, "a new group at c"),
+            (true, "b group=1, c group=2 led", HAS_MAJORITY, false, "SecondGroup"),
+            (false, "b group=1 led, c group=2 led", HAS_MAJORITY, false, "SecondGroup"),
+        ] {
+            let mut observer = observer();
+            if had_leader {
+                observer.on_leader();
+            }
+
+            let found =
+                observer.on_survey(&card(ME), &status(None), &survey("", results), ms(1_000));
+            assert_eq!(found.verdict, verdict, "{results}");
+            assert_eq!(observer.is_superseded, is_superseded, "{results}");
+            assert_problems(found.problem, problem, results);
+        }
+    }
+
+    #[test]
+    fn a_recovery_needs_data_and_no_leader() {
+        assert_eq!(check_recovery(&status(Some('b'))), Err(RecoverError::HasMajority));
+        let mut status = status(None);
+        assert_eq!(check_recovery(&status), Ok(()));
+
+        status.last.index = hamok::Index::ZERO;
+        let found = observer().on_survey(&card(ME), &status, &survey("", ""), ms(1_000));
+        assert_eq!(found.verdict, Verdict::Refuse(RecoverError::NoData));
+
+        status.group = None;
+        assert_eq!(check_recovery(&status), Err(RecoverError::NoData));
+    }
+
+    #[test]
+    fn a_network_is_slow_if_the_nearest_majority_needs_over_half_an_election_timeout() {
+        for (nearest, expected) in [(500, ""), (501, "SlowNetwork … about 550 ms … of 1000 ms")]
+        {
+            let mut survey = survey("", "");
+            survey.round_trips = [(id('b'), ms(900)), (id('c'), ms(nearest))].into();
+            let found = observer().on_survey(&card(ME), &status(Some('b')), &survey, ms(1_000));
+            assert_problems(found.problem, expected, "");
+        }
+    }
+
+    #[test]
+    fn a_new_player_joins_the_largest_group_with_a_leader() {
+        let two = survey("", "b group=1 led members=bd, c group=2 led members=c");
+        assert_eq!(group_to_join(&card("a"), &two).map(|member| member.id), Ok(id('b')));
+
+        for (seeds, results, expected) in [
+            ("bc", "b group=1 lost", "MajorityLost"),
+            ("bc", "b group=1", "to elect a leader"),
+            ("bc", "b: foreign, c: foreign", "WrongGroup"),
+            ("bc", "b: foreign", "a player of the lobby at b, c;"),
+            ("a", "", "a player of the lobby at a;"),
+        ] {
+            assert_problems(
+                group_to_join(&card("a"), &survey(seeds, results)).err(),
+                expected,
+                results,
+            );
+        }
+    }
+}

@@ -121,6 +121,8 @@ mod stepper;
 mod storage;
 pub(crate) mod survey_problem;
 #[cfg(test)]
+pub(crate) mod testing;
+#[cfg(test)]
 mod tests;
 mod trace;
 

@@ -96,6 +96,7 @@ impl Problems {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::testing::ms;
 
     #[test]
     fn a_lasting_problem_is_repeated_at_least_once_a_minute() {
@@ -110,5 +111,43 @@ mod tests {
             }
         }
         assert_eq!(lines, [2, 12, 32, 72, 122, 172]);
+    }
+
+    #[test]
+    fn an_uncertain_problem_must_last_for_two_seconds() {
+        use ProblemKind::{CopiedData, SecondGroup, Waiting, WrongGroup};
+
+        let mut problems = Problems::default();
+        for (now, kind, stage, expected) in [
+            (0, SecondGroup, Stage::InContact, true),
+            (0, CopiedData, Stage::InContact, true),
+            (0, Waiting, Stage::Founding, true),
+            (1_000, WrongGroup, Stage::Founding, false),
+            (2_999, WrongGroup, Stage::Founding, false),
+            (3_000, WrongGroup, Stage::Founding, true),
+            (3_000, Waiting, Stage::InContact, false),
+        ] {
+            let confirmed = problems.confirm(Some(Problem::new(kind, "")), stage, ms(now));
+            assert_eq!(confirmed.is_some(), expected, "{kind:?} at {now}");
+        }
+    }
+
+    #[test]
+    fn waiting_becomes_a_warning_when_it_is_repeated() {
+        use ProblemKind::{Waiting, WrongGroup};
+
+        let mut problems = Problems::default();
+        for (now, kind, text, expected) in [
+            (1_000, Waiting, "a", Some(Level::Info)),
+            (2_999, Waiting, "b", None),
+            (3_000, Waiting, "b", Some(Level::Info)),
+            (12_999, Waiting, "b", None),
+            (13_000, Waiting, "b", Some(Level::Warn)),
+            (13_000, WrongGroup, "b", Some(Level::Error)),
+        ] {
+            let line = problems.line(Some(Problem::new(kind, text)), ms(now));
+            let level = if let Some(Output::Problem(level, _)) = line { Some(level) } else { None };
+            assert_eq!(level, expected, "{now}");
+        }
     }
 }

@@ -427,6 +427,7 @@ mod tests {
     use hamok::{Cluster, GroupId, Peer};
 
     use super::*;
+    use crate::machine::testing::network;
 
     /// Returns why a server with this id cannot start with this log.
     fn failure(id: u64, log: &[u8]) -> Option<Error> {
@@ -451,5 +452,91 @@ mod tests {
         *frames[1].last_mut().expect("a frame has bytes") ^= 1;
         let error = failure(1, &frames.concat());
         assert!(matches!(error, Some(Error::Damaged { .. })), "{error:?}");
+    }
+
+    #[test]
+    fn a_server_that_needs_others_needs_another_seed() {
+        for (seeds, max_servers, is_voter, is_valid) in [
+            ("", None, true, true),
+            ("", Some(1), true, true),
+            ("", Some(2), true, false),
+            ("", None, false, false),
+            ("a:1", Some(1), false, false),
+            ("a:1", Some(2), false, true),
+            ("a:1 localhost:1", None, false, false),
+            ("a:1 b:1", None, false, true),
+        ] {
+            let mut settings = Settings::new("a:1");
+            settings.listens_at = "127.0.0.1:1".parse().ok();
+            settings.seeds = seeds.split_whitespace().map(String::from).collect();
+            settings.max_servers = max_servers;
+            settings.is_voter = is_voter;
+            assert_eq!(
+                check(&mut settings).is_ok(),
+                is_valid,
+                "{seeds:?}, {max_servers:?}, {is_voter}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_address_needs_a_port_only_if_others_connect_to_its_socket() {
+        for (address, seeds, is_host, expected) in [
+            ("a", "", false, Some("a")),
+            ("a", "b:1", false, None),
+            ("a:1", "b", false, None),
+            ("a", "", true, None),
+            ("a:0", "", true, Some("a:7")),
+            ("a:0", "", false, Some("a:0")),
+            ("a:1", "", true, Some("a:1")),
+        ] {
+            let mut settings = Settings::new(address);
+            settings.seeds = seeds.split_whitespace().map(String::from).collect();
+            if is_host {
+                settings.host();
+            }
+            assert!(check(&mut settings).is_ok(), "without a socket, any text is an address");
+
+            settings.listens_at = "127.0.0.1:7".parse().ok();
+            let checked = check(&mut settings).map(|()| settings.address);
+            assert_eq!(checked.ok().as_deref(), expected, "{address}, {seeds:?}");
+        }
+    }
+
+    #[test]
+    fn an_address_has_at_most_255_bytes() {
+        let check = |bytes| check(&mut Settings::new("a".repeat(bytes)));
+        assert!(check(255).is_ok());
+        assert!(matches!(check(256), Err(Error::AddressTooLong { bytes: 256 })));
+    }
+
+    #[test]
+    fn a_damaged_log_is_only_set_aside_if_that_is_allowed_and_others_can_replace_it() {
+        for (rejoins, seed, starts) in [(true, "b", true), (true, "a", false), (false, "b", false)]
+        {
+            let mut settings = Settings::new("a");
+            settings.rejoins_if_damaged = rejoins;
+            settings.seeds = vec![seed.into()];
+            let contents = Contents { log: Some(Err(RestoreError::Empty)), ..Contents::default() };
+            let storage = &mut Storage::new(true);
+
+            let claim = Claim::new(&mut network("a"), storage, &mut settings, contents);
+            assert_eq!([claim.is_ok(), storage.is_busy()], [starts; 2], "{rejoins}, {seed}");
+        }
+    }
+
+    #[test]
+    fn a_lobby_has_longer_timeouts_and_a_server_with_clients_a_longer_log() {
+        let settings = &mut Settings::new("a");
+        settings.host();
+        settings.clients = Some(Default::default());
+        let config =
+            Folder { network: &mut network("a"), storage: &mut Storage::new(false), settings }
+                .config(None);
+
+        let timeouts = [config.election_timeout, config.request_timeout, config.lock_timeout];
+        assert_eq!(timeouts.map(hamok::Ticks::get), [20, 100, 120]);
+        assert_eq!(config.max_log_bytes, 67_108_864);
+        assert_eq!(config.max_log_entries, 524_288);
     }
 }

@@ -135,3 +135,39 @@ impl Storage {
         self.unconfirmed.map_or(Duration::ZERO, |unconfirmed| now - unconfirmed.since)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::{ms, write_ids};
+
+    #[test]
+    fn a_silent_disk_causes_one_warning_and_later_a_timeout() {
+        let context = &mut Context::new([0; 32]);
+        let [first, last] = write_ids();
+        let mut storage = Storage::new(true);
+        storage.unconfirmed = Some(Unconfirmed { last, since: ms(1_000) });
+
+        for (wait, is_hung, has_failed) in [
+            (4_999, false, false),
+            (5_000, true, false),
+            (59_999, true, false),
+            (60_000, true, true),
+        ] {
+            context.now = ms(1_000 + wait);
+            storage.warn_if_hung(context);
+            assert_eq!(context.outputs.len(), usize::from(is_hung));
+            assert_eq!(storage.is_hung(context.now), is_hung);
+            assert_eq!(storage.has_timed_out(context), has_failed);
+            assert_eq!(storage.take_longest_wait(context.now), ms(wait));
+        }
+
+        for (write, now, longest, is_busy) in
+            [(first, 62_000, 61_000, true), (last, 62_007, 7, false)]
+        {
+            storage.on_persisted(write, ms(now));
+            assert_eq!(storage.take_longest_wait(ms(now)), ms(longest));
+            assert_eq!(storage.is_busy(), is_busy);
+        }
+    }
+}

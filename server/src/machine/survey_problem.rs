@@ -59,6 +59,7 @@ enum Usefulness {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::testing::status;
 
     #[test]
     fn the_core_does_not_hide_a_better_diagnosis_of_the_survey() {
@@ -76,6 +77,28 @@ mod tests {
             let found = found.map(|kind| Problem::new(kind, "survey"));
             let chosen = most_useful(Some(Problem::new(core, "core")), found);
             assert_eq!(chosen.map(|problem| problem.to_string()).as_deref(), expected, "{core:?}");
+        }
+    }
+
+    #[test]
+    fn a_leader_ends_the_problems_that_it_disproves() {
+        use ProblemKind::{MajorityLost, SecondGroup, Waiting};
+
+        for (kind, leader, is_ready, is_shown) in [
+            (MajorityLost, None, false, true),
+            (MajorityLost, Some('b'), false, false),
+            (Waiting, Some('b'), false, true),
+            (Waiting, Some('b'), true, false),
+            (SecondGroup, Some('b'), true, true),
+        ] {
+            let mut problem = SurveyProblem(Some(Problem::new(kind, "")));
+            let mut status = status(leader);
+            status.ready = is_ready;
+            problem.complete(&mut status);
+            assert_eq!(status.problem.is_some(), is_shown, "{kind:?} with {leader:?}");
+
+            problem.on_leader();
+            assert_eq!(problem.0.is_some(), kind == SecondGroup);
         }
     }
 }

@@ -119,4 +119,29 @@ mod tests {
         assert_eq!(logged(ProblemKind::NoLeader, |second| second % 4 != 0), [0; 0]);
         assert_eq!(logged(ProblemKind::NoLeader, |second| second < 20 && second != 9), [4, 14]);
     }
+
+    #[test]
+    fn a_problem_that_a_restart_can_cause_is_logged_later() {
+        for (kind, first) in [
+            (ProblemKind::DiskSlow, 0),
+            (ProblemKind::NoLeader, 4),
+            (ProblemKind::MemberMissing, 20),
+            (ProblemKind::MemberNotReady, 60),
+        ] {
+            assert_eq!(logged(kind, |second| second >= 3)[0], 3 + first, "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn a_notice_appears_again_only_after_it_has_ended() {
+        assert_eq!(logged(ProblemKind::NoStateLimit, |second| second != 100), [4, 105]);
+    }
+
+    #[test]
+    fn each_subject_has_its_own_line() {
+        let cases =
+            ["a", "b", "a"].map(|name| Case::new(ProblemKind::DiskSlow, String::new()).about(name));
+        let lines = Log::default().lines(cases.into(), Duration::ZERO, Duration::ZERO);
+        assert!(matches!(lines[..], [Output::Problem(Level::Warn, _), _]), "{lines:?}");
+    }
 }

@@ -6,6 +6,8 @@ mod measured;
 mod members;
 mod outsiders;
 mod state;
+#[cfg(test)]
+mod tests;
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -100,32 +102,4 @@ fn sorted(mut findings: Vec<Finding>) -> impl Iterator<Item = Finding> {
     // Waiting is a result of most other problems.
     findings.sort_by_key(|finding| (Reverse(finding.severity), finding.is(ProblemKind::Waiting)));
     findings.into_iter()
-}
-
-#[cfg(test)]
-mod tests {
-    use hamok::{Bootstrap, Cluster, Config};
-
-    use super::*;
-    use crate::settings::Settings;
-
-    #[test]
-    fn only_the_gravest_problems_are_sent_above_the_limit() {
-        let network = Network::new("a".into(), "hamok".into(), [0; 32]);
-        let config = Config::latest(1.into(), 1.into(), Bootstrap::Found);
-        let status = Cluster::new(1).expect("it is valid").node(1).status();
-        let facts = Facts::new(status, &network, &Settings::new("a"), &config);
-        let certificate = |now| Certificate::new(CertificateRole::Own, "CN=a".into(), (0, 90), now);
-        for (count, expected) in
-            [(MAX_SENT - 1, MAX_SENT - 1), (MAX_SENT, MAX_SENT), (MAX_SENT + 1, MAX_SENT)]
-        {
-            let mut checks = Checks::default();
-            // All expire soon, and the last one has expired.
-            checks.measured.certificates = vec![certificate(89); count - 1];
-            checks.measured.certificates.push(certificate(91));
-            let sent = checks.condition(&facts, None).findings;
-            assert_eq!((sent.len(), checks.own_findings(&facts).count()), (expected, count));
-            assert!(sent[0].is(ProblemKind::CertificateExpired), "{sent:?}");
-        }
-    }
 }

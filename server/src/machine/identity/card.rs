@@ -219,6 +219,7 @@ pub(crate) fn fingerprint(address: &str) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::testing::card;
 
     /// Servers compare them, and programs list them as ids, so they must never change.
     #[test]
@@ -240,5 +241,84 @@ mod tests {
         assert!(card(4, &[]).is_in_group_of(&me), "it has not received the log yet");
         assert!(card(3, &[3]).is_foreign_to(&me));
         assert!(card(3, &[3, 8, 9]).is_foreign_to(&me));
+    }
+
+    #[test]
+    fn each_relation_of_two_cards_follows_its_table() {
+        let check = |relation: fn(&Card, &Card) -> bool, table: &[(&str, &str, bool)]| {
+            for (one, other, expected) in table {
+                assert_eq!(relation(&card(one), &card(other)), *expected, "{one} and {other}");
+            }
+        };
+
+        check(
+            Card::is_same_process,
+            &[
+                ("a", "b process=1", true),
+                ("a", "a process=9", false),
+                ("a", "a old", false),
+                ("a old", "a old", true),
+                ("a old", "a old address=b", false),
+                ("a old", "b old address=a", false),
+            ],
+        );
+        check(
+            Card::is_foreign_to,
+            &[
+                ("a group=1", "b group=2", true),
+                ("a group=1", "b group=1", false),
+                ("a group=1", "b", false),
+                ("a", "b group=1", false),
+                ("a old group=1 members=a", "b group=1 members=b", true),
+                ("a old group=1 members=a", "a group=1 members=a", false),
+                ("a old group=1 members=a", "b group=1", false),
+            ],
+        );
+        check(
+            Card::is_in_group_of,
+            &[
+                ("a group=1", "b group=1", true),
+                ("a group=1", "b group=2", false),
+                ("a", "b group=1", false),
+                ("a group=1", "b", false),
+            ],
+        );
+        check(
+            Card::may_be_in_group_of,
+            &[
+                ("a old members=a", "b members=ab", true),
+                ("a old members=ab", "b members=b", true),
+                ("a old members=ac", "b members=ab", false),
+                ("a members=a", "b members=ab", false),
+            ],
+        );
+        check(
+            Card::has_seeds_of,
+            &[
+                ("a seeds=ab", "b seeds=ab", true),
+                ("a seeds=ab", "b seeds=abc", false),
+                ("a", "b", false),
+                ("a old", "b", false),
+                ("a lobby=1", "b lobby=2", true),
+                ("a lobby=1", "b", false),
+            ],
+        );
+        check(
+            Card::is_deployed_with,
+            &[
+                ("a seeds=n", "b seeds=n", true),
+                ("a group=1 seeds=c members=d", "b seeds=bcd", true),
+                ("a seeds=c members=d", "b seeds=bcd", false),
+                ("a group=1 seeds=c members=a", "b seeds=bcd", false),
+            ],
+        );
+    }
+
+    #[test]
+    fn messages_name_a_process_and_its_group() {
+        assert_eq!(card("a").to_string(), "process 0 at a");
+        assert_eq!(card("a old").to_string(), "the process at a");
+        assert_eq!(card("a group=7").group_name(), format!("group {}", GroupId::new(7)));
+        assert_eq!(card("a old group=7").group_name(), "the group of a");
     }
 }

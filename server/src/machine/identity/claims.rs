@@ -72,3 +72,34 @@ struct Rank {
     is_at_stored_address: bool,
     process: u64,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::{assert_problems, card, survey};
+
+    #[test]
+    fn a_process_yields_to_a_competitor_that_runs_or_has_a_higher_rank() {
+        let copied = "CopiedData: process 0 at";
+        let shared = "SameAddress: this server and the server that replies at n both";
+        for (me, results, expected) in [
+            ("a", "b", ""),
+            ("a", "a", ""),
+            ("a starts=5", "a process=9 address=b", copied),
+            ("a", "a process=9 address=b starting", ""),
+            ("a starting", "a process=9 address=b starting", copied),
+            ("a starting", "a process=0 address=b starting", ""),
+            ("a starting unmoved", "a process=9 address=b starting", ""),
+            ("a starting unmoved", "a process=0 address=b starting starts=1", copied),
+            ("a group=1", "n: a process=9 group=1", copied),
+            ("a", "n: a process=9", shared),
+            ("a group=1", "n: b address=a", shared),
+            ("a group=1", "a process=9 address=b group=2", ""),
+            ("a", "a old address=b", ""),
+            ("a", "a old address=b group=1", "CopiedData: the process at b"),
+            ("a", "b rival=x", "CopiedData: x also runs"),
+        ] {
+            assert_problems(conflict(&card(me), &survey("", results)), expected, results);
+        }
+    }
+}

@@ -213,36 +213,107 @@ fn recovery(survivor: &Card) -> String {
 
 #[cfg(test)]
 mod tests {
-    use hamok::{Cluster, NodeId};
-
     use super::*;
+    use crate::machine::testing::{assert_problems, card, status, survey};
 
-    fn card(id: u64, address: &str, has_group: bool) -> Card {
-        Card {
-            id: NodeId::new(id),
-            address: address.into(),
-            has_group,
-            members: Vec::new(),
-            profile: None,
+    const MEMBER: &str = "a group=1 members=abc seeds=abc";
+    const LOST: &str = "MajorityLost … has lost its data";
+    const WAITING: &str = "Waiting: waiting for a majority";
+
+    #[test]
+    fn a_member_without_a_leader_names_the_cause() {
+        let diskless = "a group=1 members=abc diskless=bc";
+        for (me, results, expected) in [
+            (MEMBER, "", "no reply from b, c; … export the data on a"),
+            ("a group=1 members=abc disk", "b group=1", "from c; … (0x0000000000000001)"),
+            (MEMBER, "b group=1, c group=1", "all voters reply"),
+            (MEMBER, "b group=1 led", "waiting for the leader of … reach it at a"),
+            (MEMBER, "b: x, c: y", LOST),
+            (MEMBER, "b data=99, c data=99", LOST),
+            (MEMBER, "b: x", WAITING),
+            (MEMBER, "b: x, c: y, c address=d group=1", WAITING),
+            (MEMBER, "b: c data=99, c: y", WAITING),
+            (MEMBER, "b: x group=2 led, c: y group=2", "SecondGroup … the seed at x"),
+            (MEMBER, "b, visitor: x group=2 seeds=abc", "SecondGroup … the server at x"),
+            ("a address=b data=99 group=1 members=abc", "c: y", WAITING),
+            (MEMBER, "b: closed, c: closed, x", WAITING),
+            (diskless, "b: closed, c: closed, x", LOST),
+            (diskless, "b: closed, c: closed", WAITING),
+            (diskless, "b: closed, c: unreachable, x", WAITING),
+        ] {
+            let found = of_member(&card(me), &status(None), &survey("abc", results), &[]);
+            assert_problems(found, expected, results);
         }
     }
 
     #[test]
     fn founders_without_stored_addresses_are_lost_once_all_seeds_reply_without_their_data() {
-        let mut status = Cluster::new(3).expect("it is valid").node(1).status();
-        status.leader = None;
-        let kind = |replies: &[Card]| {
-            let mut survey =
-                Survey { seeds: ["a", "b", "c"].map(String::from).into(), ..Survey::default() };
-            for card in replies {
-                survey.record(card.address.clone(), card.clone());
-            }
-            of_member(&card(1, "a", true), &status, &survey, &[])
-                .expect("there is no leader")
-                .kind()
-        };
-        assert_eq!(kind(&[card(8, "b", false)]), ProblemKind::Waiting);
-        assert_eq!(kind(&[card(8, "b", false), card(3, "c", true)]), ProblemKind::Waiting);
-        assert_eq!(kind(&[card(8, "b", false), card(9, "c", false)]), ProblemKind::MajorityLost);
+        for (seeds, results, expected) in [
+            ("abc", "b: x old", WAITING),
+            ("ab", "b: x old", WAITING),
+            ("abc", "b: x old, c old group=1", WAITING),
+            ("abc", "b: x old, c: y old", LOST),
+        ] {
+            let found =
+                of_member(&card("a old group=1"), &status(None), &survey(seeds, results), &[]);
+            assert_problems(found, expected, results);
+        }
+    }
+
+    #[test]
+    fn a_majority_of_copies_is_reported_while_no_other_voter_replies() {
+        for (claimants, results, expected) in [
+            (["a", "a"], "", "MajorityLost … from copies"),
+            (["a", "x"], "", WAITING),
+            (["a", "a"], "b group=1", WAITING),
+        ] {
+            let found =
+                of_member(&card(MEMBER), &status(None), &survey("", results), &claimants.map(card));
+            assert_problems(found, expected, results);
+        }
+    }
+
+    #[test]
+    fn a_member_with_a_leader_waits_only_for_its_data() {
+        let mut status = status(Some('b'));
+        for (is_ready, expected) in [(true, ""), (false, "from its leader at b;")] {
+            status.ready = is_ready;
+            assert_problems(of_member(&card(MEMBER), &status, &survey("", ""), &[]), expected, "");
+        }
+    }
+
+    #[test]
+    fn an_applicant_reports_a_lost_majority_only_of_a_group_without_a_leader() {
+        for (results, expected) in [
+            ("c group=1 lost", LOST),
+            ("c group=2 lost", "Waiting"),
+            ("c group=1", "Waiting"),
+            ("c group=1 lost, d group=1 led", "Waiting"),
+        ] {
+            let found = of_applicant(&card("a"), &card("b group=1"), &survey("", results));
+            assert_problems([found], expected, results);
+        }
+    }
+
+    #[test]
+    fn a_founder_reports_a_shared_address_unless_that_seed_leads_to_it() {
+        for (claimant, seeds, results, expected) in [
+            ("b", "", "", ""),
+            ("b address=a", "a", "a: own", ""),
+            ("b address=a", "a", "", "SameAddress"),
+            ("b address=a", "", "a: own", "SameAddress"),
+        ] {
+            let found = of_founder(&card("a"), &survey(seeds, results), &[card(claimant)]);
+            assert_problems(found, expected, results);
+        }
+    }
+
+    #[test]
+    fn a_restored_folder_is_refused_beside_another_group_of_its_deployment() {
+        for (results, expected) in
+            [("b, c group=1, x group=2", ""), ("b group=2", "SecondGroup … but b belongs")]
+        {
+            assert_problems(of_restored(&card(MEMBER), &survey("abc", results)), expected, results);
+        }
     }
 }

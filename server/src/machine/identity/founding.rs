@@ -129,3 +129,77 @@ fn require_one_server_per_seed(me: &Card, survey: &Survey) -> Result<(), Problem
     );
     Err(Problem::new(ProblemKind::UnknownSize, text))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::{assert_problems, card, id, status, survey};
+
+    #[test]
+    fn the_founders_are_the_servers_at_the_seeds_and_their_founders() {
+        for (seeds, results, most, expected) in [
+            ("abc", "b seeds=abc, c, d", None, "abc"),
+            ("ab", "b founders=cd, c, d group=1, e", None, "abc"),
+            ("ab", "b, c seeds=ab", None, "ab"),
+            ("ab", "b, c seeds=ab", Some(3), "abc"),
+            ("b", "b", None, "ab"),
+            ("n", "n: b seeds=n starting", None, "ab"),
+            ("n", "n: b", Some(3), "ab"),
+            ("n", "n: b, n: c", Some(5), "abc"),
+            ("ab", "b, visitor: d seeds=ab group=1, d: closed", None, "ab"),
+            ("ab", "b, visitor: d group=1", None, "ab"),
+        ] {
+            let found = founders(&card(&format!("a seeds={seeds}")), &survey(seeds, results), most);
+            assert_eq!(found, Ok(expected.chars().map(id).collect()), "{results}");
+        }
+    }
+
+    #[test]
+    fn a_server_that_cannot_found_a_group_names_the_reason() {
+        for (seeds, results, most, expected) in [
+            ("abc", "b: closed", None, "Waiting: waiting for b (closed), c (no reply);"),
+            ("abc", "b: foreign, c", None, "Waiting: waiting for b (foreign);"),
+            ("abc", "b: foreign, c: foreign", None, "WrongGroup: all seeds refuse"),
+            ("ab", "b, visitor: d seeds=ab group=1", None, "Waiting: waiting for d, which"),
+            ("n", "n: b", Some(4), "2 found, and a new group needs 3"),
+            ("n", "n: own", Some(7), "1 found, and a new group needs 4"),
+            ("n", "n: own", None, "UnknownSize"),
+            ("n", "n: b seeds=n", None, "UnknownSize"),
+            ("bn", "b, n: c, n: own", None, "UnknownSize … the seed n may"),
+        ] {
+            let found = founders(&card(&format!("a seeds={seeds}")), &survey(seeds, results), most);
+            assert_problems(found.err(), expected, results);
+        }
+    }
+
+    #[test]
+    fn all_founders_must_publish_the_same_list() {
+        for (results, expected) in [
+            ("b founders=ab, c founders=abc", ""),
+            ("b old", ""),
+            ("b founders=abc", "waiting for b to"),
+        ] {
+            let agreement = require_agreement(&[id('a'), id('b')].into(), &survey("", results));
+            assert_problems(agreement.err(), expected, results);
+        }
+    }
+
+    #[test]
+    fn a_group_is_abandoned_if_it_has_one_entry_and_most_founders_are_in_another() {
+        for (last, snapshot, results, expected) in [
+            (1, 0, "b group=2 members=bc", true),
+            (1, 0, "b group=2 members=c", true),
+            (2, 0, "b group=2 members=bc", false),
+            (1, 1, "b group=2 members=bc", false),
+            (1, 0, "b group=2 members=ab", false),
+            (1, 0, "b group=1 members=abc", false),
+            (1, 0, "b group=2 members=bc data=99", false),
+        ] {
+            let mut status = status(None);
+            status.last.index = hamok::Index::new(last);
+            status.snapshot.index = hamok::Index::new(snapshot);
+            let found = is_abandoned(&card("a group=1"), &status, &survey("", results));
+            assert_eq!(found, expected, "{last}, {snapshot}, {results}");
+        }
+    }
+}

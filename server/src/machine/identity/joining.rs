@@ -102,3 +102,75 @@ fn objection(me: &Card, member: &Card, survey: &Survey) -> Option<ProblemKind> {
     let is_disjoint = !lists_itself && survey.seeds.len() > leading.len();
     (names_others || is_disjoint).then_some(ProblemKind::WrongGroup)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::{assert_problems, card, survey};
+
+    #[test]
+    fn a_group_is_joined_unless_its_seeds_contradict_those_of_the_server() {
+        let me = card("a");
+        assert_eq!(group_to_join(&me, &survey("ab", "b, c group=1")), Ok(None));
+
+        let wrong = "WrongGroup: not joining";
+        for (seeds, results, expected) in [
+            ("bc", "b group=1, c group=2", "WrongGroup: the seeds lead to different"),
+            ("bc", "b group=1", ""),
+            ("bc", "b group=1 old", ""),
+            ("bc", "b group=1 seeds=bx members=b", wrong),
+            ("bc", "b group=1 seeds=ax", ""),
+            ("bc", "b group=1 seeds=cx", ""),
+            ("bc", "b group=1 seeds=bx members=c", ""),
+            ("bc", "b group=1 seeds=bx, c group=1 seeds=bx", ""),
+            ("bc", "b group=1 seeds=bx, c: own", ""),
+            ("bc", "b group=1 seeds=b", "Waiting: not joining"),
+            ("bc", "b group=1 seeds=b, c", ""),
+            ("nc", "n: b group=1 seeds=n", "Waiting: not joining"),
+            ("b", "b group=1 seeds=x", ""),
+            ("ab", "b group=1 seeds=x", wrong),
+            ("ab", "b group=1 seeds=bx", ""),
+            ("an", "n: b group=1 seeds=x, n: c group=1", ""),
+        ] {
+            let survey = survey(seeds, results);
+            let found = group_to_join(&me, &survey);
+            if let Ok(member) = found {
+                assert_eq!(member, survey.cards().next(), "{results}");
+            }
+            assert_problems(found.err(), expected, results);
+        }
+    }
+
+    #[test]
+    fn a_group_is_established_once_a_member_reports_a_leader_a_loss_or_an_entry() {
+        for (results, expected) in [
+            ("c group=1 led", true),
+            ("c group=1 lost", true),
+            ("c group=1 index=1", true),
+            ("c group=1 index=0", false),
+            ("c group=2 led", false),
+        ] {
+            assert_eq!(
+                is_established(&card("b group=1"), &survey("", results)),
+                expected,
+                "{results}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_lone_server_without_seeds_is_doubtful_while_its_name_has_silent_targets() {
+        for (member, at, targets, expected) in [
+            ("b members=b", "n", 2, "the other servers at n: b runs alone"),
+            ("b members=b", "n", 1, ""),
+            ("b members=b", "x", 2, ""),
+            ("b members=b address=n", "n", 2, ""),
+            ("b members=bc", "n", 2, ""),
+            ("b members=b seeds=n", "n", 2, ""),
+        ] {
+            let mut survey = survey("n", &format!("{at}: {member}"));
+            survey.targets.insert("n".into(), targets);
+            assert_problems(doubt(&card("a"), &card(member), &survey), expected, member);
+        }
+    }
+}

@@ -138,6 +138,7 @@ fn has_advanced(before: &Card, after: &Card) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::testing::{card, id, ms, network, status, survey};
 
     #[test]
     fn the_latest_visitors_and_claimants_are_kept() {
@@ -159,5 +160,50 @@ mod tests {
         }
         assert!(plain.len() > MAX_VISITORS);
         assert_eq!(own.visitors(VISITOR_TIME).count(), 0);
+    }
+
+    #[test]
+    fn a_later_visit_is_news_only_with_progress_towards_a_group() {
+        for (later, expected) in
+            [("b led", false), ("b starting", true), ("b group=1", true), ("b founders=b", true)]
+        {
+            let mut own = network("a").own;
+            own.record_visit(&card("b"), ms(1_000));
+            assert_eq!(own.record_visit(&card(later), ms(2_000)), expected, "{later}");
+            assert_eq!([9_999, 10_000].map(|now| own.visitors(ms(now)).count()), [1, 0]);
+        }
+    }
+
+    #[test]
+    fn surveys_measure_how_long_members_are_missing_and_others_are_outside() {
+        let mut own = network("a").own;
+        for (now, results) in
+            [(1, "a, b, c, y"), (3, "a, b, x"), (7, "a, x"), (15, "a, b group=2, x, y, z starting")]
+        {
+            own.record_survey(
+                &card("a group=1"),
+                &survey("", results),
+                &status(None).configuration,
+                ms(now),
+            );
+        }
+
+        assert_eq!(Vec::from_iter(own.missing_since.into_values()), [ms(7), ms(3)]);
+        assert_eq!(own.outsiders, [("x".into(), ms(12)), ("y".into(), ms(0))].into());
+    }
+
+    #[test]
+    fn claims_and_a_lost_majority_end_when_a_leader_comes_or_goes() {
+        for (me, leader, ends) in
+            [("a lost", None, false), ("a lost", Some('b'), true), ("a lost led", None, true)]
+        {
+            let mut own = network(me).own;
+            own.record_claim(&card("x"));
+            own.on_leader_changed(leader.map(id), ms(5));
+
+            assert_eq!(own.claimants.is_empty(), ends);
+            assert_eq!(own.profile.has_lost_majority, !ends);
+            assert_eq!(own.leaderless_since == ms(5), ends);
+        }
     }
 }

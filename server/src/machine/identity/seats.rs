@@ -102,3 +102,73 @@ impl Vacancies {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::{card, id, status_of, survey};
+
+    #[test]
+    fn a_new_server_takes_the_id_of_a_member_that_cannot_return() {
+        for (me, results, expected) in [
+            ("x address=a", "b group=1 members=abc", Some('a')),
+            ("x address=a disk", "b group=1 members=ab", None),
+            ("x address=a", "b group=1 members=ab disk", None),
+            ("x address=a", "b group=1 members=ab disks=a", None),
+            ("x address=a", "b group=1 members=ab disk diskless=a", Some('a')),
+            ("x address=a", "b group=1 members=ab, a address=d group=1", None),
+            ("x address=a", "b group=1 members=ab, a address=d group=2", Some('a')),
+            ("x address=a disk", "b group=1 members=ab old", Some('a')),
+            ("x", "b group=1 members=bc old", Some('c')),
+            ("x disk", "b group=1 members=bc old", None),
+            ("x", "b group=1 members=bc", None),
+        ] {
+            let found = inherited_id(&card(me), &survey("b", results), &Admission::Open);
+            assert_eq!(found, expected.map(id), "{me}: {results}");
+        }
+    }
+
+    #[test]
+    fn with_a_list_of_ids_the_address_determines_the_id() {
+        let derived = NodeId::new(fingerprint("a"));
+        for (results, expected) in
+            [("", derived), ("b group=1 members=b", derived), ("b group=1 members=ab", id('a'))]
+        {
+            let me = card("x address=a disk");
+            let found = inherited_id(&me, &survey("b", results), &Admission::Only(Vec::new()));
+            assert_eq!(found, Some(expected), "{results}");
+        }
+    }
+
+    #[test]
+    fn a_member_may_still_run_while_its_address_is_silent() {
+        for (me, result, expected) in [
+            ("x", "a: unreachable", true),
+            ("x", "a: closed", false),
+            ("x", "a: d", false),
+            ("x address=a", "a: unreachable", false),
+        ] {
+            let survey = survey("b", &format!("b group=1 members=ab, {result}"));
+            assert_eq!(may_still_run(id('a'), &card(me), &survey), expected, "{me}: {result}");
+        }
+    }
+
+    #[test]
+    fn only_a_voter_without_a_disk_that_raises_the_majority_is_removed_soon() {
+        for (voters, vacancy, ended, expected) in [
+            (2, Vacancy::NoDisk, 'a', 0),
+            (2, Vacancy::NoDisk, 'b', 10),
+            (2, Vacancy::Displaced, 'a', 120),
+            (3, Vacancy::NoDisk, 'a', 120),
+        ] {
+            let status = status_of(voters);
+            let members = &status.configuration;
+            let mut vacancies = Vacancies { ended: BTreeSet::new(), lock_timeout: Ticks::new(10) };
+            vacancies.on_peer_ended(id(ended), members);
+
+            assert_eq!(vacancies.expiry(status.identity.peer, vacancy, members).get(), expected);
+            let no_voter = Peer { id: id('x'), ..status.identity.peer };
+            assert_eq!(vacancies.expiry(no_voter, vacancy, members).get(), 120);
+        }
+    }
+}

@@ -138,6 +138,7 @@ mod tests {
     use hamok::{Bootstrap, Config, Incarnation, Input, Node, Ticks};
 
     use super::*;
+    use crate::machine::testing::{card, id};
 
     /// Returns the configuration of a group of one, with this metadata.
     fn configuration(metadata: &str) -> std::sync::Arc<Configuration> {
@@ -177,5 +178,60 @@ mod tests {
         }
         assert_eq!(addresses.get(member), Some("a:1"));
         assert!(addresses.known.len() <= MAX_STRANGERS + 1);
+    }
+
+    #[test]
+    fn only_the_accepted_process_corrects_its_address_and_not_against_the_published_one() {
+        for (published, visitor, expected) in [
+            ("", "a address=x", "x"),
+            ("x", "a address=x", "x"),
+            ("y", "a address=x", "a"),
+            ("", "a address=x process=9", "a"),
+        ] {
+            let mut addresses = Addresses::default();
+            addresses.members_changed(&configuration(published));
+            addresses.learn(&card("a"));
+            addresses.correct(&card(visitor));
+            assert_eq!(addresses.get(id('a')), Some(expected), "{published}, {visitor}");
+        }
+    }
+
+    #[test]
+    fn a_card_adds_what_is_unknown_about_the_other_members() {
+        let mut addresses = Addresses::default();
+        addresses.members_changed(&configuration("b"));
+        addresses.learn(&card("b disk"));
+        addresses.learn(&card("c members=abd diskless=bde"));
+
+        let disks = ['b', 'c', 'd', 'e'].map(|node| addresses.has_disk(id(node)));
+        assert_eq!(disks, [Some(true), Some(false), Some(false), None]);
+        assert_eq!(
+            ['a', 'b', 'c'].map(|node| addresses.is_displaced(id(node))),
+            [false, true, false]
+        );
+        for (visitor, holder) in [
+            ("b", None),
+            ("b process=9", Some("b")),
+            ("d", None),
+            ("d address=x", Some("d")),
+            ("e", None),
+        ] {
+            assert_eq!(addresses.other_holder(&card(visitor)).as_deref(), holder, "{visitor}");
+        }
+    }
+
+    #[test]
+    fn the_stranger_above_the_limit_replaces_all_others() {
+        let mut addresses = Addresses::default();
+        addresses.members_changed(&configuration("a"));
+        for strangers in 1..=MAX_STRANGERS + 1 {
+            addresses.learn(&Card { id: NodeId::new(1 + strangers as u64), ..card("b") });
+
+            let kept = if strangers > MAX_STRANGERS { 1 } else { strangers };
+            assert_eq!(
+                [addresses.known.len() - 1, addresses.processes.len(), addresses.disks.len()],
+                [kept; 3]
+            );
+        }
     }
 }

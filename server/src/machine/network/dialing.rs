@@ -314,3 +314,89 @@ pub(super) fn take_ready<T, R>(
     }
     None
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::network::testing::Adapter;
+    use crate::machine::testing::{card, id, ms};
+
+    fn describe(result: Option<Dialed>) -> String {
+        result
+            .expect("it ends")
+            .map_or_else(|error| error.to_string(), |greeted| greeted.card.address)
+    }
+
+    /// Returns an adapter for which the node `b` has the address `n`.
+    fn adapter(name: Option<&'static str>, hosts: &'static str) -> Adapter {
+        let mut adapter = Adapter { name, ..Adapter::new("a", hosts) };
+        adapter.network.addresses.learn(&card("b address=n"));
+        adapter
+    }
+
+    #[test]
+    fn a_dial_tries_the_next_target_after_a_failure_or_a_delay() {
+        for (name, hosts, dials, end, expected) in [
+            (Some("xyz"), "", "x@0 y@200 z@400", 1_000, "timed out"),
+            (Some("xyz"), "x: closed, y", "x@0 y@0", 0, "y"),
+            (Some("xyz"), "y: closed", "x@0 y@200 z@200", 1_000, "closed"),
+            (Some("xy"), "x: foreign, y: closed", "x@0 y@0", 0, "foreign"),
+            (Some("xy"), "x: closed, y: foreign", "x@0 y@0", 0, "foreign"),
+            (Some(""), "", "", 0, "the name has no address"),
+            (None, "", "", 1_000, "timed out"),
+        ] {
+            let mut adapter = adapter(name, hosts);
+            let mut dial = Dial::probe(&mut adapter.network, "n", ms(1_000));
+            assert_eq!(describe(adapter.run(2_000, |network| dial.poll(network))), expected);
+            assert_eq!(adapter.dials.join(" "), dials, "{hosts}");
+            assert_eq!(adapter.now(), end, "{hosts}");
+        }
+    }
+
+    #[test]
+    fn dials_overlap_and_lookups_are_repeated_less_often() {
+        for (name, end, dials, lookups) in [
+            (Some("x"), 3_000, 15, "n@0 n@1000 n@2000"),
+            (None, 6_000, 0, "n@0 n@5000"),
+            (Some(""), 6_000, 0, "n@0 n@1000 n@2000 n@3000 n@4000 n@5000 n@6000"),
+        ] {
+            let mut adapter = adapter(name, "");
+            let mut redial = Redial::new(&adapter.network, id('b'));
+            adapter.run(6_000, |network| redial.poll(network));
+            assert_eq!(adapter.now(), end);
+            assert_eq!(adapter.dials.len(), dials);
+            assert_eq!(adapter.lookups.join(" "), lookups);
+        }
+    }
+
+    #[test]
+    fn another_node_is_skipped_and_the_target_that_worked_is_tried_first() {
+        let mut adapter = adapter(Some("xy"), "x, y: b");
+        adapter.network.context.now = ms(500);
+        let mut first = Redial::with_lookup(&mut adapter.network, id('b'));
+        assert_eq!(describe(adapter.run(0, |network| first.poll(network))), "b");
+        let mut second = Redial::new(&adapter.network, id('b'));
+        assert_eq!(describe(adapter.run(0, |network| second.poll(network))), "b");
+
+        assert_eq!(adapter.dials, ["x@500", "y@500", "y@500"]);
+        assert_eq!(adapter.network.routes.known("n").attempt_delay(), ms(200));
+    }
+
+    #[test]
+    fn only_refusals_slow_the_dials_down_and_a_visitor_ends_the_pause() {
+        for (hosts, pause) in [("x: closed", 200..=200), ("x: foreign", 500..=1_000)] {
+            let mut adapter = adapter(Some("x"), hosts);
+            let mut redial = Redial::new(&adapter.network, id('b'));
+            let mut pauses = Vec::new();
+            for arrivals in [0, 0, 0, 0, 0, 0, 0, 0, 1, 1] {
+                let before = adapter.now();
+                adapter.network.arrivals = arrivals;
+                adapter.run(9_000, |network| redial.poll(network));
+                pauses.push(adapter.now() - before);
+            }
+
+            assert!(pause.contains(&pauses[7]) && pause.contains(&pauses[9]), "{pauses:?}");
+            assert_eq!(pauses[8], 20);
+        }
+    }
+}

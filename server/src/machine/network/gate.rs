@@ -102,3 +102,78 @@ impl Gate {
         Some(Ok(()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::network::testing::Adapter;
+    use crate::machine::testing::{card, id};
+
+    fn is_admitted(adapter: &mut Adapter, visitor: &str, purpose: Purpose) -> bool {
+        let mut gate = Gate::new(Hello { card: card(visitor), purpose, features: 0 });
+        adapter.run(1_000, |network| gate.poll(network)).expect("it decides in a second").is_ok()
+    }
+
+    #[test]
+    fn a_new_process_gets_a_seat_unless_the_former_one_still_runs_in_it() {
+        for (hosts, expected) in [
+            ("b group=1", false),
+            ("", true),
+            ("b: closed", true),
+            ("b group=1 starting", true),
+            ("b: c group=1", true),
+            ("b process=9", true),
+            ("b group=2", true),
+        ] {
+            let mut adapter = Adapter::new("a group=1", hosts);
+            adapter.network.addresses.learn(&card("b"));
+
+            assert_eq!(
+                is_admitted(&mut adapter, "b process=9 address=x", Purpose::Messages),
+                expected,
+                "{hosts}"
+            );
+            assert_eq!(adapter.network.addresses.get(id('b')) == Some("x"), expected);
+            assert_eq!(adapter.dials, ["b@0"]);
+        }
+    }
+
+    #[test]
+    fn the_card_and_the_purpose_of_a_visitor_determine_what_is_recorded() {
+        use Purpose::{Messages, Probe, Search};
+
+        for (me, visitor, purpose, expected) in [
+            ("a", "b", Messages, "admitted address visit news"),
+            ("a", "b", Search, "admitted visit news"),
+            ("a", "b", Probe, "admitted"),
+            ("a", "b old", Search, "admitted"),
+            ("a", "b old", Messages, "admitted address visit news"),
+            ("a", "a", Search, "admitted"),
+            ("a group=1", "b group=1", Search, "admitted address visit"),
+            ("a group=1", "b group=1 starting", Search, "admitted visit"),
+            ("a group=1", "b group=2", Search, ""),
+            ("a group=1 seeds=a", "b group=2", Search, "visit news"),
+            ("a", "a process=9", Search, "visit news claim"),
+            ("a starting", "a process=9", Messages, "visit news claim"),
+            ("a starting", "a process=9", Search, "admitted visit news claim"),
+        ] {
+            let mut adapter = Adapter::new(me, "");
+            let is_admitted = is_admitted(&mut adapter, visitor, purpose);
+
+            let Network { addresses, own, has_news, context, .. } = &adapter.network;
+            for (word, applies) in [
+                ("admitted", is_admitted),
+                ("address", addresses.get(id('b')).is_some()),
+                ("visit", own.visitors(context.now).count() == 1),
+                ("news", *has_news),
+                ("claim", own.claimants.len() == 1),
+            ] {
+                assert_eq!(
+                    applies,
+                    expected.contains(word),
+                    "{word}: {me}, {visitor}, {purpose:?}"
+                );
+            }
+        }
+    }
+}

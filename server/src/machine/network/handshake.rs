@@ -310,6 +310,9 @@ mod tests {
     use super::*;
     use crate::machine::finding::Finding;
     use crate::machine::identity::card::{Condition, LastEntry};
+    use crate::machine::io::{Connection, Output};
+    use crate::machine::network::testing::reply;
+    use crate::machine::testing::{card, network};
 
     fn hex(frame: &[u8]) -> String {
         frame.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -369,5 +372,72 @@ mod tests {
         let expected = "68616d6f6b 01 00 07 0161 01 01070161 03 01 01 02 01 0103 04 00 01 0105 00 01 \
             0160 0107 010161 010700 010172 00 010901";
         assert_eq!(hex(&frame), expected.replace(' ', ""));
+    }
+
+    #[test]
+    fn only_a_connection_for_messages_is_refused_for_its_group_or_its_seat() {
+        for (other, expected) in [
+            ("b group=1", ""),
+            ("b group=2", "it belongs to another group"),
+            ("b rival=x", "x already runs as the same member"),
+        ] {
+            let read =
+                |purpose| read_welcome(&network("a group=1"), &reply(&card(other), 0), purpose);
+            assert!(read(Purpose::Search).is_ok());
+            let error = read(Purpose::Messages).err();
+            assert_eq!(error.map(|error| error.to_string()).unwrap_or_default(), expected);
+        }
+    }
+
+    #[test]
+    fn an_address_in_a_reply_has_at_most_255_bytes() {
+        for (own, of_member, expected) in [(255, 255, Some(1)), (1, 256, Some(0)), (256, 1, None)] {
+            let members = vec![(NodeId::new(3), "c".repeat(of_member))];
+            let frame = reply(&Card { address: "b".repeat(own), members, ..card("b") }, 0);
+            let welcome = read_welcome(&network("a"), &frame, Purpose::Search).ok();
+            assert_eq!(welcome.map(|welcome| welcome.card.members.len()), expected);
+        }
+    }
+
+    #[test]
+    fn another_version_or_cluster_gets_a_reply_and_another_protocol_none() {
+        let hello = |cluster: &str, bytes| {
+            let introduction = Introduction {
+                cluster: cluster.into(),
+                id: NodeId::new(2),
+                address: "b".repeat(bytes),
+                purpose: Purpose::Search,
+            };
+            encode(&introduction, Extension::default())
+        };
+        for (frame, expected, replies) in [
+            (hello("hamok", 255), "", 0),
+            (hello("hamok", 256), "it does not speak this protocol", 0),
+            (hello("other", 1), "the cluster is \"hamok\", not \"other\"", 1),
+            (b"hamok\x02".to_vec(), "it uses version 2 of the protocol, expected 1", 1),
+            (b"hamok\x01".to_vec(), "it does not speak this protocol", 0),
+        ] {
+            let network = &mut network("a");
+            let socket = network.sockets.adopt(Connection(1));
+            let error = read_hello(network, &socket, &frame).err();
+            assert_eq!(error.map(|error| error.to_string()).unwrap_or_default(), expected);
+            assert_eq!(network.context.outputs.len(), replies, "{expected}");
+        }
+    }
+
+    #[test]
+    fn each_purpose_and_the_last_entry_of_a_player_arrive() {
+        for purpose in [Purpose::Messages, Purpose::Search, Purpose::Probe] {
+            let network = &mut network("a group=1 lobby=7");
+            let socket = network.sockets.adopt(Connection(1));
+            introduce(network, &socket, purpose);
+            let Some(Output::Send(_, frame)) = network.context.outputs.pop() else {
+                panic!("nothing was sent")
+            };
+
+            let hello = read_hello(network, &socket, &frame[4..]).expect("it is valid");
+            assert_eq!(hello.purpose, purpose);
+            assert_eq!(hello.card, network.card());
+        }
     }
 }

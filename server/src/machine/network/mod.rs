@@ -32,6 +32,8 @@ mod routes;
 mod seeds;
 mod shared;
 mod sockets;
+#[cfg(test)]
+mod testing;
 mod visits;
 mod watch;
 

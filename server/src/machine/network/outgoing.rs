@@ -266,3 +266,137 @@ impl Link {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::network::link::queue::tests::envelope;
+    use crate::machine::network::testing::Adapter;
+    use crate::machine::testing::{card, id, ms};
+
+    /// A link to `b`, which begins in the first second.
+    struct Scene {
+        adapter: Adapter,
+        link: Link,
+        ended: Vec<NodeId>,
+    }
+
+    impl Scene {
+        fn new(hosts: &'static str) -> Self {
+            let mut adapter = Adapter::new("a", hosts);
+            adapter.network.addresses.learn(&card("b"));
+            adapter.network.context.now = ms(1_000);
+            Self { adapter, link: Link::new(id('b'), ms(1_000)), ended: Vec::new() }
+        }
+
+        fn run_until(&mut self, end: u64) {
+            self.adapter.run(end, |network| {
+                self.link.poll(network, &mut self.ended);
+                None::<()>
+            });
+        }
+
+        fn send(&mut self) {
+            self.link.queue.add(&mut self.adapter.network.context, &envelope(), Ticks::ZERO);
+        }
+
+        fn cut(&mut self) {
+            let cause = Cause::Unreachable("cut".into());
+            self.adapter.network.sockets.on_closed(self.adapter.last_connection, cause);
+        }
+    }
+
+    #[test]
+    fn only_a_long_connection_is_opened_again_at_once_and_an_ended_process_is_reported_once() {
+        for (cut_at, dials) in [(3_000, 1), (3_010, 2)] {
+            let mut scene = Scene::new("b");
+            scene.run_until(cut_at);
+            scene.cut();
+            scene.adapter.hosts = "b: unreachable";
+            scene.run_until(cut_at + 20);
+            assert_eq!(scene.adapter.dials.len(), dials);
+            assert_eq!(scene.ended, []);
+
+            scene.adapter.hosts = "b: closed";
+            scene.run_until(4_000);
+            assert_eq!(scene.ended, [id('b')]);
+        }
+    }
+
+    #[test]
+    fn a_refusal_is_one_warning_and_lasts_until_the_next_connection() {
+        let mut scene = Scene::new("");
+        for (hosts, end, warnings, is_refused) in
+            [("b: closed", 1_100, 0, false), ("b: foreign", 1_900, 1, true), ("b", 2_900, 1, false)]
+        {
+            assert!(!scene.link.is_in_use(ms(end)));
+            scene.adapter.hosts = hosts;
+            scene.run_until(end);
+            assert_eq!(scene.adapter.warnings.len(), warnings);
+            assert_eq!(scene.link.is_refused(), is_refused);
+        }
+        assert_eq!([2_999, 3_000].map(|now| scene.link.is_in_use(ms(now))), [true, false]);
+    }
+
+    #[test]
+    fn a_link_that_is_held_waits_before_it_dials() {
+        let mut scene = Scene::new("b");
+        scene.link.hold(ms(1_000));
+        scene.run_until(2_000);
+        assert_eq!(scene.adapter.dials, ["b@1200"]);
+    }
+
+    #[test]
+    fn messages_outlast_only_a_short_outage() {
+        for (hosts, end, is_sent) in [
+            ("", 1_390, true),
+            ("", 1_400, false),
+            ("b: closed", 1_200, true),
+            ("b: closed", 1_600, false),
+        ] {
+            let mut scene = Scene::new(hosts);
+            scene.send();
+            scene.run_until(end);
+            scene.adapter.hosts = "b";
+            scene.run_until(end + 200);
+
+            // Nothing is acknowledged.
+            assert_eq!(scene.link.is_drained(&scene.adapter.network.sockets), !is_sent, "{end}");
+        }
+    }
+
+    #[test]
+    fn a_link_ends_after_an_unused_minute_unless_a_message_is_on_its_way() {
+        for (hosts, features, remains) in
+            [("", STREAMS, false), ("b", 0, false), ("b", STREAMS, true)]
+        {
+            let mut scene = Scene::new(hosts);
+            scene.adapter.features = features;
+            scene.send();
+            scene.run_until(1_000);
+
+            for (now, expected) in [(60_999, true), (61_000, remains)] {
+                scene.adapter.network.context.now = ms(now);
+                assert_eq!(
+                    scene.link.is_needed(&scene.adapter.network),
+                    expected,
+                    "{hosts}, {features}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_silent_stream_continues_on_a_new_connection_with_the_same_features() {
+        let mut scene = Scene::new("b");
+        scene.send();
+        scene.run_until(2_000);
+        assert_eq!(scene.adapter.dials, ["b@1000", "b@1300", "b@1930"]);
+        assert!(!scene.link.queue.splits_bundles);
+
+        scene.adapter.features = STREAMS;
+        scene.run_until(4_000);
+        assert!(scene.link.queue.splits_bundles);
+        assert!(scene.link.is_drained(&scene.adapter.network.sockets), "a new stream has begun");
+    }
+}

@@ -66,6 +66,7 @@ impl Route {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::testing::ms;
 
     #[test]
     fn the_routes_are_bounded_and_the_latest_is_known() {
@@ -76,6 +77,16 @@ mod tests {
             routes.on_resolved(&address, vec![address.clone()], limit);
             assert_eq!(routes.known(&address).targets, [address]);
             assert_eq!(routes.0.len(), number % limit + 1);
+        }
+    }
+
+    #[test]
+    fn the_next_attempt_waits_for_a_round_trip_of_at_most_a_second() {
+        let mut routes = Routes::default();
+        routes.on_resolved("n", Vec::new(), 1);
+        for (round_trip, delay) in [(30, 230), (5_000, 1_200)] {
+            routes.on_connected("n", "x", ms(round_trip));
+            assert_eq!(routes.known("n").attempt_delay(), ms(delay));
         }
     }
 }

@@ -234,6 +234,7 @@ impl Probes {
 mod tests {
     use super::*;
     use crate::machine::io::Output;
+    use crate::machine::network::testing::Adapter;
 
     fn names(count: usize) -> Vec<String> {
         (0..count).map(|number| format!("host{number}")).collect()
@@ -273,6 +274,51 @@ mod tests {
                 .iter()
                 .filter(|output| matches!(output, Output::Connect { .. }));
             assert_eq!(dials.count(), expected);
+        }
+    }
+
+    fn survey(adapter: &mut Adapter, seeds: &str) {
+        let addresses = seeds.chars().map(String::from).collect();
+        let seeds = Seeds { addresses, max_servers: None, is_forwarded: true };
+        let mut round = Round::new(&mut adapter.network, &seeds);
+        adapter.run(9_000, |network| round.poll(network)).expect("it ends");
+    }
+
+    #[test]
+    fn a_survey_waits_longer_for_a_seed_without_which_the_server_cannot_continue() {
+        for (me, hosts, end) in [
+            ("a", "a, b, c", 0),
+            ("a", "b, c", 500),
+            ("a", "b", 5_000),
+            ("a starting", "b", 1_500),
+            ("a led", "b", 1_500),
+            ("a", "b group=1", 1_500),
+            ("a", "b contacts=d, c: closed", 1_500),
+            ("a lobby=1", "b", 3_000),
+            ("a lobby=1 starting", "b", 1_500),
+        ] {
+            let mut adapter = Adapter::new(me, hosts);
+            survey(&mut adapter, "bc");
+            assert_eq!(adapter.now(), end, "{me}: {hosts}");
+        }
+    }
+
+    #[test]
+    fn a_survey_follows_related_servers_and_samples_a_possible_load_balancer() {
+        for (me, name, hosts, expected) in [
+            ("a", "b", "a, b members=c contacts=d", "abcd"),
+            ("a", "b", "b contacts=c, c: x contacts=d", "abc"),
+            ("a seeds=n", "b", "b contacts=c, c seeds=n contacts=d", "abcd"),
+            ("a group=1", "b", "b contacts=c, c group=1 contacts=d", "abcd"),
+            ("a group=1", "b", "b group=2 contacts=c", "ab"),
+            ("a", "xy", "x: b", "axyxxxxxx"),
+            ("a", "xyz", "x: b", "axyz"),
+            ("a", "x", "x: b address=n", "ax"),
+            ("a starting", "b", "a, b", "abaaaaaa"),
+        ] {
+            let mut adapter = Adapter { name: Some(name), ..Adapter::new(me, hosts) };
+            survey(&mut adapter, "n");
+            assert_eq!(adapter.dials.concat().replace("@0", ""), expected, "{me}: {hosts}");
         }
     }
 }

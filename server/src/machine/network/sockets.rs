@@ -313,6 +313,7 @@ pub(super) fn timed_out() -> Cause {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::testing::ms;
 
     #[test]
     fn frames_arrive_in_parts_and_only_those_of_a_handshake_are_small() {
@@ -341,6 +342,69 @@ mod tests {
             assert_eq!(sockets.check(&socket).is_ok(), is_allowed, "{size}");
             let frame = sockets.take_frame(&socket).ok().flatten();
             assert!(frame.as_deref() == is_allowed.then_some(&bytes[4..]), "{size}");
+        }
+    }
+
+    #[test]
+    fn a_connection_fails_if_the_system_takes_none_of_its_bytes_for_ten_seconds() {
+        for (taken, now, is_open) in [
+            (0, 11_000, true),
+            (0, 11_001, false),
+            (9, 13_000, true),
+            (9, 13_001, false),
+            (10, 99_000, true),
+        ] {
+            let context = &mut Context::new([0; 32]);
+            let mut sockets = Sockets::default();
+            let socket = sockets.adopt(Connection(1));
+            for now in [1_000, 2_000] {
+                context.now = ms(now);
+                sockets.send(context, &socket, |output| output.resize(5, 0));
+            }
+            sockets.on_sent(Connection(1), taken, ms(3_000));
+            assert_eq!(sockets.unsent(&socket), 10 - taken);
+
+            context.now = ms(now);
+            sockets.end_step(context);
+            assert_eq!(sockets.check(&socket).is_ok(), is_open, "{taken} at {now}");
+
+            context.outputs.clear();
+            sockets.send(context, &socket, |_| {});
+            sockets.send(context, &socket, |output| output.resize(5, 0));
+            assert_eq!(context.outputs.len(), usize::from(is_open));
+        }
+    }
+
+    #[test]
+    fn a_lookup_and_a_connection_remain_until_they_are_dropped() {
+        let context = &mut Context::new([0; 32]);
+        let mut sockets = Sockets::default();
+        for (sought, is_for_seed) in [(Sought::Seed, true), (Sought::Server, false)] {
+            let query = sockets.resolve(context, "a", sought);
+            sockets.end_step(context);
+            assert_eq!(query.id.is_for_seed(), is_for_seed);
+            assert!(!sockets.is_empty());
+        }
+
+        let socket = sockets.connect(context, "a", "a");
+        sockets.end_step(context);
+        assert!(!sockets.is_empty());
+
+        drop(socket);
+        sockets.end_step(context);
+        assert!(sockets.is_empty());
+        assert!(matches!(context.outputs[..], [.., Output::Connect { .. }, Output::Close(_)]));
+    }
+
+    #[test]
+    fn only_a_large_empty_buffer_is_freed() {
+        for (capacity, length, kept) in
+            [(262_144, 0, 262_144), (262_145, 0, 0), (300_000, 1, 300_000)]
+        {
+            let mut buffer = BytesMut::with_capacity(capacity);
+            buffer.resize(length, 0);
+            release_memory(&mut buffer);
+            assert_eq!(buffer.capacity(), kept);
         }
     }
 }

@@ -191,6 +191,8 @@ fn report(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::network::sockets::write_frame;
+    use crate::machine::testing::{ms, network};
 
     #[test]
     fn a_stream_that_starts_closes_the_older_connections_of_its_process() {
@@ -251,5 +253,49 @@ mod tests {
         }
         assert_eq!(level(MAX_WARNINGS, Duration::ZERO), Level::Debug);
         assert_eq!(level(MAX_WARNINGS, WARNING_INTERVAL), Level::Warn);
+    }
+
+    #[test]
+    fn a_visitor_has_five_seconds_for_its_introduction_and_for_the_start_of_its_stream() {
+        // The introduction of the node 2 at `b`, for messages in a stream.
+        let hello = b"hamok\x01\x05hamok\x02\x01b\x00\x01";
+        for (is_introduced, deadline) in [(false, 6_000), (true, 7_000)] {
+            let network = &mut network("a");
+            let mut visits = Visits::default();
+            network.context.now = ms(1_000);
+            visits.accept(network, Connection(1), "b:1".into());
+            network.sockets.on_opened(Connection(1), Access::Member);
+            if is_introduced {
+                write_frame(hello, network.sockets.input(&visits.open[0].socket));
+            }
+
+            for (now, is_open) in [(2_000, true), (deadline - 1, true), (deadline, false)] {
+                network.context.now = ms(now);
+                visits.poll(network, &mut Incoming::default(), &Progress::default);
+                assert_eq!(visits.open.len(), usize::from(is_open));
+                assert_eq!(visits.needs_reply(), is_open && !is_introduced);
+            }
+            assert_eq!(network.arrivals, u64::from(is_introduced));
+        }
+    }
+
+    #[test]
+    fn a_refusal_of_one_host_is_a_warning_once_an_hour() {
+        let network = &mut network("a");
+        let mut refused = BTreeMap::new();
+        for (second, error, from, expected) in [
+            (9, timed_out().into(), "b:1", Level::Debug),
+            (9, HandshakeError::TooLong, "b:1", Level::Warn),
+            (3_608, HandshakeError::TooLong, "b:2", Level::Debug),
+            (3_609, HandshakeError::TooLong, "b:3", Level::Warn),
+        ] {
+            network.context.now = Duration::from_secs(second);
+            report(&mut refused, network, &error, from);
+            let line = network.context.outputs.pop();
+            assert!(
+                matches!(line, Some(Output::Notice(level, _)) if level == expected),
+                "{line:?}"
+            );
+        }
     }
 }

@@ -358,3 +358,124 @@ fn learn(
     }
     cards.map(|card| card.id).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::testing::{assert_problems, card, id, ms, network, status, survey};
+
+    /// Returns the watch of a server that has started in the first second.
+    fn watch(max_servers: Option<usize>) -> Watch {
+        Watch::new(Seeds { max_servers, ..Seeds::default() }, ms(500), ms(1_000))
+    }
+
+    #[test]
+    fn founders_listen_first_must_agree_and_wait_longer_if_servers_are_missing() {
+        let agreed = "b founders=ab, c";
+        for (me, results, most, now, contacts, may_found) in [
+            ("a founders=ab", agreed, None, 2_249, 0, false),
+            ("a founders=ab", agreed, None, 2_250, 1, true),
+            ("a founders=ab", agreed, Some(2), 2_250, 1, true),
+            ("a founders=ab", agreed, Some(3), 3_999, 1, false),
+            ("a founders=ab", agreed, Some(3), 4_000, 1, true),
+            ("a", agreed, None, 4_000, 1, false),
+            ("a founders=ab", "b", None, 4_000, 0, false),
+        ] {
+            let network = &mut network(me);
+            network.context.now = ms(now);
+            let plan = watch(most).plan_without_group(network, &card(me), &survey("ab", results));
+            assert_eq!(
+                (plan.contacts.len(), plan.may_found),
+                (contacts, may_found),
+                "{me} at {now}"
+            );
+            assert_problems(plan.problem, "Waiting", results);
+        }
+    }
+
+    #[test]
+    fn one_of_several_servers_joins_a_doubtful_group_after_fifteen_seconds() {
+        let mut survey = survey("n", "n: b group=1 led");
+        survey.targets.insert("n".into(), 2);
+        for (most, joins_at) in [(1, 2_000), (2, 17_000)] {
+            let mut watch = watch(Some(most));
+            let network = &mut network("a");
+            for now in [2_000, 16_999, 17_000] {
+                network.context.now = ms(now);
+                let plan = watch.plan_without_group(network, &card("a"), &survey);
+                assert_eq!([plan.joins, plan.contacts.contains(&id('b'))], [now >= joins_at; 2]);
+                assert_problems(plan.problem, "Waiting", "");
+            }
+        }
+    }
+
+    #[test]
+    fn a_member_contacts_its_group_and_its_founders_and_learns_their_certain_addresses() {
+        for (results, is_contact, is_learned) in [
+            ("b group=1", true, true),
+            ("b", true, true),
+            ("b data=99", false, false),
+            ("b group=2", false, false),
+            ("b group=1 starting", false, false),
+            ("b group=1, b group=1 process=9 address=x", true, false),
+            ("b old group=1 members=b", true, false),
+        ] {
+            let me = "a group=1 members=abc";
+            let network = &mut network(me);
+            let plan =
+                watch(None).plan_as_member(network, &card(me), &status(None), &survey("", results));
+            assert_eq!(plan.contacts.contains(&id('b')), is_contact, "{results}");
+            assert_eq!(network.addresses.get(id('b')).is_some(), is_learned, "{results}");
+            assert!(plan.problem.is_some(), "it has no leader");
+        }
+    }
+
+    #[test]
+    fn a_node_is_settled_with_a_leader_its_data_and_a_published_address() {
+        // The nodes of this status have published an empty address.
+        for (leader, is_ready, address, expected) in [
+            (Some('b'), true, "", true),
+            (None, true, "", false),
+            (Some('b'), false, "", false),
+            (Some('b'), true, "a", false),
+        ] {
+            let mut status = status(leader);
+            status.ready = is_ready;
+            assert_eq!(is_settled(&status, address), expected);
+        }
+    }
+
+    #[test]
+    fn the_next_check_follows_a_back_off_the_end_of_listening_or_news() {
+        for (now, has_news, expected) in [
+            (1_000, true, 1_005..=1_005),
+            (2_240, false, 2_250..=2_250),
+            (2_250, false, 2_280..=2_305),
+        ] {
+            let mut watch = watch(None);
+            let network = &mut network("a");
+            network.context.now = ms(now);
+            network.has_news = has_news;
+            watch.plan_check(network, status(None));
+
+            let next_step = ms(now) + network.end_step(Duration::MAX);
+            assert!(expected.contains(&next_step.as_millis()), "{next_step:?}");
+        }
+    }
+
+    #[test]
+    fn the_refusal_of_a_seed_is_logged_when_it_begins() {
+        let mut watch = watch(None);
+        for (results, lines) in [
+            ("b: closed, c: foreign", 0),
+            ("b: foreign", 1),
+            ("b: foreign", 0),
+            ("b", 0),
+            ("b: foreign", 1),
+        ] {
+            let network = &mut network("a");
+            watch.log_refusals(network, &survey("ab", results));
+            assert_eq!(network.context.outputs.len(), lines, "{results}");
+        }
+    }
+}

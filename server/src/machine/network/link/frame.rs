@@ -128,4 +128,33 @@ mod tests {
             assert!(read(bytes).is_err(), "bit {bit}");
         }
     }
+
+    #[test]
+    fn a_header_needs_a_known_kind_and_at_most_4096_bytes_of_content() {
+        for (length, kind, is_valid) in
+            [(3_u16, 1, false), (4, 4, true), (4, 5, false), (4_100, 1, true), (4_101, 1, false)]
+        {
+            let [high, low] = length.to_be_bytes();
+            let mut header = BytesMut::from_iter([0, 0, high, low, kind, !high, !low, !kind]);
+            assert_eq!(Frame::take(&mut header).is_ok(), is_valid, "{length}, {kind}");
+        }
+    }
+
+    #[test]
+    fn a_frame_is_taken_once_it_is_complete_and_only_as_what_it_is() {
+        let mut bytes = BytesMut::new();
+        Kind::Received.write_numbers([7], &mut bytes);
+        Kind::Whole.write(b"abc", &mut bytes);
+        let take = |end| Frame::take(&mut BytesMut::from(&bytes[..end])).expect("it is intact");
+
+        for end in 0..=bytes.len() {
+            assert_eq!(ends_with_frame(&bytes[..end]), [0, 24, 35].contains(&end), "{end}");
+            assert_eq!(take(end).map(|frame| frame.size()), (end >= 24).then_some(24), "{end}");
+        }
+
+        let frame = || take(24).expect("it is complete");
+        assert_eq!(frame().numbers(Kind::Received), Ok([7]));
+        assert_eq!(frame().numbers::<1>(Kind::Start), Err(damaged()));
+        assert_eq!(frame().numbers::<2>(Kind::Received), Err(damaged()));
+    }
 }

@@ -123,7 +123,8 @@ fn has_flipped_length(frame: &[u8]) -> bool {
 mod tests {
     use super::*;
     use crate::machine::io::Connection;
-    use crate::machine::network::link::queue::tests::queue;
+    use crate::machine::network::link::queue::tests::{envelope, queue};
+    use crate::machine::testing::ms;
 
     #[test]
     fn messages_wait_while_the_unsent_bytes_are_at_the_limit() {
@@ -146,5 +147,44 @@ mod tests {
             assert_eq!(send(&mut context, &mut sockets, &socket, &mut queue), Ok(()));
             assert_eq!((!context.outputs.is_empty(), !queue.is_empty()), (sends, waits));
         }
+    }
+
+    /// Passes bytes to a receiver in each second from the first on. Returns when and why it fails.
+    fn failure(first: &[u8], later: &[u8], reconnected_at: u64) -> Option<(u64, Cause)> {
+        let context = &mut Context::new([0; 32]);
+        let sockets = &mut Sockets::default();
+        let socket = sockets.adopt(Connection(1));
+        sockets.allow_envelopes(&socket);
+        let mut receiver = Receiver::new(socket, ms(1_000));
+
+        for second in 1..200 {
+            context.now = Duration::from_secs(second);
+            sockets.on_received(Connection(1), if second == 1 { first } else { later });
+            let reconnected_at = ms(reconnected_at).min(context.now);
+            if let Err(cause) = receiver.poll(context, sockets, reconnected_at, &mut |_| Ok(())) {
+                return Some((second, cause));
+            }
+        }
+        None
+    }
+
+    #[test]
+    fn a_receiver_fails_after_silence_and_on_a_frame_that_grows_too_slowly() {
+        assert_eq!(failure(&[], &[], 2_999), Some((181, timed_out())));
+        assert_eq!(failure(&[], &[], 3_000), Some((3, timed_out())));
+        assert_eq!(failure(&[], &[0; 4], 9_000), None);
+
+        let large = (1_u32 << 20).to_be_bytes();
+        assert_eq!(failure(&large, &[0; 4_096], 0), None);
+        assert_eq!(failure(&large, &[0; 4_095], 0), Some((5, timed_out())));
+        assert_eq!(failure(&large, &[], 0), Some((5, timed_out())));
+    }
+
+    #[test]
+    fn a_flipped_bit_in_a_length_is_reported_as_damage() {
+        let mut frame = bytes::BytesMut::new();
+        write_frame(&envelope().encode(), &mut frame);
+        frame[1] ^= 2;
+        assert_eq!(failure(&frame, &[], 0), Some((3, damaged())));
     }
 }

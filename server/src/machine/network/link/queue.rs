@@ -207,13 +207,13 @@ impl Sizes {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use hamok::{Bootstrap, Config, Incarnation, Input, Node, NodeId};
 
     use super::*;
 
     /// Returns the first envelope of a new node.
-    fn envelope() -> Envelope {
+    pub(crate) fn envelope() -> Envelope {
         let bootstrap = Bootstrap::Discover { peers: vec![NodeId::new(2)] };
         let config = Config::latest(NodeId::new(1), Incarnation::new(1), bootstrap);
         let mut node = Node::new(config).expect("it is valid");
@@ -240,6 +240,19 @@ pub(super) mod tests {
             queue.end_bundle(&mut context);
         }
         queue
+    }
+
+    impl Queue {
+        /// Queues a message of this size.
+        pub(in super::super) fn push(&mut self, size: usize, lane: Lane) {
+            *self.bytes.of_mut(lane) += size;
+            self.waiting.push_back(Queued {
+                bytes: vec![0; size],
+                lane,
+                uptime: Ticks::ZERO,
+                queued_at: Duration::ZERO,
+            });
+        }
     }
 
     #[test]
@@ -287,5 +300,25 @@ pub(super) mod tests {
                 queue.on_written(message);
             }
         }
+    }
+
+    #[test]
+    fn a_single_message_may_exceed_the_limit() {
+        let mut context = Context::new([0; 32]);
+        context.limits.overtaking_bytes = 1;
+        let mut queue = Queue::new(Duration::ZERO);
+        for dropped in [0, 1] {
+            queue.add(&mut context, &envelope(), Ticks::ZERO);
+            queue.end_bundle(&mut context);
+            assert_eq!(context.outputs.len(), dropped);
+        }
+    }
+
+    #[test]
+    #[should_panic = "in_order: 1"]
+    fn a_leaked_byte_is_detected() {
+        let mut queue = queue(2, 0);
+        queue.bytes.in_order += 1;
+        queue.assert_sums();
     }
 }

@@ -154,6 +154,7 @@ impl Stream {
 mod tests {
     use super::*;
     use crate::machine::io::Connection;
+    use crate::machine::testing::ms;
 
     #[test]
     fn acknowledgements_become_rarer_and_never_block_the_sender() {
@@ -185,6 +186,75 @@ mod tests {
                 }
             }
             assert_eq!((acknowledged[0], acknowledged[19]), (MIN_BYTES, MAX_OPEN_BYTES));
+        }
+    }
+
+    /// Receives frames of one byte on a new connection. Returns the messages, each followed by a space.
+    fn receive(stream: &mut Stream, start: [u64; 2], frames: &[(Kind, u8)]) -> Option<String> {
+        let context = &mut Context::new([0; 32]);
+        let sockets = &mut Sockets::default();
+        let socket = sockets.adopt(Connection(1));
+        Kind::Start.write_numbers(start, sockets.input(&socket));
+        for (kind, byte) in frames {
+            kind.write(&[*byte], sockets.input(&socket));
+        }
+
+        let mut messages = String::new();
+        let mut deliver = |message: &[u8]| {
+            messages += &format!("{} ", message.escape_ascii());
+            Ok(())
+        };
+        let mut receiver = Receiver::start(context, sockets, &socket).ok()??;
+        receiver.poll(context, sockets, stream, &mut deliver).ok()?;
+        Some(messages)
+    }
+
+    #[test]
+    fn a_stream_continues_on_another_connection_without_a_gap_or_a_repetition() {
+        let frames = [(Kind::Piece, b'a'), (Kind::Whole, b'b'), (Kind::LastPiece, b'c')];
+        for (start, first, expected) in [
+            ([7, 0], 0, Some("ac ")),
+            ([7, 18], 2, Some("ac ")),
+            ([7, 19], 2, None),
+            ([8, 0], 1, Some("b c ")),
+            ([8, 9], 1, None),
+        ] {
+            let stream = &mut Stream::default();
+            assert_eq!(receive(stream, [7, 0], &frames[..2]).as_deref(), Some("b "));
+            assert_eq!(receive(stream, start, &frames[first..]).as_deref(), expected, "{start:?}");
+        }
+    }
+
+    #[test]
+    fn pieces_beyond_the_largest_envelope_are_refused() {
+        let mut pieces = vec![0; MAX_ENVELOPE_BYTES as usize];
+        pieces.pop();
+        let stream = &mut Stream { id: 7, position: 0, pieces };
+        assert!(receive(stream, [7, 0], &[(Kind::Piece, 0)]).is_some());
+        assert!(receive(stream, [7, 9], &[(Kind::Piece, 0)]).is_none());
+    }
+
+    #[test]
+    fn a_small_frame_is_acknowledged_after_a_delay_and_long_silence_is_a_failure() {
+        let context = &mut Context::new([0; 32]);
+        let sockets = &mut Sockets::default();
+        let socket = sockets.adopt(Connection(1));
+        Kind::Start.write_numbers([7, 0], sockets.input(&socket));
+        Kind::Whole.write(b"a", sockets.input(&socket));
+        let mut receiver =
+            Receiver::start(context, sockets, &socket).ok().flatten().expect("it starts");
+
+        let stream = &mut Stream::default();
+        for (now, sent, works) in [
+            (100, 0, true),
+            (119, 0, true),
+            (120, 1, true),
+            (180_099, 1, true),
+            (180_100, 1, false),
+        ] {
+            context.now = ms(now);
+            assert_eq!(receiver.poll(context, sockets, stream, &mut |_| Ok(())).is_ok(), works);
+            assert_eq!(context.outputs.len(), sent, "{now}");
         }
     }
 }

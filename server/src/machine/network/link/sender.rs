@@ -243,3 +243,121 @@ impl Sender {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::io::{Connection, Output};
+    use crate::machine::testing::ms;
+
+    /// A sender whose handshake took 100 ms.
+    struct Scene {
+        context: Context,
+        sockets: Sockets,
+        queue: Queue,
+        sender: Sender,
+    }
+
+    impl Scene {
+        /// Sends messages of these sizes in the first second.
+        fn new(sizes: &[usize]) -> Self {
+            let mut context = Context::new([0; 32]);
+            let mut sockets = Sockets::default();
+            let socket = sockets.adopt(Connection(1));
+            let sender = Sender::new(&mut context, &mut sockets, socket, ms(100));
+            context.outputs.clear();
+
+            let mut scene = Self { context, sockets, queue: Queue::new(ms(0)), sender };
+            for size in sizes {
+                scene.queue.push(*size, Lane::InOrder);
+            }
+            assert_eq!(scene.poll(1_000), Ok(State::Flowing));
+            scene
+        }
+
+        fn poll(&mut self, now: u64) -> Result<State, Cause> {
+            self.context.now = ms(now);
+            self.sender.poll(&mut self.context, &mut self.sockets, &mut self.queue)
+        }
+
+        fn acknowledge(&mut self, position: u64, now: u64) -> Result<State, Cause> {
+            Kind::Received.write_numbers([position], self.sockets.input(&self.sender.socket));
+            self.poll(now)
+        }
+
+        /// Describes the frames that the last poll has sent.
+        fn frames(&mut self) -> Vec<String> {
+            let Some(Output::Send(_, bytes)) = self.context.outputs.pop() else {
+                return Vec::new();
+            };
+            let mut bytes = BytesMut::from(bytes);
+            let mut frames = Vec::new();
+            while let Some(frame) = Frame::take(&mut bytes).expect("it is intact") {
+                frames.push(format!("{:?} {}", frame.kind, frame.content.len()));
+            }
+            frames
+        }
+    }
+
+    #[test]
+    fn a_message_is_cut_into_pieces_until_the_window_is_full() {
+        assert_eq!(
+            Scene::new(&[4_096, 4_097]).frames(),
+            ["Whole 4096", "Piece 4096", "LastPiece 1"]
+        );
+        assert_eq!(Scene::new(&[4_088; 9]).frames().len(), 4);
+        assert_eq!(Scene::new(&[4_087; 9]).frames().len(), 5);
+    }
+
+    #[test]
+    fn small_messages_overtake_up_to_twice_the_largest_window() {
+        let mut scene = Scene::new(&[4_088; 5]);
+        scene.context.limits.window_bytes = 12 << 10;
+        scene.queue.push(1, Lane::InOrder);
+        for size in [4_097, 4_096, 4_080, 2] {
+            scene.queue.push(size, Lane::Overtaking);
+        }
+
+        assert_eq!(scene.poll(1_000), Ok(State::Flowing));
+        assert_eq!(scene.frames(), ["Whole 4096", "Whole 4080"]);
+    }
+
+    #[test]
+    fn an_acknowledgement_must_name_the_end_of_an_open_frame() {
+        for (position, is_valid) in [(0, false), (10, true), (19, false), (20, true), (30, false)] {
+            let mut scene = Scene::new(&[2, 2]);
+            assert_eq!(scene.acknowledge(10, 1_000), Ok(State::Flowing));
+            assert_eq!(scene.acknowledge(position, 1_000).is_ok(), is_valid, "{position}");
+            assert_eq!(scene.sender.is_acknowledged(), position == 20);
+        }
+    }
+
+    #[test]
+    fn a_connection_is_silent_300_ms_after_two_of_its_shortest_round_trips() {
+        // Only the first acknowledgement measures a round trip, and only if it has a frame.
+        for (first, silent_at) in [(0, 1_550), (10, 1_430)] {
+            let mut scene = Scene::new(&[2, 2, 2]);
+            assert_eq!(scene.acknowledge(first, 1_040), Ok(State::Flowing));
+            assert_eq!(scene.acknowledge(20, 1_050), Ok(State::Flowing));
+
+            scene.queue.push(2, Lane::InOrder);
+            assert_eq!(scene.poll(silent_at - 1), Ok(State::Flowing));
+            assert_eq!(scene.poll(silent_at), Ok(State::Silent));
+            assert_eq!(scene.poll(silent_at + 4_999), Ok(State::Silent));
+            assert_eq!(scene.poll(silent_at + 5_000), Err(timed_out()));
+        }
+        assert_eq!(Scene::new(&[]).poll(99_000), Ok(State::Flowing));
+    }
+
+    #[test]
+    fn a_backlog_fails_unless_a_piece_arrives_in_five_seconds() {
+        for (size, works) in [(4_087, false), (4_088, true)] {
+            let mut scene = Scene::new(&[size, 99_000]);
+            scene.context.limits.window_bytes = 1_000;
+            let position = size as u64 + 8;
+
+            assert_eq!(scene.acknowledge(position, 5_999), Ok(State::Flowing));
+            assert_eq!(scene.acknowledge(position, 6_000).is_ok(), works, "{size}");
+        }
+    }
+}
