@@ -50,6 +50,13 @@ impl Acquisitions {
         move |later| later.calls.first().is_none_or(|first| *first > last)
     }
 
+    #[cfg(debug_assertions)]
+    pub(crate) fn assert_sizes(&self, calls: usize, most_searches: usize) {
+        assert_eq!(self.calls.len(), calls);
+        assert!(self.searches.len() <= most_searches, "a search has no holding");
+        assert!(self.returned.is_empty() || !self.searches.is_empty(), "a result has no search");
+    }
+
     pub(crate) fn is_lost(&self, search: u64, request: Index) -> bool {
         request > self.searches[&search] && !self.returned.contains(&request)
     }

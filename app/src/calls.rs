@@ -152,6 +152,32 @@ impl Calls {
                 self.next_check.get_or_insert(now + CHECK_INTERVAL);
             }
         }
+
+        #[cfg(debug_assertions)]
+        self.assert_sums();
+    }
+
+    /// Checks that each counter equals the sum of what it counts.
+    #[cfg(debug_assertions)]
+    fn assert_sums(&self) {
+        // A check of a long backlog in each step would take quadratic time.
+        const MOST_CHECKED: usize = 64;
+        let waiting = self.lanes.iter().flat_map(|lane| &lane.waiting);
+        let admitted = || self.sent.values().chain(self.paused.values());
+        if waiting.chain(admitted()).nth(MOST_CHECKED).is_some() {
+            return;
+        }
+
+        for (number, lane) in self.lanes.iter().enumerate() {
+            let own = || admitted().filter(|call| call.lane() == number);
+            let waiting_bytes: u64 = lane.waiting.iter().map(|call| call.waiting_bytes()).sum();
+            assert_eq!(lane.calls, own().count() as u64);
+            assert_eq!(lane.bytes, own().map(|call| call.demand.bytes).sum::<u64>());
+            assert_eq!(lane.waiting_bytes, waiting_bytes);
+        }
+
+        let acquiring = admitted().filter(|call| call.demand.acquires).count();
+        self.shared.assert_tables(acquiring);
     }
 
     pub(crate) fn next_timer(&self) -> Option<Duration> {

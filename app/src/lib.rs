@@ -31,6 +31,8 @@ mod retry;
 mod runner;
 mod shared;
 mod subscribers;
+#[cfg(test)]
+mod tests;
 mod timers;
 mod watch;
 mod workers;

@@ -195,6 +195,19 @@ impl Shared {
         self.process.get().holdings.values().cloned().collect()
     }
 
+    /// Checks that the tables only have entries for the holdings, and for this number of calls that acquire.
+    #[cfg(debug_assertions)]
+    pub(crate) fn assert_tables(&self, acquiring: usize) {
+        let process = self.process.get();
+        if process.is_stopped {
+            return;
+        }
+
+        let unknown = process.holdings.len().checked_sub(process.by_index.len());
+        drop(process);
+        self.acquisitions.get().assert_sizes(acquiring, unknown.expect("each index has a holding"));
+    }
+
     pub(crate) fn keep_alive(&self) {
         if self.settings.stuck_after.is_some() {
             self.silent_rounds.store(0, Ordering::Relaxed);
