@@ -178,6 +178,13 @@ pub enum Unknown {
 }
 
 impl Reply {
+    /// Returns a reply that no node has made. Only for the simulator.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(id: RequestId, outcome: Outcome) -> Self {
+        Self { id, outcome }
+    }
+
     /// Returns the id of the request.
     #[must_use]
     pub fn id(&self) -> RequestId {

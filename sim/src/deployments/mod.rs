@@ -13,10 +13,12 @@
 //! | `deployment.rs`, `rounds.rs`, `chaos.rs` | the machines of a random run, its script and its faults |
 //! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
 //! | `verdict.rs`, `calm.rs` | what must hold after its faults |
+//! | `application/` | exact drills of the application layer |
 //! | `clients/` | the profiles `clients` and `rights`: a deployment whose servers have clients |
 //! | `run.rs`, `swarms.rs` | the report of one run, and of many |
 
 mod adapter;
+mod application;
 mod audit;
 mod calls;
 mod calm;

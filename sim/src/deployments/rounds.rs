@@ -17,6 +17,8 @@ enum Drill {
 
 impl Deployment<'_> {
     pub(super) fn run(mut self) {
+        super::application::run(self.world);
+
         let can_split = self.plan.seeds == Seeds::Name && self.plan.size.is_multiple_of(2);
         if can_split && self.begins(Drill::SplitNames) {
             self.split_names();

@@ -112,6 +112,7 @@ pub fn invariants(scenario: Scenario) -> Vec<Invariant> {
         invariants.extend(clients::RULES_OF_CLIENTS);
     } else {
         invariants.extend(checks::RULES_OF_DEPLOYMENTS);
+        invariants.push(super::application::EXACT);
     }
     if scenario == Scenario::Rights {
         invariants.extend(clients::RULES_OF_RIGHTS);

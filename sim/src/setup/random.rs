@@ -140,6 +140,8 @@ pub enum Stream {
     Version = 111,
     Match = 112,
     Format = 113,
+    ConflictingTail = 114,
+    ApplicationDrill = 119,
     Application = 120,
     Options = 121,
     Model = 122,
@@ -264,6 +266,7 @@ impl RandomEvent {
                 | Stream::Version
                 | Stream::Order
                 | Stream::Large
+                | Stream::ApplicationDrill
                 | Stream::Operator
                 | Stream::OperatorDrill
         )
