@@ -93,6 +93,11 @@ impl Ledger {
         self.disturbed.extend((now..=now + seconds).map(|second| (node, second)));
     }
 
+    pub(super) fn has_good_clocks_from(&self, time: SimTime) -> bool {
+        self.has_good_clocks
+            || self.recovered.is_some_and(|at| second(at) + AFTERMATH < second(time))
+    }
+
     pub(super) fn suspect(&mut self, node: NodeId, since: SimTime, text: &str) {
         self.suspicions.push((node, since, self.now, text.to_owned()));
     }
@@ -162,11 +167,10 @@ impl Ledger {
                 (Some(true), _) => {}
             }
         }
-        let is_timed = |from| {
-            self.has_good_clocks
-                || self.recovered.is_some_and(|at| second(at) + AFTERMATH < second(from))
-        };
-        for (node, from, to, text) in self.suspicions.iter().filter(|it| is_timed(it.1)) {
+        for (node, from, to, text) in &self.suspicions {
+            if !self.has_good_clocks_from(*from) {
+                continue;
+            }
             let around =
                 (*node, second(*from).saturating_sub(AFTERMATH))..=(*node, second(*to) + 1);
             if self.disturbed.range(around).next().is_none() && second(*to) + 1 < second(self.now) {

@@ -285,7 +285,7 @@ impl Server {
                     let mut ledger = self.app.ledger();
                     let is_latest =
                         fence.check(ledger.last_fence.replace(fence)) == FenceCheck::Accept;
-                    let is_exclusive = is_latest || !ledger.has_good_clocks;
+                    let is_exclusive = is_latest || !ledger.has_good_clocks_from(begun);
                     ledger.require(is_exclusive, "a guard is valid after a later one");
                     ledger.require(!has_shut_down, "a guard is valid after a shutdown");
                 }
@@ -301,12 +301,14 @@ impl Server {
         let id = self.node.id();
         while self.app.may_end && self.pause(20).await {
             let begun = self.now();
+            let had_blocked = self.has_blocked.load(Relaxed);
             let is_online = self.node.retry(ONLINE.set(id.get(), ())).await.is_ok();
             let can_end = self.node.status().version >= 3;
             self.shutdowns.fetch_add(1, Relaxed);
             let _wound_down = self.node.wind_down(self.time(3000)).await;
             let remains = self.node.read(|node| node.map(&ONLINE).get(id.get())) != Ok(None);
-            if is_online && can_end && remains && !self.has_blocked.load(Relaxed) {
+            let was_blocked = !had_blocked && self.has_blocked.load(Relaxed);
+            if is_online && can_end && remains && !was_blocked {
                 self.app.ledger().suspect(
                     id,
                     begun,
