@@ -2,6 +2,7 @@
 
 use hamok::{NodeId, Role};
 
+use super::conflicting_tail;
 use super::membership::request_change;
 use crate::world::{Clock, FaultEffect, NOMINAL, ScheduledFault, SimEvent, World};
 
@@ -13,6 +14,10 @@ pub(crate) fn begin(world: &mut World, mut fault: ScheduledFault) {
     if fault.effect == FaultEffect::IsolateLeader {
         let Some(leader) = world.leader() else { return };
         fault.effect = FaultEffect::Cut(world.links_of(leader.identity.peer.id));
+    }
+    if fault.effect == FaultEffect::KeepTail(None) {
+        let Some(victim) = conflicting_tail::stage(world, &mut fault) else { return };
+        fault.effect = FaultEffect::KeepTail(Some(victim));
     }
     if let FaultEffect::ClockJump { node, by } = &mut fault.effect
         && let Some(status) = world.nodes[node].status.as_ref().filter(|_| world.plan.locks)
@@ -47,6 +52,7 @@ fn apply(world: &mut World, fault: &ScheduledFault) {
     let duration = fault.ends.since(now);
     match &fault.effect {
         FaultEffect::Cut(links) => world.cut(links),
+        FaultEffect::KeepTail(victim) => world.keeps_tail = *victim,
         FaultEffect::Clog(links) => world.network.clog(links, fault.ends),
         FaultEffect::Replay(node) => {
             let leader = world.leader().map(|leader| leader.identity.peer.id);
@@ -87,6 +93,7 @@ pub(crate) fn end(world: &mut World, fault: &ScheduledFault) {
     let now = world.now;
     match &fault.effect {
         FaultEffect::Cut(links) => world.restore(links),
+        FaultEffect::KeepTail(_) => world.keeps_tail = None,
         FaultEffect::Clog(_)
         | FaultEffect::Replay(_)
         | FaultEffect::Crash(_)

@@ -16,7 +16,7 @@ use crate::world::{FEWEST_VOTERS, GroupRequest, World};
 /// Draws a request and sends it. Returns false if there is no suitable one, or if the node is down.
 pub(super) fn request_change(world: &mut World, request: GroupRequest, mut rng: Rng) -> bool {
     let ids: Vec<NodeId> = world.plan.node_ids().collect();
-    let receiver = deposed_leader(world).unwrap_or(*rng.pick(&ids));
+    let receiver = deposed_leader(world).or(world.tail_victim()).unwrap_or(*rng.pick(&ids));
     let request = match request {
         GroupRequest::Remove if rng.chance(300_000) => return leave_together(world, &mut rng),
         GroupRequest::Remove => removal(world, receiver, &mut rng),

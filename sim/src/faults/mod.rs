@@ -3,6 +3,7 @@
 //! [`schedule`] draws them second by second, [`effects`] applies them. Faults of single messages,
 //! writes and steps are drawn where they occur, in the world.
 
+mod conflicting_tail;
 mod effects;
 mod lock_holder;
 mod membership;

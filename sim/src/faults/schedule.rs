@@ -72,6 +72,7 @@ impl Generator<'_> {
             });
         }
         self.flap(&ids);
+        self.draw(Fault::ConflictingTail, 0, |_| FaultEffect::KeepTail(None));
     }
 
     fn nodes(&mut self) {

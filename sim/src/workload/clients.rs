@@ -133,6 +133,7 @@ impl Clients {
         let mut rng = context.rng(Stream::Attempt, number, token << 32);
         let at_home = call.attempts == 1 && rng.chance(500_000);
         let node = if at_home { home_node(number, nodes) } else { *rng.pick(&ids) };
+        let node = context.tail_victim().filter(|_| rng.chance(300_000)).unwrap_or(node);
         context.request(number, token, node, request);
         context.timer(number, token, timeout);
     }

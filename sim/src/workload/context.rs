@@ -182,6 +182,11 @@ impl<'a> Context<'a> {
         self.world.nodes[&id].ticks
     }
 
+    /// Returns the node that requests should prefer, because a fault lets it keep a conflicting tail.
+    pub(crate) fn tail_victim(&self) -> Option<NodeId> {
+        self.world.tail_victim()
+    }
+
     pub(crate) fn is_healed(&self) -> bool {
         self.world.healed
     }

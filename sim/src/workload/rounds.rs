@@ -80,7 +80,10 @@ impl Rounds {
     /// Pauses the task of a node before its next round.
     pub(super) fn pause(self, context: &mut Context<'_>, node: NodeId, round: u64) {
         let (low, high) = context.plan().load.think;
-        let pause = context.rng(self.stream, node.get(), round | PAUSE).between(low, high);
+        let mut pause = context.rng(self.stream, node.get(), round | PAUSE).between(low, high);
+        if context.tail_victim() == Some(node) {
+            pause = low.max(pause / 4);
+        }
         context.timer(self.client_of(node), PAUSE_ENDS, pause);
     }
 }

@@ -21,6 +21,8 @@ pub(crate) enum FaultEffect {
     Cut(Vec<Link>),
     /// Cuts the leader at that time off from the other nodes.
     IsolateLeader,
+    /// Lets a leader keep a conflicting tail. The node is selected when the fault begins.
+    KeepTail(Option<NodeId>),
     Clog(Vec<Link>),
     /// Delivers older messages again: to a node, or to the leader at that time.
     Replay(Option<NodeId>),
@@ -74,7 +76,7 @@ impl FaultEffect {
                 [node] => Some(node),
                 _ => None,
             },
-            Self::Replay(node) => *node,
+            Self::Replay(node) | Self::KeepTail(node) => *node,
             Self::Cut(_)
             | Self::IsolateLeader
             | Self::Clog(_)

@@ -28,6 +28,7 @@ mod replays;
 mod state;
 mod steady_load;
 mod step;
+mod tails;
 mod trace_hash;
 mod transport;
 mod writes;

@@ -78,6 +78,8 @@ pub(crate) struct World {
     pub(super) sent: Option<u64>,
     /// A leader is cut off when it appends a configuration without itself.
     pub(crate) isolates_departing_leader: bool,
+    /// The node that receives no entries, so that it keeps a [conflicting tail](super::tails).
+    pub(crate) keeps_tail: Option<NodeId>,
     /// All faults have ended.
     pub(crate) healed: bool,
     /// Events of nodes that the workload has not seen yet.
@@ -166,6 +168,7 @@ impl World {
             exchanged: 0,
             sent: None,
             isolates_departing_leader: false,
+            keeps_tail: None,
             healed: false,
             emitted: Vec::new(),
             spare_inputs: Collected::default(),
@@ -256,7 +259,8 @@ impl World {
             self.counts.count_fault(Fault::Forge);
             self.queue.push(self.now.plus(after), SimEvent::Deliver(message(forged, false)));
         }
-        if !self.healed && self.rates.of(Fault::Replay) > 0 {
+        let replays = self.rates.of(Fault::Replay) > 0 || self.rates.of(Fault::ConflictingTail) > 0;
+        if !self.healed && replays {
             self.network.keep(&self.draws, link, (envelope.kind(), &bytes));
         }
         self.keep_for_leader(from, to, &bytes);
@@ -320,6 +324,7 @@ impl World {
             }
             // Late messages of the time with faults must not disturb the recovery.
             Ok(Ok(envelope)) if sent_during_faults && self.healed && moves_leader(&envelope) => {}
+            Ok(Ok(envelope)) if self.protects_tail(&envelope) => {}
             Ok(Ok(envelope)) => {
                 self.counts.delivered += 1;
                 self.late_messages += u64::from(sent_during_faults && self.healed);

@@ -4,7 +4,7 @@
 //! `hamok-sim swarm` runs thousands of seeds.
 
 use hamok_sim::history::Tally;
-use hamok_sim::{Fault, Profile, Report, Settings, SimTime, Simulation};
+use hamok_sim::{Fault, Mark, Profile, Report, Settings, SimTime, Simulation};
 
 fn run(seed: u64, profile: Profile, nodes: Option<u64>) -> (Report, Tally) {
     let mut simulation = Simulation::new(seed).profile(profile);
@@ -13,6 +13,13 @@ fn run(seed: u64, profile: Profile, nodes: Option<u64>) -> (Report, Tally) {
     }
     let (report, clients) = simulation.run_clients();
     (report, clients.tally().clone())
+}
+
+/// For seeds that only reach their situation without this fault.
+fn run_without_tails(seed: u64, profile: Profile) -> Report {
+    let (report, _) =
+        Simulation::new(seed).profile(profile).fault(Fault::ConflictingTail, 0).run_clients();
+    report
 }
 
 #[test]
@@ -25,21 +32,31 @@ fn runs_with_drawn_faults_pass() {
 
 #[test]
 fn a_leader_repeats_its_transfer_that_has_waited_behind_another_one() {
-    let (report, _) = run(8536, Profile::Swarm, None);
+    let report = run_without_tails(8536, Profile::Swarm);
     assert!(report.passed(), "{report}");
 }
 
 #[test]
 fn a_member_that_is_added_again_is_not_told_of_its_removal() {
-    let (report, _) = run(12_100_183, Profile::Swarm, None);
+    let report = run_without_tails(12_100_183, Profile::Swarm);
     assert!(report.passed(), "{report}");
 }
 
 /// The checker AD took the wait after that reply for a node that had stopped asking.
 #[test]
 fn a_request_may_time_out_after_the_leader_has_deferred_it() {
-    let (report, _) = run(12_200_967, Profile::Storm, None);
+    let report = run_without_tails(12_200_967, Profile::Storm);
     assert!(report.passed(), "{report}");
+}
+
+#[test]
+fn messages_and_requests_meet_a_conflicting_tail() {
+    let simulation = Simulation::new(1).profile(Profile::Calm);
+    let (report, _) = simulation.fault(Fault::ConflictingTail, 300_000).run_clients();
+    assert!(report.passed(), "{report}");
+    for mark in [Mark::MessageAtConflictingTail, Mark::RequestAtConflictingTail] {
+        assert!(report.coverage.reached(mark).times > 0, "{mark}");
+    }
 }
 
 #[test]

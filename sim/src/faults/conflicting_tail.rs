@@ -1,0 +1,47 @@
+//! Lets a leader append entries that its successor lacks, and delays their replacement.
+//!
+//! The leader is cut off for an election, and then receives everything except entries. Meanwhile clients, tasks and
+//! the administrator prefer it, and its older messages arrive again.
+
+use hamok::NodeId;
+
+use crate::setup::{Fault, Stream};
+use crate::world::{FaultEffect, GroupRequest, ScheduledFault, SimEvent, World};
+
+/// Selects the victim of a fault that begins, and schedules its parts. Returns `None` if the leader can have no successor.
+pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<NodeId> {
+    let leader = world.leader()?;
+    if world.keeps_tail.is_some() || leader.configuration.voters().count() < 3 {
+        return None;
+    }
+    let victim = leader.identity.peer.id;
+
+    let mut rng = world.draws.rng(Stream::ConflictingTail, victim.get(), world.now.micros());
+    let election = world.plan.longest_election();
+    let returns = world.now.plus(rng.between(election, election * 5 / 4));
+    let kept = rng.between(election / 4, election);
+    fault.ends = returns.plus(kept);
+
+    let part = |begins, ends, effect| ScheduledFault { begins, ends, fault: None, effect };
+    let mut parts = vec![
+        part(world.now, returns, FaultEffect::Cut(world.links_of(victim))),
+        part(returns, fault.ends, FaultEffect::Replay(Some(victim))),
+    ];
+    for (kind, request) in [
+        (Fault::RemoveNode, GroupRequest::Remove),
+        (Fault::AddNode, GroupRequest::Add),
+        (Fault::Transfer, GroupRequest::Transfer),
+    ] {
+        // A request at the beginning can put a configuration into the tail.
+        let at = if rng.chance(300_000) { world.now } else { returns.plus(rng.between(0, kept)) };
+        if world.plan.rate(kind) > 0 && rng.chance(400_000) {
+            let effect = FaultEffect::Request(request, rng.clone());
+            parts.push(ScheduledFault { fault: Some(kind), ..part(at, at, effect) });
+        }
+    }
+
+    for part in parts {
+        world.queue.push(part.begins, SimEvent::FaultBegins(Box::new(part)));
+    }
+    Some(victim)
+}
