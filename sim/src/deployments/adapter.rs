@@ -47,7 +47,8 @@ impl World {
             Output::Event(event) => self.note_detail(pid, format_args!("{event:?}")),
             Output::Notice(Level::Debug, text) => self.note_detail(pid, text),
             Output::Notice(level, text) => self.note_of(pid, format_args!("{level:?}: {text}")),
-            Output::Problem(_, problem) => {
+            Output::Problem(level, problem) => {
+                self.checks.on_problem(self.network.now, pid, level, &problem);
                 self.note_of(pid, format_args!("{:?}: {problem}", problem.kind()));
             }
             Output::Started(handle) => self.on_started(pid, handle),

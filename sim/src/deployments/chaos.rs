@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::causes::Cause;
 use super::deployment::{Deployment, PendingRepair, Repair};
 use super::faults::Cut;
 use super::pid::Pid;
@@ -139,7 +140,15 @@ impl Deployment<'_> {
     }
 
     fn happens(&mut self, fault: Fault) -> bool {
-        self.world.happens(Stream::ServerFault, fault as u64, fault)
+        if !self.world.happens(Stream::ServerFault, fault as u64, fault) {
+            return false;
+        }
+
+        self.causes.begin(Cause::Fault);
+        if self.group.is_none() {
+            self.causes.begin(Cause::FaultAtFounding);
+        }
+        true
     }
 
     fn cut_off(&mut self, Injection { fault, pid, other, time, .. }: Injection) {
@@ -169,6 +178,9 @@ impl Deployment<'_> {
         let kind_of_frame = self.rng.below(2);
         if let Some(address) = self.begin_on_host(injection) {
             self.world.host(&address).damage.flips[kind_of_frame] = Some(bit);
+            if kind_of_frame == 0 {
+                self.causes.begin(Cause::FlippedHandshake);
+            }
         }
     }
 

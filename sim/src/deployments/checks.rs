@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use hamok_server::{Handle, Server};
+use hamok::{GroupId, NodeId, Problem};
+use hamok_server::{Handle, Level, Server};
 
+use super::causes::Line;
 use super::pid::Pid;
 use super::process::Process;
 use super::streams::Streams;
@@ -24,20 +26,37 @@ const GUARDS: Invariant = Invariant::new("MX", "at most one guard of a lock is v
 pub(super) const REPORTS: Invariant = Invariant::new("HR", "the reports of a server are true");
 pub(super) const STREAMS: Invariant =
     Invariant::new("SO", "messages arrive at most once, and in order");
-const LIMITS: Invariant = Invariant::new("BM", "buffers, connections and steps are bounded");
+pub(super) const LIMITS: Invariant =
+    Invariant::new("BM", "buffers, connections and steps are bounded");
+pub(super) const PROMPT: Invariant =
+    Invariant::new("PR", "without faults, servers found, join, move and stop promptly");
+pub(super) const SEATS: Invariant =
+    Invariant::new("FS", "a seat and its id are passed on only when they are free");
 
 /// The rules that all profiles with servers check.
 pub(super) const RULES_OF_SERVERS: [Invariant; 4] = [DURABLE, STOPS, STREAMS, LIMITS];
 /// The further rules of the profile `deployments`.
-pub(super) const RULES_OF_DEPLOYMENTS: [Invariant; 5] = [ONE_GROUP, READY, COPIES, GUARDS, REPORTS];
+pub(super) const RULES_OF_DEPLOYMENTS: [Invariant; 7] =
+    [ONE_GROUP, READY, PROMPT, SEATS, COPIES, GUARDS, REPORTS];
 
 #[derive(Debug, Default)]
 pub(super) struct Checks {
     pub(super) workload: Option<Load>,
-    /// Whether a copy has started while its original was unreachable, so that a member exists twice.
-    pub(super) is_forked: bool,
+    pub(super) fork: Option<Fork>,
+    /// The problems that were logged since they were last judged.
+    pub(super) lines: Vec<Line>,
+    /// The number of connections that all processes have opened.
+    pub(super) connects: usize,
     streams: Arc<Mutex<Streams>>,
     usage: BTreeMap<Pid, Usage>,
+}
+
+/// A member that exists twice, since a copy has started while its original was paused.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Fork {
+    pub(super) id: NodeId,
+    pub(super) group: Option<GroupId>,
+    pub(super) is_voter: bool,
 }
 
 /// What a process has used in one second.
@@ -74,7 +93,7 @@ impl Checks {
 
     /// Forgets the acknowledged keys that a recovery may lose.
     pub(super) fn keep_only(&self, surviving: &BTreeSet<u64>) {
-        let workload = self.workload.as_ref().expect("a deployment has one");
+        let Some(workload) = &self.workload else { return };
         workload.ledger.borrow_mut().keys.retain(|key| surviving.contains(key));
     }
 
@@ -83,7 +102,19 @@ impl Checks {
         self.workload.as_ref()?.ledger.borrow().guards.keys().next().copied()
     }
 
+    pub(super) fn on_problem(&mut self, at: Duration, pid: Pid, level: Level, problem: &Problem) {
+        let line = Line { at, pid, level, problem: problem.clone() };
+        if line.is_in_status() {
+            self.lines.push(line);
+        }
+    }
+
+    pub(super) fn has_logged(&self, pid: Pid, problem: &Problem) -> bool {
+        self.lines.iter().any(|line| line.pid == pid && line.problem == *problem)
+    }
+
     pub(super) fn on_connect(&mut self, pid: Pid) {
+        self.connects += 1;
         self.usage.entry(pid).or_default().connects += 1;
     }
 
@@ -129,12 +160,15 @@ impl Checks {
         Ok(())
     }
 
-    /// If a proxy has swallowed frames, both ends of a stream count differently, and the next connection repeats
-    /// messages. A member that exists twice mixes two streams.
-    pub(super) fn check_streams(&self, has_swallowed: bool) -> Result<(), Violation> {
-        match self.streams().error.take() {
-            Some(text) if !has_swallowed && !self.is_forked => Err(STREAMS.violated(None, text)),
-            Some(_) | None => Ok(()),
+    pub(super) fn check_streams(&self, pid: Pid, has_swallowed: bool) -> Result<(), Violation> {
+        let mut streams = self.streams();
+        if has_swallowed {
+            streams.on_swallowed(pid);
+        }
+
+        match streams.take_fault(self.fork.map(|fork| fork.id)) {
+            Some(text) => Err(STREAMS.violated(None, text)),
+            None => Ok(()),
         }
     }
 
@@ -142,13 +176,20 @@ impl Checks {
     pub(super) fn check_guards(&self, processes: &[Process]) -> Result<(), Violation> {
         let Some(workload) = &self.workload else { return Ok(()) };
         let guards = &workload.ledger.borrow().guards;
-        if guards.len() < 2 || self.is_forked {
+        if guards.len() < 2 {
             return Ok(());
         }
 
         let mut holders = BTreeMap::new();
         for (pid, held) in guards {
             if processes[pid.0].sleep.is_some() || held.guard.fence().is_none() {
+                continue;
+            }
+            // A later start ends the locks of its member. Two votes of one member can also elect two leaders.
+            if let Some(fork) = self.fork
+                && fork.group == held.group
+                && (fork.is_voter || fork.id == held.id)
+            {
                 continue;
             }
             if let Some(other) = holders.insert(held.group, pid) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use hamok::{Config, GroupId, Ticks};
 use hamok_server::Error;
 
+use super::causes::Causes;
 use super::checks::STOPS;
 use super::pid::Pid;
 use super::spec::{FolderId, Spec};
@@ -34,6 +35,12 @@ pub(super) struct Deployment<'a> {
     /// When all faults so far have ended.
     pub(super) calm_at: Duration,
     pub(super) repairs: Vec<PendingRepair>,
+    /// What explains the problems that servers log.
+    pub(super) causes: Causes,
+    /// The processes that have run on the machines.
+    pub(super) supervised: Vec<Pid>,
+    /// Whether addresses have other forms than that of IPv4.
+    pub(super) has_mixed_addresses: bool,
 }
 
 pub(super) struct PendingRepair {
@@ -57,10 +64,12 @@ pub(super) struct Machine {
     pub(super) folder: Option<FolderId>,
     pub(super) pid: Option<Pid>,
     pub(super) is_voter: bool,
-    /// Whether its disk has had a fault since the servers were last ready.
+    /// Whether its disk has had a fault during its current process, and since the servers were last ready.
     pub(super) has_bad_disk: bool,
     /// Whether the operator has damaged its log. Any other damage stops its start.
     pub(super) is_damaged: bool,
+    /// Whether a copy of its folder has run in its seat.
+    pub(super) is_forked: bool,
     pub(super) dialect: Dialect,
     /// Whether the operator keeps its server stopped.
     pub(super) is_held: bool,
@@ -68,12 +77,30 @@ pub(super) struct Machine {
     pub(super) only_seed: Option<String>,
 }
 
+impl Repair {
+    fn folder(&self) -> Option<FolderId> {
+        match self {
+            Self::Host(_) => None,
+            Self::FullDisk(folder)
+            | Self::HungDisk(folder)
+            | Self::NoDescriptors(folder)
+            | Self::FailedSync(folder) => Some(*folder),
+        }
+    }
+}
+
 impl<'a> Deployment<'a> {
-    pub(super) fn new(world: &'a mut World, rng: Rng, plan: Plan, recovery_time: Duration) -> Self {
+    pub(super) fn new(
+        world: &'a mut World,
+        mut rng: Rng,
+        plan: Plan,
+        recovery_time: Duration,
+    ) -> Self {
         world.note(format_args!("{plan:?}"));
         world.set_links(|link| *link = plan.link);
         world.run_workload();
 
+        let has_mixed_addresses = world.fleet.is_none() && rng.chance(400_000);
         let mut deployment = Self {
             world,
             rng,
@@ -88,6 +115,9 @@ impl<'a> Deployment<'a> {
             faults: 0,
             calm_at: Duration::ZERO,
             repairs: Vec::new(),
+            causes: Causes::default(),
+            supervised: Vec::new(),
+            has_mixed_addresses,
         };
         for _ in 0..plan.size {
             deployment.add(None);
@@ -100,18 +130,28 @@ impl<'a> Deployment<'a> {
 
     /// Adds a machine without data, and returns its position.
     pub(super) fn add(&mut self, address: Option<String>) -> usize {
+        let address = address.unwrap_or_else(|| self.new_address());
         self.machines.push(Machine {
-            address: address.unwrap_or_else(|| self.world.address()),
+            address,
             folder: self.plan.has_disks.then(|| self.world.folder()),
             pid: None,
             is_voter: true,
             has_bad_disk: false,
             is_damaged: false,
+            is_forked: false,
             is_held: false,
             only_seed: None,
             dialect: *self.rng.pick(&[Dialect::Current, self.plan.dialect]),
         });
         self.machines.len() - 1
+    }
+
+    pub(super) fn new_address(&mut self) -> String {
+        if self.has_mixed_addresses {
+            self.world.address_of_any_form(&mut self.rng)
+        } else {
+            self.world.address()
+        }
     }
 
     /// Starts each server that does not run, with this probability.
@@ -121,10 +161,20 @@ impl<'a> Deployment<'a> {
 
             let machine = &self.machines[n];
             if machine.pid.is_none() && !machine.is_held && self.rng.chance(ppm) {
-                let spec = self.spec(n);
-                self.machines[n].pid = Some(self.world.launch(spec));
+                self.launch(n);
             }
         }
+    }
+
+    fn launch(&mut self, n: usize) {
+        let spec = self.spec(n);
+        let pid = self.world.launch(spec);
+        self.supervised.push(pid);
+
+        let machine = &mut self.machines[n];
+        machine.pid = Some(pid);
+        machine.has_bad_disk &=
+            self.repairs.iter().any(|pending| pending.repair.folder() == machine.folder);
     }
 
     /// Forgets a process that has ended, and checks its reason.
@@ -140,7 +190,7 @@ impl<'a> Deployment<'a> {
         match process.stopped.clone() {
             None | Some(Ok(())) => {}
             Some(Err(Error::Disk(_))) if machine.has_bad_disk => {}
-            Some(Err(Error::DataLost | Error::Conflict(_))) if self.world.checks.is_forked => {}
+            Some(Err(Error::DataLost | Error::Conflict(_))) if machine.is_forked => {}
             Some(Err(error)) => {
                 self.world.judge(Err(STOPS.violated(None, format!("process {}: {error}", pid.0))));
             }
@@ -157,7 +207,7 @@ impl<'a> Deployment<'a> {
         let machine = &self.machines[n];
         let fleet = self.world.fleet.as_ref().map(|fleet| fleet.plan());
         let mut spec = self.seeded_spec(&machine.address, &addresses).dialect(machine.dialect);
-        spec = spec.configure(move |config| {
+        spec = spec.with_socket_of_address().configure(move |config| {
             if let Some(fleet) = fleet {
                 fleet.configure(config);
             }
@@ -168,7 +218,7 @@ impl<'a> Deployment<'a> {
         settings.recover = self.lost_group;
         settings.has_remote_store = true;
         settings.is_voter = machine.is_voter;
-        settings.rejoins_if_damaged = machine.is_damaged || self.world.checks.is_forked;
+        settings.rejoins_if_damaged = machine.is_damaged || machine.is_forked;
         if let Some(seed) = &machine.only_seed {
             settings.seeds = vec![seed.clone()];
         }
@@ -192,6 +242,7 @@ impl<'a> Deployment<'a> {
         let mut spec = self.spec(n);
         spec.settings.listens_at = address.parse().ok();
         spec.settings.address = address.clone();
+        spec.settings.is_forwarded = false;
         spec.listen = address;
         spec
     }
@@ -215,6 +266,15 @@ impl<'a> Deployment<'a> {
         self.rng.below(self.machines.len())
     }
 
+    /// Returns `count` of these positions, in a random order.
+    pub(super) fn choose(&mut self, mut positions: Vec<usize>, count: usize) -> Vec<usize> {
+        let mut chosen = Vec::new();
+        for _ in 0..count {
+            chosen.push(positions.swap_remove(self.rng.below(positions.len())));
+        }
+        chosen
+    }
+
     /// Returns a time between these numbers of milliseconds. All orders of magnitude are equally likely.
     pub(super) fn time(&mut self, least: u64, most: u64) -> Duration {
         Duration::from_micros(self.rng.magnitude(1_000 * least, 1_000 * most))
@@ -225,6 +285,7 @@ impl<'a> Deployment<'a> {
         let host = self.world.start_ready(spec);
         self.lobby = self.world.node(host).invitation().map(|invitation| invitation.name());
         self.machines[0].pid = Some(host);
+        self.supervised.push(host);
     }
 
     fn seeded_spec(&self, address: &str, all: &[String]) -> Spec {
@@ -236,7 +297,7 @@ impl<'a> Deployment<'a> {
             Seeds::Name => Spec::new(address, &[NAME.into()]).max_servers(most),
             Seeds::Invitation => Spec::new(address, &[]).with(|settings| match &self.lobby {
                 Some(name) => {
-                    let invitation = format!("hamok:{}/{name}", all.join(","));
+                    let invitation = format!("hamok:{}/{name}", all.join(",").replace('%', "%25"));
                     settings.join(invitation.parse().expect("it is valid"));
                 }
                 None => settings.host(),

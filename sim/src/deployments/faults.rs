@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::checks::Fork;
 use super::network::Outage;
 use super::pid::Pid;
 use super::pipe::EndId;
@@ -46,6 +47,20 @@ impl World {
     pub fn set_disk_hung(&mut self, folder: FolderId, is_hung: bool) {
         let now = self.now();
         self.folders[folder.0].set_hung(now, is_hung);
+    }
+
+    /// Lets the syncs of a folder fail, or work again.
+    pub fn set_sync_failing(&mut self, folder: FolderId, fails: bool) {
+        self.folders[folder.0].set_failing_sync(fails);
+    }
+
+    /// Pauses a process so that a copy can take its seat. The checkers then excuse what a member that exists twice can do.
+    pub fn pause_for_copy(&mut self, original: Pid, time: Duration) {
+        let status = self.status(original);
+        let peer = status.identity.peer;
+        let is_voter = status.configuration.is_voter(peer);
+        self.checks.fork = Some(Fork { id: peer.id, group: status.group, is_voter });
+        self.pause(original, time);
     }
 
     /// Stops a process. Its system keeps accepting connections and bytes.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hamok_server::Error;
 
+use super::causes::Cause;
 use super::checks::COPIES;
 use super::deployment::Deployment;
 use super::faults::Cut;
@@ -37,17 +38,17 @@ impl Deployment<'_> {
         self.world.kill(copy);
     }
 
-    /// Makes a mistake after which the group may not work. Returns whether a second group is excusable.
-    pub(super) fn make_mistake(&mut self) -> bool {
+    /// Makes a mistake after which the group may not work.
+    pub(super) fn make_mistake(&mut self) {
         let n = self.any();
         if self.rng.chance(300_000)
             && let Some(original) = self.machines[n].pid
             && let Some(copy) = self.launch_copy(n)
         {
-            self.fork(original, copy);
-            return false;
+            self.fork(n, original, copy);
+            return;
         }
-        self.wipe_majority()
+        self.wipe_majority();
     }
 
     /// Kills the server of a machine, and removes its data.
@@ -70,6 +71,7 @@ impl Deployment<'_> {
         }
 
         self.note_action(&format!("copies {}", self.machines[n].address));
+        self.causes.begin(Cause::Copy);
         let spec = self.spec_elsewhere(n).folder(self.world.copy_of(folder));
         Some(self.world.launch(spec))
     }
@@ -92,21 +94,29 @@ impl Deployment<'_> {
     }
 
     /// Lets a copy run while its original is paused, so that a member exists twice.
-    fn fork(&mut self, original: Pid, copy: Pid) {
-        self.world.checks.is_forked = true;
-        self.world.pause(original, Duration::from_secs(4));
+    fn fork(&mut self, n: usize, original: Pid, copy: Pid) {
+        self.machines[n].is_forked = true;
+        self.world.pause_for_copy(original, Duration::from_secs(4));
 
         let time = self.time(4_000, 12_000);
         self.pass(time, true);
         self.world.kill(copy);
     }
 
-    /// Returns whether a second group is excusable.
-    fn wipe_majority(&mut self) -> bool {
+    /// Wipes the seeds if those are three of the servers, and otherwise any majority.
+    fn wipe_majority(&mut self) {
         let size = self.machines.len();
-        let count = if self.plan.seeds == Seeds::FirstThree { size.min(3) } else { size / 2 + 1 };
-        self.note_action(&format!("wipes {count} servers"));
-        for n in 0..count {
+        let wiped = if self.plan.seeds == Seeds::FirstThree && self.rng.chance(700_000) {
+            Vec::from_iter(0..size.min(3))
+        } else {
+            let least = size / 2 + 1;
+            let count = self.rng.between(least as u64, least.max(size - 1) as u64);
+            self.choose(Vec::from_iter(0..size), count as usize)
+        };
+
+        self.note_action(&format!("wipes {} servers", wiped.len()));
+        self.causes.begin(Cause::LostMajority);
+        for n in wiped {
             self.wipe(n);
         }
 
@@ -114,13 +124,11 @@ impl Deployment<'_> {
         let hides_survivors = self.rng.chance(250_000);
         self.pass(time, false);
         if hides_survivors {
+            self.causes.begin(Cause::Fault);
             for pid in self.launched() {
                 self.world.cut(pid, Cut::Host, Duration::from_secs(5));
             }
         }
         self.supervise(1_000_000);
-
-        // No survivor can prevent it while it is unreachable, or sends no profile.
-        self.faults != 0 || hides_survivors || self.plan.dialect == Dialect::FirstRelease
     }
 }

@@ -14,6 +14,8 @@
 //! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
 //! | `verdict.rs`, `calm.rs` | what must hold after its faults |
 //! | `application/` | exact drills of the application layer |
+//! | `causes.rs` | what explains a problem that a server logs |
+//! | `situations/` | small deployments without random faults, whose results are known exactly |
 //! | `clients/` | the profiles `clients` and `rights`: a deployment whose servers have clients |
 //! | `run.rs`, `swarms.rs` | the report of one run, and of many |
 
@@ -22,6 +24,7 @@ mod application;
 mod audit;
 mod calls;
 mod calm;
+mod causes;
 mod chaos;
 mod checks;
 mod clients;
@@ -43,6 +46,7 @@ mod recovery;
 mod rounds;
 mod run;
 mod script;
+mod situations;
 mod spec;
 mod streams;
 mod swarms;

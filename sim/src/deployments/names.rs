@@ -11,6 +11,8 @@ pub struct Names {
     names: BTreeMap<String, Targets>,
     /// The targets of each load balancer. The first one gets the next connection.
     balancers: BTreeMap<String, Vec<String>>,
+    /// The socket address of each host that is known by its name.
+    sockets: BTreeMap<String, String>,
     pub(super) fails_until: Duration,
     pub(super) is_stale_until: Duration,
 }
@@ -37,6 +39,13 @@ impl Names {
         self.balancers.insert(address.to_owned(), targets.to_vec());
     }
 
+    /// Lets the name of a host lead to a socket address, which leads to that host.
+    pub(super) fn add_host(&mut self, name: &str, socket: String) {
+        let targets = Targets { current: vec![socket.clone()], former: vec![socket.clone()] };
+        self.names.insert(name.to_owned(), targets);
+        self.sockets.insert(name.to_owned(), socket);
+    }
+
     pub(super) fn resolve(&self, address: &str, now: Duration) -> Result<Vec<String>, Cause> {
         if address.parse::<SocketAddr>().is_ok() {
             return Ok(vec![address.to_owned()]);
@@ -51,7 +60,10 @@ impl Names {
         if targets.is_empty() {
             return Err(Cause::Unreachable("the lookup has failed".into()));
         }
-        Ok(targets.to_vec())
+        Ok(targets
+            .iter()
+            .map(|target| self.sockets.get(target).unwrap_or(target).clone())
+            .collect())
     }
 
     /// Returns where a connection ends. `None` if that is a load balancer without a running target.
@@ -61,7 +73,8 @@ impl Names {
         is_running: impl Fn(&str) -> bool,
     ) -> Option<String> {
         let Some(targets) = self.balancers.get_mut(address) else {
-            return Some(address.to_owned());
+            let host = self.sockets.iter().find(|(_, socket)| *socket == address);
+            return Some(host.map_or(address, |(name, _)| name).to_owned());
         };
 
         let position = targets.iter().position(|target| is_running(target))?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use hamok::{Peer, Status};
 use hamok_server::{Command, Input};
 
+use super::causes::Cause;
 use super::deployment::Deployment;
 use super::folder::Folder;
 use super::pid::Pid;
@@ -53,6 +54,9 @@ impl Deployment<'_> {
 
         let address = self.machines[n].address.clone();
         self.note_action(&format!("{operation:?} {address}"));
+        if operation != Operation::Nothing {
+            self.causes.begin(Cause::Change);
+        }
         self.perform(operation, n);
     }
 
@@ -136,6 +140,7 @@ impl Deployment<'_> {
                 let former = self.relocate(n);
                 let stranger = self.start_idle(Spec::new(&former, &[]));
                 self.strangers.push(stranger);
+                self.causes.begin(Cause::Stranger);
             }
             Operation::MoveForNewServer => {
                 let former = self.relocate(n);
@@ -146,13 +151,14 @@ impl Deployment<'_> {
             Operation::DamageLog => self.machines[n].is_damaged = self.unused_folder(n).damage(),
             Operation::MoveAll => {
                 self.end_all();
-                for machine in &mut self.machines {
-                    machine.address = self.world.address();
+                for n in 0..self.machines.len() {
+                    self.machines[n].address = self.new_address();
                 }
             }
             Operation::SwapAddresses => {
                 self.end_all();
-                let next = (n + 1) % self.machines.len();
+                let size = self.machines.len();
+                let next = (n + 1 + self.rng.below(size.max(2) - 1)) % size;
                 let addresses = self.addresses();
                 self.machines[n].address = addresses[next].clone();
                 self.machines[next].address = addresses[n].clone();
@@ -162,8 +168,12 @@ impl Deployment<'_> {
 
     /// Ends a server, and removes its machine.
     fn retire(&mut self, n: usize, ending: Ending) {
+        let pid = self.machines[n].pid;
         self.end(n, ending);
-        if self.machines.remove(n).is_voter {
+
+        let has_stopped = |pid: Pid| matches!(self.world.processes[pid.0].stopped, Some(Ok(())));
+        let has_left = ending == Ending::Leaves && pid.is_some_and(has_stopped);
+        if self.machines.remove(n).is_voter && !has_left {
             self.departures += 1;
         }
     }
@@ -171,7 +181,7 @@ impl Deployment<'_> {
     /// Ends a server, and gives its machine a new address. Returns the former one.
     fn relocate(&mut self, n: usize) -> String {
         self.end(n, Ending::Stays);
-        let address = self.world.address();
+        let address = self.new_address();
         std::mem::replace(&mut self.machines[n].address, address)
     }
 
@@ -210,6 +220,7 @@ impl Deployment<'_> {
     fn ask_to_end(&mut self, pid: Pid, ending: Ending) {
         if ending == Ending::Leaves {
             self.world.note_fault(Subject::Process(pid), "leaves");
+            self.causes.begin(Cause::Leave);
             self.world.spawn(pid, async |node| drop(node.leave().await));
             return;
         }

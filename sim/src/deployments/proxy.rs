@@ -12,7 +12,7 @@ pub struct Damage {
     pub swallows: usize,
     /// The bit that flips in the next handshake, and in the next other frame.
     pub flips: [Option<usize>; 2],
-    pub(super) has_swallowed: bool,
+    has_swallowed: bool,
 }
 
 /// Handles one direction of a connection.
@@ -29,6 +29,13 @@ pub(super) struct Proxy {
 // The handshakes of the first release. They are only decoded to find their end.
 type Hello<'a> = (&'a str, u64, &'a str, u8);
 type Welcome<'a> = Result<(u64, &'a str, bool, Vec<(u64, &'a str)>), (u8, &'a str, &'a str)>;
+
+impl Damage {
+    /// Returns whether frames were swallowed since the last call.
+    pub(super) fn take_swallowed(&mut self) -> bool {
+        std::mem::take(&mut self.has_swallowed)
+    }
+}
 
 impl Proxy {
     /// Returns the complete frames that continue. `has_opened` is whether their sender has opened the connection.

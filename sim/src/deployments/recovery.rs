@@ -5,16 +5,23 @@ use std::time::Duration;
 
 use hamok::ProblemKind;
 
+use super::causes::Cause;
 use super::deployment::Deployment;
 use super::pid::Pid;
 use super::workload::KEYS;
-use super::world::Subject;
+use super::world::{Subject, World};
 use crate::setup::servers::Seeds;
 
 impl Deployment<'_> {
-    /// Wipes all servers but the first, and recovers the group from that one. It keeps what it has applied.
-    pub(super) fn recover_from_first(&mut self) {
-        self.note_action("recovers the group from its first server");
+    /// Wipes all servers but one, which may be a learner, and recovers the group from it. It keeps what it has applied.
+    pub(super) fn recover_from_one(&mut self) {
+        // The first machine is a seed of all others.
+        let n = self.any();
+        self.machines.swap(0, n);
+        self.note_action(&format!("recovers the group from {}", self.machines[0].address));
+        self.causes.begin(Cause::LostMajority);
+        self.departures = 0;
+
         let first = self.pids()[0];
         let survivor = self.applied_keys(&[first]);
         self.world.stop(first);
@@ -74,15 +81,20 @@ impl Deployment<'_> {
 
     /// Kills at least half of the players of a lobby. The others recover it once they report the loss.
     pub(super) fn lose_players(&mut self) {
-        let lost = self.voters().div_ceil(2);
-        if lost == self.machines.len() {
+        let least = self.voters().div_ceil(2);
+        let most = self.voters().min(self.machines.len() - 1);
+        if least > most {
             return;
         }
 
-        self.note_action(&format!("removes {lost} players"));
-        for _ in 0..lost {
-            let voter = self.machines.iter().position(|machine| machine.is_voter);
-            let machine = self.machines.remove(voter.expect("they were counted"));
+        let count = self.rng.between(least as u64, most as u64) as usize;
+        let voters = (0..self.machines.len()).filter(|n| self.machines[*n].is_voter).collect();
+        let mut lost = self.choose(voters, count);
+        lost.sort_unstable();
+        self.note_action(&format!("removes {count} players"));
+        self.causes.begin(Cause::LostMajority);
+        for n in lost.into_iter().rev() {
+            let machine = self.machines.remove(n);
             let silence = Duration::from_secs(*self.rng.pick(&[0, 100]));
             if let Some(pid) = machine.pid {
                 self.world.cut_power(pid, silence);
@@ -97,13 +109,32 @@ impl Deployment<'_> {
         let applied = self.applied_keys(&survivors);
         self.world.checks.keep_only(&applied);
 
-        for pid in survivors {
+        for n in self.choose(Vec::from_iter(0..survivors.len()), survivors.len()) {
+            let pid = survivors[n];
             self.world.note_fault(Subject::Process(pid), "recovers");
             self.world.spawn(pid, async |node| drop(node.recover().await.expect("it has data")));
             let time = self.time(1, 4_000);
             self.world.run_for(time);
         }
+        self.await_founder();
         self.group = None;
+        self.departures = 0;
+    }
+
+    /// The player that founds the new group is its first voter, even if it was a learner.
+    fn await_founder(&mut self) {
+        let pids = self.launched();
+        let lost = self.group;
+        let founder = |world: &World| {
+            pids.iter().position(|pid| {
+                let group = world.status(*pid).group.filter(|group| Some(*group) != lost);
+                group.is_some_and(|group| world.audit.founders.get(&group) == Some(pid))
+            })
+        };
+
+        self.world.wait_until("a player founds a group", |world| founder(world).is_some());
+        let n = founder(self.world).expect("the wait has succeeded");
+        self.machines[n].is_voter = true;
     }
 
     /// Returns the keys that any of these processes has applied.

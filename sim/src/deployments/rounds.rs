@@ -1,6 +1,8 @@
-//! The script of a random deployment: servers found a group and are then changed twice, each time during faults.
+//! The script of a random deployment: servers found a group and are then changed, mostly during faults.
 
+use super::causes::Cause;
 use super::deployment::Deployment;
+use super::situations;
 use crate::setup::Stream;
 use crate::setup::servers::{Dialect, Seeds};
 
@@ -19,17 +21,29 @@ impl Deployment<'_> {
     pub(super) fn run(mut self) {
         super::application::run(self.world);
 
-        let can_split = self.plan.seeds == Seeds::Name && self.plan.size.is_multiple_of(2);
+        let rng_of_situations = self.rng.fork();
+
+        // A split would also affect the names of hosts.
+        let can_split = !self.has_mixed_addresses
+            && self.plan.seeds == Seeds::Name
+            && self.plan.size.is_multiple_of(2);
         if can_split && self.begins(Drill::SplitNames) {
             self.split_names();
         }
 
         self.found();
-        self.change();
-        self.change();
+        for _ in 0..*self.rng.pick(&[1, 1, 1, 2, 2, 3]) {
+            self.change();
+        }
 
+        // It makes links and disks slow.
+        self.causes.begin(Cause::Fault);
         self.check_calm();
+        self.check_problems();
+        self.end_causes();
+
         self.end_with_loss();
+        situations::run(self.world, rng_of_situations);
     }
 
     fn found(&mut self) {
@@ -40,7 +54,9 @@ impl Deployment<'_> {
         // A log of this size is read and replaced in parts.
         if self.plan.has_short_log && self.rng.chance(100_000) && self.begins(Drill::LargeValues) {
             for key in 5..8 {
-                self.world.write_bytes(self.pids()[0], key, 400_000);
+                let writer = self.any();
+                let bytes = self.rng.between(300_000, 500_000) as usize;
+                self.world.write_bytes(self.pids()[writer], key, bytes);
             }
         }
     }
@@ -50,6 +66,13 @@ impl Deployment<'_> {
             self.start_copy();
             self.heal();
             self.check_recovery();
+        }
+
+        // The reports about a stranger must end with it.
+        if self.rng.chance(300_000)
+            && let Some(stranger) = self.strangers.pop()
+        {
+            self.world.kill(stranger);
         }
 
         self.choose_faults();
@@ -77,16 +100,27 @@ impl Deployment<'_> {
         if self.begins(Drill::LosePlayers) {
             self.lose_players();
             self.check_recovery();
+            self.continue_after_recovery();
         }
     }
 
     fn recover_group(&mut self) {
         if self.begins(Drill::Recovery) {
-            self.recover_from_first();
+            self.recover_from_one();
             self.choose_faults();
             self.start_one_at_a_time();
             self.suffer();
             self.check_recovery();
+            self.continue_after_recovery();
+        }
+    }
+
+    fn continue_after_recovery(&mut self) {
+        if self.rng.chance(500_000) {
+            self.change();
+        }
+        if self.rng.chance(200_000) {
+            self.end_with_loss();
         }
     }
 
@@ -97,9 +131,9 @@ impl Deployment<'_> {
         }
 
         if self.begins(Drill::Mistake) {
-            let excuses_second_group = self.make_mistake();
+            self.make_mistake();
             self.suffer();
-            self.check_reports(excuses_second_group);
+            self.check_reports();
         }
     }
 
@@ -111,7 +145,8 @@ impl Deployment<'_> {
     fn choose_faults(&mut self) {
         let half = self.rng.raw();
         let quarter = half & self.rng.raw();
-        self.faults = *self.rng.pick(&[quarter, half, half, u64::MAX]);
+        self.faults =
+            *self.rng.pick(&[0, quarter, quarter, half, half, half, half, u64::MAX, u64::MAX]);
     }
 
     fn suffer(&mut self) {

@@ -12,9 +12,10 @@ use super::folder::{Folder, Timing};
 use super::names::Names;
 use super::network::Host;
 use super::pid::Pid;
-use super::spec::{FolderId, Spec};
+use super::spec::{FolderId, ROUTER, Spec};
 use super::workload::{self, KEYS, VALUES};
 use super::world::{Subject, World};
+use crate::setup::Rng;
 use crate::setup::servers::Link;
 
 /// The longest time for which a world waits for anything.
@@ -24,7 +25,24 @@ impl World {
     /// Returns an address that no server has had.
     pub fn address(&mut self) -> String {
         self.addresses += 1;
-        format!("10.0.0.{}:7401", self.addresses)
+        format!("10.0.{}.{}:7401", 2 * (self.addresses / 256), self.addresses % 256)
+    }
+
+    /// Returns a new address of IPv4 or IPv6, a name, or a port that a router forwards.
+    pub(super) fn address_of_any_form(&mut self, rng: &mut Rng) -> String {
+        let socket = self.address();
+        let number = self.addresses;
+        match rng.below(6) {
+            0 => format!("[fd00::{number}]:7401"),
+            1 => format!("[fe80::{number}%2]:65535"),
+            2 => format!("{ROUTER}:{}", 20_000 + number),
+            3 => {
+                let name = format!("server-{number}.test:7401");
+                self.names().add_host(&name, socket);
+                name
+            }
+            _ => socket,
+        }
     }
 
     pub fn addresses<const N: usize>(&mut self) -> [String; N] {

@@ -23,6 +23,9 @@ pub struct Spec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FolderId(pub(super) usize);
 
+/// The public address of a router that forwards ports.
+pub(super) const ROUTER: &str = "203.0.113.1";
+
 impl Spec {
     /// Describes a server without a disk.
     #[must_use]
@@ -76,6 +79,16 @@ impl Spec {
         self.listen = target.to_owned();
         self.settings.listens_at = target.parse().ok();
         self.settings.is_forwarded = true;
+        self
+    }
+
+    /// Lets it listen on all interfaces if its address is a name or a forwarded port.
+    pub(super) fn with_socket_of_address(mut self) -> Self {
+        let settings = &mut self.settings;
+        settings.is_forwarded = settings.address.starts_with(ROUTER);
+        if settings.is_forwarded || settings.listens_at.is_none() {
+            settings.listens_at = "0.0.0.0:7401".parse().ok();
+        }
         self
     }
 

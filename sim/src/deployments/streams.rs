@@ -15,7 +15,17 @@ pub(super) struct Streams {
     received: BTreeMap<(Pid, Identity), Progress>,
     /// The envelopes since the network is known to lose none.
     watched: Option<Vec<Watched>>,
-    pub(super) error: Option<String>,
+    /// The receivers for which a proxy has swallowed frames, with the senders that they had then.
+    miscounted: BTreeSet<(Pid, Identity)>,
+    faults: Vec<Fault>,
+}
+
+/// An envelope that must not have arrived.
+#[derive(Debug)]
+struct Fault {
+    receiver: Pid,
+    envelope: Envelope,
+    was_sent: bool,
 }
 
 #[derive(Debug)]
@@ -54,11 +64,38 @@ impl Streams {
         let sent = self.sent.entry((from, envelope.to())).or_default();
         let progress = self.received.entry((pid, from)).or_default();
         if !progress.accept(sent, hash, envelope.may_overtake()) {
-            let fault = if sent.contains(&hash) { "twice or out of order" } else { "but not sent" };
-            let kind = envelope.kind();
-            self.error =
-                Some(format!("{kind} of {from} was received by process {} {fault}", pid.0));
+            let was_sent = sent.contains(&hash);
+            self.faults.push(Fault { receiver: pid, envelope: envelope.clone(), was_sent });
         }
+    }
+
+    /// Both ends of a stream then count differently, and its next connection repeats messages.
+    pub(super) fn on_swallowed(&mut self, receiver: Pid) {
+        self.miscounted.extend(self.sent.keys().map(|(sender, _)| (receiver, *sender)));
+    }
+
+    /// Returns a fault since the last call that has no excuse. A member that exists twice mixes two streams.
+    pub(super) fn take_fault(&mut self, forked: Option<NodeId>) -> Option<String> {
+        for Fault { receiver, envelope, was_sent } in std::mem::take(&mut self.faults) {
+            let from = envelope.from();
+            let is_mixed = forked == Some(from.peer.id) || forked == Some(envelope.to());
+            if was_sent && (is_mixed || self.miscounted.contains(&(receiver, from))) {
+                continue;
+            }
+
+            let fault = if was_sent { "twice or out of order" } else { "but not sent" };
+            let kind = envelope.kind();
+            return Some(format!(
+                "{kind} of {from} was received by process {} {fault}",
+                receiver.0
+            ));
+        }
+        None
+    }
+
+    /// Returns the number of envelopes that were sent to a node.
+    pub(super) fn sent_to(&self, id: NodeId) -> usize {
+        self.sent.iter().filter(|((_, to), _)| *to == id).map(|(_, hashes)| hashes.len()).sum()
     }
 
     /// From now on, the network loses no envelope.

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{Configuration, ProblemKind};
+use hamok::{Configuration, Problem, ProblemKind};
 
-use super::checks::{DURABLE, ONE_GROUP, READY};
+use super::causes::Cause;
+use super::checks::{COPIES, DURABLE, ONE_GROUP, READY, REPORTS};
 use super::deployment::Deployment;
 use super::pid::Pid;
 use super::workload::{KEYS, writer_of};
+use crate::setup::servers::Dialect;
 
 impl Deployment<'_> {
     /// All servers become ready in the same group as before, accept a write, and have all acknowledged keys.
@@ -23,6 +25,47 @@ impl Deployment<'_> {
 
         self.check_keys(&pids);
         self.check_strangers();
+        self.check_twins();
+        self.check_problems();
+        self.end_excuses(&pids);
+    }
+
+    /// Each problem that the server of a machine has logged has a cause.
+    pub(super) fn check_problems(&mut self) {
+        let lines = std::mem::take(&mut self.world.checks.lines);
+        // The clocks and the faults of a run with clients are further causes.
+        if self.world.fleet.is_some() {
+            return;
+        }
+
+        for line in lines.iter().filter(|line| self.supervised.contains(&line.pid)) {
+            let is_true = self.causes.explain(line, &self.plan) && line.has_right_level();
+            self.world.require(is_true, REPORTS, format_args!("no cause explains that {line}"));
+        }
+    }
+
+    /// A twin ends the checks of its group, so it needs a cause.
+    fn check_twins(&mut self) {
+        let has_twin =
+            self.group.is_some_and(|group| self.world.audit.forked_groups.contains(&group));
+        // A new server takes the id of a member that stays silent.
+        let inherits_ids = self.plan.dialect == Dialect::FirstRelease && !self.plan.has_disks;
+        self.world.require(!has_twin || inherits_ids, COPIES, "a member has existed twice");
+    }
+
+    /// Ends all causes of problems, except for strangers that still run.
+    pub(super) fn end_causes(&mut self) {
+        self.causes.end(self.world.now());
+        if !self.strangers.is_empty() {
+            self.causes.begin(Cause::Stranger);
+        }
+    }
+
+    fn end_excuses(&mut self, pids: &[Pid]) {
+        self.end_causes();
+
+        let seats = pids.iter().map(|pid| self.world.voters(*pid)).max().unwrap_or_default();
+        self.departures = self.departures.min(seats.saturating_sub(self.voters()));
 
         for machine in &mut self.machines {
             machine.has_bad_disk = false;
@@ -31,10 +74,15 @@ impl Deployment<'_> {
     }
 
     /// Each server is ready or reports a problem. If there are several groups, all their members report one.
-    pub(super) fn check_reports(&mut self, excuses_second_group: bool) {
+    pub(super) fn check_reports(&mut self) {
         self.pass(Duration::from_secs(5), true);
         self.settle(Self::concealment);
+        self.check_problems();
 
+        // No survivor can stop empty servers while it is disturbed, or sends no profile.
+        let is_hidden =
+            self.causes.is_present(Cause::Fault) || self.plan.dialect == Dialect::FirstRelease;
+        let excuses_second_group = self.causes.is_present(Cause::LostMajority) && is_hidden;
         let text = "servers have founded a second group, although they reached the first one";
         self.world.require(excuses_second_group || self.groups() <= 1, ONE_GROUP, text);
     }
@@ -78,10 +126,8 @@ impl Deployment<'_> {
         let Some(pid) = self.running(n) else { return Some("has not started".into()) };
         let status = self.world.status(pid);
 
-        // A stranger may be at a seed.
-        let is_true = |kind| kind == ProblemKind::SecondGroup && !self.strangers.is_empty();
         if let Some(problem) = &status.problem
-            && !is_true(problem.kind())
+            && !self.is_about_stranger(problem)
         {
             return Some(format!("reports: {problem}"));
         }
@@ -92,12 +138,10 @@ impl Deployment<'_> {
         let members = &status.configuration;
         let own = status.identity.peer;
         let is_voter = self.machines[n].is_voter;
-        // The learner that recovers a lobby is its first voter.
-        let may_have_recovered = !is_voter && self.group.is_none();
 
         if !members.contains(own) || members.is_joint() {
             Some(format!("has {members}"))
-        } else if members.is_voter(own) != is_voter && !may_have_recovered {
+        } else if members.is_voter(own) != is_voter {
             Some(format!("has its role in {members}"))
         } else if members.members().any(|(_, member)| member.metadata.is_empty()) {
             Some("lacks addresses".into())
@@ -108,6 +152,18 @@ impl Deployment<'_> {
         } else {
             None
         }
+    }
+
+    /// A stranger may be at a seed. The problem then has its address and its group.
+    fn is_about_stranger(&self, problem: &Problem) -> bool {
+        let is_named = |pid: &Pid| {
+            let address = &self.world.processes[pid.0].address;
+            let group = self.world.status(*pid).group;
+            group.is_some_and(|group| {
+                problem.to_string().contains(&format!("at {address} belongs to group {group}"))
+            })
+        };
+        problem.kind() == ProblemKind::SecondGroup && self.strangers.iter().any(is_named)
     }
 
     /// Returns the address of a member for which a process, or its configuration, has another one.
@@ -133,11 +189,19 @@ impl Deployment<'_> {
     /// Returns what a machine fails to report.
     fn concealment(&self, n: usize) -> Option<String> {
         let Some(pid) = self.running(n) else { return Some("has not started".into()) };
-        if self.world.logged_problem(pid).is_some() {
-            return None;
+        let status = self.world.status(pid);
+        if let Some(problem) = self.world.logged_problem(pid) {
+            // A server that works must report the other group, and nothing else.
+            let works = status.ready && status.leader.is_some();
+            let is_split = self.groups() > 1 && problem.kind() == ProblemKind::SecondGroup;
+            let is_true = !works
+                || is_split
+                || self.is_about_stranger(&problem)
+                || self.causes.is_present(Cause::Copy)
+                || self.plan.dialect == Dialect::FirstRelease;
+            return (!is_true).then(|| format!("works, but reports: {problem}"));
         }
 
-        let status = self.world.status(pid);
         if !status.ready || status.leader.is_none() {
             Some("is not ready, and reports nothing".into())
         } else if self.groups() > 1 {

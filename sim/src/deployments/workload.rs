@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hamok::{GroupId, Lock, Map};
+use hamok::{GroupId, Lock, Map, NodeId};
 use hamok_app::LockGuard;
 use hamok_server::Handle;
 
@@ -29,6 +29,7 @@ pub(super) struct Ledger {
 
 #[derive(Debug)]
 pub(super) struct HeldLock {
+    pub(super) id: NodeId,
     pub(super) group: Option<GroupId>,
     pub(super) guard: LockGuard,
 }
@@ -77,8 +78,9 @@ async fn write(node: Handle, pid: Pid, ledger: Rc<RefCell<Ledger>>, mut rng: Rng
 async fn lock(node: Handle, pid: Pid, ledger: Rc<RefCell<Ledger>>, mut rng: Rng) {
     while !node.is_replaced() {
         if let Ok(guard) = node.lock(&TURN, ()).await {
-            let group = node.status().group;
-            ledger.borrow_mut().guards.insert(pid, HeldLock { group, guard });
+            let status = node.status();
+            let held = HeldLock { id: status.identity.peer.id, group: status.group, guard };
+            ledger.borrow_mut().guards.insert(pid, held);
             node.sleep(Duration::from_millis(rng.magnitude(500, 16_000))).await;
             ledger.borrow_mut().guards.remove(&pid);
         }

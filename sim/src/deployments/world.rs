@@ -337,10 +337,10 @@ impl World {
 
     fn check_step(&mut self, pid: Pid, is_idle: bool) {
         let process = &self.processes[pid.0];
-        let has_swallowed = self.network.hosts[process.host].damage.has_swallowed;
+        let has_swallowed = self.network.hosts[process.host].damage.take_swallowed();
         let verdicts = [
             self.checks.check_limits(self.network.now, pid, is_idle, process),
-            self.checks.check_streams(has_swallowed),
+            self.checks.check_streams(pid, has_swallowed),
             self.checks.check_guards(&self.processes),
         ];
         for verdict in verdicts {

@@ -30,6 +30,10 @@ pub(super) struct Audit {
     nodes: BTreeMap<Pid, Node>,
     /// They remain after their end, since their messages may still arrive.
     twins: Vec<Identity>,
+    /// The groups that have exchanged a message with a twin.
+    pub(super) forked_groups: BTreeSet<GroupId>,
+    /// The first process of each group.
+    pub(super) founders: BTreeMap<GroupId, Pid>,
     /// Lines for the trace of the run.
     pub(super) notes: Vec<String>,
     /// The codes of the invariants that are switched off.
@@ -181,6 +185,7 @@ impl Audit {
         let Node { identity, is_copy, .. } = *node;
         let Past { start, traces } = node.past.clone().expect("it has no group yet");
 
+        self.founders.entry(id).or_insert(pid);
         if let Entry::Vacant(entry) = self.groups.entry(id)
             && entry.insert(Group::new(&start, &self.unchecked)).is_none()
         {
@@ -213,6 +218,7 @@ impl Audit {
             && received(step).any(|envelope| is_twin || self.twins.contains(&envelope.from()))
             && let Some(Some(_)) = self.groups.insert(id, None)
         {
+            self.forked_groups.insert(id);
             self.notes
                 .push(format!("a member of group {id} exists twice, so it is no longer checked"));
         }

@@ -1,6 +1,7 @@
 //! Whole servers in simulated time: with service names, copied folders, reused addresses and bad networks.
 
 mod addresses;
+mod audit;
 mod copies;
 mod founding;
 mod links;

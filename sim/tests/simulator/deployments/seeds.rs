@@ -1,6 +1,6 @@
 //! Random deployments.
 
-use hamok_sim::deployments::{Scenario, run, simulate};
+use hamok_sim::deployments::{Scenario, simulate};
 use hamok_sim::reports::Picture;
 use hamok_sim::{Report, Schedule, Settings, Simulation, shrink};
 
@@ -28,44 +28,6 @@ fn another_seed_gives_another_run() {
     let hash =
         |seed| simulate(simulation(Scenario::Deployments, seed, 100), false).report.trace_hash;
     assert_ne!(hash(1), hash(2));
-}
-
-#[test]
-fn a_term_that_a_start_has_only_read_from_the_cache_may_be_lost() {
-    let run = run(Scenario::Deployments, 462, false);
-    assert_eq!(run.violation, None);
-    assert!(
-        run.trace.contains("has stopped: data/log: input/output error"),
-        "the seed has changed"
-    );
-}
-
-#[test]
-fn the_checkers_know_the_restart_of_a_member_that_has_not_stored_its_group() {
-    let run = run(Scenario::Deployments, 12_010_797, false);
-    assert_eq!(run.violation, None);
-
-    let waits = "process 7 at 10.0.0.3:7401  Waiting: waiting for the lobby to elect a leader";
-    assert!(run.trace.contains(waits), "the seed has changed");
-}
-
-#[test]
-fn the_checkers_know_a_restart_whose_first_message_arrives_after_its_end() {
-    let run = run(Scenario::Deployments, 12_610_312, false);
-    assert_eq!(run.violation, None);
-
-    let ends = "36.333  process 20 at 10.0.0.1:7401  loses power";
-    assert!(run.trace.contains(ends), "the seed has changed");
-}
-
-#[test]
-fn the_calls_of_the_copy_of_an_only_voter_are_not_those_of_its_group() {
-    let run = run(Scenario::Deployments, 12_001_801, false);
-    assert_eq!(run.violation, None);
-
-    for part in ["Plan { size: 1,", "the operator: copies"] {
-        assert!(run.trace.contains(part), "the seed has changed");
-    }
 }
 
 #[test]
