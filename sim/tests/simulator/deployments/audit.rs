@@ -35,6 +35,7 @@ fn loses_cached_term(seed: u64) -> bool {
     let cached = world.status(second).term;
     world.cut_power(second, MS);
     let third = world.start(spec());
+    world.run_for(SECOND);
     world.finish();
     world.status(third).term < cached
 }
@@ -48,14 +49,19 @@ fn the_checkers_know_the_restart_of_a_member_that_has_not_stored_its_group() {
 
 #[test]
 fn the_checkers_know_a_restart_whose_first_message_arrives_after_its_end() {
-    let world = &mut World::new(1);
-    let (leader, restarted) = restart_holder_without_group(world);
+    // A message takes 50 ms. So in the first run that sends one, it arrives after the end.
+    for milliseconds in (0..1_500).step_by(30) {
+        let world = &mut World::new(1);
+        let (leader, restarted) = restart_holder_without_group(world);
+        world.run_for(milliseconds * MS);
+        assert_eq!(world.status(restarted).group, None);
 
-    // A handshake takes two round trips, and the first message half of one.
-    world.run_for(230 * MS);
-    assert_eq!(world.status(restarted).group, None);
-    world.kill(restarted);
-    assert!(time_to_lock(world, leader) < 2 * SECOND);
+        world.kill(restarted);
+        if time_to_lock(world, leader) < 2 * SECOND {
+            return;
+        }
+    }
+    panic!("no message has ended the first run");
 }
 
 /// Returns a leader, and the second run of a member whose first run has a lock.
