@@ -2,7 +2,7 @@
 
 use crate::types::Sequential;
 
-/// Identifies a connection. The adapter chooses it for a gateway, and a client counts its own.
+/// Identifies a connection. A client and a gateway each count their own, so no id occurs twice.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ConnectionId(pub(super) u64);
 

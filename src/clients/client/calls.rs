@@ -268,6 +268,29 @@ impl Calls {
         }
     }
 
+    /// Checks that each counter and each list matches the pending calls, unless there are many.
+    #[cfg(debug_assertions)]
+    pub(super) fn assert_sums(&self) {
+        if self.pending.len() > 64 {
+            return;
+        }
+
+        let count = |is_counted: fn(&Pending) -> bool| {
+            self.pending.iter().filter(|(_, call)| is_counted(call)).count()
+        };
+        assert_eq!(self.numbered.len(), count(|call| call.sequence().is_some()));
+        assert_eq!(self.held.len(), count(|call| call.sequence().is_some() && !call.is_sent));
+        assert_eq!(
+            self.sent_others,
+            count(|call| call.class != Class::Command && call.is_sent) as u64
+        );
+        assert_eq!(self.opening_for.iter().len(), count(|call| call.class == Class::Opening));
+
+        for id in self.others.iter().chain(&self.closing) {
+            assert!(self.pending.get(id).is_some(), "an ended call is listed");
+        }
+    }
+
     fn cancel(&mut self, request: RequestId, outbox: &mut Outbox) {
         let found = self.pending.iter().find(|(_, pending)| pending.request == Some(request));
         if let Some((&id, _)) = found {

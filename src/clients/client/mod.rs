@@ -145,6 +145,8 @@ impl Client {
         self.report_locks(now);
         self.outbox.end_frame();
         outputs.append(&mut self.outbox.outputs);
+        #[cfg(debug_assertions)]
+        self.calls.assert_sums();
 
         if self.is_confirmed {
             next_step = next_step.min(self.certainty.until);

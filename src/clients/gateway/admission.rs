@@ -14,9 +14,13 @@ use crate::interface::Denial;
 use crate::protocol::Goodbye;
 
 impl Gateway {
-    pub(super) fn on_opened(&mut self, id: ConnectionId) {
-        self.remove(id);
-        let connection = Connection { heard_at: self.now, ..Connection::default() };
+    pub(super) fn on_opened(&mut self, number: u64) {
+        self.on_closed(number);
+        let id = self.last_id.next();
+        self.last_id = id;
+        self.ids.insert(number, id);
+
+        let connection = Connection { number, heard_at: self.now, ..Connection::default() };
         self.connections.insert(id, Box::new(connection));
         self.anonymous.insert((self.now, id));
 
@@ -30,19 +34,26 @@ impl Gateway {
 
     /// Passes waiting tokens to the program.
     pub(super) fn check_tokens(&mut self) {
-        while self.tokens.in_progress < MAX_CHECKS
-            && let Some(Token { connection, text }) = self.tokens.waiting.pop_front()
+        while self.tokens.in_progress.len() < MAX_CHECKS
+            && let Some(Token { connection: id, text }) = self.tokens.waiting.pop_front()
         {
-            if self.connections.contains_key(&connection) {
-                self.tokens.in_progress += 1;
-                self.outputs.push(GatewayOutput::Authenticate(connection.0, text));
+            let Some(connection) = self.connections.get(&id) else { continue };
+            let number = connection.number;
+
+            if self.tokens.in_progress.contains_key(&number) {
+                // The two results could not be distinguished, so it might get the rights of the former connection.
+                self.close(id, Goodbye::Unavailable);
+            } else {
+                self.tokens.in_progress.insert(number, id);
+                self.outputs.push(GatewayOutput::Authenticate(number, text));
             }
         }
     }
 
-    pub(super) fn on_authenticated(&mut self, id: ConnectionId, rights: Option<Rights>) {
+    pub(super) fn on_authenticated(&mut self, number: u64, rights: Option<Rights>) {
         // The adapter may return a result that was not asked for.
-        self.tokens.in_progress = self.tokens.in_progress.saturating_sub(1);
+        let asked = self.tokens.in_progress.remove(&number);
+        let Some(id) = asked.or_else(|| self.ids.get(&number).copied()) else { return };
 
         match self.admit(id, rights) {
             Ok(()) => self.wake(id, Turn::AtOnce),

@@ -17,6 +17,8 @@ use crate::types::{Bytes, Index, Name, SortedMap};
 
 #[derive(Debug, Default)]
 pub(super) struct Connection {
+    /// Its number in the inputs and outputs of the gateway.
+    pub(super) number: u64,
     pub(super) stage: Stage,
     /// When its last frame arrived, or else when it was opened.
     pub(super) heard_at: Duration,

@@ -70,6 +70,10 @@ pub struct Gateway {
     request_timeout: Ticks,
     max_entry_bytes: u64,
     connections: SortedMap<ConnectionId, Box<Connection>>,
+    /// The open connections by the adapter's numbers. Pending work has the id, so it never reaches a later
+    /// connection with the same number.
+    ids: SortedMap<u64, ConnectionId>,
+    last_id: ConnectionId,
     /// The connections that are not admitted, by the time at which they were opened.
     anonymous: SortedSet<(Duration, ConnectionId)>,
     tokens: TokenChecks,
@@ -200,6 +204,8 @@ impl Gateway {
             request_timeout: config.request_timeout,
             max_entry_bytes: config.max_entry_bytes,
             connections: SortedMap::new(),
+            ids: SortedMap::new(),
+            last_id: ConnectionId::default(),
             anonymous: SortedSet::new(),
             tokens: TokenChecks::default(),
             owners: SortedMap::new(),
@@ -224,13 +230,19 @@ impl Gateway {
     pub fn accept(&mut self, now: Duration, input: GatewayInput) {
         self.now = now;
         match input {
-            GatewayInput::Opened(id) => self.on_opened(ConnectionId(id)),
-            GatewayInput::Received(id, frame) => self.on_received(ConnectionId(id), frame),
-            GatewayInput::Sent(id) => self.on_sent(ConnectionId(id)),
-            GatewayInput::Closed(id) => self.remove(ConnectionId(id)),
-            GatewayInput::Authenticated(id, rights) => {
-                self.on_authenticated(ConnectionId(id), rights)
+            GatewayInput::Opened(number) => self.on_opened(number),
+            GatewayInput::Received(number, frame) => {
+                if let Some(&id) = self.ids.get(&number) {
+                    self.on_received(id, frame);
+                }
             }
+            GatewayInput::Sent(number) => {
+                if let Some(&id) = self.ids.get(&number) {
+                    self.on_sent(id);
+                }
+            }
+            GatewayInput::Closed(number) => self.on_closed(number),
+            GatewayInput::Authenticated(number, rights) => self.on_authenticated(number, rights),
             GatewayInput::Disconnect(user) => self.disconnect_user(user),
         }
     }
@@ -343,9 +355,8 @@ impl Gateway {
 
     /// Ends a connection, and sends the reason to its client.
     fn close(&mut self, id: ConnectionId, reason: Goodbye) {
-        if !self.connections.contains_key(&id) {
-            return;
-        }
+        let Some(connection) = self.connections.get(&id) else { return };
+        let number = connection.number;
         self.remove(id);
 
         if reason == Goodbye::TooSlow {
@@ -355,11 +366,17 @@ impl Gateway {
         }
 
         let frame = self.encode(&ToClient::Bye(reason.clone()));
-        self.outputs.push(GatewayOutput::Send(id.0, frame));
-        self.outputs.push(GatewayOutput::Close(id.0, reason));
+        self.outputs.push(GatewayOutput::Send(number, frame));
+        self.outputs.push(GatewayOutput::Close(number, reason));
     }
 
-    /// Forgets a connection. The lists of waiting connections may keep its number.
+    fn on_closed(&mut self, number: u64) {
+        if let Some(&id) = self.ids.get(&number) {
+            self.remove(id);
+        }
+    }
+
+    /// Forgets a connection. The lists of waiting connections may keep its id.
     fn remove(&mut self, id: ConnectionId) {
         let Some(mut connection) = self.connections.remove(&id) else { return };
 
@@ -367,6 +384,7 @@ impl Gateway {
         connection.room.on_closed(pool);
         self.status.waiting_bytes -= connection.queue.share();
 
+        self.ids.remove(&connection.number);
         self.anonymous.remove(&(connection.heard_at, id));
         for follow in &connection.follows {
             self.routes.remove(follow, id);

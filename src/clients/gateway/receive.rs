@@ -271,7 +271,7 @@ mod tests {
         let tick = Duration::from_millis(50);
         let mut gateway = Gateway::new(GatewaySettings::default(), &config, tick);
         let id = ConnectionId(1);
-        gateway.on_opened(id);
+        gateway.on_opened(1);
         gateway.connections.get_mut(&id).unwrap().stage = Stage::Open;
 
         let method = Lenient(Some(Method::OpenOwnSession));

@@ -309,4 +309,4 @@ const MAX_LIMITED_LOAD: Load = Load { requests: 512, bytes: 4 << 20 };
 const MAX_RENEWALS: u64 = 512;
 
 /// More than a renewal counts against the limits of the node.
-const RENEWAL_BYTES: u64 = 16;
+pub(super) const RENEWAL_BYTES: u64 = 16;

@@ -76,8 +76,6 @@ impl Room {
     }
 
     pub(super) fn release(&mut self, reserved: u64, pool: &mut Pool) {
-        // An adapter may have given the number of a closed connection to this one.
-        let reserved = reserved.min(self.reserved);
         self.reserved -= reserved;
         pool.free(reserved);
     }

@@ -27,8 +27,11 @@ impl Routes {
     pub(super) fn count(&self) -> u64 {
         let mut count = 0;
         for lengths in self.followers.values() {
+            assert!(!lengths.is_empty(), "a collection without followers is listed");
             for prefixes in lengths.values() {
+                assert!(!prefixes.is_empty(), "a length without followers is listed");
                 for followers in prefixes.values() {
+                    assert!(!followers.is_empty(), "a prefix without followers is listed");
                     count += followers.len() as u64;
                 }
             }

@@ -1,8 +1,10 @@
-//! Checks in debug builds that each counter of a gateway equals the sum of what it counts.
+//! Checks in debug builds that each counter of a gateway equals the sum of what it counts, and that its lists
+//! are complete. So all counters are zero at rest.
 
 use super::Gateway;
 use super::access::Tier;
-use super::requests::{CallKind, Loads, Purpose};
+use super::connection::{Stage, Turn};
+use super::requests::{CallKind, Load, Loads, Purpose, RENEWAL_BYTES};
 
 impl Gateway {
     /// Takes linear time, so it skips a gateway with many connections.
@@ -15,7 +17,50 @@ impl Gateway {
         self.assert_pending_requests();
         self.assert_room();
         self.assert_users();
+        self.assert_lists();
+    }
+
+    /// A connection that is missing from a list would wait for ever.
+    fn assert_lists(&self) {
+        let mut anonymous = 0;
+        let mut follows = 0;
+        for (id, connection) in &self.connections {
+            assert_eq!(self.ids.get(&connection.number), Some(id), "the number of a connection");
+            anonymous += usize::from(connection.stage < Stage::Admitted);
+            follows += connection.follows.len() as u64;
+
+            let turns = self.requests.turns(connection.access.tier());
+            let inbox = &connection.inbox;
+            assert!(
+                inbox.calls.is_empty()
+                    || turns.callers.contains(id)
+                    || turns.pool.poppers.contains(id),
+                "calls wait without a turn"
+            );
+            assert!(
+                inbox.reads.is_empty()
+                    || turns.readers.contains(id)
+                    || turns.pool.readers.contains(id),
+                "reads wait without a turn"
+            );
+            assert!(
+                (connection.turn == Turn::Never && !connection.queue.is_sending())
+                    || connection.writing_since.is_some()
+                    || self.due.contains(id)
+                    || self.batch.connections.contains(id),
+                "an update waits without a turn"
+            );
+        }
+
+        assert_eq!(self.ids.len(), self.connections.len(), "numbers of connections");
+        assert_eq!(self.anonymous.len(), anonymous, "anonymous connections");
         assert_eq!(self.routes.len(), self.routes.count(), "follows");
+        // A trusted client may resume with the same follow twice.
+        assert!(self.routes.len() <= follows, "routes outlast their follows");
+        for (lease, id) in &self.owners {
+            let owned = self.connections.get(id).and_then(|connection| connection.lease);
+            assert_eq!(owned, Some(*lease), "the owner of a lease");
+        }
     }
 
     fn assert_waiting_bytes(&self) {
@@ -35,44 +80,64 @@ impl Gateway {
         let mut trusted = Loads::default();
         let mut limited = Loads::default();
         let mut renewals = 0;
+        let mut shared_reads = 0;
+        let mut total = Load::default();
         for (_, purpose) in self.requests.pending.iter() {
+            total.requests += 1;
             match purpose {
-                Purpose::Call(call) => match call.tier {
-                    Tier::Trusted => trusted.add(&call.demand),
-                    Tier::Limited => limited.add(&call.demand),
-                },
-                Purpose::Renewal(_) => renewals += 1,
-                Purpose::Cancellation | Purpose::SharedRead(_) => {}
+                Purpose::Call(call) => {
+                    total.bytes += call.demand.bytes;
+                    match call.tier {
+                        Tier::Trusted => trusted.add(&call.demand),
+                        Tier::Limited => limited.add(&call.demand),
+                    }
+                }
+                Purpose::Renewal(_) => {
+                    total.bytes += RENEWAL_BYTES;
+                    renewals += 1;
+                }
+                Purpose::SharedRead(_) => shared_reads += 1,
+                Purpose::Cancellation => {}
             }
         }
 
+        assert_eq!(self.requests.load(), total, "the load of the node");
+        assert_eq!(u64::from(self.requests.is_reading), shared_reads, "shared reads");
         assert_eq!(self.requests.turns(Tier::Trusted).loads, trusted, "calls of trusted clients");
         assert_eq!(self.requests.turns(Tier::Limited).loads, limited, "calls of limited clients");
         assert_eq!(self.requests.renewals, renewals, "pending renewals");
     }
 
     fn assert_room(&self) {
-        let mut used = 0;
-        let mut reserved = 0;
-        for connection in self.connections.values() {
-            used += connection.room.used();
-            reserved += connection.room.used() - connection.room.unwritten();
+        for tier in Tier::ALL {
+            let of_tier =
+                self.connections.values().filter(|connection| connection.access.tier() == tier);
+            let used: u64 = of_tier.map(|connection| connection.room.used()).sum();
+            assert_eq!(self.requests.turns(tier).pool.used(), used, "room for results");
         }
 
-        // If an adapter reuses the number of a connection, a result may be counted for the other tier.
-        let pooled: u64 = Tier::ALL.iter().map(|&tier| self.requests.turns(tier).pool.used()).sum();
-        assert_eq!(pooled, used, "room for results");
+        let mut reserved = 0;
+        for connection in self.connections.values() {
+            reserved += connection.room.used() - connection.room.unwritten();
+            assert!(
+                connection.room.unwritten() == 0
+                    || connection.queue.bytes() > 0
+                    || connection.writing_since.is_some(),
+                "written results take room"
+            );
+        }
 
         // A closed connection frees its room while its pops are still pending.
         let mut for_pops = 0;
         for (_, purpose) in self.requests.pending.iter() {
             if let Purpose::Call(call) = purpose
                 && let CallKind::Pop(reservation) = &call.kind
+                && self.connections.contains_key(&call.connection)
             {
                 for_pops += reservation.bytes;
             }
         }
-        assert!(reserved <= for_pops, "{reserved} bytes are reserved for pops of {for_pops}");
+        assert_eq!(reserved, for_pops, "room for pops");
     }
 
     fn assert_users(&self) {

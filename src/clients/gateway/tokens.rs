@@ -5,11 +5,13 @@ use alloc::string::String;
 use core::time::Duration;
 
 use crate::clients::ids::ConnectionId;
+use crate::types::SortedMap;
 
 #[derive(Debug, Default)]
 pub(super) struct TokenChecks {
     pub(super) waiting: VecDeque<Token>,
-    pub(super) in_progress: usize,
+    /// By the adapter's numbers. A connection stays listed if it ends.
+    pub(super) in_progress: SortedMap<u64, ConnectionId>,
     /// The users that were disconnected while a check may have been in progress.
     revocations: VecDeque<Revocation>,
 }

@@ -132,7 +132,7 @@ impl Gateway {
 
         if let Some(frame) = frame {
             connection.writing_since = Some(self.now);
-            self.outputs.push(GatewayOutput::Send(id.0, frame));
+            self.outputs.push(GatewayOutput::Send(connection.number, frame));
         } else if connection.queue.is_sending() {
             self.due.push_back(id);
         }
