@@ -98,7 +98,10 @@ impl<'a> Deployment<'a> {
     ) -> Self {
         world.note(format_args!("{plan:?}"));
         world.set_links(|link| *link = plan.link);
-        world.run_workload();
+        // Clients bring their own workload.
+        if world.fleet.is_none() {
+            world.run_workload();
+        }
 
         let has_mixed_addresses = world.fleet.is_none() && rng.chance(400_000);
         let mut deployment = Self {

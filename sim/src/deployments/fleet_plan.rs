@@ -7,6 +7,7 @@ use hamok::clients::GatewaySettings;
 
 use crate::deployments::spec::Spec;
 use crate::setup::Rng;
+use crate::setup::servers::{Scenario, ServerSetup};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FleetPlan {
@@ -14,6 +15,11 @@ pub(super) struct FleetPlan {
     pub(super) is_mild: bool,
     /// No server forgets a change, so no client may get contents again.
     pub(super) has_whole_history: bool,
+    /// Some gateways have room for only a few changes.
+    pub(super) has_small_buffers: bool,
+    pub(super) has_large_values: bool,
+    /// The operator adds, removes, moves or wipes a server.
+    pub(super) changes_members: bool,
     pub(super) has_short_sessions: bool,
     /// The clocks of the clients are as slow, and those of the servers as fast, as locks allow.
     pub(super) has_skew: bool,
@@ -24,11 +30,18 @@ pub(super) struct FleetPlan {
 }
 
 impl FleetPlan {
-    pub(super) fn draw(rng: &mut Rng, has_short_log: bool) -> Self {
+    pub(super) fn draw(rng: &mut Rng, setup: ServerSetup) -> Self {
         let is_mild = rng.chance(150_000);
+        let changes_members = !is_mild && rng.chance(350_000);
+        let has_whole_history =
+            !setup.deployment.has_short_log && !changes_members && rng.chance(900_000);
+
         Self {
             is_mild,
-            has_whole_history: !has_short_log && rng.chance(700_000),
+            has_whole_history,
+            has_small_buffers: !has_whole_history && rng.chance(600_000),
+            has_large_values: setup.scenario == Scenario::Clients && rng.chance(100_000),
+            changes_members,
             has_short_sessions: rng.chance(250_000),
             has_skew: !is_mild && rng.chance(400_000),
             latency: *rng.pick(&[1_000, 20_000, 150_000]),
@@ -39,9 +52,17 @@ impl FleetPlan {
     pub(super) fn configure(&self, config: &mut Config) {
         config.sessions.window = self.window;
         config.max_pending_requests = config.max_pending_requests.min(self.window);
-        if self.has_short_sessions {
-            config.sessions.lifetime_entries = 60;
-        }
+        config.sessions.lifetime_entries = self.session_lifetime();
+    }
+
+    /// Returns the number of log entries for which an unused session lasts.
+    pub(super) fn session_lifetime(&self) -> u64 {
+        if self.has_short_sessions { 60 } else { 1_000_000 }
+    }
+
+    /// Returns the speed of the fastest clock of a server, in thousandths.
+    pub(super) fn fastest_server(&self) -> u32 {
+        if self.has_skew { 1_300 } else { 1_050 }
     }
 
     /// The servers of one group have different settings.
@@ -50,14 +71,17 @@ impl FleetPlan {
         if !self.is_mild {
             gateway.lease_time = Duration::from_secs(*rng.pick(&[3, 3, 4, 9]));
         }
+        if self.has_small_buffers {
+            gateway.max_waiting_bytes = *rng.pick(&[1_500, 1_500, 1 << 20]);
+            gateway.max_total_waiting_bytes = *rng.pick(&[6_000, 1 << 20, 1 << 20]);
+        }
         if !self.has_whole_history {
-            gateway.max_waiting_bytes = *rng.pick(&[1_500, 1 << 20]);
             spec.settings.history_bytes = Some(*rng.pick(&[0, 3_000, 1 << 20]));
         }
         spec.settings.clients = Some(gateway);
 
         if self.has_skew {
-            spec.speed = 1_300;
+            spec.speed = self.fastest_server();
         }
     }
 }

@@ -151,13 +151,16 @@ impl Plan {
 
     pub(super) fn for_clients(self) -> Self {
         let size = self.size.min(3);
+        let is_lobby = self.seeds == Seeds::Invitation;
+        // A ping must get through the group in a fifth of the shortest lease.
+        let round_trip = self.link.round_trip.min(Duration::from_millis(100));
         Self {
             size,
-            seeds: Seeds::All,
+            seeds: if is_lobby { Seeds::Invitation } else { Seeds::All },
             max_servers: size,
-            has_disks: true,
             dialect: Dialect::Current,
-            is_game: false,
+            is_game: is_lobby,
+            link: Link { round_trip, jitter: self.link.jitter.min(round_trip / 8), ..self.link },
             ..self
         }
     }

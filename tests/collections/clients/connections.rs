@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use hamok::clients::{ClientInput, GatewayInput, GatewayOutput, Goodbye};
+use hamok::clients::{ClientInput, GatewayInput, GatewayOutput, Goodbye, Rights};
 use hamok::{Bytes, Collection, Map, ProblemKind, Ticks};
 use proptest::prelude::{any, prop, proptest};
 
-use super::{LEASE, World, patient};
+use super::{LEASE, Member, World, patient};
 
 const BLOBS: Map<u8, String> = Map::new("blobs");
 
@@ -236,4 +236,32 @@ fn tokens_that_wait_for_their_check_keep_nobody_out() {
     gateway.accept(world.now + super::TICK, GatewayInput::Opened(108));
     gateway.flush(world.now + super::TICK, node, &mut outputs);
     assert!(outputs.contains(&GatewayOutput::Close(100, Goodbye::Overloaded)), "{outputs:?}");
+}
+
+#[test]
+fn a_connection_with_a_reused_number_gets_neither_former_replies_nor_former_rights() {
+    let mut world = World::new();
+    let client = world.client(1);
+    let number = world.link(client);
+    world.members[1].is_isolated = true;
+    world.request(client, hamok::sync());
+    world.clients[client].is_paused = true;
+
+    world.members[1].gateway.accept(world.now, GatewayInput::Opened(number));
+    world.members[1].is_isolated = false;
+    world.advance(60);
+    let Member { gateway, node, .. } = &mut world.members[1];
+    assert_eq!(gateway.status().clients, 1);
+    assert_eq!(gateway.status().waiting_bytes, 0);
+
+    let mut outputs = Vec::new();
+    gateway.accept(world.now, GatewayInput::Received(number, HELLO.into()));
+    gateway.flush(world.now, node, &mut outputs);
+    gateway.accept(world.now, GatewayInput::Opened(number));
+    gateway.accept(world.now, GatewayInput::Received(number, HELLO.into()));
+    gateway.accept(world.now, GatewayInput::Authenticated(number, Some(Rights::trusted("first"))));
+    gateway.flush(world.now, node, &mut outputs);
+
+    let check = GatewayOutput::Authenticate(number, "token".into());
+    assert_eq!(outputs, [check.clone(), check], "the second connection gets no welcome");
 }

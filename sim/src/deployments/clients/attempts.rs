@@ -39,7 +39,7 @@ struct Demand {
 }
 
 /// Sends any bytes, and states no shape.
-enum Raw {}
+pub(super) enum Raw {}
 
 impl Attempts {
     pub(super) fn new(mut actor: Actor, user: Option<usize>) -> Self {

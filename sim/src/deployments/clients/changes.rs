@@ -16,6 +16,7 @@ use crate::setup::Rng;
 /// Each change adds one to a value.
 pub(super) const COUNTS: Map<u64, i64> = Map::new("counts");
 pub(super) const ROOMS: Map<(u64, u64), u64> = Map::new("rooms");
+pub(super) const FILES: Map<u64, String> = Map::new("files");
 pub(super) const LINE: Queue<u64> = Queue::new("line");
 pub(super) const PROFILE: Record<()> = Record::new("profile");
 pub(super) const PASSES: Leases<u64> = Leases::new("passes");
@@ -27,6 +28,17 @@ static FIELDS: [Field<u64>; 2] = [Field::new("one"), Field::new("other")];
 pub(super) async fn write(mut actor: Actor) {
     while actor.pause(30, 3_000).await {
         if actor.rng.chance(350_000) { count(&mut actor).await } else { change(&mut actor).await }
+    }
+}
+
+/// Writes, reads and follows values that need several frames together, or alone.
+pub(super) async fn write_files(mut actor: Actor) {
+    drop(actor.node.retry(FILES.follow()).await);
+    while actor.pause(2_000, 12_000).await {
+        let key = actor.rng.between(0, 1);
+        let text = "x".repeat(actor.rng.magnitude(10_000, 90_000) as usize);
+        drop(actor.node.call(FILES.set(key, text)).await);
+        drop(actor.node.call(FILES.read(1 - key)).await);
     }
 }
 

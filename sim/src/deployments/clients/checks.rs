@@ -7,10 +7,10 @@ use hamok::clients::Goodbye;
 use hamok::{Collection, JobState, Leases, Node, ViewError};
 
 use super::actor::{JobAttempt, Owner, SEAT};
-use super::changes::{COUNTS, LINE, PASSES, PROFILE, ROOM_COUNT, ROOMS};
+use super::changes::{COUNTS, FILES, LINE, PASSES, PROFILE, ROOM_COUNT, ROOMS};
 use super::fleet::Fleet;
 use super::permits::{FORGER, MAIL, NOTES, notes};
-use super::rules::{BOUNDED, EXCLUSIVE, KEEPS, VIEWS};
+use super::rules::{BOUNDED, CAUSES, EXCLUSIVE, KEEPS, VIEWS};
 use super::workload::WORK;
 use crate::deployments::pid::Pid;
 use crate::deployments::world::World;
@@ -20,14 +20,22 @@ const CLIENT_LEASES: Leases<()> = Leases::new("\0clients");
 impl Fleet {
     pub(super) fn check_server(&mut self, world: &mut World, pid: Pid) {
         let Some(server) = &world.processes[pid.0].server else { return };
-        let Some(runner) = server.runner() else { return };
-        let status = server.clients().unwrap_or_default();
+        let gateway = self.gateways.entry(pid).or_default();
+        let Some((runner, status)) = server.runner().zip(server.clients()) else {
+            return gateway.on_step_without_gateway();
+        };
 
         let node = runner.node();
-        let applied = node.status().applied;
+        let of_node = node.status();
+        let applied = of_node.applied;
         let is_latest = self.views.last_key_value().is_none_or(|(last, _)| *last < applied);
         self.views.entry(applied).or_insert_with(|| node.view());
         drop(node);
+
+        let verdict = gateway.check_step(world.now(), &of_node, status);
+        world.judge(
+            verdict.map_err(|text| CAUSES.violated(None, format!("process {} {text}", pid.0))),
+        );
 
         let stores_nothing = status.leases == 0 && status.follows == 0 && status.waiting_bytes == 0;
         let is_bounded = status.clients > 0 || stores_nothing;
@@ -70,6 +78,27 @@ impl Fleet {
         }
     }
 
+    /// Checks the cause for which a gateway ends a connection.
+    pub(super) fn check_closing(
+        &mut self,
+        world: &mut World,
+        pid: Pid,
+        id: usize,
+        reason: &Goodbye,
+    ) {
+        let Some(connection) = self.gateways.entry(pid).or_default().on_closed(id, reason) else {
+            return;
+        };
+        let link = &self.links.all[id];
+        let has_cause = self.clients[link.client].user == Some(FORGER)
+            || connection.may_end(reason, world.now(), &world.processes[pid.0], link, self.plan);
+        world.require(
+            has_cause,
+            CAUSES,
+            format_args!("client {} is closed as {reason:?} without a cause", link.client),
+        );
+    }
+
     pub(super) fn check_goodbye(&self, world: &mut World, number: usize, reason: &Goodbye) {
         use Goodbye::{Denied, Expired, TimedOut, TooSlow, Transport, Unavailable};
 
@@ -96,6 +125,12 @@ impl Fleet {
         }
         if self.clients[number].user == Some(FORGER) {
             return;
+        }
+
+        if let Some(model) = &self.clients[number].model
+            && let Err(text) = model.check_status(&view)
+        {
+            world.judge(Err(CAUSES.violated(None, format!("client {number}: {text}"))));
         }
 
         let index = view.status().applied;
@@ -138,6 +173,9 @@ impl Fleet {
             let is_certain = client.sleep.is_none() && view.locks_confirmed_for().get() > 0;
             let text = format!("client {number} is certain of an ended lease");
             world.require(!is_certain, EXCLUSIVE, text);
+            let text =
+                format!("client {number} has lost its lease within the TTL of a confirmed ping");
+            world.require(client.may_lose_lease(self.plan.fastest_server()), CAUSES, text);
             world.require(!self.plan.is_mild, KEEPS, format!("client {number} has lost its lease"));
         }
     }
@@ -159,6 +197,11 @@ struct Views<'a> {
 impl Views<'_> {
     fn compare(&self) -> Result<(), String> {
         self.same(&COUNTS, |view| Vec::from_iter(view.map(&COUNTS).iter()))?;
+        self.same(&FILES, |view| {
+            Vec::from_iter(
+                view.map(&FILES).iter().map(|file| file.map(|(key, text)| (key, text.len()))),
+            )
+        })?;
         self.same(&LINE, |view| Vec::from_iter(view.queue(&LINE).iter()))?;
         self.same(&PROFILE, |view| Vec::from_iter(view.record(&PROFILE).iter()))?;
         self.same(&SEAT, |view| Vec::from_iter(view.lock(&SEAT).holders()))?;

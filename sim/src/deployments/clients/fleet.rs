@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::{Bytes, Index, NodeView};
 
 use super::actor::Book;
+use super::gateways::GatewayModel;
 use super::links::Links;
 use super::process::ClientProcess;
 use crate::deployments::fleet_plan::FleetPlan;
+use crate::deployments::pid::Pid;
 use crate::setup::Rng;
 
 /// All clients of a world.
@@ -18,6 +20,7 @@ pub(super) struct Fleet {
     pub(super) addresses: Vec<String>,
     pub(super) clients: Vec<ClientProcess>,
     pub(super) links: Links,
+    pub(super) gateways: BTreeMap<Pid, GatewayModel>,
     pub(super) book: Book,
     /// The state of the group at each index at which a server has ended a step.
     pub(super) views: BTreeMap<Index, NodeView>,
@@ -37,6 +40,7 @@ impl Fleet {
             addresses: Vec::new(),
             clients: Vec::new(),
             links: Links::default(),
+            gateways: BTreeMap::new(),
             book: Book::default(),
             views: BTreeMap::new(),
             leases: BTreeSet::new(),

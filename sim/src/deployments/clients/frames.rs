@@ -17,7 +17,8 @@ impl Fleet {
     pub(super) fn deliver(&mut self, world: &mut World) {
         match self.links.take_next().expect("it is due") {
             Delivery::Gateway(pid, input) if world.processes[pid.0].server.is_some() => {
-                world.pass(pid, Input::Client(input))
+                self.gateways.entry(pid).or_default().on_input(world.now(), &input);
+                world.pass(pid, Input::Client(input));
             }
             Delivery::Gateway(..) => {}
             Delivery::Client(number, input) => self.clients[number].pass(world.now(), input),
@@ -31,6 +32,7 @@ impl Fleet {
         } else if let GatewayOutput::Close(id, reason) = output {
             let client = self.links.all[id as usize].client;
             world.note_of(pid, format_args!("closes client {client}: {reason:?}"));
+            self.check_closing(world, pid, id as usize, &reason);
             self.links.close(world.now(), id as usize);
         } else if let GatewayOutput::Authenticate(id, token) = output {
             let checked = world.now() + Duration::from_micros(self.rng.magnitude(10, 30_000));
@@ -60,6 +62,8 @@ impl Fleet {
 
     fn send_to_client(&mut self, world: &mut World, pid: Pid, id: usize, frame: Bytes) {
         world.hash.write(&frame);
+        self.links.all[id].frames += 1;
+        self.gateways.entry(pid).or_default().on_frame(world.now(), id, &frame);
         if self.has_users() {
             self.check_frame(world, id, &frame);
         }
@@ -74,6 +78,7 @@ impl Fleet {
     fn send_to_gateway(&mut self, world: &mut World, client: usize, frame: &Bytes) {
         let Some(id) = self.clients[client].link else { return };
         world.hash.write(frame);
+        self.links.all[id].frames += 1;
 
         for frame in self.forge(client, frame) {
             self.links.pass_to_gateway(world.now(), id, GatewayInput::Received(id as u64, frame));
@@ -102,6 +107,7 @@ impl Fleet {
             client_blocked_until: cut_until,
             is_open: true,
             admission: None,
+            frames: 0,
         });
         self.clients[client].link = Some(id);
 

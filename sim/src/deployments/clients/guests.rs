@@ -1,8 +1,10 @@
 //! How the world drives the clients.
 
+use std::any::Any;
 use std::time::Duration;
 
 use hamok::clients::GatewayOutput;
+use hamok_server::Server;
 
 use super::actor::Owner;
 use super::fleet::Fleet;
@@ -43,6 +45,11 @@ impl Guests for Fleet {
     }
 
     fn on_server_started(&mut self, world: &mut World, pid: Pid) {
+        // A server of another group has no port for clients.
+        if world.processes[pid.0].server.as_ref().and_then(Server::clients).is_none() {
+            return;
+        }
+
         let node = (**world.node(pid)).clone();
         for task in workload::of_member(&node, Owner::Member(pid.0), &self.book, &mut self.rng) {
             world.processes[pid.0].spawn(task);
@@ -55,5 +62,19 @@ impl Guests for Fleet {
     fn on_server_ended(&mut self, world: &World, pid: Pid, has_power: bool) {
         self.book.borrow_mut().forget(Owner::Member(pid.0));
         self.links.on_server_ended(world.now(), pid, has_power);
+    }
+}
+
+impl World {
+    pub(super) fn clients(&self) -> &Fleet {
+        let guests: &dyn Any = self.fleet.as_deref().expect("it has clients");
+        guests.downcast_ref().expect("they are a fleet")
+    }
+
+    pub(super) fn with_clients(&mut self, act: impl FnOnce(&mut Fleet, &mut Self)) {
+        self.with_fleet(|guests, world| {
+            let guests: &mut dyn Any = guests;
+            act(guests.downcast_mut().expect("they are a fleet"), world);
+        });
     }
 }

@@ -32,6 +32,8 @@ pub(super) struct Link {
     /// Whether the gateway has it.
     pub(super) is_open: bool,
     pub(super) admission: Option<Admission>,
+    /// The number of frames in both directions.
+    pub(super) frames: u64,
 }
 
 /// The rights of the connection of a limited client.

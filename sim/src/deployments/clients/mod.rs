@@ -7,21 +7,27 @@
 //! | `workload.rs`, `changes.rs` | the application, part of which also runs on the members |
 //! | `checks.rs` | the rules that hold after every step |
 //! | `permits.rs`, `attempts.rs`, `forger.rs`, `users.rs` | limited clients: the model of their rights, their calls, their altered frames, and their rules |
-//! | `run.rs`, `faults.rs` | a random run, the rules that hold at its end, and its faults |
+//! | `protocol/`, `gateways.rs` | what a client and a gateway may do with a connection, and when |
+//! | `drills/` | staged situations at each limit |
+//! | `run.rs`, `calm.rs`, `faults.rs` | a random run, the rules that hold at its end, and its faults |
 
 mod actor;
 mod attempts;
+mod calm;
 mod changes;
 mod checks;
+mod drills;
 mod faults;
 mod fleet;
 mod forger;
 mod frames;
+mod gateways;
 mod guests;
 mod links;
 mod parcels;
 mod permits;
 mod process;
+mod protocol;
 mod rules;
 mod run;
 mod steps;

@@ -8,6 +8,7 @@ use hamok::clients::{ClientInput, ClientOutput};
 use hamok_app::{AppNode, ClientRunner, Platform};
 
 use super::permits::POLITE;
+use super::protocol::ClientModel;
 use crate::deployments::process::{Clock, STEP, Tasks, Wakeup};
 
 pub(super) struct ClientProcess {
@@ -16,6 +17,8 @@ pub(super) struct ClientProcess {
     pub(super) node: Option<AppNode>,
     /// `None` if it is trusted.
     pub(super) user: Option<usize>,
+    /// `None` if its frames are altered.
+    pub(super) model: Option<ClientModel>,
     pub(super) link: Option<usize>,
     pub(super) cut_until: Duration,
     pub(super) paused_until: Duration,
@@ -48,16 +51,23 @@ impl ClientProcess {
         self.due = self.due.min(now + STEP);
     }
 
-    /// Makes one step with the collected inputs.
-    pub(super) fn step(&mut self, now: Duration) -> Vec<ClientOutput> {
+    /// Makes one step with the collected inputs. Returns the verdict of the model.
+    pub(super) fn step(
+        &mut self,
+        now: Duration,
+        outputs: &mut Vec<ClientOutput>,
+    ) -> Result<(), String> {
         if let Some(sleep) = self.sleep.take() {
             self.clock.miss(sleep);
             self.inputs.insert(0, ClientInput::Resumed);
         }
         self.wakeup.take();
 
-        let mut outputs = Vec::new();
-        let deadline = self.runner.as_mut().expect("it runs").step(&mut self.inputs, &mut outputs);
+        let of_inputs = self
+            .model
+            .as_mut()
+            .map_or(Ok(()), |model| model.on_inputs(self.clock.now(), &self.inputs));
+        let deadline = self.runner.as_mut().expect("it runs").step(&mut self.inputs, outputs);
         let wait = deadline.saturating_sub(self.clock.now()).min(LONGEST_WAIT);
         self.due = now + self.clock.real(wait).max(STEP);
 
@@ -66,7 +76,17 @@ impl ClientProcess {
             self.steps = 0;
         }
         self.steps += 1;
-        outputs
+
+        of_inputs?;
+        self.model.as_mut().map_or(Ok(()), |model| model.on_outputs(outputs, deadline))
+    }
+
+    /// Returns whether a clock of this speed has counted the TTL since the last confirmed ping.
+    pub(super) fn may_lose_lease(&self, speed: u32) -> bool {
+        let renewal = self.model.as_ref().and_then(ClientModel::last_renewal);
+        renewal.is_none_or(|(sent_at, ttl)| {
+            self.clock.real(self.clock.now() - sent_at) * speed >= ttl * 1_000
+        })
     }
 
     /// Lets the application continue until it waits.

@@ -34,6 +34,19 @@ pub(super) const KEEPS: Invariant =
 pub(super) const BOUNDED: Invariant =
     Invariant::new("BM", "buffers, connections and steps are bounded");
 
+pub(super) const CAUSES: Invariant = Invariant::new(
+    "CN",
+    "each ping and each end of a connection, a session or a lease has its cause and its time, and statuses are true",
+);
+
+pub(super) const PROMPT: Invariant = Invariant::new(
+    "CS",
+    "without faults, a client is served promptly, on one connection and with few frames",
+);
+
+pub(super) const DRILLS: Invariant =
+    Invariant::new("CD", "in a drill, each limit, timeout and right of clients holds exactly");
+
 pub(super) const CONFINED: Invariant =
     Invariant::new("UC", "a limited client calls, changes and takes nothing outside its rights");
 
@@ -49,8 +62,8 @@ pub(super) const SERVED: Invariant =
     Invariant::new("US", "a permitted call within the limits is not denied");
 
 /// The rules of both profiles with clients. All servers have a rule like [`BOUNDED`].
-pub(crate) const RULES_OF_CLIENTS: [Invariant; 7] =
-    [VIEWS, CONTINUES, FRESH, ONCE, POPPED, EXCLUSIVE, KEEPS];
+pub(crate) const RULES_OF_CLIENTS: [Invariant; 10] =
+    [VIEWS, CONTINUES, FRESH, ONCE, POPPED, EXCLUSIVE, KEEPS, CAUSES, PROMPT, DRILLS];
 
 /// The further rules of the profile `rights`.
 pub(crate) const RULES_OF_RIGHTS: [Invariant; 5] = [CONFINED, HIDDEN, TYPED, LIMITED, SERVED];

@@ -1,6 +1,5 @@
 //! A random run: clients use a group while they, their connections and the servers have faults.
 
-use std::any::Any;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -8,10 +7,10 @@ use std::time::Duration;
 
 use super::actor::{Actor, CALLS, Owner};
 use super::fleet::Fleet;
-use super::parcels;
 use super::permits::{FORGER, POLITE};
-use super::rules::{KEEPS, ONCE, POPPED};
+use super::rules::{DRILLS, KEEPS, ONCE, POPPED};
 use super::workload::ONLINE;
+use super::{drills, parcels};
 use crate::deployments::deployment::Deployment;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::world::World;
@@ -19,19 +18,26 @@ use crate::setup::Rng;
 use crate::setup::servers::{Scenario, ServerSetup};
 
 pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
-    let plan = FleetPlan::draw(&mut rng, setup.deployment.has_short_log);
+    let verdict = drills::make_some(&mut rng.fork());
+    world.judge(verdict.map_err(|text| DRILLS.violated(None, text)));
+
+    let has_users = setup.scenario == Scenario::Rights;
+    let plan = FleetPlan::draw(&mut rng, setup);
     world.note(format_args!("{plan:?}"));
-    world.fleet = Some(Box::new(Fleet::new(plan, rng.fork())));
+    let mut fleet = Fleet::new(plan, rng.fork());
+    if has_users {
+        fleet.draw_permits();
+    }
+    world.fleet = Some(Box::new(fleet));
 
     let recovery_time = Duration::from_micros(setup.recovery_time);
     let mut deployment = Deployment::new(world, rng, setup.deployment, recovery_time);
-    // Its large values would only take time.
-    deployment.world.checks.workload = None;
-
-    let has_users = setup.scenario == Scenario::Rights;
     deployment.start_trusted_clients(has_users);
     if has_users {
         deployment.start_limited_clients();
+    }
+    if plan.changes_members {
+        deployment.change_members();
     }
 
     if !plan.is_mild {
@@ -46,7 +52,11 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
 
     deployment.calm_at = deployment.calm_at.max(deployment.world.clients().calm_at());
     deployment.heal();
+    deployment.update_addresses();
     deployment.check_clients();
+    if plan.is_mild && plan.has_whole_history {
+        deployment.check_calm_client();
+    }
 }
 
 impl Deployment<'_> {
@@ -54,10 +64,6 @@ impl Deployment<'_> {
         let addresses = self.addresses();
         self.world.with_clients(|fleet, world| {
             fleet.addresses = addresses;
-            if has_users {
-                fleet.draw_permits();
-            }
-
             let count = if has_users { 1 } else { fleet.rng.between(2, 4) };
             for _ in 0..count {
                 fleet.start_client(world, None);
@@ -82,6 +88,35 @@ impl Deployment<'_> {
             for user in [POLITE, 1, 1, 2, FORGER] {
                 fleet.start_client(world, Some(user));
             }
+        });
+    }
+
+    /// Lets the operator change the group, which has had no fault yet.
+    fn change_members(&mut self) {
+        self.settle(|deployment, n| {
+            let status = deployment.running(n).map(|pid| deployment.world.status(pid));
+            let is_ready = status.is_some_and(|status| {
+                let members = status.configuration;
+                status.ready
+                    && !members.is_joint()
+                    && members.voters().count() == deployment.machines.len()
+                    && members.members().all(|(_, member)| !member.metadata.is_empty())
+            });
+            (!is_ready).then(|| "is not ready".into())
+        });
+        self.operate();
+
+        let known = &self.world.clients().addresses;
+        if !self.machines.iter().any(|machine| known.contains(&machine.address)) {
+            self.update_addresses();
+        }
+    }
+
+    /// Clients learn no new addresses. So the operator lets the names that they have lead to the present servers.
+    fn update_addresses(&mut self) {
+        let present = self.addresses();
+        self.world.with_clients(|fleet, _| {
+            fleet.addresses = present.into_iter().cycle().take(fleet.addresses.len()).collect();
         });
     }
 
@@ -177,19 +212,5 @@ impl Fleet {
             let text = format!("the result of call {call:?} is wrong; it claims {has_run}");
             world.require(executed.contains(call) == *has_run, ONCE, text);
         }
-    }
-}
-
-impl World {
-    fn clients(&self) -> &Fleet {
-        let guests: &dyn Any = self.fleet.as_deref().expect("it has clients");
-        guests.downcast_ref().expect("they are a fleet")
-    }
-
-    fn with_clients(&mut self, act: impl FnOnce(&mut Fleet, &mut Self)) {
-        self.with_fleet(|guests, world| {
-            let guests: &mut dyn Any = guests;
-            act(guests.downcast_mut().expect("they are a fleet"), world);
-        });
     }
 }

@@ -9,8 +9,10 @@ use hamok_app::{AppNode, ClientRunner};
 
 use super::actor::Owner;
 use super::fleet::Fleet;
+use super::permits::FORGER;
 use super::process::ClientProcess;
-use super::rules::BOUNDED;
+use super::protocol::ClientModel;
+use super::rules::{BOUNDED, CAUSES};
 use super::workload;
 use crate::deployments::process::{Clock, Tasks, Wakeup};
 use crate::deployments::world::{Subject, World};
@@ -28,6 +30,8 @@ impl Fleet {
             runner: Some(runner),
             node: None,
             user,
+            model: (user != Some(FORGER))
+                .then(|| ClientModel::new(self.addresses.len(), self.plan.session_lifetime())),
             link: None,
             cut_until: Duration::ZERO,
             paused_until: Duration::ZERO,
@@ -65,7 +69,12 @@ impl Fleet {
         let client = &mut self.clients[number];
         let has_frames =
             client.inputs.iter().any(|input| matches!(input, ClientInput::Received(..)));
-        let outputs = client.step(now);
+        let mut outputs = Vec::new();
+        if let Err(text) = client.step(now, &mut outputs) {
+            // If the rule is switched off, the run continues without the model.
+            client.model = None;
+            world.judge(Err(CAUSES.violated(None, format!("client {number}: {text}"))));
+        }
         if let Some(node) = client.runner.as_mut().expect("it runs").take_node() {
             self.start_application(world, number, node);
         }

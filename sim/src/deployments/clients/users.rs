@@ -183,6 +183,9 @@ impl Fleet {
         let users = &mut self.book.borrow_mut().users;
         users.admitted.retain(|client, _| self.clients[*client].user != Some(user));
 
+        for gateway in self.gateways.values_mut() {
+            gateway.on_revoked(user);
+        }
         for link in &mut self.links.all {
             if let Some(admission) = &mut link.admission
                 && admission.user == user

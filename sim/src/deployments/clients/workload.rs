@@ -77,6 +77,9 @@ pub(super) fn of_client(
     ];
 
     let mut tasks = Vec::new();
+    if plan.has_large_values {
+        tasks.push(changes::write_files(actor()).boxed_local());
+    }
     for (bit, task) in all.into_iter().enumerate() {
         if chosen & (1 << bit) != 0 {
             tasks.push(task);

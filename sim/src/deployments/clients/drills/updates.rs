@@ -1,0 +1,204 @@
+//! When a connection gets its updates, in which frames, and when it is too slow or too silent.
+
+use std::time::Duration;
+
+use hamok::clients::Goodbye;
+
+use super::bench::{
+    ACQUIRE, Bench, LOCK, MAP, SECOND, SYNC, TICK, follow, limited, read, trusted, value,
+};
+use crate::setup::Rng;
+
+/// Changes come in batches, every 20 ms. A reply or a grant comes at once.
+pub(super) fn batches(rng: &mut Rng) {
+    let mut bench = Bench::new();
+    let peer = bench.connect_with_session(&trusted());
+    let holder = bench.on_member(LOCK.acquire(value(1)));
+    bench.answer(peer, "[OpenOwnLease]");
+    bench.answer(peer, ACQUIRE);
+    bench.answer(peer, SYNC);
+    assert_eq!(bench.peers[peer].take("Holdings").len(), 1, "equal holdings are not repeated");
+    bench.on_member(LOCK.release(holder));
+    assert_eq!(bench.peers[peer].take("Holdings").len(), 1, "a grant comes at once");
+
+    bench.answer(peer, &follow(""));
+    bench.store("key", 1);
+    assert_eq!(bench.peers[peer].take("Change").len(), 1);
+    bench.peers[peer].frames.clear();
+    let count = rng.between(2, 9);
+    for bytes in 0..count {
+        bench.store("key", bytes);
+    }
+    bench.pass(Duration::from_millis(19));
+    assert_eq!(bench.peers[peer].frames.len(), 0);
+    bench.pass(Duration::from_millis(1));
+    assert_eq!(bench.peers[peer].take("Change").len() as u64, count);
+
+    bench.store("key", 100);
+    bench.answer(peer, SYNC);
+    bench.pass(SECOND);
+    assert_eq!(bench.peers[peer].frames.len(), 2, "a reply takes the waiting changes along");
+    bench.finish();
+}
+
+/// A silent connection gets an empty update after each quarter of the TTL, and ends after the whole TTL.
+pub(super) fn silence(rng: &mut Rng) {
+    let seconds = *rng.pick(&[3, 4, 8, 12, 15]);
+    let mut bench = Bench::with(|_, settings| settings.lease_time = seconds * SECOND);
+    let peer = bench.connect(&trusted());
+    bench.pass(2 * SECOND);
+    bench.send(peer, "[Ping 1]");
+    bench.peers[peer].frames.clear();
+
+    bench.pass(seconds * SECOND);
+    bench.expect_open(peer);
+    assert_eq!(bench.peers[peer].frames.len() as u32, seconds / (seconds / 4 + 1));
+    bench.pass(SECOND);
+    bench.expect_goodbye(peer, Goodbye::TimedOut);
+    bench.finish();
+}
+
+/// Within the TTL, a trusted client must read a frame, and a limited one a whole update.
+pub(super) fn slow_readers(rng: &mut Rng) {
+    let seconds = rng.between(3, 5) as u32;
+    let mut bench = Bench::with(|_, settings| settings.lease_time = seconds * SECOND);
+    for key in 0..8 {
+        bench.store(&key.to_string(), 64 << 10);
+    }
+    let peers = [trusted(), limited("ada", |_| {}), trusted()].map(|rights| bench.connect(&rights));
+    let [slow, slow_user, stuck] = peers;
+    for peer in peers {
+        bench.peers[peer].is_stalled = true;
+        bench.post(peer, &follow(""));
+    }
+
+    for second in 0..=seconds {
+        for peer in peers {
+            bench.send(peer, &format!("[Ping {second}]"));
+            bench.expect_open(peer);
+        }
+        bench.confirm(slow);
+        bench.confirm(slow_user);
+        bench.pass(SECOND);
+    }
+    bench.expect_goodbye(slow_user, Goodbye::TooSlow);
+    bench.expect_goodbye(stuck, Goodbye::TooSlow);
+    bench.finish();
+}
+
+/// A connection ends once more than its limit waits. The followers of a change share its memory.
+pub(super) fn waiting_bytes(rng: &mut Rng) {
+    let limit = rng.between(3_000, 60_000);
+    let mut bench = Bench::with(|_, settings| settings.max_waiting_bytes = limit);
+    let user = limited("ada", |limits| limits.waiting_bytes = limit as u32 - 1);
+    let peers = [trusted(), trusted(), user].map(|rights| bench.connect(&rights));
+    let [reader, program, user] = peers;
+    for peer in peers {
+        bench.answer(peer, &follow(""));
+    }
+    bench.stall(program);
+    bench.stall(user);
+
+    bench.store("a", 1_500);
+    let first = bench.peers[reader].change_bytes;
+    let shared = bench.gateway.status().waiting_bytes;
+    assert!(
+        (first * 2 / 3..first * 2 / 3 + 150).contains(&shared),
+        "{shared} bytes wait for a change of {first}"
+    );
+
+    bench.store("b", limit - first - (first - 1_500));
+    bench.pass(TICK);
+    assert_eq!(bench.peers[reader].change_bytes, limit);
+    bench.expect_goodbye(user, Goodbye::TooSlow);
+    bench.expect_open(program);
+    bench.send(program, "[Ping 2]");
+    bench.expect_goodbye(program, Goodbye::TooSlow);
+    bench.finish();
+}
+
+/// If too much waits for all clients, the one that is furthest behind ends. A limited one counts sixteen times.
+pub(super) fn total_waiting_bytes(rng: &mut Rng) {
+    let percent = rng.between(300, 2_000);
+    let mut bench = Bench::with(|_, settings| settings.max_total_waiting_bytes = 100 * percent);
+    bench.on_member(MAP.build_index());
+    let program = bench.connect(&trusted());
+    let user = bench.connect(&limited("ada", |_| {}));
+    for (peer, prefix) in [(program, "a"), (user, "b")] {
+        bench.answer(peer, &follow(prefix));
+        bench.stall(peer);
+    }
+
+    let of_user = *rng.pick(&[5, 7]);
+    bench.store("b", of_user * percent);
+    let overhead = bench.gateway.status().waiting_bytes - of_user * percent;
+    bench.store("a", (100 - of_user) * percent - 2 * overhead - 2);
+    assert_eq!(bench.gateway.status().clients, 2);
+    bench.send(program, "[Ping 2]");
+    bench.expect_goodbye(if of_user == 7 { user } else { program }, Goodbye::TooSlow);
+    bench.finish();
+}
+
+/// Contents, changes and replies come in frames of about 64 KiB. A step sends about 1 MiB.
+pub(super) fn frames(rng: &mut Rng) {
+    let size = rng.between(1_500, 3_000);
+    let mut bench = Bench::new();
+    let peer = bench.connect(&trusted());
+    let expect_frames = |bench: &mut Bench| {
+        bench.pass(TICK);
+        let frames = std::mem::take(&mut bench.peers[peer].frames);
+        let sizes = Vec::from_iter(frames.iter().map(|frame| frame.len()));
+        let (last, full) = sizes.split_last().expect("it has got frames");
+        assert!(
+            *last < 70_000
+                && full.len() > 1
+                && full.iter().all(|bytes| (64_000..70_000).contains(bytes)),
+            "frames have {sizes:?} bytes"
+        );
+    };
+
+    bench.answer(peer, &follow(""));
+    bench.peers[peer].frames.clear();
+    bench.on_member(MAP.set_all((0..100).map(|key| (format!("k{key}"), value(size)))));
+    expect_frames(&mut bench);
+    bench.post(peer, &follow("k"));
+    expect_frames(&mut bench);
+    bench.post_many(peer, &read("k0"), 100);
+    expect_frames(&mut bench);
+    assert_eq!(bench.peers[peer].take("Item").len(), 100);
+
+    // A large change has a frame to itself, which its followers share.
+    bench.on_member(MAP.set_all([("a".to_owned(), value(1)), ("b".to_owned(), value(70_000))]));
+    assert_eq!(bench.peers[peer].frames.len(), 3);
+
+    let crowd = [(); 20].map(|()| bench.connect(&trusted()));
+    for peer in crowd {
+        bench.peers[peer].is_stalled = true;
+        bench.post(peer, &follow("k"));
+    }
+    bench.steps.clear();
+    bench.settle();
+    assert_eq!(Vec::from_iter(bench.steps.iter().map(|step| step.frames)), [16, 4]);
+    bench.finish();
+}
+
+/// Without an index, the search for a prefix takes several steps. With an index, it takes one.
+pub(super) fn searches(rng: &mut Rng) {
+    let mut bench = Bench::new();
+    let has_index = rng.chance(500_000);
+    if has_index {
+        bench.on_member(MAP.build_index());
+    }
+    for part in 0..5 {
+        bench.on_member(MAP.set_all((0..900).map(|key| (format!("{part}-{key}"), value(0)))));
+    }
+    bench.store("z2", 1);
+    bench.store("z1", 1);
+
+    let peer = bench.connect(&trusted());
+    bench.peers[peer].frames.clear();
+    bench.answer(peer, &follow("z"));
+    assert_eq!(bench.peers[peer].take("Item").len(), 2);
+    assert_eq!(bench.peers[peer].frames.len(), if has_index { 1 } else { 2 });
+    bench.finish();
+}

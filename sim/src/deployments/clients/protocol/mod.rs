@@ -1,0 +1,9 @@
+//! The [client protocol](hamok::manual::client_protocol), written from its specification. It shares no code with the
+//! library.
+
+mod client;
+mod item;
+mod sessions;
+
+pub(super) use self::client::ClientModel;
+pub(super) use self::item::{Item, frame};
