@@ -9,6 +9,7 @@ use hamok::{Event, RemoteCall, Role};
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
 use hamok_server::{Connection, Error, Handle, Input, Level, Lookup, Output};
 
+use super::contract::CONTRACT;
 use super::pid::Pid;
 use super::pipe::Socket;
 use super::process::PendingLookup;
@@ -16,6 +17,16 @@ use super::world::World;
 use crate::observation::Violation;
 
 impl World {
+    /// Checks an output against the contract, and records it for a drill.
+    pub(super) fn inspect(&mut self, pid: Pid, output: &Output) {
+        if let Err(text) = self.processes[pid.0].contract.on_output(output) {
+            self.judge(Err(CONTRACT.violated(None, format!("process {} {text}", pid.0))));
+        }
+        if let Some(journal) = &mut self.journal {
+            journal.record(self.network.now, pid, output);
+        }
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "an adapter ignores the other outputs")]
     pub(super) fn carry_out(&mut self, pid: Pid, output: Output) {
         let process = &mut self.processes[pid.0];
@@ -42,7 +53,7 @@ impl World {
             Output::Client(output) => {
                 self.with_fleet(|fleet, world| fleet.on_output(world, pid, output));
             }
-            Output::Trace(trace) => self.on_trace(pid, *trace),
+            Output::Trace(trace) if self.journal.is_none() => self.on_trace(pid, *trace),
             Output::Surveyed(reports) => self.surveyed = Some(reports),
             Output::Event(event) => self.note_detail(pid, format_args!("{event:?}")),
             Output::Notice(Level::Debug, text) => self.note_detail(pid, text),
@@ -105,6 +116,13 @@ impl World {
             Err(error) => self.note_of(pid, format_args!("has stopped: {error}")),
             Ok(()) => self.note_of(pid, "has stopped"),
         }
+        let is_locked =
+            self.processes[pid.0].folder.is_some_and(|id| self.folders[id.0].is_in_use());
+        let text = format!(
+            "process {} has stopped without an error, but has not unlocked its folder",
+            pid.0
+        );
+        self.require(result.is_err() || !is_locked, CONTRACT, text);
         self.processes[pid.0].stopped = Some(result);
     }
 

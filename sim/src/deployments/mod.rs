@@ -9,10 +9,11 @@
 //! | `workload.rs`, `streams.rs`, `checks.rs` | the application, and the rules that hold in every step |
 //! | `calls.rs`, `audit/` | calls that must be linearizable, and the way of the nodes' steps to the checkers |
 //! | `world.rs`, `adapter.rs`, `faults.rs`, `script.rs` | a [`World`], which tests and random runs control |
+//! | `contract.rs`, `journal.rs` | what a server may ask of its adapter, and the outputs that drills read |
 //! | `log.rs`, `drawing.rs` | its trace and its recording |
 //! | `deployment.rs`, `rounds.rs`, `chaos.rs` | the machines of a random run, its script and its faults |
 //! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
-//! | `verdict.rs`, `calm.rs` | what must hold after its faults |
+//! | `verdict.rs`, `calm/` | what must hold after its faults, and exact drills of starts, disks, links and findings |
 //! | `application/` | exact drills of the application layer |
 //! | `causes.rs` | what explains a problem that a server logs |
 //! | `situations/` | small deployments without random faults, whose results are known exactly |
@@ -28,11 +29,13 @@ mod causes;
 mod chaos;
 mod checks;
 mod clients;
+mod contract;
 mod deployment;
 mod drawing;
 mod faults;
 mod fleet_plan;
 mod folder;
+mod journal;
 mod log;
 mod mistakes;
 mod names;

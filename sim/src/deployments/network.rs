@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use hamok_server::{Access, Bytes, Cause, Connection, Input};
@@ -45,6 +46,8 @@ pub struct Host {
     pub resolves_to: Option<Vec<String>>,
     /// Whether it has the certificate of an operator.
     pub(super) is_operator: bool,
+    /// Whether it sends any bytes, so that no proxy waits for whole frames.
+    pub(super) is_raw: bool,
     pub(super) target: String,
     pub(super) listener: Option<Pid>,
     pub(super) dialect: Dialect,
@@ -233,7 +236,9 @@ impl Network {
             }
             (Segment::Accept | Segment::Data(_), None) if is_mute => {}
             (Segment::Accept | Segment::Data(_), None) => self.transmit(id, Segment::Reset),
-            (Segment::Refuse, _) => self.end(id, Cause::Refused("connection refused".into())),
+            (Segment::Refuse, _) => {
+                self.end(id, io::Error::from(ErrorKind::ConnectionRefused).into())
+            }
             (Segment::Close | Segment::Reset, _) => {
                 self.end(id, Cause::Unreachable("the other side has closed it".into()));
             }
@@ -308,7 +313,11 @@ impl Network {
             }
             end.inbox.push_back(Input::Sent(owner.connection, taken.len()));
 
-            let bytes = end.proxy.pass(&taken, id.has_opened(), &mut self.hosts[to].damage);
+            let bytes = if self.hosts[end.host].is_raw {
+                taken
+            } else {
+                end.proxy.pass(&taken, id.has_opened(), &mut self.hosts[to].damage)
+            };
             end.buffered += bytes.len();
             self.transmit_data(id, bytes);
         }

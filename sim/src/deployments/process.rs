@@ -1,7 +1,9 @@
 //! A server, its clock, and the tasks of its application.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::pin::Pin;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -12,6 +14,7 @@ use hamok::{Counters, Term};
 use hamok_app::Platform;
 use hamok_server::{Connection, Error, Handle, Input, Output, Server};
 
+use super::contract::Contract;
 use super::pipe::EndId;
 use super::spec::{FolderId, Spec};
 
@@ -23,6 +26,9 @@ pub(super) struct Process {
     pub(super) is_copy: bool,
     /// `None` once the process has ended.
     pub(super) server: Option<Server>,
+    /// What runs in place of a server.
+    pub(super) program: Option<Rc<RefCell<dyn Program>>>,
+    pub(super) contract: Contract,
     pub(super) handle: Option<Handle>,
     /// The result that the server has reported.
     pub(super) stopped: Option<Result<(), Error>>,
@@ -47,6 +53,17 @@ pub(super) struct Process {
     pub(super) clock: Arc<Clock>,
     wakeup: Arc<Wakeup>,
     tasks: Tasks,
+}
+
+/// Uses the adapter of a server, but is not a [`Server`].
+pub(super) trait Program {
+    /// Takes the inputs, and returns the time until the next step.
+    fn step(
+        &mut self,
+        now: Duration,
+        inputs: &mut Vec<Input>,
+        outputs: &mut Vec<Output>,
+    ) -> Duration;
 }
 
 /// The result of a lookup that has not arrived.
@@ -98,6 +115,8 @@ impl Process {
             folder,
             stopped: server.as_ref().err().cloned().map(Err),
             server: server.ok(),
+            program: None,
+            contract: Contract::default(),
             is_copy: false,
             handle: None,
             sockets: BTreeMap::new(),
@@ -118,8 +137,14 @@ impl Process {
         }
     }
 
+    pub(super) fn has_ended(&self) -> bool {
+        self.server.is_none() && self.program.is_none()
+    }
+
     pub(super) fn next_step(&self) -> Option<Duration> {
-        self.server.as_ref()?;
+        if self.has_ended() {
+            return None;
+        }
 
         let due = if let Some(rare) = self.rare_steps
             && self.last_step + rare.interval <= rare.until
@@ -149,7 +174,11 @@ impl Process {
 
         let was_woken = self.wakeup.take();
         let is_idle = !was_woken && self.inputs.is_empty();
-        let wait = self.server.as_mut().expect("it runs").step(&mut self.inputs, outputs);
+        self.contract.on_inputs(&self.inputs);
+        let wait = match &self.program {
+            Some(program) => program.borrow_mut().step(now, &mut self.inputs, outputs),
+            None => self.server.as_mut().expect("it runs").step(&mut self.inputs, outputs),
+        };
 
         self.last_step = now;
         self.due = now + self.clock.real(wait);
@@ -177,6 +206,7 @@ impl Process {
     /// Ends the process without a further step.
     pub(super) fn end(&mut self) {
         self.server = None;
+        self.program = None;
         self.handle = None;
         self.tasks = Tasks::default();
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::deployment::Deployment;
 use super::drawing::Drawing;
 use super::world::{Interruption, World};
-use super::{checks, clients};
+use super::{calm, checks, clients, contract};
 use crate::checkers::{ServerGroup, for_servers};
 use crate::coverage::{Coverage, Usage};
 use crate::history::{History, Tally};
@@ -108,11 +108,13 @@ pub fn invariants(scenario: Scenario) -> Vec<Invariant> {
     let mut invariants = Vec::from_iter(checkers.iter().map(|checker| checker.invariant()));
 
     invariants.extend(checks::RULES_OF_SERVERS);
+    invariants.push(contract::CONTRACT);
     if has_clients {
         invariants.extend(clients::RULES_OF_CLIENTS);
     } else {
         invariants.extend(checks::RULES_OF_DEPLOYMENTS);
         invariants.push(super::application::EXACT);
+        invariants.push(calm::DRILLS);
     }
     if scenario == Scenario::Rights {
         invariants.extend(clients::RULES_OF_RIGHTS);
@@ -145,7 +147,10 @@ fn run_script(world: &mut World, setup: ServerSetup) {
 
     let recovery_time = Duration::from_micros(setup.recovery_time);
     match setup.scenario {
-        Scenario::Deployments => Deployment::new(world, rng, setup.deployment, recovery_time).run(),
+        Scenario::Deployments => {
+            Deployment::new(world, rng, setup.deployment, recovery_time).run();
+            calm::perform_drills(world);
+        }
         Scenario::Clients | Scenario::Rights => clients::run(world, rng, setup),
     }
 }

@@ -16,6 +16,7 @@ use super::checks::Checks;
 use super::drawing::Drawing;
 use super::fleet_plan::FleetPlan;
 use super::folder::Folder;
+use super::journal::Journal;
 use super::network::{Accepted, Network};
 use super::pid::Pid;
 use super::process::Process;
@@ -61,6 +62,8 @@ pub struct World {
     pub(super) hash: Xxh3,
     /// Only if the run is recorded.
     pub(super) drawing: Option<Drawing>,
+    /// Only the world of a drill has one. The steps of its nodes reach no checker.
+    pub(super) journal: Option<Journal>,
     /// A buffer that all steps reuse.
     outputs: Vec<Output>,
 }
@@ -138,6 +141,7 @@ impl World {
             is_verbose: false,
             hash: Xxh3::new(),
             drawing: None,
+            journal: None,
             outputs: Vec::new(),
         }
     }
@@ -211,7 +215,7 @@ impl World {
 
     /// Ends a process. Its system closes the connections, unless the machine has lost power.
     pub(super) fn end(&mut self, pid: Pid, has_power: bool) {
-        if self.processes[pid.0].server.is_none() {
+        if self.processes[pid.0].has_ended() {
             return;
         }
 
@@ -300,6 +304,7 @@ impl World {
 
         self.hash.write_u64(now.as_nanos() as u64 ^ pid.0 as u64);
         for output in outputs.drain(..) {
+            self.inspect(pid, &output);
             self.carry_out(pid, output);
         }
         self.outputs = outputs;
@@ -336,6 +341,13 @@ impl World {
     }
 
     fn check_step(&mut self, pid: Pid, is_idle: bool) {
+        if let Some(journal) = &mut self.journal {
+            journal.steps += 1;
+            if journal.has_unobserved_senders {
+                return;
+            }
+        }
+
         let process = &self.processes[pid.0];
         let has_swallowed = self.network.hosts[process.host].damage.take_swallowed();
         let verdicts = [

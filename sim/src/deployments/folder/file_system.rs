@@ -120,6 +120,13 @@ impl FileSystem {
         }
     }
 
+    pub(super) fn add_durably(&mut self, file: File, bytes: Vec<u8>) {
+        let inode = self.inodes.last_key_value().map_or(0, |(last, _)| last + 1);
+        self.inodes.insert(inode, Contents::durable(bytes));
+        self.names.insert(file, inode);
+        self.sync_folder();
+    }
+
     pub(super) fn remove_durably(&mut self, file: File) {
         self.names.remove(&file);
         self.sync_folder();

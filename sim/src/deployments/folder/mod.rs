@@ -5,6 +5,7 @@ mod contents;
 mod file_system;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -12,11 +13,14 @@ use std::time::Duration;
 use hamok_server::disk::{self, DiskJob, Done, File, Operation, Reply};
 
 use self::file_system::FileSystem;
+use self::usage::Usage;
 use crate::setup::{Draws, Rng, Stream};
 
 /// A folder, and the part of a process that uses it.
 #[derive(Debug)]
 pub(crate) struct Folder {
+    pub(crate) refusal: Option<Refusal>,
+    pub(crate) usage: Usage,
     files: FileSystem,
     process: Option<disk::Folder>,
     /// The operation in progress. It takes effect when it completes.
@@ -32,6 +36,13 @@ pub(crate) struct Folder {
     rng: Rng,
 }
 
+/// Operations that fail without an effect.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Refusal {
+    pub(crate) applies: fn(&Operation) -> bool,
+    pub(crate) error: ErrorKind,
+}
+
 /// The longest times that operations take.
 #[derive(Clone, Debug)]
 pub(crate) struct Timing {
@@ -43,6 +54,8 @@ impl Folder {
     /// Returns a folder that does not exist yet.
     pub(crate) fn new(seed: u64, timing: Timing) -> Self {
         Self {
+            refusal: None,
+            usage: Usage::default(),
             files: FileSystem::default(),
             process: None,
             operation: None,
@@ -144,6 +157,24 @@ impl Folder {
         self.files.remove_durably(File::Log);
     }
 
+    pub(crate) fn bytes(&self, file: File) -> Option<&[u8]> {
+        self.files.bytes(file)
+    }
+
+    /// Replaces or removes a file while no process uses the folder.
+    pub(crate) fn replace(&mut self, file: File, bytes: Option<Vec<u8>>) {
+        assert!(!self.is_in_use(), "a process uses the folder");
+        self.files.remove_durably(file);
+        if let Some(bytes) = bytes {
+            self.files.add_durably(file, bytes);
+        }
+    }
+
+    /// Returns whether a process has begun to use the folder, and has not unlocked it.
+    pub(crate) fn is_in_use(&self) -> bool {
+        self.process.is_some()
+    }
+
     /// Limits the bytes that files can take in addition to their present ones.
     pub(crate) fn set_free_bytes(&mut self, free: Option<u64>) {
         self.files.faults.free_bytes = free;
@@ -176,6 +207,13 @@ impl Folder {
     }
 
     fn perform(&mut self, operation: &Operation) -> io::Result<Reply> {
+        if let Some(refusal) = self.refusal
+            && (refusal.applies)(operation)
+        {
+            return Err(refusal.error.into());
+        }
+        self.usage.record(operation, self.bytes(File::Log).map_or(0, <[u8]>::len));
+
         // After an error of its disk, a file system may refuse further changes.
         let is_refused = self.has_failed_sync
             && matches!(operation, Operation::Truncate { .. })

@@ -1,4 +1,23 @@
 //! What must hold in a healthy deployment: true reports, working links, and no access for others.
+//!
+//! This file checks the servers of the deployment. The others have the [drills], which need exact conditions.
+
+mod bare;
+mod dialing;
+mod disks;
+mod drills;
+mod handles;
+mod links;
+mod measurements;
+mod members;
+mod receiving;
+mod relay;
+mod sending;
+mod stage;
+mod starts;
+mod state;
+mod terminal;
+mod visitors;
 
 use std::time::Duration;
 
@@ -7,6 +26,8 @@ use hamok_app::EmittedEvents;
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::{Command, Input};
 
+pub(super) use self::drills::perform_drills;
+pub(super) use self::stage::DRILLS;
 use super::checks::{ONE_GROUP, READY, REPORTS, STREAMS};
 use super::deployment::Deployment;
 use super::pid::Pid;
