@@ -133,7 +133,9 @@ impl Clients {
         let mut rng = context.rng(Stream::Attempt, number, token << 32);
         let at_home = call.attempts == 1 && rng.chance(500_000);
         let node = if at_home { home_node(number, nodes) } else { *rng.pick(&ids) };
-        let node = context.tail_victim().filter(|_| rng.chance(300_000)).unwrap_or(node);
+        // A call waits as long as its node is cut off. A burst begins when the node returns.
+        let aimed = if context.is_burst() { 800_000 } else { 200_000 };
+        let node = context.tail_victim().filter(|_| rng.chance(aimed)).unwrap_or(node);
         context.request(number, token, node, request);
         context.timer(number, token, timeout);
     }

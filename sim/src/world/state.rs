@@ -78,7 +78,7 @@ pub(crate) struct World {
     pub(super) sent: Option<u64>,
     /// A leader is cut off when it appends a configuration without itself.
     pub(crate) isolates_departing_leader: bool,
-    /// The node that receives no entries, so that it keeps a [conflicting tail](super::tails).
+    /// The node that receives no entries, so that it keeps a conflicting tail.
     pub(crate) keeps_tail: Option<NodeId>,
     /// All faults have ended.
     pub(crate) healed: bool,
