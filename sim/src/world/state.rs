@@ -259,8 +259,7 @@ impl World {
             self.counts.count_fault(Fault::Forge);
             self.queue.push(self.now.plus(after), SimEvent::Deliver(message(forged, false)));
         }
-        let replays = self.rates.of(Fault::Replay) > 0 || self.rates.of(Fault::ConflictingTail) > 0;
-        if !self.healed && replays {
+        if self.may_replay() {
             self.network.keep(&self.draws, link, (envelope.kind(), &bytes));
         }
         self.keep_for_leader(from, to, &bytes);
