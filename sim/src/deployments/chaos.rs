@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use hamok_server::Limits;
+
 use super::causes::Cause;
 use super::deployment::{Deployment, PendingRepair, Repair};
 use super::faults::Cut;
+use super::limits;
 use super::pid::Pid;
 use super::process::RareSteps;
 use super::spec::FolderId;
@@ -30,6 +33,7 @@ enum Fault {
     HungDisk,
     NoDescriptors,
     FailedSync,
+    SmallLimits,
 }
 
 /// A fault that was drawn. Its further details are drawn even if a smaller run omits it.
@@ -63,6 +67,7 @@ impl Deployment<'_> {
     /// Waits until all faults have ended, and starts all servers.
     pub(super) fn heal(&mut self) {
         self.faults = 0;
+        self.limits = Limits::DEFAULT;
         self.pass(self.calm_at.saturating_sub(self.world.now()), true);
         self.repair();
 
@@ -136,6 +141,7 @@ impl Deployment<'_> {
             Kill | PowerCut | PowerCutOfAll => self.crash(injection),
             FullDisk => self.fill_disk(injection),
             HungDisk | NoDescriptors | FailedSync => self.disturb_disk(injection),
+            SmallLimits => self.lower_limits(injection),
         }
     }
 
@@ -241,6 +247,15 @@ impl Deployment<'_> {
         }
     }
 
+    /// The limits apply to all servers, from their next supervision until the faults end.
+    fn lower_limits(&mut self, Injection { fault, .. }: Injection) {
+        let limits = limits::draw(&mut self.rng);
+        if self.happens(fault) {
+            self.world.note_fault(Subject::Run, format_args!("all servers get {limits:?}"));
+            self.limits = limits;
+        }
+    }
+
     fn fill_disk(&mut self, injection: Injection) {
         let Some(folder) = self.machines[injection.machine].folder else { return };
         let free_bytes = self.rng.magnitude(1, 5_000) - 1;
@@ -320,7 +335,7 @@ fn disturb_folder(world: &mut World, id: FolderId, fault: Fault) -> Repair {
 }
 
 /// Each position is one bit of [`Deployment::faults`].
-const FAULTS: [Fault; 19] = {
+const FAULTS: [Fault; 20] = {
     use Fault::*;
     [
         Outage,
@@ -342,5 +357,6 @@ const FAULTS: [Fault; 19] = {
         HungDisk,
         NoDescriptors,
         FailedSync,
+        SmallLimits,
     ]
 };

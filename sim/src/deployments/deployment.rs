@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use hamok::{Config, GroupId, Ticks};
-use hamok_server::Error;
+use hamok_server::{Error, Limits};
 
 use super::causes::Causes;
 use super::checks::STOPS;
+use super::limits;
 use super::pid::Pid;
 use super::spec::{FolderId, Spec};
 use super::world::World;
@@ -32,6 +33,8 @@ pub(super) struct Deployment<'a> {
     lobby: Option<String>,
     /// The kinds of faults that occur now, one per bit.
     pub(super) faults: u64,
+    /// The limits of all servers and folders.
+    pub(super) limits: Limits,
     /// When all faults so far have ended.
     pub(super) calm_at: Duration,
     pub(super) repairs: Vec<PendingRepair>,
@@ -116,6 +119,7 @@ impl<'a> Deployment<'a> {
             departures: 0,
             lobby: None,
             faults: 0,
+            limits: Limits::DEFAULT,
             calm_at: Duration::ZERO,
             repairs: Vec::new(),
             causes: Causes::default(),
@@ -167,6 +171,8 @@ impl<'a> Deployment<'a> {
                 self.launch(n);
             }
         }
+
+        limits::apply(self.limits, self.world);
     }
 
     fn launch(&mut self, n: usize) {

@@ -12,6 +12,7 @@
 //! | `contract.rs`, `journal.rs` | what a server may ask of its adapter, and the outputs that drills read |
 //! | `log.rs`, `drawing.rs` | its trace and its recording |
 //! | `deployment.rs`, `rounds.rs`, `chaos.rs` | the machines of a random run, its script and its faults |
+//! | `limits.rs` | small limits of its servers during faults |
 //! | `operator.rs`, `mistakes.rs`, `recovery.rs` | the actions of its operator |
 //! | `verdict.rs`, `calm/` | what must hold after its faults, and exact drills of starts, disks, links and findings |
 //! | `application/` | exact drills of the application layer |
@@ -36,6 +37,7 @@ mod faults;
 mod fleet_plan;
 mod folder;
 mod journal;
+mod limits;
 mod log;
 mod mistakes;
 mod names;

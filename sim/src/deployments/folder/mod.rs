@@ -10,6 +10,7 @@ mod usage;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
+use hamok_server::Limits;
 use hamok_server::disk::{self, DiskJob, Done, File, Operation, Reply};
 
 use self::file_system::FileSystem;
@@ -21,6 +22,7 @@ use crate::setup::{Draws, Rng, Stream};
 pub(crate) struct Folder {
     pub(crate) refusal: Option<Refusal>,
     pub(crate) usage: Usage,
+    pub(crate) limits: Limits,
     files: FileSystem,
     process: Option<disk::Folder>,
     /// The operation in progress. It takes effect when it completes.
@@ -56,6 +58,7 @@ impl Folder {
         Self {
             refusal: None,
             usage: Usage::default(),
+            limits: Limits::DEFAULT,
             files: FileSystem::default(),
             process: None,
             operation: None,
@@ -90,6 +93,7 @@ impl Folder {
             let result = completed.as_ref().map(|operation| self.perform(operation));
 
             let process = self.process.as_mut().expect("it has jobs");
+            process.set_limits(self.limits);
             if let Some(result) = result {
                 process.complete(result);
             }
