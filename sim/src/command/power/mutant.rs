@@ -35,6 +35,8 @@ pub(super) struct Edit {
     pub(super) file: String,
     /// The function that contains the code. `None` searches the whole file.
     pub(super) function: Option<String>,
+    /// The line at which the code begins, for code that occurs several times.
+    pub(super) line: Option<usize>,
     pub(super) original: String,
     pub(super) buggy: String,
 }
@@ -132,18 +134,26 @@ fn unfold(header: &str) -> Vec<String> {
 
 fn parse_edits(diff: &str) -> Result<Vec<Edit>, String> {
     let mut edits: Vec<Edit> = Vec::new();
-    let (mut file, mut function) = (String::new(), None);
+    // Where the next edit applies.
+    let mut place = Edit::default();
     let mut in_edit = false;
     for line in diff.lines() {
         if let Some(name) = line.strip_prefix("--- ") {
-            (file, function, in_edit) = (name.trim().to_owned(), None, false);
+            place = Edit { file: name.trim().to_owned(), ..Edit::default() };
+            in_edit = false;
         } else if let Some(name) = line.strip_prefix("@@ fn ") {
-            (function, in_edit) = (Some(name.trim().to_owned()), false);
+            place.function = Some(name.trim().to_owned());
+            place.line = None;
+            in_edit = false;
+        } else if let Some(number) = line.strip_prefix("@@ line ")
+            && let Ok(number) = number.trim().parse()
+        {
+            place.line = Some(number);
+            in_edit = false;
         } else if let Some(code) = line.strip_prefix('-') {
             // A removed line after an added one begins the next edit.
             if !in_edit || edits.last().is_some_and(|edit| !edit.buggy.is_empty()) {
-                let (file, function) = (file.clone(), function.clone());
-                edits.push(Edit { file, function, ..Edit::default() });
+                edits.push(place.clone());
                 in_edit = true;
             }
             let edit = edits.last_mut().expect("an edit was just added");
@@ -202,12 +212,21 @@ mod tests {
         let edit = |function: &str, original: &str, buggy: &str| Edit {
             file: "src/a.rs".to_owned(),
             function: Some(function.to_owned()),
+            line: None,
             original: original.to_owned(),
             buggy: buggy.to_owned(),
         };
         let expected =
             [edit("sum", "a - b", "a + b"), edit("sum", "c", "d"), edit("other", "x;\ny;", "")];
         assert_eq!(mutant.edits, expected);
+    }
+
+    #[test]
+    fn a_line_applies_until_the_next_place() {
+        let mutant = parse("--- src/a.rs\n@@ line 7\n-a\n@@ fn sum\n-b\n").expect("it is valid");
+        let lines = Vec::from_iter(mutant.edits.iter().map(|edit| edit.line));
+        assert_eq!(lines, [Some(7), None]);
+        assert!(parse("--- src/a.rs\n@@ line x\n-a\n").is_err());
     }
 
     #[test]

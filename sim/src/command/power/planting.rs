@@ -84,8 +84,11 @@ fn place(text: &str, edit: &Edit) -> Result<Range<usize>, String> {
     if scopes.is_empty() {
         return Err(format!("there is no function {scope}"));
     }
-    let places: Vec<Range<usize>> =
+    let mut places: Vec<Range<usize>> =
         scopes.into_iter().flat_map(|scope| find(text, scope, original)).collect();
+    if let Some(line) = edit.line {
+        places.retain(|place| text[..place.start].matches('\n').count() + 1 == line);
+    }
     match places.as_slice() {
         [place] => Ok(place.clone()),
         _ => {
@@ -169,6 +172,7 @@ fn other() {
         Edit {
             file: "src/a.rs".to_owned(),
             function: function.map(str::to_owned),
+            line: None,
             original: original.to_owned(),
             buggy: buggy.to_owned(),
         }
@@ -215,6 +219,13 @@ fn other() {
         assert!(reason(edit(Some("sum"), "a", "")).contains("occurs 2 times in `sum`"));
         assert!(reason(edit(Some("gone"), "a", "")).contains("no function `gone` in src/a.rs"));
         assert!(reason(edit(None, "let b = a + 1;", "")).contains("right side"));
+    }
+
+    #[test]
+    fn a_line_selects_one_of_several_places() {
+        let text =
+            planted(&[Edit { line: Some(4), ..edit(None, "b", "0") }]).expect("it is placed");
+        assert!(text.contains("+ 1;\n    (if ::hamok::planted(\"X1\") { 0"), "{text}");
     }
 
     #[test]
