@@ -89,10 +89,6 @@ marks! {
     RefusedByFullState: "command refused: state full",
     /// A collection with more than 4,096 entries changes while its snapshot is written.
     LargeSnapshotOverlapped: "large collection changed during a snapshot",
-    /// A message reaches a node whose last entries the leader will replace.
-    MessageAtConflictingTail: "message to a node with a conflicting tail",
-    /// A request reaches such a node.
-    RequestAtConflictingTail: "request to a node with a conflicting tail",
 }
 
 /// How often each situation was reached. Situations that were not reached are missing.

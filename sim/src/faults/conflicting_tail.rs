@@ -1,7 +1,7 @@
 //! Lets a leader append entries that its successor lacks, and delays their replacement.
 //!
 //! The leader is cut off for an election, and then receives everything except entries. Meanwhile clients, tasks and
-//! the administrator prefer it, and its older messages arrive again.
+//! the administrator prefer it. In a run with replays, its older messages arrive again.
 
 use hamok::{NodeId, ready, sync, take_snapshot};
 
@@ -25,9 +25,11 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
     let part = |begins, ends, effect| ScheduledFault { begins, ends, fault: None, effect };
     let mut parts = vec![
         part(world.now, returns, FaultEffect::Cut(world.links_of(victim))),
-        part(returns, fault.ends, FaultEffect::Replay(Some(victim))),
         part(returns, returns.plus(kept / 2), FaultEffect::Burst),
     ];
+    if world.plan.rate(Fault::Replay) > 0 {
+        parts.push(part(returns, fault.ends, FaultEffect::Replay(Some(victim))));
+    }
     for (kind, request) in [
         (Fault::RemoveNode, GroupRequest::Remove),
         (Fault::AddNode, GroupRequest::Add),

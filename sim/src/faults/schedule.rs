@@ -72,7 +72,17 @@ impl Generator<'_> {
             });
         }
         self.flap(&ids);
-        self.draw(Fault::ConflictingTail, 0, |_| FaultEffect::KeepTail(None));
+        self.conflicting_tail();
+    }
+
+    /// Isolates a leader in such a way that it keeps its last entries after its return.
+    fn conflicting_tail(&mut self) {
+        let rate = self.plan.rate(Fault::IsolateLeader) / 2;
+        if let Some((begins, ends, _)) = self.times(rate, Stream::ConflictingTail, 0) {
+            let fault = Some(Fault::IsolateLeader);
+            let effect = FaultEffect::KeepTail(None);
+            self.faults.push(ScheduledFault { begins, ends, fault, effect });
+        }
     }
 
     fn nodes(&mut self) {

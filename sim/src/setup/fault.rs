@@ -62,7 +62,7 @@ faults! {
     /// The nodes and clients are split into two sides that cannot communicate.
     Partition: "partition", "seconds", (60_000, 100_000), "Split nodes and clients into two sides";
     /// The leader is cut off from the other nodes, but not from the clients. It keeps accepting
-    /// commands that it cannot commit.
+    /// commands that it cannot commit, and sometimes keeps their entries for a while after its return.
     IsolateLeader: "isolate-leader", "seconds", (60_000, 250_000),
         "Cut the leader off from the other nodes";
     /// Some links deliver messages in one direction only.
@@ -159,15 +159,11 @@ faults! {
     /// A message is followed by a forged one from the same sender. Only in the profile `hostile`.
     Forge: "forge", "messages", (0, 0),
         "Forge messages; only panics, limits and repeatability are checked then";
-    /// The leader is cut off until it has a successor, and then receives everything except entries. So requests
-    /// and older messages meet a log whose end the successor will replace.
-    ConflictingTail: "conflicting-tail", "seconds", (40_000, 100_000),
-        "Let a former leader keep entries that conflict with its successor's";
 }
 
 impl Fault {
     /// All faults. The order is part of what a seed means: it selects the draw of each rate.
-    pub const ALL: [Self; 42] = [
+    pub const ALL: [Self; 41] = [
         Self::Drop,
         Self::Duplicate,
         Self::Delay,
@@ -209,7 +205,6 @@ impl Fault {
         Self::LostSectors,
         Self::BitRot,
         Self::SlowStorage,
-        Self::ConflictingTail,
     ];
 
     /// The faults that end the process run of a single node.

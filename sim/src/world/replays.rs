@@ -8,12 +8,6 @@ use super::state::World;
 use crate::setup::{Fault, SimTime, Stream};
 
 impl World {
-    /// Returns whether a later fault may need a sample of the messages.
-    pub(super) fn may_replay(&self) -> bool {
-        let faults = [Fault::Replay, Fault::ConflictingTail];
-        !self.healed && faults.into_iter().any(|fault| self.rates.of(fault) > 0)
-    }
-
     /// Delivers a random sample of the messages that a node was ever sent to it again, until the given
     /// time. Messages that were sent in sequence arrive in sequence.
     pub(crate) fn replay(&mut self, to: NodeId, until: SimTime) {

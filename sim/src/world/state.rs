@@ -259,7 +259,7 @@ impl World {
             self.counts.count_fault(Fault::Forge);
             self.queue.push(self.now.plus(after), SimEvent::Deliver(message(forged, false)));
         }
-        if self.may_replay() {
+        if !self.healed && self.rates.of(Fault::Replay) > 0 {
             self.network.keep(&self.draws, link, (envelope.kind(), &bytes));
         }
         self.keep_for_leader(from, to, &bytes);

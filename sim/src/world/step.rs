@@ -21,7 +21,6 @@ use crate::setup::{Fault, Moment, Stream};
 impl World {
     /// Passes an input to a node, after the ticks that are due, or lets its program collect it.
     pub(crate) fn feed(&mut self, id: NodeId, input: Input) {
-        self.count_input_at_tail(id, &input);
         let now = self.now;
         // Programs are fast after the faults have ended.
         let longest = if self.healed { FAST } else { u64::MAX };

@@ -4,7 +4,7 @@
 //! `hamok-sim swarm` runs thousands of seeds.
 
 use hamok_sim::history::Tally;
-use hamok_sim::{Fault, Mark, Profile, Report, Settings, SimTime, Simulation};
+use hamok_sim::{Fault, Override, Profile, Report, Settings, SimTime, Simulation, Stream};
 
 fn run(seed: u64, profile: Profile, nodes: Option<u64>) -> (Report, Tally) {
     let mut simulation = Simulation::new(seed).profile(profile);
@@ -15,10 +15,12 @@ fn run(seed: u64, profile: Profile, nodes: Option<u64>) -> (Report, Tally) {
     (report, clients.tally().clone())
 }
 
-/// For seeds that only reach their situation without this fault.
+/// For seeds that only reach their situation if no leader keeps a conflicting tail.
 fn run_without_tails(seed: u64, profile: Profile) -> Report {
-    let (report, _) =
-        Simulation::new(seed).profile(profile).fault(Fault::ConflictingTail, 0).run_clients();
+    let prevent =
+        |second| Override { stream: Stream::ConflictingTail, a: 0, b: second, value: 999_999 };
+    let overrides = (0..1000).map(prevent).collect();
+    let (report, _) = Simulation::new(seed).profile(profile).overrides(overrides).run_clients();
     report
 }
 
@@ -49,14 +51,11 @@ fn a_request_may_time_out_after_the_leader_has_deferred_it() {
     assert!(report.passed(), "{report}");
 }
 
+/// The length of an array is part of its type.
 #[test]
-fn messages_and_requests_meet_a_conflicting_tail() {
-    let simulation = Simulation::new(1).profile(Profile::Calm);
-    let (report, _) = simulation.fault(Fault::ConflictingTail, 300_000).run_clients();
-    assert!(report.passed(), "{report}");
-    for mark in [Mark::MessageAtConflictingTail, Mark::RequestAtConflictingTail] {
-        assert!(report.coverage.reached(mark).times > 0, "{mark}");
-    }
+fn the_lists_of_faults_and_marks_keep_their_released_types() {
+    assert_eq!(Fault::ALL.len(), 41);
+    assert_eq!(hamok_sim::Mark::ALL.len(), 28);
 }
 
 #[test]
