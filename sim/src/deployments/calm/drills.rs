@@ -14,7 +14,7 @@ struct Drill {
     perform: fn(&mut Stage),
 }
 
-/// The drills of one run. With these, 200 seeds perform each about eight times.
+/// The drills of one run. With these, 200 seeds perform each about seven times.
 const DRILLS_PER_RUN: usize = 2;
 
 /// Performs the drills of a seed. They do not depend on the rest of the run, so a smaller run has the same ones.
@@ -98,4 +98,8 @@ const ALL: &[Drill] = &[
     Drill { name: "advice on state", perform: Stage::advice_on_state },
     Drill { name: "operators", perform: Stage::operators },
     Drill { name: "strangers", perform: Stage::strangers },
+    Drill { name: "ended competitor", perform: Stage::ended_competitor },
+    Drill { name: "foreign seed", perform: Stage::foreign_seed },
+    Drill { name: "last messages", perform: Stage::last_messages },
+    Drill { name: "faster link", perform: Stage::faster_link },
 ];

@@ -18,6 +18,7 @@ mod starts;
 mod state;
 mod terminal;
 mod visitors;
+mod waits;
 
 use std::time::Duration;
 

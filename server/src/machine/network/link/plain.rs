@@ -143,9 +143,11 @@ mod tests {
             (limit, true, false),
         ] {
             context.outputs.clear();
+            context.begin_step(ms(0));
             sockets.on_sent(Connection(1), taken, context.now);
             assert_eq!(send(&mut context, &mut sockets, &socket, &mut queue), Ok(()));
             assert_eq!((!context.outputs.is_empty(), !queue.is_empty()), (sends, waits));
+            assert_eq!(context.end_step(ms(1)).is_zero(), sends && waits, "it steps again at once");
         }
     }
 
