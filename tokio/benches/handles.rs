@@ -49,7 +49,7 @@ async fn start() -> Result<Vec<Node>> {
     let addresses = [(); 3].map(|()| ports::reserve_address());
     let mut nodes = Vec::new();
     for address in &addresses {
-        nodes.push(Node::builder(address).seeds(&addresses).start().await?);
+        nodes.push(Node::builder(address).seeds(&addresses).in_memory().start().await?);
     }
     for node in &nodes {
         node.ready().await?;
