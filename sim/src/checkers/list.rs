@@ -71,7 +71,7 @@ impl Scope {
             Self::WithoutClients if group.has_clients => {
                 Some("its model of the sessions lacks those of clients")
             }
-            Self::StagedPhase => Some("only the world of nodes stages its phase"),
+            Self::StagedPhase => Some("it needs a scripted phase that runs with servers lack"),
             Self::MessageOrigins => {
                 Some("a connection does not show which step has sent a message")
             }
