@@ -58,6 +58,9 @@ pub enum Error {
     DataLost,
     /// The server detected an error in its own state and panicked. Please report it.
     Panicked,
+    /// A machine got [`StopAfterLeaving`](crate::machine::Input::StopAfterLeaving) before its request to leave had
+    /// succeeded. It keeps its log.
+    NotLeft,
 }
 
 impl fmt::Display for Error {
@@ -89,6 +92,9 @@ impl fmt::Display for Error {
             Self::Conflict(problem) => problem.fmt(f),
             Self::DataLost => f.write_str("the log is an old copy or has lost data"),
             Self::Panicked => f.write_str("the server panicked, which is a bug in hamok"),
+            Self::NotLeft => f.write_str(
+                "the server has not left its group, so it keeps its log; wait until `leave` has succeeded",
+            ),
         }
     }
 }

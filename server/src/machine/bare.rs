@@ -36,9 +36,9 @@ impl Machine {
 
     /// Processes one input at the time `now`, and returns the outputs in order.
     ///
-    /// `now` is the time since any fixed moment. Read it after the input has arrived: an earlier time can shorten
-    /// a lease at the leader. It should include the sleep of the computer; otherwise pass [`Input::Slept`]. A
-    /// time before that of the last step counts as that time.
+    /// `now` is the time since any fixed moment of the last 500 years. Read it after the input has arrived: an earlier
+    /// time can shorten a lease at the leader. It should include the sleep of the computer; otherwise pass
+    /// [`Input::Slept`]. A time before that of the last step counts as that time.
     ///
     /// Accepts any input. No code of the application runs within a step, except for codecs and
     /// [`Settings::configure`].
@@ -77,6 +77,8 @@ impl Machine {
     }
 
     /// Returns the status of the node, with the problem that the server has found.
+    ///
+    /// After [`Output::Stopping`], it is the last status that the node had, which may be that of a ready leader.
     #[must_use]
     pub fn status(&self) -> Option<Status> {
         self.lifecycle.status()

@@ -52,7 +52,7 @@ pub enum Input {
     Command(Command),
     /// Stops a server whose request [`leave`](hamok::leave) has succeeded. The server first hands over its
     /// leadership and sends its last messages, for at most a second. It then renames its log to `log.left`, so
-    /// that its next start is that of a new member.
+    /// that its next start is that of a new member. Any other server keeps its log, and stops with [`Error::NotLeft`].
     StopAfterLeaving,
     /// Continues a [lobby](hamok::manual::lobbies#after-a-lost-majority) that has lost its majority, with the
     /// risks that [`Handle::recover`](crate::Handle::recover) names. The result is
@@ -127,7 +127,7 @@ pub enum Output {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Rejection {
-    /// The node has not [started](Output::Started) yet, or has ended.
+    /// The node has not [started](Output::Started) yet, has ended, or ends in the same step.
     NotRunning,
     /// The ids from 2⁶³ on belong to the gateway for clients.
     ReservedId,
@@ -136,7 +136,7 @@ pub enum Rejection {
 impl fmt::Display for Rejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NotRunning => "the node does not run; make requests after `Output::Started`",
+            Self::NotRunning => "the node does not run; make requests after `Output::Started`, and stop after their replies",
             Self::ReservedId => "the id of the request is reserved for clients; use ids below 2^63",
         })
     }
@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     fn a_rejection_names_its_remedy() {
-        assert!(Rejection::NotRunning.to_string().ends_with("after `Output::Started`"));
+        assert!(Rejection::NotRunning.to_string().ends_with("and stop after their replies"));
         assert!(Rejection::ReservedId.to_string().ends_with("use ids below 2^63"));
     }
 }

@@ -262,13 +262,13 @@ impl<S: Slot> Lifecycle<S> {
     }
 
     fn begin_to_leave(&mut self) {
+        let has_left = self.stepper().is_some_and(|stepper| stepper.departure.has_left);
         match self.phase {
-            Phase::Running => {
+            Phase::Running if has_left => {
                 let until = self.endpoint.network.context.now + MAX_LEAVE_TIME;
                 self.phase = Phase::Leaving { until };
             }
-            // No node has left, so the log remains.
-            Phase::Opening | Phase::Claiming(_) => self.close(Ok(())),
+            Phase::Opening | Phase::Claiming(_) | Phase::Running => self.close(Err(Error::NotLeft)),
             Phase::Leaving { .. } | Phase::Closing { .. } | Phase::Stopped => {}
         }
     }

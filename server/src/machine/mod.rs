@@ -91,19 +91,26 @@
 //! | to | do this |
 //! |---|---|
 //! | make a call | Pass [`Input::Request`], and redeem the [`Reply`](Output::Reply) with the ticket of the call. |
-//! | repeat it until its outcome is known | Pass the request [`until_known`](hamok::Request::until_known). |
+//! | repeat a command until its outcome is known | Pass the request [`until_known`](hamok::Request::until_known). It still waits after the node was removed, so cancel it then. Repeat a failed read yourself. |
 //! | read locally | Use [`Machine::node`] between two steps. |
 //! | watch changes | Take them from [`Output::Event`]. |
 //! | use a lock or a job | Check that the node holds it, and that the clock is before [`Machine::locks_until`]. |
-//! | shut down | Request [`end_process`](hamok::end_process), and on a leader [`transfer_leadership`](hamok::transfer_leadership). Then pass [`Command::Stop`](crate::Command::Stop). |
+//! | shut down | Request [`end_process`](hamok::end_process), and on a leader [`transfer_leadership`](hamok::transfer_leadership). Wait for their replies, and then pass [`Command::Stop`](crate::Command::Stop). |
 //! | leave the group | Request [`leave`](hamok::leave). If that succeeds, pass [`Input::StopAfterLeaving`]. |
 //! | recover a lobby | Pass [`Input::Recover`]. |
+//!
+//! # Replay a run
+//!
+//! Keep the random bytes, and the time and a clone of the inputs of each step. Pass them to a new machine with the same
+//! settings, and do not carry out its outputs. To compare outputs, compare their `Debug` texts. Inputs have no format
+//! for files, so a recording ends with its process.
 
 // Begin with `lifecycle.rs`, which has the step and the phases. `running.rs` connects the node to the network and the
 // disk, and `stepper.rs` to its ticks and its clients. `tests/ratchet` keeps clocks, locks and futures out of this folder.
 
 mod bare;
 pub(crate) mod context;
+mod departure;
 pub(crate) mod finding;
 pub(crate) mod health;
 pub(crate) mod identity;

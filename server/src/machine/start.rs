@@ -63,6 +63,8 @@ pub(crate) struct Contents {
 /// confirms a conflict, or until a silent member replies whose id it would take.
 const MAX_CONTEST: Duration = Duration::from_secs(10);
 const CONTEST_DELAY: Duration = Duration::from_millis(50);
+/// A longer tick counts as a year, so that no deadline overflows.
+const MAX_TICK: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// Checks the addresses of a server, and sorts its seeds.
 pub(crate) fn check(settings: &mut Settings) -> Result<(), Error> {
@@ -78,6 +80,7 @@ pub(crate) fn check(settings: &mut Settings) -> Result<(), Error> {
         settings.address = format!("{host}:{}", socket.port());
     }
 
+    settings.tick = settings.tick.min(MAX_TICK);
     settings.seeds.sort_unstable();
     settings.seeds.dedup();
 

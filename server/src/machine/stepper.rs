@@ -13,6 +13,7 @@ use hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewayStatus, Goodby
 use hamok::{Config, Node, Request, RequestId, Ticker};
 
 use super::context::Context;
+use super::departure::Departure;
 use super::io::{Output, Rejection};
 use super::slot::Slot;
 use super::trace::{NodeStep, Trace};
@@ -26,6 +27,7 @@ pub(crate) struct Stepper {
     inputs: Vec<hamok::Input>,
     /// The requests of the program. They come last, so they see what has arrived with them.
     requests: Vec<(RequestId, Request)>,
+    pub(crate) departure: Departure,
     /// The time of the clock at which the node has work.
     due: Duration,
     /// Buffers that are empty between two calls.
@@ -50,6 +52,7 @@ impl Stepper {
             gateway: limits.map(|limits| Gateway::new(limits, config, settings.tick)),
             inputs: Vec::new(),
             requests: Vec::new(),
+            departure: Departure::default(),
             due: Duration::ZERO,
             of_node: Vec::new(),
             of_gateway: Vec::new(),
@@ -68,6 +71,7 @@ impl Stepper {
 
     pub(crate) fn request(&mut self, id: RequestId, request: Request) {
         debug_assert!(!Gateway::owns(id), "the machine rejects the ids of the gateway");
+        self.departure.on_request(id, &request);
         self.requests.push((id, request));
     }
 
@@ -97,6 +101,7 @@ impl Stepper {
         } else {
             self.due = slot.step(&mut self.ticker, &mut self.inputs, &mut self.of_node);
         }
+        self.departure.on_outputs(&self.of_node);
 
         match &mut self.gateway {
             Some(gateway) => {

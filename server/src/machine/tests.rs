@@ -286,6 +286,42 @@ fn a_leader_that_has_left_stops_and_the_others_continue() {
 }
 
 #[test]
+fn a_server_that_has_not_left_stops_with_an_error() {
+    let never_leaves: fn(&mut Group) = |_| {};
+    let fails_to_leave = |group: &mut Group| {
+        let (request, _) = hamok::leave().into_parts().expect("it can be encoded");
+        group.silent = vec![1, 2];
+        group.step(0, Input::Request(RequestId::new(1), request));
+        group.run_for(20);
+        assert_eq!(group.replies.len(), 1);
+    };
+    let returns = |group: &mut Group| {
+        group.call(0, hamok::leave());
+        group.call(0, hamok::join(true));
+    };
+
+    for prepare in [never_leaves, fails_to_leave, returns] {
+        let mut group = Group::of_servers();
+        prepare(&mut group);
+        group.step(0, Input::StopAfterLeaving);
+        assert_eq!(group.count(0, "Stopped(Err(NotLeft))"), 1);
+    }
+}
+
+#[test]
+fn a_machine_starts_with_a_tick_of_any_length() {
+    for tick in [Duration::ZERO, Duration::MAX] {
+        let mut settings = Settings::new("ada");
+        settings.tick = tick;
+        let mut machine = Machine::new(settings, [0; 32]).expect("the settings are valid");
+        for second in 0..3 {
+            machine.step(Duration::from_secs(second), Input::Wakeup);
+        }
+        assert!(machine.node().is_some());
+    }
+}
+
+#[test]
 fn a_lobby_is_only_recovered_without_a_majority_and_while_that_is_wanted() {
     let refusal = |error: RecoverError| format!("RecoveryRefused({error:?})");
     let mut servers = Group::of_servers();

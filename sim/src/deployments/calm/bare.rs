@@ -13,6 +13,7 @@ use hamok_server::{self as hosted, Command, RecoverError, Settings};
 use super::stage::Stage;
 use crate::deployments::pid::Pid;
 use crate::deployments::process::Program;
+use crate::deployments::spec::FolderId;
 use crate::deployments::workload::KEYS;
 
 const TURN: Lock<()> = Lock::new("turn");
@@ -75,13 +76,7 @@ impl Stage {
         self.within("the steps of an idle lobby", self.journal().steps as u64, ..200);
         self.check_readings(&player, host);
 
-        self.request(&player, 3, request_of(hamok::leave()), None);
-        player.bare.borrow_mut().inputs.push(Input::StopAfterLeaving);
-        self.begin();
-        let error = self.ending(pid);
-        self.same("the error after leaving", error.as_str(), "");
-        self.within("the stop after leaving", self.elapsed(), ..300);
-        self.has_files(folder, &["log.left", "id"]);
+        self.stop_after_leaving(&player, folder);
         self.check_without_node(&player.bare.borrow().machine);
     }
 
@@ -119,6 +114,27 @@ impl Stage {
         self.same("the next step after a stop", next_step, now + Duration::from_secs(3_600));
         self.contains(&format!("{machine:?}"), "ada");
         self.contains(&Rejection::NotRunning.to_string(), "does not run");
+    }
+
+    /// Only a machine that has left sets its log aside.
+    fn stop_after_leaving(&mut self, player: &Player, folder: FolderId) {
+        let leaves = self.coin();
+        if leaves {
+            self.request(player, 3, request_of(hamok::leave()), None);
+        }
+
+        player.bare.borrow_mut().inputs.push(Input::StopAfterLeaving);
+        self.wake(player.pid);
+        self.begin();
+        let error = self.ending(player.pid);
+        self.within("the stop after leaving", self.elapsed(), ..300);
+        if leaves {
+            self.same("the error after leaving", error.as_str(), "");
+            self.has_files(folder, &["log.left", "id"]);
+        } else {
+            self.contains(&error, "has not left");
+            self.has_files(folder, &["log", "id"]);
+        }
     }
 
     fn check_without_node(&mut self, machine: &Machine) {
