@@ -238,7 +238,15 @@ impl Server {
 
         let mut of_machine = mem::take(&mut self.outputs);
         for output in of_machine.drain(..) {
-            outputs.extend(self.carry_out(output));
+            // Each write has a reply and events, so they take the shortest way.
+            if let machine::Output::Event(event) = output {
+                self.machine.slot.backend().on_event(&event);
+                outputs.push(Output::Event(event));
+            } else if let machine::Output::Reply(reply) = output {
+                self.machine.slot.backend().on_reply(reply.id(), Some(reply));
+            } else {
+                outputs.extend(self.carry_out(output));
+            }
         }
         self.outputs = of_machine;
         next_step
@@ -265,17 +273,12 @@ impl Server {
         }
     }
 
-    /// Passes an output of the machine to the application layer. Returns what the adapter gets of it.
+    /// Passes any other output of the machine to the application layer. Returns what the adapter gets of it.
     #[expect(clippy::wildcard_enum_match_arm, reason = "`for_adapter` lists all variants")]
     fn carry_out(&mut self, output: machine::Output) -> Option<Output> {
         let runners = &mut self.machine.slot;
         match output {
-            machine::Output::Reply(reply) => {
-                runners.backend().on_reply(reply.id(), Some(reply));
-                return None;
-            }
             machine::Output::Started => return Some(Output::Started(self.on_started())),
-            machine::Output::Event(ref event) => runners.backend().on_event(event),
             machine::Output::Rejected(id, _) => runners.backend().on_not_sent(id),
             machine::Output::Recovering => self.on_recovering(),
             machine::Output::RecoveryRefused(error) => self.on_recovery_refused(error),

@@ -121,7 +121,11 @@ impl<S: Slot> Lifecycle<S> {
         let node_due = self.stepper().map_or(Duration::MAX, |stepper| stepper.next_step());
         let network = &mut self.endpoint.network;
         let wait = network.end_step(node_due.saturating_sub(clock).min(MAX_WAIT));
-        outputs.append(&mut network.context.outputs);
+        if outputs.is_empty() {
+            mem::swap(outputs, &mut network.context.outputs);
+        } else {
+            outputs.append(&mut network.context.outputs);
+        }
         outputs.extend(ending.map(Output::Stopped));
 
         if cfg!(debug_assertions) {

@@ -82,13 +82,14 @@ impl Stepper {
         }
     }
 
-    /// Makes one step of the node. Adds its outputs, except for the replies to clients.
+    /// Makes one step of the node. Fills the empty `outputs` with its outputs, except for the replies to clients.
     pub(crate) fn step(
         &mut self,
         slot: &mut impl Slot,
         context: &mut Context,
         outputs: &mut Vec<hamok::Output>,
     ) {
+        debug_assert!(outputs.is_empty(), "the outputs of the last step were carried out");
         if let Some(gateway) = &mut self.gateway {
             gateway.requests(&mut slot.node_mut(), &mut |request| self.inputs.push(request));
         }
@@ -107,7 +108,7 @@ impl Stepper {
             Some(gateway) => {
                 outputs.extend(self.of_node.drain(..).filter_map(|output| gateway.observe(output)));
             }
-            None => outputs.append(&mut self.of_node),
+            None => mem::swap(outputs, &mut self.of_node),
         }
     }
 
