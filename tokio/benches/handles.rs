@@ -4,8 +4,8 @@
 //! cargo bench -p hamok-tokio --bench handles
 //! ```
 //!
-//! Three servers without disks run in this process, and use TCP. The program also compiles with release 0.1.2, so it
-//! can compare two commits. Run them in turns, since the speed of a machine changes.
+//! Three servers without disks run in this process, and use TCP. To compare two commits, run their programs in turns,
+//! since the speed of a machine changes.
 
 #[path = "../tests/support/ports.rs"]
 mod ports;
