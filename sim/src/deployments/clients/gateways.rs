@@ -9,7 +9,7 @@ use hamok::{Denial, Index, Membership, Status};
 
 use super::links::Link;
 use super::permits::POLITE;
-use super::protocol::Item;
+use super::protocol::{Item, field};
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::process::Process;
 
@@ -86,9 +86,10 @@ impl GatewayModel {
             && let Some(message) = Item::decode(&mut frame)
             && message.name() == "Welcome"
         {
-            let terms = &message[1];
-            connection.lease_time =
-                Some(Duration::from_nanos(terms[2].number() * terms[4].number()));
+            let terms = &message[field::WELCOME_TERMS];
+            connection.lease_time = Some(Duration::from_nanos(
+                terms[field::TERMS_TICK_NANOS].number() * terms[field::TERMS_LEASE_TIME].number(),
+            ));
             self.was_outside = false;
         }
     }

@@ -4,7 +4,7 @@ use hamok::clients::{GatewayInput, Goodbye};
 use hamok::{Bootstrap, Denial, NodeId, Ticks};
 
 use super::bench::{Bench, POP, SECOND, SYNC, TICK, limited, read, trusted};
-use crate::deployments::clients::protocol::Item;
+use crate::deployments::clients::protocol::{Item, field};
 use crate::setup::Rng;
 
 /// An eighth of the connections is for trusted clients. The oldest anonymous connection makes room.
@@ -111,7 +111,8 @@ pub(super) fn terms(rng: &mut Rng) {
     ] {
         let peer = bench.connect(&rights);
         let welcome = bench.peers[peer].take("Welcome");
-        let terms = Vec::from_iter(welcome[0][1].items().iter().map(Item::number));
+        let terms =
+            Vec::from_iter(welcome[0][field::WELCOME_TERMS].items().iter().map(Item::number));
         assert_eq!(terms[2..5], [TICK.as_nanos() as u64, timeout, lease]);
         assert_eq!(terms[5..], limits);
     }

@@ -18,7 +18,7 @@ use hamok::{
 };
 
 use super::peer::Peer;
-use crate::deployments::clients::protocol::{Item, frame};
+use crate::deployments::clients::protocol::{Item, field, frame};
 use crate::world::ExternalStore;
 
 pub(super) const TICK: Duration = Duration::from_millis(50);
@@ -168,7 +168,8 @@ impl Bench {
     #[track_caller]
     pub(super) fn connect_with_session(&mut self, rights: &Rights) -> usize {
         let peer = self.connect(rights);
-        self.peers[peer].session = self.answer(peer, "[OpenOwnSession]")[1].number();
+        self.peers[peer].session =
+            self.answer(peer, "[OpenOwnSession]")[field::ANSWER_VALUE].number();
         peer
     }
 
@@ -253,19 +254,19 @@ impl Bench {
     pub(super) fn answer(&mut self, peer: usize, method: &str) -> Item {
         let outcome = self.call(peer, method);
         assert_eq!(outcome.name(), "Done", "{method} ends with {outcome:?}");
-        outcome[2].clone()
+        outcome[field::DONE_ANSWER].clone()
     }
 
     /// Makes a call that must exceed this limit. Returns the size that the gateway reports.
     #[track_caller]
     pub(super) fn excess(&mut self, peer: usize, method: &str, limit: u64) -> u64 {
         let outcome = self.call(peer, method);
-        let reason = &outcome[1];
+        let reason = &outcome[field::FAILURE_REASON];
         assert!(
-            reason.name() == "TooLarge" && reason[2].number() == limit,
+            reason.name() == "TooLarge" && reason[field::TOO_LARGE_LIMIT].number() == limit,
             "{method} ends with {outcome:?} at a limit of {limit}"
         );
-        reason[1].number()
+        reason[field::TOO_LARGE_BYTES].number()
     }
 
     pub(super) fn try_on_member<R>(&mut self, call: Call<R>) -> Result<R, Failure> {
@@ -381,8 +382,10 @@ impl Bench {
 
         // An outcome does not show whether a size has exceeded the limit of a user, or another limit.
         let outcomes = self.peers.iter().flat_map(|peer| peer.outcomes.values());
-        let failed =
-            |name| outcomes.clone().filter(|outcome| outcome[1].name() == name).count() as u64;
+        let failed = |name| {
+            outcomes.clone().filter(|outcome| outcome[field::FAILURE_REASON].name() == name).count()
+                as u64
+        };
         let least = failed("Denied") + closed(|reason| matches!(reason, Goodbye::Denied(_)));
         let most = least + failed("TooLarge") + failed("TooManyItems");
         assert!((least..=most).contains(&status.denied), "{status:?} after {least} denials");

@@ -8,7 +8,7 @@ use hamok::{Call, Event, Index};
 
 use super::bench::{JOBS, LOCK, MAP, QUEUE, value};
 use super::mock::{Awaited, COMMAND_BYTES, Mock, READ_BYTES, TICK, summary};
-use crate::deployments::clients::protocol::frame;
+use crate::deployments::clients::protocol::{field, frame};
 use crate::setup::Rng;
 
 const DONE: &str = "[Done 1 [Nothing]]";
@@ -197,7 +197,10 @@ pub(super) fn certainty(rng: &mut Rng) {
 /// Checks the methods that the last step has sent, and the outcomes that it has reported.
 #[track_caller]
 fn expect(mock: &Mock, methods: &[&str], outcomes: &[&str]) {
-    assert_eq!(Vec::from_iter(mock.sent.iter().map(|call| call[4].name())), methods);
+    assert_eq!(
+        Vec::from_iter(mock.sent.iter().map(|call| call[field::CALL_METHOD].name())),
+        methods
+    );
     assert_eq!(Vec::from_iter(mock.replies().map(summary)), outcomes);
 }
 

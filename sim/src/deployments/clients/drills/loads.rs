@@ -4,6 +4,7 @@ use hamok::clients::{Gateway, Goodbye};
 use hamok::{Input, Request};
 
 use super::bench::{BUSY, Bench, POP, SECOND, SYNC, follow, limited, read, remove, trusted};
+use crate::deployments::clients::protocol::field;
 use crate::setup::Rng;
 
 const PUBLISH: &str = "[Publish [emitter 'event' 'v' true]]";
@@ -100,7 +101,7 @@ pub(super) fn abandoned_calls(rng: &mut Rng) {
 pub(super) fn pings(rng: &mut Rng) {
     let mut bench = Bench::new();
     let owner = bench.connect(&trusted());
-    let lease = bench.answer(owner, "[OpenOwnLease]")[1].number();
+    let lease = bench.answer(owner, "[OpenOwnLease]")[field::ANSWER_VALUE].number();
     let watchers = [(); 2].map(|()| bench.connect(&trusted()));
     let count = *rng.pick(&[3, 515]);
     let owners =

@@ -6,7 +6,7 @@ use hamok::clients::{Client, ClientInput, ClientOutput};
 use hamok::{Call, Reply, RequestId};
 
 use super::bench::SECOND;
-use crate::deployments::clients::protocol::{ClientModel, Item, frame};
+use crate::deployments::clients::protocol::{ClientModel, Item, field, frame};
 use crate::setup::Rng;
 
 pub(super) struct Mock {
@@ -147,7 +147,7 @@ impl Mock {
     #[track_caller]
     pub(super) fn reply(&mut self, position: usize, outcome: &str) {
         let call = self.unanswered.remove(position);
-        self.update(&format!("[Reply {:?} {outcome}]", call[0]));
+        self.update(&format!("[Reply {:?} {outcome}]", call[field::CALL_ID]));
     }
 
     /// Returns the input for a call. Requests are numbered from 1 on.
@@ -175,10 +175,10 @@ impl Mock {
             match message.name() {
                 "Hello" => self.awaited = Awaited::Welcome,
                 "Resume" => self.awaited = Awaited::Update,
-                "Ping" => self.last_ping = message[1].number(),
+                "Ping" => self.last_ping = message[field::PING_NUMBER].number(),
                 _ => {
-                    self.sent.push(message[1].clone());
-                    self.unanswered.push(message[1].clone());
+                    self.sent.push(message[field::CALL].clone());
+                    self.unanswered.push(message[field::CALL].clone());
                 }
             }
         }

@@ -15,7 +15,7 @@ use hamok::{
 
 use super::bench::Bench;
 use super::mock::{Mock, TICK, TIMEOUT, summary};
-use crate::deployments::clients::protocol::Item;
+use crate::deployments::clients::protocol::{Item, field};
 use crate::setup::Rng;
 
 struct Outcomes {
@@ -187,8 +187,9 @@ impl Outcomes {
         let index = self.mock.index;
         if rng.chance(250_000) {
             self.paused_until = self.mock.now + PAUSE;
-            self.mock.reply(position, ANSWERS[rng.below(TEMPORARY + 1)][0]);
-        } else if self.mock.unanswered[position][4].name() == "OpenOwnLease" {
+            let [sent, _] = ANSWERS[rng.below(TEMPORARY + 1)];
+            self.mock.reply(position, sent);
+        } else if self.mock.unanswered[position][field::CALL_METHOD].name() == "OpenOwnLease" {
             self.mock.lease = Some(index);
             self.mock.reply(position, &format!("[Done {index} [Index {index}]]"));
         } else {
@@ -241,11 +242,14 @@ impl Outcomes {
 
     fn check_copy(&mut self, copy: &Item) {
         let Some(id) = request_of(copy) else {
-            let is_needed = match copy[4].name() {
+            let is_needed = match copy[field::CALL_METHOD].name() {
                 "OpenOwnLease" => self.owns && self.mock.lease.is_none(),
                 _ => self.session.is_none(),
             };
-            assert!(is_needed && !self.is_paused() && copy[2] == Item::Null, "it sends {copy:?}");
+            assert!(
+                is_needed && !self.is_paused() && copy[field::CALL_TIMEOUT] == Item::Null,
+                "it sends {copy:?}"
+            );
             return;
         };
         assert!(
@@ -261,10 +265,14 @@ impl Outcomes {
             let sequence = *call.sequence.get_or_insert(self.last_sequence + 1);
             self.last_sequence = self.last_sequence.max(sequence);
             let session = self.session.expect("it lacks no opening");
-            assert_eq!(copy[1], &*format!("[{session} {sequence} {first}]"));
+            assert_eq!(copy[field::CALL_SESSION], &*format!("[{session} {sequence} {first}]"));
         } else {
             let ticks = (call.deadline - self.mock.now).as_nanos() / TICK.as_nanos();
-            assert_eq!(copy[2].optional(), Some(ticks as u64), "the timeout of {copy:?}");
+            assert_eq!(
+                copy[field::CALL_TIMEOUT].optional(),
+                Some(ticks as u64),
+                "the timeout of {copy:?}"
+            );
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::Bytes;
 use hamok::clients::Goodbye;
 
-use crate::deployments::clients::protocol::Item;
+use crate::deployments::clients::protocol::{Item, field};
 
 #[derive(Default)]
 pub(super) struct Peer {
@@ -35,7 +35,7 @@ impl Peer {
         if frame.starts_with(b"\x84\x66Resume")
             && let Some(resume) = Item::decode(&mut frame)
         {
-            self.follows.extend(resume[2].items().iter().cloned());
+            self.follows.extend(resume[field::RESUME_FOLLOWS].items().iter().cloned());
         }
     }
 
@@ -68,15 +68,15 @@ impl Peer {
     fn on_message(&mut self, message: Item, bytes: usize) {
         match message.name() {
             "Reply" => {
-                let id = message[1].number();
+                let id = message[field::REPLY_ID].number();
                 self.unanswered.remove(&id);
-                self.outcomes.insert(id, message[2].clone());
+                self.outcomes.insert(id, message[field::REPLY_OUTCOME].clone());
                 return;
             }
-            "Contents" => _ = self.follows.insert(message[1].clone()),
-            "Unfollowed" => _ = self.follows.remove(&message[1]),
+            "Contents" => _ = self.follows.insert(message[field::CONTENTS_FOLLOW].clone()),
+            "Unfollowed" => _ = self.follows.remove(&message[field::UNFOLLOWED_FOLLOW]),
             "Change" => self.change_bytes += bytes as u64,
-            "End" => self.lease = message[1][2].optional(),
+            "End" => self.lease = message[field::END_MOMENT][field::MOMENT_LEASE].optional(),
             _ => {}
         }
         self.messages.push(message);

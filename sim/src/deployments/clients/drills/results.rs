@@ -3,7 +3,7 @@
 use hamok::clients::Rights;
 
 use super::bench::{BUSY, Bench, POP, QUEUE, SECOND, limited, read, remove, trusted, value};
-use crate::deployments::clients::protocol::Item;
+use crate::deployments::clients::protocol::{Item, field};
 use crate::setup::Rng;
 
 const UNAVAILABLE: &str = "[Unknown [ResultUnavailable]]";
@@ -114,7 +114,8 @@ pub(super) fn reservations(rng: &mut Rng) {
     assert_eq!(concurrent_pops(&mut bench, peer, POP), 8);
 
     if is_trusted {
-        bench.peers[peer].session = bench.answer(peer, "[OpenSession]")[1].number();
+        bench.peers[peer].session =
+            bench.answer(peer, "[OpenSession]")[field::ANSWER_VALUE].number();
         assert_eq!(concurrent_pops(&mut bench, peer, POP), 1);
     }
     bench.finish();

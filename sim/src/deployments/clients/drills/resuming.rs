@@ -7,6 +7,7 @@ use super::bench::{
     ACQUIRE, Bench, LOCK, MANY, MAP, QUEUE, SYNC, TICK, TOO_MANY, follow, limited, trusted, value,
     within,
 };
+use crate::deployments::clients::protocol::field;
 use crate::setup::Rng;
 
 /// A client gets the missed changes if they are at most half of what may wait, and otherwise the contents.
@@ -92,7 +93,7 @@ pub(super) fn leases(rng: &mut Rng) {
     bench.post(last, SYNC);
     assert_eq!(bench.call(last, "[OpenOwnLease]"), TOO_MANY);
     assert_eq!(bench.call(last, "[OpenOwnLease]"), TOO_MANY);
-    let lease = bench.outcome(opening)[1].number();
+    let lease = bench.outcome(opening)[field::DONE_INDEX].number();
     bench.answer(last, ACQUIRE);
     bench.answer(last, "[Command map [ExpiringMap [WithOwner null] [Set [['key' 'v']]]]]");
 
@@ -109,7 +110,11 @@ pub(super) fn leases(rng: &mut Rng) {
         bench.send(peer, &format!("[Resume 0 [] {lease}] [Ping 1]"));
         let expected = keeps.then_some(lease);
         assert_eq!(bench.peers[peer].lease, expected, "{rights:?}");
-        assert_eq!(bench.peers[peer].take("Pong")[0][2][0].optional(), expected, "{rights:?}");
+        assert_eq!(
+            bench.peers[peer].take("Pong")[0][field::PONG_RENEWED][field::RENEWED_LEASE].optional(),
+            expected,
+            "{rights:?}"
+        );
         assert_eq!(bench.peers[peer].take("Holdings").len(), if keeps { 2 } else { 0 });
 
         bench.close(if keeps { std::mem::replace(&mut last, peer) } else { peer });

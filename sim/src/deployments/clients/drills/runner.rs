@@ -11,7 +11,7 @@ use hamok::{Failure, QueueEvent};
 use hamok_app::{AppNode, ClientRunner, Missed, Platform};
 
 use super::bench::{LOCK, QUEUE, SECOND, value};
-use crate::deployments::clients::protocol::{Item, frame};
+use crate::deployments::clients::protocol::{Item, field, frame};
 use crate::setup::Rng;
 
 struct Program {
@@ -114,8 +114,10 @@ pub(super) fn guards(rng: &mut Rng) {
     }
 
     assert_eq!(guard.fence(), None);
-    let is_released =
-        program.calls.iter().any(|call| call[4] == "[Command lock [Lock [Release 9]]]");
+    let is_released = program
+        .calls
+        .iter()
+        .any(|call| call[field::CALL_METHOD] == "[Command lock [Lock [Release 9]]]");
     assert_eq!(is_released, is_stuck || is_same_task, "{:?}", program.calls);
 }
 
@@ -146,8 +148,8 @@ impl Program {
     fn answer(&mut self, method: &str, answer: &str) {
         self.step(Vec::new());
         let call = self.calls.pop().unwrap_or_default();
-        assert_eq!(call[4].name(), method);
-        self.update(&format!("[Reply {:?} [Done 9 {answer}]]", call[0]));
+        assert_eq!(call[field::CALL_METHOD].name(), method);
+        self.update(&format!("[Reply {:?} [Done 9 {answer}]]", call[field::CALL_ID]));
     }
 
     fn update(&mut self, messages: &str) {
@@ -168,8 +170,8 @@ impl Program {
             let ClientOutput::Send(frame) = output else { continue };
             for message in Item::decode_all(&frame).expect("a client sends valid frames") {
                 match message.name() {
-                    "Ping" => self.last_ping = message[1].number(),
-                    "Call" => self.calls.push(message[1].clone()),
+                    "Ping" => self.last_ping = message[field::PING_NUMBER].number(),
+                    "Call" => self.calls.push(message[field::CALL].clone()),
                     _ => {}
                 }
             }

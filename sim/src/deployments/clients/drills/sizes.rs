@@ -7,7 +7,7 @@ use super::bench::{
     BUSY, Bench, JOBS, LOCK, MAP, POP, QUEUE, SYNC, TOO_MANY, follow, limited, remove, trusted,
     value,
 };
-use crate::deployments::clients::protocol::Item;
+use crate::deployments::clients::protocol::{Item, field};
 use crate::setup::Rng;
 
 /// The names, keys and values of a call count, and a few bytes for each.
@@ -79,7 +79,10 @@ pub(super) fn follows(rng: &mut Rng) {
 
     // Only the keys of a map have prefixes.
     let peer = bench.connect(&trusted());
-    assert_eq!(bench.call(peer, "[Follow [map ''] [Queue] true]")[2], "[WrongKind [Map]]");
+    assert_eq!(
+        bench.call(peer, "[Follow [map ''] [Queue] true]")[field::DONE_ANSWER],
+        "[WrongKind [Map]]"
+    );
     bench.on_member(LOCK.acquire(value(1)));
     bench.answer(peer, "[Follow [lock 'x'] [Lock] true]");
     assert_eq!(bench.peers[peer].take("Item").len(), 0);
@@ -127,7 +130,8 @@ pub(super) fn contents(rng: &mut Rng) {
 pub(super) fn windows(rng: &mut Rng) {
     let mut bench = Bench::new();
     let peer = bench.connect(&limited("ada", |_| {}));
-    let [one, other] = [(); 2].map(|()| bench.answer(peer, "[OpenOwnSession]")[1].number());
+    let [one, other] =
+        [(); 2].map(|()| bench.answer(peer, "[OpenOwnSession]")[field::ANSWER_VALUE].number());
     let permitted = &*remove("key");
     let forbidden = "[Command map [Map [Clear]]]";
     let denied = "[NotExecuted [Denied [NoRight]]]";
@@ -193,6 +197,6 @@ pub(super) fn old_groups(rng: &mut Rng) {
     let peer = bench.connect_with_session(&trusted());
     let large = value(rng.between(1_000, 9_000));
     bench.on_member(QUEUE.push(large.clone()));
-    assert_eq!(bench.answer(peer, POP)[1][0], Item::Bytes(large.into()));
+    assert_eq!(bench.answer(peer, POP)[field::ANSWER_VALUE][0], Item::Bytes(large.into()));
     bench.finish();
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use hamok::clients::{ClientInput, ClientOutput};
 use hamok::{Node, ProblemKind};
 
+use super::field;
 use super::item::Item;
 use super::sessions::Sessions;
 
@@ -217,10 +218,10 @@ impl ClientModel {
         for message in messages {
             match (self.stage, message.name()) {
                 (Stage::Waiting, _) => break,
-                (_, "Bye") => self.close(message[1].name()),
-                (Stage::Greeting, "Welcome") => self.on_welcome(&message[1]),
+                (_, "Bye") => self.close(message[field::BYE_REASON].name()),
+                (Stage::Greeting, "Welcome") => self.on_welcome(&message[field::WELCOME_TERMS]),
                 (Stage::Connecting | Stage::Greeting, _) => self.close("Malformed"),
-                (_, "End") => self.on_end(&message[1])?,
+                (_, "End") => self.on_end(&message[field::END_MOMENT])?,
                 _ => self.update.push(message),
             }
         }
@@ -232,27 +233,31 @@ impl ClientModel {
     }
 
     fn on_welcome(&mut self, terms: &Item) {
-        let group = terms[1].number();
+        let group = terms[field::TERMS_GROUP].number();
         if self.terms.is_some_and(|first| first.group != group) {
             return self.close("WrongGroup");
         }
-        if terms[0].number() != 1 {
+        if terms[field::TERMS_VERSION].number() != 1 {
             return self.close("Incompatible");
         }
 
-        let tick = Duration::from_nanos(terms[2].number());
-        self.terms = Some(Terms { group, tick, lease_ticks: terms[4].number() as u32 });
+        let tick = Duration::from_nanos(terms[field::TERMS_TICK_NANOS].number());
+        self.terms = Some(Terms {
+            group,
+            tick,
+            lease_ticks: terms[field::TERMS_LEASE_TIME].number() as u32,
+        });
         self.enter(Stage::Resuming);
         self.expected.resumes = true;
     }
 
     fn on_end(&mut self, fields: &Item) -> Result<(), String> {
         let moment = Moment {
-            index: fields[0].number(),
-            time: fields[1].number(),
-            lease: fields[2].optional(),
-            leader: fields[3].optional(),
-            version: fields[4].number(),
+            index: fields[field::MOMENT_INDEX].number(),
+            time: fields[field::MOMENT_TIME].number(),
+            lease: fields[field::MOMENT_LEASE].optional(),
+            leader: fields[field::MOMENT_LEADER].optional(),
+            version: fields[field::MOMENT_VERSION].number(),
         };
         if moment.index < self.moment.index {
             self.close("Malformed");
@@ -266,10 +271,11 @@ impl ClientModel {
         for message in take(&mut self.update) {
             match message.name() {
                 "Reply" => self.sessions.on_reply(&message, moment.index)?,
-                "Pong" => self.on_pong(message[1].number(), &message[2]),
-                "Contents" => _ = self.follows.insert(message[1].clone()),
-                "Unfollowed" => _ = self.follows.remove(&message[1]),
-                "Holdings" => self.has_claims |= message[2].name() == "Claims",
+                "Pong" => self
+                    .on_pong(message[field::PONG_NUMBER].number(), &message[field::PONG_RENEWED]),
+                "Contents" => _ = self.follows.insert(message[field::CONTENTS_FOLLOW].clone()),
+                "Unfollowed" => _ = self.follows.remove(&message[field::UNFOLLOWED_FOLLOW]),
+                "Holdings" => self.has_claims |= message[field::HOLDINGS_HELD].name() == "Claims",
                 _ => {}
             }
         }
@@ -287,9 +293,9 @@ impl ClientModel {
     fn on_pong(&mut self, number: u64, renewed: &Item) {
         if let Some(&sent_at) = self.pings.get(&number)
             && self.moment.lease.is_some()
-            && self.moment.lease == renewed[0].optional()
+            && self.moment.lease == renewed[field::RENEWED_LEASE].optional()
         {
-            let lease_ticks = renewed[1].number() as u32;
+            let lease_ticks = renewed[field::RENEWED_TIME].number() as u32;
             self.renewal = Some(Renewal { sent_at, lease_ticks, group_time: self.moment.time });
         }
         self.pings.retain(|later, _| *later > number);
@@ -322,18 +328,26 @@ impl ClientModel {
             "Hello" => found.greets = true,
             "Resume" => {
                 found.resumes = true;
-                let mut follows = message[2].items().to_vec();
+                let mut follows = message[field::RESUME_FOLLOWS].items().to_vec();
                 follows.sort();
-                same("the resumed index", message[1].number(), self.moment.index)?;
+                same(
+                    "the resumed index",
+                    message[field::RESUME_INDEX].number(),
+                    self.moment.index,
+                )?;
                 same("the resumed list", follows, self.follows.iter().cloned().collect())?;
-                same("the resumed lease", message[3].optional(), self.moment.lease)?;
+                same(
+                    "the resumed lease",
+                    message[field::RESUME_LEASE].optional(),
+                    self.moment.lease,
+                )?;
             }
             "Ping" => {
                 found.pings = true;
-                self.pings.insert(message[1].number(), self.now);
+                self.pings.insert(message[field::PING_NUMBER].number(), self.now);
                 self.next_ping = self.now + self.ping_interval();
             }
-            "Call" if self.is_ready() => self.sessions.on_call(&message[1])?,
+            "Call" if self.is_ready() => self.sessions.on_call(&message[field::CALL])?,
             _ => return Err(format!("it sends {message:?} while {:?}", self.stage)),
         }
         Ok(())

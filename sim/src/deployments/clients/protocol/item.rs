@@ -7,6 +7,8 @@ use std::ops::Index;
 
 use hamok::Bytes;
 
+use super::field;
+
 /// The part of CBOR that the protocol uses.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Item {
@@ -63,7 +65,7 @@ impl Item {
 
     /// Returns the name of a variant. It is empty for other items.
     pub(crate) fn name(&self) -> &str {
-        if let Self::Text(name) = &self[0] { name } else { "" }
+        if let Self::Text(name) = &self[field::VARIANT_NAME] { name } else { "" }
     }
 
     pub(crate) fn items(&self) -> &[Self] {

@@ -2,6 +2,7 @@
 //! library.
 
 mod client;
+pub(super) mod field;
 mod item;
 mod sessions;
 

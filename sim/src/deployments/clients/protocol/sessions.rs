@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::field;
 use super::item::Item;
 
 #[derive(Default)]
@@ -20,13 +21,13 @@ impl Sessions {
     }
 
     pub(super) fn on_call(&mut self, call: &Item) -> Result<(), String> {
-        let session = call[1][0].optional();
-        if self.under_way.insert(call[0].number(), session).is_some() {
+        let session = call[field::CALL_SESSION][field::SESSION_ID].optional();
+        if self.under_way.insert(call[field::CALL_ID].number(), session).is_some() {
             return Err(format!("it repeats {call:?} before its reply"));
         }
 
         if let Some(session) = session
-            && call[4].name() == "CloseOwnSession"
+            && call[field::CALL_METHOD].name() == "CloseOwnSession"
         {
             self.lasts_until.remove(&session);
         }
@@ -35,13 +36,13 @@ impl Sessions {
 
     /// Handles a reply in the update for this index.
     pub(super) fn on_reply(&mut self, reply: &Item, index: u64) -> Result<(), String> {
-        let Some(session) = self.under_way.remove(&reply[1].number()) else {
+        let Some(session) = self.under_way.remove(&reply[field::REPLY_ID].number()) else {
             return Err(format!("it gets {reply:?} without a call"));
         };
 
-        let outcome = &reply[2];
-        if outcome[2].name() == "Session" {
-            let opened = outcome[2][1].number();
+        let outcome = &reply[field::REPLY_OUTCOME];
+        if outcome[field::DONE_ANSWER].name() == "Session" {
+            let opened = outcome[field::DONE_ANSWER][field::ANSWER_VALUE].number();
             self.lasts_until.insert(opened, opened + self.lifetime);
         }
 
@@ -49,8 +50,8 @@ impl Sessions {
             return Ok(());
         };
         if outcome.name() == "Done" {
-            *end = (outcome[1].number() + self.lifetime).max(*end);
-        } else if outcome[1].name() == "SessionExpired" && index < *end {
+            *end = (outcome[field::DONE_INDEX].number() + self.lifetime).max(*end);
+        } else if outcome[field::FAILURE_REASON].name() == "SessionExpired" && index < *end {
             return Err(format!("its session has expired at index {index}, before {end}"));
         }
         Ok(())
