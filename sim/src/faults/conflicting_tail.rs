@@ -3,10 +3,10 @@
 //! The leader is cut off for an election, and then receives everything except entries. Meanwhile clients, tasks and
 //! the administrator prefer it. In a run with replays, its older messages arrive again.
 
-use hamok::{NodeId, ready, sync, take_snapshot};
+use hamok::NodeId;
 
-use crate::setup::{Fault, Stream, request_of};
-use crate::world::{FaultEffect, GroupRequest, Requester, ScheduledFault, SimEvent, World};
+use crate::setup::{Fault, Stream};
+use crate::world::{FaultEffect, GroupRequest, ScheduledFault, SimEvent, World};
 
 /// Selects the victim of a fault that begins, and schedules its parts. Returns `None` if the leader can have no successor.
 pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<NodeId> {
@@ -45,13 +45,6 @@ pub(super) fn stage(world: &mut World, fault: &mut ScheduledFault) -> Option<Nod
 
     for part in parts {
         world.queue.push(part.begins, SimEvent::FaultBegins(Box::new(part)));
-    }
-
-    // Clients may be quiet, or wait for earlier calls. These requests change no data, so they suit any workload.
-    for request in [request_of(sync()), request_of(ready()), request_of(take_snapshot())] {
-        let request = Box::new(request);
-        let event = SimEvent::Request { node: victim, requester: Requester::Admin, request };
-        world.queue.push(returns.plus(rng.between(0, kept)), event);
     }
     Some(victim)
 }

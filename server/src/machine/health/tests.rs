@@ -166,7 +166,11 @@ fn fewer_than_three_members_are_reported_if_more_servers_are_expected() {
 fn the_state_is_compared_with_its_limit_and_with_the_smallest_snapshot_that_a_member_accepts() {
     for (bytes, limit, expected) in [
         (600, Some(900), ""),
-        (601, Some(900), "StateNearLimit … 601 of 900 … `hamok collections a` … `hamok limit a BYTES`"),
+        (
+            601,
+            Some(900),
+            "StateNearLimit … 601 of 900 … `hamok collections a` … `hamok limit a BYTES`",
+        ),
         (900, Some(900), "StateNearLimit"),
         (901, Some(900), "StateFull … 901 of 900"),
         (600, Some(1_000), ""),
