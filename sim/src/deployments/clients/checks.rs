@@ -22,6 +22,11 @@ impl Fleet {
         let Some(server) = &world.processes[pid.0].server else { return };
         let gateway = self.gateways.entry(pid).or_default();
         let Some((runner, status)) = server.runner().zip(server.clients()) else {
+            // The step in which a server stops may also have sent an update.
+            if let Some(runner) = server.runner() {
+                let node = runner.node();
+                self.views.entry(node.status().applied).or_insert_with(|| node.view());
+            }
             return gateway.on_step_without_gateway();
         };
 

@@ -23,6 +23,15 @@ fn a_seed_repeats_exactly_however_much_is_traced_and_recorded() {
     }
 }
 
+/// An only server applies an entry, sends it to its clients, and stops, all in one step.
+#[test]
+fn a_client_may_have_the_last_state_of_a_server_that_has_stopped() {
+    for (scenario, seed) in [(Scenario::Clients, 60_000_016), (Scenario::Rights, 60_000_336)] {
+        let report = simulate(simulation(scenario, seed, u64::MAX), false).report;
+        assert!(report.passed(), "{report}");
+    }
+}
+
 #[test]
 fn another_seed_gives_another_run() {
     let hash =
