@@ -4,6 +4,7 @@ use hamok::Bytes;
 
 use super::fleet::Fleet;
 use super::permits::FORGER;
+use super::protocol::{Item, field};
 use crate::setup::Rng;
 
 /// The word with which the values of the forger begin.
@@ -30,19 +31,22 @@ impl Fleet {
             1 => bytes = (0..at).map(|_| rng.raw() as u8).collect(),
             2 | 3 => bytes[at] ^= 1 << rng.below(8),
             4..8 => replace_small_number(&mut bytes[at..], rng),
-            8 => return vec![frame.clone(); rng.magnitude(2, 100) as usize],
+            8 => return vec![with_sessions_in_values(frame); rng.magnitude(2, 100) as usize],
             9 | 10 => {
                 self.book.borrow_mut().users.replayed.push(self.overheard.clone());
-                return vec![self.overheard.clone(), frame.clone()];
+                return vec![self.overheard.clone(), with_sessions_in_values(frame)];
             }
             11 | 12 => insert_huge_numbers(&mut bytes, at, rng),
             _ => {}
         }
 
-        if bytes != **frame {
-            self.forgeries += 1;
-            rename_values(&mut bytes, self.forgeries);
+        if bytes == **frame {
+            return vec![with_sessions_in_values(frame)];
         }
+
+        // An altered call is a new one.
+        self.forgeries += 1;
+        rename_values(&mut bytes, &format!("{:06}", self.forgeries));
         vec![bytes.into()]
     }
 
@@ -67,15 +71,33 @@ pub(super) fn find<'a>(frame: &'a [u8], part: &[u8]) -> Option<&'a [u8]> {
     Some(&frame[at + part.len()..])
 }
 
-/// Gives an altered call unique values.
+/// Lets each value begin with the session of its call. All copies of a call in one session keep equal values.
+///
+/// A forged call may have the id of a true one. The client takes its reply `SessionExpired` as proof that the true
+/// call has not run, and makes that call again in a new session.
+fn with_sessions_in_values(frame: &[u8]) -> Bytes {
+    let mut bytes = frame.to_vec();
+    let mut rest = frame;
+    let mut start = 0;
+    while let Some(message) = Item::decode(&mut rest) {
+        let end = frame.len() - rest.len();
+        let call = &message[field::CALL];
+        if let Some(session) = call[field::CALL_SESSION][field::SESSION_ID].optional() {
+            rename_values(&mut bytes[start..end], &format!("s{session:05}"));
+        }
+        start = end;
+    }
+    bytes.into()
+}
+
+/// Replaces the word [`FORGED`] in the values of a call by a name of the same length.
 ///
 /// With another session or sequence number, it is a new call and may run beside the original. The checkers would
 /// report two equal values as one call that has run twice.
-fn rename_values(bytes: &mut [u8], forgery: u64) {
+fn rename_values(bytes: &mut [u8], name: &str) {
     let mark = FORGED.as_bytes();
     while let Some(rest) = find(bytes, mark) {
         let end = bytes.len() - rest.len();
-        let name = format!("{forgery:0width$}", width = mark.len());
         bytes[end - mark.len()..end].copy_from_slice(&name.as_bytes()[..mark.len()]);
     }
 }
@@ -113,7 +135,20 @@ mod tests {
     #[test]
     fn each_forgery_has_values_of_its_own() {
         let mut frame = *b"Push forged 1, Push forged 2";
-        rename_values(&mut frame, 17);
+        rename_values(&mut frame, "000017");
         assert_eq!(&frame, b"Push 000017 1, Push 000017 2");
+    }
+
+    #[test]
+    fn only_the_copies_of_a_call_in_one_session_have_equal_values() {
+        use super::super::protocol::frame;
+
+        let sent = frame(
+            "[Call [9 [70 4 3] 'forged']] [Ping 1] [Call [9 [70 4 4] 'forged']] [Call [9 [185 1 1] 'forged']]",
+        );
+        let renamed = frame(
+            "[Call [9 [70 4 3] 's00070']] [Ping 1] [Call [9 [70 4 4] 's00070']] [Call [9 [185 1 1] 's00185']]",
+        );
+        assert_eq!(with_sessions_in_values(&sent), renamed);
     }
 }

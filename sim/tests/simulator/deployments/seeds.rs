@@ -32,6 +32,13 @@ fn a_client_may_have_the_last_state_of_a_server_that_has_stopped() {
     }
 }
 
+/// The reply to a copied frame lets the forger make a push again, in a new session.
+#[test]
+fn a_call_that_the_forger_repeats_in_another_session_is_a_new_call() {
+    let report = simulate(simulation(Scenario::Rights, 60_000_604, u64::MAX), false).report;
+    assert!(report.passed(), "{report}");
+}
+
 #[test]
 fn another_seed_gives_another_run() {
     let hash =
