@@ -27,7 +27,9 @@ pub(super) fn explain(report: &Report, run: &dyn Fn(Simulation) -> Report) -> St
     let replay = command(REPLAY, schedule.display().to_string());
     let save = || -> io::Result<()> {
         fs::create_dir_all(&folder)?;
-        Schedule::of(smallest).write(fs::File::create(&schedule)?)?;
+        let mut named = Schedule::of(smallest);
+        named.test = Some(test.to_owned());
+        named.write(fs::File::create(&schedule)?)?;
         let recorded = run(Schedule::of(smallest).simulation().record_steps());
         let picture = Picture { report: &recorded, command: &replay };
         fs::write(&page, picture.html())?;

@@ -20,6 +20,10 @@ use crate::setup::{Override, Plan, RandomEvent};
 pub struct Schedule {
     pub(super) format: String,
     pub(super) version: u32,
+    /// The name of the test, if [`check`](crate::check) has saved the run. Only that test can repeat it. The name is
+    /// empty if the test ran on the main thread.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test: Option<String>,
     /// The seed.
     pub seed: u64,
     /// The plan.
@@ -68,8 +72,16 @@ impl Schedule {
     /// Creates a schedule of a run that has not been executed.
     #[must_use]
     pub fn new(seed: u64, plan: Plan) -> Self {
-        let (format, version) = (FORMAT.to_owned(), VERSION);
-        Self { format, version, seed, plan, overrides: Vec::new(), events: None, result: None }
+        Self {
+            format: FORMAT.to_owned(),
+            version: VERSION,
+            test: None,
+            seed,
+            plan,
+            overrides: Vec::new(),
+            events: None,
+            result: None,
+        }
     }
 
     /// Returns the run that a report describes.
