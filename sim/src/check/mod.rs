@@ -1,15 +1,21 @@
 //! Runs a workload as a test, with many seeds.
 
+mod case;
 mod failure;
+mod invocation;
+mod repetition;
 mod selection;
+mod watchdog;
 
 use std::ops::Range;
 
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 
+use self::case::{Case, Harness, Origin};
 use self::failure::explain;
-use self::selection::Selection;
-use crate::checkers::same_trace;
+use self::invocation::Invocation;
+use self::repetition::{explain_difference, is_same_run};
+use self::selection::{Limits, Selection};
 use crate::simulation::{Report, Simulation};
 use crate::workload::Workload;
 
@@ -18,6 +24,12 @@ use crate::workload::Workload;
 /// `workload` creates a new one for each run. A run fails if the workload panics, if it calls
 /// [`Context::fail`](crate::Context::fail), or if an invariant of hamok is violated. The panic then
 /// contains the first failing seed, and the files about a smaller run with the same failure.
+///
+/// A run must only depend on its seed. So a failing seed, the first seed and every 16th after it run twice, and the
+/// test fails if the two runs differ.
+///
+/// If one poll or callback computes or blocks for 20 seconds of real time, `check` prints the seed and the cause.
+/// It then exits the process, because a thread cannot be stopped. Outside Linux, it waits four times as long.
 ///
 /// ```
 /// use hamok::{Map, NodeId, Outcome, Reply};
@@ -55,7 +67,9 @@ use crate::workload::Workload;
 /// |---|---|
 /// | `HAMOK_SIM_SEED=17` | runs only this seed |
 /// | `HAMOK_SIM_SEEDS=1000..2000` | runs these seeds |
-/// | `HAMOK_SIM_REPLAY=FILE` | runs a saved schedule once |
+/// | `HAMOK_SIM_REPLAY=FILE` | runs a saved schedule, with the same report and files |
+/// | `HAMOK_SIM_SHRINK_STEPS=5000000` | the budget of the search for a smaller run; with `HAMOK_SIM_REPLAY`, continues it |
+/// | `HAMOK_SIM_STUCK_SECONDS=60` | the real time that one poll may take; 0 means no limit |
 ///
 /// # Panics
 /// If a run fails.
@@ -80,35 +94,76 @@ pub fn check_with<W: Workload>(
     workload: impl Fn() -> W + Sync,
 ) {
     let run = |simulation: Simulation| simulation.run(&mut workload());
-    let run_seed = |seed| run(configure(Simulation::new(seed)));
-    let selection = Selection::from_environment(seeds).unwrap_or_else(|error| panic!("{error}"));
-    let failed = match selection {
-        // On this thread, so that the test captures what the workload prints.
-        Selection::Seed(seed) => Some(run_seed(seed)).filter(|report| !report.passed()),
-        Selection::Seeds(seeds) => {
-            assert!(!seeds.is_empty(), "there are no seeds to run");
-            assert_repeatable(&run_seed, seeds.start);
-            seeds.into_par_iter().map(run_seed).find_first(|report| !report.passed())
-        }
-        Selection::Schedule(schedule) => {
-            let report = run(schedule.simulation());
-            assert!(report.passed(), "{report}");
-            None
-        }
-    };
-    if let Some(report) = failed {
-        panic!("seed {} fails\n\n{}", report.seed, explain(&report, &run));
+    if let Err(message) = run_selected(seeds, &configure, &run) {
+        panic!("{message}");
     }
 }
 
-/// Checks that a run only depends on its seed.
-#[track_caller]
-fn assert_repeatable(run: &dyn Fn(u64) -> Report, seed: u64) {
-    if let Err(violation) = same_trace(run(seed).trace_hash, run(seed).trace_hash) {
-        panic!(
-            "seed {seed} cannot be repeated: {}\nDo not use clocks, threads, random numbers or the \
-             order of a HashMap in a workload.",
-            violation.text
-        );
+/// Executes the runs that the environment selects. The error is the message of the failed test.
+fn run_selected(
+    seeds: Range<u64>,
+    configure: &(dyn Fn(Simulation) -> Simulation + Sync),
+    run: &(dyn Fn(Simulation) -> Report + Sync),
+) -> Result<(), String> {
+    let harness = &Harness {
+        run,
+        invocation: Invocation::current(),
+        limits: Limits::from_environment()?,
+        fixes_nodes: configure(Simulation::new(seeds.start)).fixes_nodes(),
+    };
+    let case_of = |seed| {
+        let simulation = configure(Simulation::new(seed));
+        Case { harness, origin: Origin::Seed(seed), simulation }
+    };
+
+    match Selection::from_environment(seeds)? {
+        Selection::Seed(seed) => run_alone(&case_of(seed)),
+        Selection::Seeds(seeds) => run_seeds(seeds, &case_of),
+        Selection::Schedule(path, schedule) => {
+            let simulation = schedule.simulation();
+            run_alone(&Case { harness, origin: Origin::File(&path), simulation })
+        }
     }
 }
+
+fn run_seeds<'a>(
+    mut seeds: Range<u64>,
+    case_of: &(dyn Fn(u64) -> Case<'a> + Sync),
+) -> Result<(), String> {
+    // The first seed runs before any other one can change a static.
+    let first = seeds.next().ok_or("there are no seeds to run")?;
+    run_alone(&case_of(first))?;
+
+    let found = seeds.into_par_iter().find_map_first(|seed| {
+        let case = case_of(seed);
+        let report = case.run();
+        if report.passed() && !(seed - first).is_multiple_of(REPEATED_EVERY) {
+            return None;
+        }
+
+        let again = case.run_after(&report, case.simulation.clone());
+        let is_sound = report.passed() && is_same_run(&report, &again);
+        (!is_sound).then(|| Box::new((case, report, again)))
+    });
+
+    let Some(found) = found else { return Ok(()) };
+    let (case, report, again) = *found;
+    judge(&case, &report, &again)
+}
+
+/// Runs a case on this thread, so that the test captures what it prints.
+fn run_alone(case: &Case<'_>) -> Result<(), String> {
+    let report = case.run();
+    let again = case.run_after(&report, case.simulation.clone());
+    judge(case, &report, &again)
+}
+
+fn judge(case: &Case<'_>, report: &Report, again: &Report) -> Result<(), String> {
+    if !is_same_run(report, again) {
+        return Err(explain_difference(case, &case.simulation, report, &[("second run", again)]));
+    }
+    if report.passed() { Ok(()) } else { Err(explain(case, report)) }
+}
+
+/// One of so many passing seeds runs twice.
+const REPEATED_EVERY: u64 = 16;

@@ -1,8 +1,10 @@
-//! Which runs a test executes.
+//! Which runs a test executes, and within which limits.
 
 use std::fs::File;
 use std::io::BufReader;
 use std::ops::Range;
+use std::path::PathBuf;
+use std::time::Duration;
 
 use crate::simulation::Schedule;
 
@@ -11,7 +13,7 @@ use crate::simulation::Schedule;
 pub(super) enum Selection {
     Seeds(Range<u64>),
     Seed(u64),
-    Schedule(Box<Schedule>),
+    Schedule(PathBuf, Box<Schedule>),
 }
 
 impl Selection {
@@ -20,8 +22,6 @@ impl Selection {
     /// # Errors
     /// If the value of a variable is not valid.
     pub(super) fn from_environment(seeds: Range<u64>) -> Result<Self, String> {
-        #[expect(clippy::disallowed_methods, reason = "the user selects the runs")]
-        let variable = |name| std::env::var(name).ok();
         Self::parse(seeds, &variable)
     }
 
@@ -36,7 +36,7 @@ impl Selection {
             let file = File::open(&path).map_err(|reason| error(REPLAY, &path, &reason))?;
             let schedule = Schedule::read(BufReader::new(file));
             let schedule = schedule.map_err(|reason| error(REPLAY, &path, &reason))?;
-            return Ok(Self::Schedule(Box::new(schedule)));
+            return Ok(Self::Schedule(path.into(), Box::new(schedule)));
         }
         if let Some(text) = variable(SEED) {
             let seed = text.parse().map_err(|_| error(SEED, &text, &"expected a number"))?;
@@ -54,6 +54,38 @@ impl Selection {
     }
 }
 
+/// The limits that the environment can change.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    /// The budget of the search for a smaller run, unless it is the default.
+    pub(super) shrink_steps: Option<u64>,
+    /// The real time that one poll may take. Zero means no limit.
+    pub(super) stuck_after: Duration,
+}
+
+impl Limits {
+    /// # Errors
+    /// If the value of a variable is not valid.
+    pub(super) fn from_environment() -> Result<Self, String> {
+        let stuck_after = number(STUCK_SECONDS)?.map_or(STUCK_AFTER, Duration::from_secs);
+        Ok(Self { shrink_steps: number(SHRINK_STEPS)?, stuck_after })
+    }
+}
+
+fn number(name: &'static str) -> Result<Option<u64>, String> {
+    let Some(text) = variable(name) else { return Ok(None) };
+    text.parse().map(Some).map_err(|_| format!("{name}={text}: expected a number"))
+}
+
+#[expect(clippy::disallowed_methods, reason = "the user selects the runs")]
+fn variable(name: &'static str) -> Option<String> {
+    std::env::var(name).ok()
+}
+
+const STUCK_AFTER: Duration = Duration::from_secs(20);
+
+pub(super) const SHRINK_STEPS: &str = "HAMOK_SIM_SHRINK_STEPS";
+pub(super) const STUCK_SECONDS: &str = "HAMOK_SIM_STUCK_SECONDS";
 pub(super) const SEED: &str = "HAMOK_SIM_SEED";
 pub(super) const REPLAY: &str = "HAMOK_SIM_REPLAY";
 const SEEDS: &str = "HAMOK_SIM_SEEDS";

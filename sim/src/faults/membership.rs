@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hamok::{
-    Incarnation, MemberChange, Membership, NodeId, Peer, Request, RequestId, Role, Status,
-    change_members, join, leave, transfer_leadership,
+    Incarnation, MemberChange, Membership, NodeId, Peer, Request, Role, Status, change_members,
+    join, leave, transfer_leadership,
 };
 
 use crate::setup::{Rng, request_of};
@@ -172,8 +172,7 @@ fn addition(world: &mut World, receiver: NodeId, rng: &mut Rng) -> Option<(NodeI
         [Some(peer.id), Some(leaving).filter(|id| *id != peer.id), None, None][kind as usize];
     let leaving = leaving.filter(|id| can_remove(world, &voters, &[*id].into()));
     if let Some(id) = leaving {
-        world.group.add_removal(world.now.plus(NEVER), id);
-        world.group.on_request(receiver, RequestId::new(0));
+        world.group.add_open_removal(world.now, id);
     }
     let (voter, replaces) = (leaving != Some(peer.id), leaving.filter(|id| *id != peer.id));
     let change = MemberChange::Add { peer, metadata, voter, replaces };
@@ -195,9 +194,6 @@ fn request_of_candidate(world: &mut World, peer: Peer, rng: &mut Rng) -> Option<
     machine.rejoins |= machine.pause.is_none();
     machine.rejoins.then(|| (peer.id, request_of(join(rng.chance(700_000)))))
 }
-
-/// Longer than any run, in microseconds.
-const NEVER: u64 = 1 << 40;
 
 #[cfg(test)]
 mod tests {

@@ -30,7 +30,7 @@ pub struct Step<'a> {
     /// with a snapshot of entries that only the previous one contains.
     pub replaced: Option<&'a Stored>,
     /// How many messages, each caused by the one before it, led to this step. It starts again at 0
-    /// with a tick, a request, and when a node has made progress.
+    /// with a tick, a request, its round of heartbeats, its reply, and when a node has made progress.
     pub exchanged: u64,
     /// For each input that is a message: the number of the step that sent it. `None` for other
     /// inputs, and if the message was held back or is an old one that a fault delivered again.

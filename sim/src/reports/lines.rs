@@ -57,6 +57,15 @@ impl Lines {
     }
 }
 
+/// Returns these texts, each behind its label.
+pub(crate) fn labelled(texts: &[(&str, String)]) -> String {
+    let mut lines = Lines::new(false);
+    for (label, text) in texts {
+        lines.add(label, text);
+    }
+    lines.finish()
+}
+
 impl fmt::Display for Seconds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:03} s", self.0 / 1_000_000, self.0 / 1_000 % 1_000)

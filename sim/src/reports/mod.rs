@@ -12,5 +12,6 @@ mod result;
 
 pub use exploration::ExplorationResult;
 pub(crate) use human::test_failure;
+pub(crate) use lines::labelled;
 pub use picture::Picture;
 pub use result::{Format, RunResult, Style, SwarmResult};

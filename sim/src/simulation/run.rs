@@ -8,7 +8,7 @@ use crate::history::History;
 use crate::observation::{Cluster, EndOfRun, Invariant, Phase, Violation};
 use crate::setup::{SimTime, Stream};
 use crate::workload::{Context, Workload};
-use crate::world::{SimEvent, StopReason, World, catch_panic};
+use crate::world::{Code, SimEvent, StopReason, World, catch_panic, watched};
 
 /// A run: the world and the workload that uses it.
 pub(super) struct Run<'a> {
@@ -111,7 +111,9 @@ impl<'a> Run<'a> {
         action: impl FnOnce(&mut dyn Workload, &mut Context<'_>) -> T,
     ) -> Option<T> {
         let Self { world, workload, .. } = self;
-        let result = catch_panic(|| action(&mut **workload, &mut Context::new(world)));
+        let result = watched(Code::Workload, world.now, || {
+            catch_panic(|| action(&mut **workload, &mut Context::new(world)))
+        });
         let result = result.map_err(|panic| Invariant::APPLICATION.violated(None, panic));
         result.map_err(|violation| self.world.report(Err(violation))).ok()
     }

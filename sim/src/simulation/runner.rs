@@ -254,6 +254,11 @@ impl Simulation {
         checkers
     }
 
+    /// Returns whether the number of nodes is set, and not drawn from the seed.
+    pub(crate) fn fixes_nodes(&self) -> bool {
+        self.settings.nodes.is_some()
+    }
+
     pub(crate) fn complete_plan(&self) -> Plan {
         self.plan.clone().unwrap_or_else(|| Plan::draw(&self.settings, self.seed))
     }

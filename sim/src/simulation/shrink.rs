@@ -67,15 +67,34 @@ pub struct RunSize {
 /// assert_eq!(shrunk.is_some(), matches!(report.verdict, RunVerdict::Violated(_)));
 /// ```
 pub fn shrink(report: &Report, run: &dyn Fn(Simulation) -> Report, steps: u64) -> Option<Shrunk> {
-    let failure = Failure::of(report)?;
-    let (best, rejected) = (report.clone(), BTreeSet::new());
-    // Other checks at the end of a run may require that it was not cut short.
-    let may_be_cut = has_reached_limit(report) || invariants().contains(&failure.invariant);
-    let mut search = Search { run, failure, may_be_cut, best, steps, rejected };
+    let mut search = Search::new(report, run, SearchLimits { steps, keeps_nodes: false })?;
     search.shrink();
-    let Search { best, steps, .. } = search;
-    let (before, after) = (RunSize::of(report), RunSize::of(&best));
-    Some(Shrunk { report: best, before, after, is_minimal: steps > 0 })
+    Some(search.finish(report))
+}
+
+/// Like [`shrink`], for the test of an application.
+pub(crate) fn shrink_test(
+    report: &Report,
+    run: &dyn Fn(Simulation) -> Report,
+    limits: SearchLimits,
+) -> Option<Shrunk> {
+    let mut search = Search::new(report, run, limits)?;
+    search.shrink();
+
+    // After a change of the application, a replay must not pass only because it ends early.
+    if !has_reached_limit(&search.best) {
+        search.best.plan.steps = report.plan.steps;
+    }
+    Some(search.finish(report))
+}
+
+/// What a search may do.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SearchLimits {
+    /// The number of steps that it may simulate.
+    pub(crate) steps: u64,
+    /// Whether the number of founders must remain, because the test may rely on it.
+    pub(crate) keeps_nodes: bool,
 }
 
 struct Search<'a> {
@@ -83,6 +102,7 @@ struct Search<'a> {
     failure: Failure,
     /// Whether a run with this failure may end at its maximum number of steps.
     may_be_cut: bool,
+    keeps_nodes: bool,
     /// The smallest failing run so far.
     best: Report,
     /// The number of steps that may still be simulated.
@@ -106,7 +126,37 @@ type Removal = Box<dyn Fn(&mut Schedule)>;
 /// Whether two events belong to the same group.
 type Relation = fn(&RandomEvent, &RandomEvent) -> bool;
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    fn new(
+        report: &Report,
+        run: &'a dyn Fn(Simulation) -> Report,
+        limits: SearchLimits,
+    ) -> Option<Self> {
+        let failure = Failure::of(report)?;
+        // Other checks at the end of a run may require that it was not cut short.
+        let may_be_cut = has_reached_limit(report) || invariants().contains(&failure.invariant);
+        let SearchLimits { steps, keeps_nodes } = limits;
+        Some(Self {
+            run,
+            failure,
+            may_be_cut,
+            keeps_nodes,
+            best: report.clone(),
+            steps,
+            rejected: BTreeSet::new(),
+        })
+    }
+
+    fn finish(self, original: &Report) -> Shrunk {
+        let after = RunSize::of(&self.best);
+        Shrunk {
+            report: self.best,
+            before: RunSize::of(original),
+            after,
+            is_minimal: self.steps > 0,
+        }
+    }
+
     fn shrink(&mut self) {
         self.limit_steps();
 
@@ -196,7 +246,8 @@ impl Search<'_> {
     fn try_run(&mut self, schedule: Schedule) -> bool {
         let schedule = Schedule { result: None, ..schedule };
         let hash = xxh3_64(&serde_json::to_vec(&schedule).expect("a schedule can be serialized"));
-        if self.steps == 0 || self.rejected.contains(&hash) {
+        let is_forbidden = self.keeps_nodes && schedule.plan.nodes != self.best.plan.nodes;
+        if self.steps == 0 || is_forbidden || self.rejected.contains(&hash) {
             return false;
         }
         let report = (self.run)(schedule.simulation());

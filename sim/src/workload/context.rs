@@ -286,6 +286,11 @@ impl<'a> Context<'a> {
         std::mem::replace(&mut self.world.machine(id).node, node)
     }
 
+    /// Returns a node as it was at its last crash.
+    pub(crate) fn crashed(&self, id: NodeId) -> Option<&Node> {
+        self.world.machines[id].crashed.as_deref()
+    }
+
     /// Returns the time on the clock of a node, in microseconds.
     pub(crate) fn local_time(&self, id: NodeId) -> u64 {
         self.world.machines[id].clock.time(self.world.now)

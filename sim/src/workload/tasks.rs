@@ -18,6 +18,7 @@ use super::scripts::{self, Scripts};
 use crate::history::Tally;
 use crate::observation::{Phase, Violation};
 use crate::setup::Plan;
+use crate::world::unwatched;
 
 /// The tasks of this run.
 #[derive(Default)]
@@ -52,7 +53,7 @@ impl Tasks {
     }
 
     pub(super) fn on_start(&mut self, context: &mut Context<'_>) {
-        large::run(context);
+        unwatched(|| large::run(context));
         *self.0 = list(context.plan()).into_iter().flatten().collect();
         self.all().for_each(|task| task.on_start(context));
     }

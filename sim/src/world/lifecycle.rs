@@ -168,6 +168,7 @@ impl World {
             return;
         }
         self.record_crash(id);
+        self.group.on_crash(id);
         let cluster = Cluster { nodes: &self.nodes };
         for checker in &mut self.checkers {
             checker.on_crash(&cluster, id);

@@ -1,9 +1,9 @@
 //! A machine: a node with its clock and its disk.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Index, IndexMut};
 
-use hamok::{Envelope, Input, Node, NodeId, Request, RequestId, Ticks, cancel};
+use hamok::{Envelope, Input, Node, NodeId, Output, Request, RequestId, Ticks, cancel};
 
 use super::clock::Clock;
 use super::disk::Disk;
@@ -17,6 +17,8 @@ use crate::setup::{PastRuns, SimTime, request_of};
 pub(crate) struct Machine {
     /// `None` while it is down.
     pub(crate) node: Option<Node>,
+    /// The node as it was at its last crash, for the destructors of an application.
+    pub(crate) crashed: Option<Box<Node>>,
     /// The number of starts.
     pub(crate) starts: u64,
     pub(crate) clock: Clock,
@@ -30,6 +32,8 @@ pub(crate) struct Machine {
     pub(crate) wake: Option<SimTime>,
     /// The requests of this process run that have no reply.
     pub(crate) pending: BTreeMap<RequestId, Requester>,
+    /// Those with which the workload administers the group.
+    pub(super) administering: BTreeSet<RequestId>,
     requests: u64,
     /// What happened in earlier runs.
     pub(crate) past: PastRuns,
@@ -42,6 +46,8 @@ pub(crate) struct Machine {
     pub(crate) elections: u64,
     /// The number of the last step in which the node stored, committed or delivered something new.
     pub(crate) progress: u64,
+    /// Whether a new request has reached the node since its last round of heartbeats.
+    has_new_request: bool,
     /// The latest tick in which the node has sent a message that arrived.
     pub(super) arrived: u64,
     pub(super) backlogs: Vec<Backlog>,
@@ -94,12 +100,13 @@ impl Machine {
 
     /// Crashes the node. Only its disk remains.
     pub(crate) fn crash(&mut self) {
-        self.node = None;
+        self.crashed = self.node.take().map(Box::new);
         self.idle_ticks = None;
         self.pause = None;
         self.collected.clear();
         self.wake = None;
         self.pending.clear();
+        self.administering.clear();
         self.backlogs.clear();
         self.requests = 0;
         self.rejoins = false;
@@ -123,6 +130,31 @@ impl Machine {
         let id = RequestId::new(self.requests);
         self.pending.insert(id, requester);
         id
+    }
+
+    /// Returns whether a request causes the messages of a step, so that they begin a new exchange.
+    ///
+    /// A read waits for the current round of heartbeats, and the last reply to that round starts the next one.
+    /// Likewise, a request that ends makes room for one that waits. Each request has these effects only once.
+    pub(super) fn serves_request(
+        &mut self,
+        inputs: &[Input],
+        outputs: &[Output],
+        exchanged: u64,
+    ) -> bool {
+        let is_request = |input: &Input| {
+            matches!(input, Input::Request(..))
+                || matches!(input, Input::Receive(envelope) if matches!(envelope.kind(), "ReadIndex" | "Admin"))
+        };
+        // A forwarded request that another message has caused is not new.
+        self.has_new_request |= exchanged <= 1 && inputs.iter().any(is_request);
+
+        let is_heartbeat = |output: &Output| matches!(output, Output::Send(envelope) if envelope.kind() == "Heartbeat");
+        if self.has_new_request && outputs.iter().any(is_heartbeat) {
+            self.has_new_request = false;
+            return true;
+        }
+        outputs.iter().any(|output| matches!(output, Output::Reply(_)))
     }
 
     /// Returns the local time until which the process can use its locks.

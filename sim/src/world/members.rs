@@ -120,6 +120,12 @@ impl GroupHistory {
         self.removals.push(Removal { at: now, id, request: None, completed: None });
     }
 
+    /// Records a removal that may take effect at any later time, also after its request has completed.
+    pub(crate) fn add_open_removal(&mut self, now: SimTime, id: NodeId) {
+        let request = Some((id, RequestId::new(0)));
+        self.removals.push(Removal { at: now.plus(NEVER), id, request, completed: None });
+    }
+
     /// Records that a request of the administrator was sent to a node.
     pub(crate) fn on_request(&mut self, node: NodeId, id: RequestId) {
         let latest = self.removals.iter_mut().rev().take_while(|removal| removal.request.is_none());
@@ -131,6 +137,17 @@ impl GroupHistory {
         let completed =
             self.removals.iter_mut().filter(|removal| removal.request == Some((node, id)));
         completed.for_each(|removal| removal.completed = Some(now));
+    }
+
+    /// Detaches the requests of a node that has crashed, since its next process uses their ids again.
+    pub(super) fn on_crash(&mut self, node: NodeId) {
+        for (receiver, id) in
+            self.removals.iter_mut().filter_map(|removal| removal.request.as_mut())
+        {
+            if *receiver == node {
+                *id = RequestId::new(0);
+            }
+        }
     }
 
     /// Returns the voters whose removal may still be pending.
@@ -147,6 +164,8 @@ pub(crate) fn is_configuration_committed(status: &Status) -> bool {
 
 const REMOVED_ONCE: Invariant =
     Invariant::new("RO", "a completed request to remove a member is not executed again");
+/// Longer than any run, in microseconds.
+const NEVER: u64 = 1 << 40;
 /// The maximum time until a requested removal takes effect. Messages can be delayed this long.
 pub(super) const REMOVAL_TAKES: u64 = 100_000_000;
 

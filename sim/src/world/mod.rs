@@ -4,6 +4,8 @@
 //! and a run passes them to it one after the other. Begin with [`World`], then read how a node
 //! takes a step (`step`) and how it starts and crashes (`lifecycle`).
 
+mod activity;
+mod administration;
 mod applied;
 mod backups;
 mod clock;
@@ -33,6 +35,7 @@ mod trace_hash;
 mod transport;
 mod writes;
 
+pub(crate) use activity::{Activity, Code, unwatched, watched};
 pub(crate) use applied::{AppliedEntry, Full};
 pub(crate) use backups::{BACKUP, Raw};
 pub(crate) use clock::{Clock, FASTEST, NOMINAL};

@@ -99,6 +99,9 @@ impl World {
             Output::Send(envelope) => self.send(id, &envelope, encoded),
             Output::Reply(reply) => {
                 let requester = self.machine(id).pending.remove(&reply.id());
+                if self.machine(id).administering.remove(&reply.id()) && is_done(&reply) {
+                    self.group.on_completed(self.now, id, reply.id());
+                }
                 match requester {
                     Some(Requester::Client { client, token }) => {
                         self.reply(id, client, token, reply)

@@ -361,6 +361,9 @@ impl World {
             let request = machine.with_known_ids(requester, request);
             let id = machine.add_request(requester);
             self.counts.requests += 1;
+            if matches!(requester, Requester::Client { .. } | Requester::LocalClient { .. }) {
+                self.on_workload_request(node, id, &request);
+            }
             self.feed(node, Input::Request(id, request));
         }
     }

@@ -272,6 +272,9 @@ impl World {
             self.exchanged = 0;
             self.machines[id].progress = moment.step;
         }
+        if self.machines[id].serves_request(inputs, outputs, self.exchanged) {
+            self.exchanged = 0;
+        }
         let (replaced, exchanged) = (replaced.as_deref(), self.exchanged);
         let step = Step {
             moment,

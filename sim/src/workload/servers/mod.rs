@@ -16,6 +16,7 @@ pub use self::node::SimulatedNode;
 pub(super) use self::processes::{Processes, Program};
 use super::api::Workload;
 use super::context::Context;
+use crate::observation::Violation;
 
 /// The servers of an application: an async function runs on each node.
 ///
@@ -25,6 +26,9 @@ use super::context::Context;
 ///
 /// The function must not use other clocks, threads or sockets. It sends no requests after the
 /// faults have ended and the group has recovered.
+///
+/// A destructor that runs at a crash or after the run reads the last state of its node. A function that is polled
+/// 100,000 times while no time passes fails the run.
 ///
 /// A panic ends the run with a violation. But as on a real server, one in a [job](crate::AppNode::work)
 /// only fails its attempt.
@@ -96,6 +100,10 @@ impl Workload for Servers {
 
     fn on_event(&mut self, context: &mut Context<'_>, node: NodeId, event: &Event) {
         self.0.on_event(context, node, event);
+    }
+
+    fn on_end(&mut self, context: &mut Context<'_>) -> Result<(), Violation> {
+        self.0.on_end(context)
     }
 
     fn is_idle(&self) -> bool {

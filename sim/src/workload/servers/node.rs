@@ -27,6 +27,8 @@ pub(super) struct SimulatedHost(Mutex<Lent>);
 pub(super) struct Lent {
     /// The node, while the process runs.
     pub(super) node: Option<Node>,
+    /// The last state of the node, once the process has ended. Destructors read it.
+    pub(super) last: Option<NodeView>,
     pub(super) now: Duration,
     pub(super) confirmed_for: Duration,
     pub(super) blocked_until: Duration,
@@ -58,7 +60,9 @@ impl SimulatedHost {
     }
 
     fn with_node<R>(&self, read: impl FnOnce(&Node) -> R) -> R {
-        read(self.lent().node.as_ref().expect("only the function of this node uses it"))
+        let lent = self.lent();
+        let node = lent.node.as_ref().or(lent.last.as_deref());
+        read(node.expect("only the function of this node uses it"))
     }
 }
 

@@ -7,13 +7,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{self, Wake};
 use std::time::Duration;
 
-use hamok::{Event, NodeId, Outcome, Reply, Request, RequestId, Ticks, Unknown, cancel};
+use hamok::{
+    Config, Event, Node, NodeId, Outcome, Reply, Request, RequestId, Ticks, Unknown, cancel,
+};
 use hamok_app::{Backend, Host, Settings};
 
 use super::node::{SimulatedHost, SimulatedNode};
+use crate::observation::Violation;
+use crate::setup::SimTime;
 use crate::workload::api::Workload;
 use crate::workload::context::Context;
-use crate::world::catch_panic;
+use crate::world::{Code, catch_panic, watched};
 
 /// What runs in each process.
 pub(crate) trait Program {
@@ -56,6 +60,11 @@ struct Process<P: Program> {
     alarm: Option<u64>,
     /// Whether a request has failed, or the process was not confirmed, since this was last read.
     was_disturbed: bool,
+    /// The simulated time of the latest poll.
+    polled_at: SimTime,
+    /// The number of polls at that time.
+    polls: u64,
+    config: Config,
 }
 
 #[derive(Default)]
@@ -98,7 +107,11 @@ impl<P: Program> Processes<P> {
     ) {
         let start = context.starts(id);
         if self.running.get(&id).is_some_and(|it| it.start != start || context.node(id).is_none()) {
-            self.running.remove(&id);
+            let mut process = self.running.remove(&id).expect("it was just found");
+            process.node.host.lent().last = context.crashed(id).map(Node::view);
+            if let Err(panic) = process.drop_task() {
+                context.fail_at(id, panic);
+            }
         }
         if context.node(id).is_none() {
             return;
@@ -134,6 +147,9 @@ impl<P: Program> Process<P> {
             pending: BTreeMap::new(),
             alarm: None,
             was_disturbed: true,
+            polled_at: SimTime::ZERO,
+            polls: 0,
+            config: context.config(id),
         }
     }
 
@@ -148,29 +164,67 @@ impl<P: Program> Process<P> {
         drop(lent);
         let result = catch_panic(|| {
             input(self);
-            if context.is_awake(id) {
-                self.end_lost_requests(context);
-                self.poll();
+            if !context.is_awake(id) {
+                return Ok(());
             }
+            self.end_lost_requests(context);
+            self.poll(context.now())
         });
+        let result = result.unwrap_or_else(Err);
+        if result.is_err() {
+            // The first failure is the one to report.
+            _ = self.drop_task();
+        }
+
         context.exchange_node(id, self.node.host.lent().node.take());
         self.node.host.lent().notes.drain(..).for_each(|text| context.note_at(id, text));
-        if let Err(panic) = result {
-            self.task = None;
-            context.fail_at(id, panic);
+        if let Err(text) = result {
+            context.fail_at(id, text);
         }
     }
 
-    fn poll(&mut self) {
+    /// Runs the destructors of the application, which may read their node. Returns their panic.
+    fn drop_task(&mut self) -> Result<(), String> {
+        let mut lent = self.node.host.lent();
+        if lent.node.is_none() && lent.last.is_none() {
+            // A workload around the servers need not forward `on_end`.
+            lent.node = Node::new(self.config.clone()).ok();
+        }
+        drop(lent);
+
+        let task = self.task.take();
+        watched(self.code(), self.polled_at, || catch_panic(|| drop(task)))
+    }
+
+    fn code(&self) -> Code {
+        Code::Task("n", self.node.id.get())
+    }
+
+    fn poll(&mut self, at: SimTime) -> Result<(), String> {
+        if self.polled_at != at {
+            self.polled_at = at;
+            self.polls = 0;
+        }
+
         let now = self.node.host.now();
         loop {
             self.held.extend(self.backend.advance(&Arc::clone(&self.backend_wakeup).into()));
             if self.node.host.lent().blocked_until <= now && self.task_wakeup.take() {
+                self.polls += 1;
+                if self.polls > MOST_POLLS {
+                    return Err(format!(
+                        "the function never lets time pass: it was polled {MOST_POLLS} times at {at}. \
+                         Add a sleep to a loop that only yields, or whose calls end at once"
+                    ));
+                }
+
                 let waker = Arc::clone(&self.task_wakeup).into();
                 let context = &mut task::Context::from_waker(&waker);
-                self.task.take_if(|task| Pin::new(task).poll(context).is_ready());
+                watched(self.code(), at, || {
+                    self.task.take_if(|task| Pin::new(task).poll(context).is_ready());
+                });
             } else if !self.backend_wakeup.take() {
-                return;
+                return Ok(());
             }
         }
     }
@@ -253,11 +307,38 @@ impl<P: Program> Workload for Processes<P> {
         }
     }
 
+    /// Leaves each process a view of its node, since its destructors run after the world has ended.
+    fn on_end(&mut self, context: &mut Context<'_>) -> Result<(), Violation> {
+        for (&id, process) in &self.running {
+            let node = context.node(id).or(context.crashed(id));
+            process.node.host.lent().last = node.map(Node::view);
+        }
+        Ok(())
+    }
+
     fn is_idle(&self) -> bool {
         self.running.values().all(|process| process.pending.is_empty())
     }
 }
 
+impl<P: Program> Drop for Processes<P> {
+    /// Raises only the first panic of a destructor, since a second one would abort the process.
+    fn drop(&mut self) {
+        let mut result = Ok(());
+        for process in self.running.values_mut() {
+            result = result.and(process.drop_task());
+        }
+
+        if let Err(panic) = result
+            && !std::thread::panicking()
+        {
+            panic!("after the run, a destructor of the application {panic}");
+        }
+    }
+}
+
+/// The most polls of one function while no time passes.
+const MOST_POLLS: u64 = 100_000;
 /// The token of the regular timer. That of an alarm is its time.
 const UPDATE: u64 = 0;
 const UPDATE_INTERVAL: u64 = 100_000;

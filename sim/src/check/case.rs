@@ -1,0 +1,110 @@
+//! One seed or one saved run of a test.
+
+use std::fmt;
+use std::path::Path;
+
+use super::invocation::{Invocation, quoted};
+use super::selection::{Limits, REPLAY, SEED, SHRINK_STEPS};
+use super::watchdog::guard;
+use crate::reports::labelled;
+use crate::simulation::{Report, RunVerdict, Simulation};
+use crate::world::catch_panic;
+
+/// What all runs of a test share.
+pub(super) struct Harness<'a> {
+    pub(super) run: &'a (dyn Fn(Simulation) -> Report + Sync),
+    pub(super) invocation: Invocation,
+    pub(super) limits: Limits,
+    /// Whether the test has set the number of nodes.
+    pub(super) fixes_nodes: bool,
+}
+
+/// A run that the user can select.
+pub(super) struct Case<'a> {
+    pub(super) harness: &'a Harness<'a>,
+    pub(super) origin: Origin<'a>,
+    pub(super) simulation: Simulation,
+}
+
+/// How the user selects a run.
+#[derive(Clone, Copy)]
+pub(super) enum Origin<'a> {
+    Seed(u64),
+    File(&'a Path),
+}
+
+impl Harness<'_> {
+    /// Returns the shell command that executes one run.
+    pub(super) fn command(&self, origin: Origin<'_>) -> String {
+        let test = &self.invocation.command;
+        match origin {
+            Origin::Seed(seed) => format!("{SEED}={seed} {test}"),
+            Origin::File(path) => format!("{REPLAY}={} {test}", quoted(&path.to_string_lossy())),
+        }
+    }
+}
+
+impl Case<'_> {
+    pub(super) fn run(&self) -> Report {
+        self.execute(self.simulation.clone(), None)
+    }
+
+    /// Executes this run again, or a variant of it. If that gets no verdict, the message contains that of `first`.
+    pub(super) fn run_after(&self, first: &Report, simulation: Simulation) -> Report {
+        self.execute(simulation, Some(first))
+    }
+
+    pub(super) fn command(&self) -> String {
+        self.harness.command(self.origin)
+    }
+
+    fn execute(&self, simulation: Simulation, first: Option<&Report>) -> Report {
+        let stuck = |cause: &str| self.describe_abort("STUCK", cause, first);
+        let run = || catch_panic(|| (self.harness.run)(simulation));
+
+        match guard(self.harness.limits.stuck_after, &stuck, run) {
+            Ok(report) => report,
+            // For example in the function that creates the workload, or in a destructor.
+            Err(panic) => panic!("{}", self.describe_abort("PANIC", &panic, first)),
+        }
+    }
+
+    /// Describes a run that has no verdict.
+    fn describe_abort(&self, label: &str, cause: &str, first: Option<&Report>) -> String {
+        let mut lines = Vec::new();
+        if let Some(first) = first {
+            lines.push(("first run", outcome(first)));
+            let later = format!(
+                "A repetition or a smaller run ended as follows. {SHRINK_STEPS}=0 omits the smaller runs."
+            );
+            lines.push(("", later));
+        }
+        lines.push((label, cause.to_owned()));
+
+        let test = &self.harness.invocation.test;
+        if !test.is_empty() {
+            lines.push(("test", test.clone()));
+        }
+        lines.push(("reproduce", self.command()));
+        format!("{} fails\n\n{}", self.origin, labelled(&lines))
+    }
+}
+
+impl fmt::Display for Origin<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Seed(seed) => write!(f, "seed {seed}"),
+            Self::File(path) => write!(f, "the run in {}", path.display()),
+        }
+    }
+}
+
+/// Describes how a run has ended.
+pub(super) fn outcome(report: &Report) -> String {
+    let end = format!("{}, trace {:016x}", report.ended, report.trace_hash);
+    match &report.verdict {
+        RunVerdict::Passed => format!("passed: {end}"),
+        RunVerdict::Violated(violation) => format!("failed: {end}\n{violation}"),
+        RunVerdict::Unknown(reason) => format!("unknown: {end}\n{reason}"),
+    }
+}
