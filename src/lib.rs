@@ -9,6 +9,8 @@ mod collections;
 mod commands;
 mod config;
 mod delivery;
+#[doc(hidden)]
+pub mod describe;
 mod interface;
 mod log;
 pub mod manual;

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use hamok::backup::{Contents, Image, Outline};
+use hamok::describe::Type;
 use hamok::{CollectionKind, Shape, Ticks};
 use hamok_tokio::admin::{self, AdminError, Inspection, Origin, Taken};
 use serde_json::{Value, json};
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 use crate::arguments::is_stream;
 use crate::console::{Console, from_input, list, table, unless_closed};
 use crate::exit::{Code, Result};
-use crate::readable::Type;
+use crate::readable::decode;
 
 /// The fields of [`describe`], in the order in which they are shown.
 pub(crate) const FIELDS: &[&str] = &[
@@ -105,9 +106,9 @@ pub(crate) fn dump(path: &Path, only: Option<&str>) -> Result {
 
 fn write_items(collection: Contents<'_>, output: &mut impl Write) -> io::Result<()> {
     let shape = collection.shape().map_or("?", Shape::as_str);
-    let (key, value) = shape.split_once(" => ").unwrap_or(("?", shape));
+    let (key, value) = Type::of_contents(shape);
     let is_record = collection.kind() == CollectionKind::Record;
-    let (key, value) = (if is_record { Type::Text } else { Type::of(key) }, Type::of(value));
+    let key = if is_record { Type::Text } else { key };
     for item in collection.items() {
         let mut line = json!({
             "collection": collection.name(),
@@ -117,8 +118,8 @@ fn write_items(collection: Contents<'_>, output: &mut impl Write) -> io::Result<
             "value_hex": hex::encode(&item.value),
         });
         for (field, known) in [
-            ("key", key.decode(&item.key)),
-            ("value", value.decode(&item.value)),
+            ("key", decode(&key, &item.key)),
+            ("value", decode(&value, &item.value)),
             ("ticks_left", item.time_left.map(Ticks::get).map(Value::from)),
             ("owned", item.is_owned.then_some(true.into())),
             ("job", item.job.map(|(id, state)| json!({ "id": id, "state": state }))),

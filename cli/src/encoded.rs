@@ -3,11 +3,12 @@
 use cbor4ii::core::Value as Item;
 use cbor4ii::core::enc::Encode;
 use cbor4ii::core::utils::BufWriter;
+use hamok::describe::Type;
 use hamok::{Cbor, Codec, EncodeError, Shape, TupleCodec, ValueError};
 use serde_json::Value;
 
 use crate::exit::{Code, Result};
-use crate::readable::Type;
+use crate::readable::decode;
 
 /// A key or a value in CBOR.
 #[derive(Clone)]
@@ -44,7 +45,7 @@ impl Data {
     }
 
     pub(crate) fn to_json(&self) -> Option<Value> {
-        Type::Simple("CBOR").decode(&self.0)
+        decode(&Type::of("CBOR"), &self.0)
     }
 
     /// Sets the field `name` of an object, or `name_hex` if JSON cannot express the data.

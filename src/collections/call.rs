@@ -13,14 +13,26 @@ use core::marker::PhantomData;
 use super::codec::{EncodeError, ValueError};
 use crate::commands::{Answer, AnswerData, Refusal, RemoteOutcome, StoreError};
 use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown};
-use crate::types::{Bytes, HandleTypes, Sequence, SessionId, Ticks};
+use crate::types::{Bytes, HandleTypes, Sequence, SessionId, Shape, Ticks};
 
 /// A request to the group with a result of type `R`.
 #[derive(Debug)]
 #[must_use = "nothing is asked until the request is given to a node"]
 pub struct Call<R> {
-    request: Result<Request, EncodeError>,
+    pub(crate) request: Result<Request, EncodeError>,
     ticket: Ticket<R>,
+    pub(crate) shown: ShownTypes,
+}
+
+/// The types of a call that the group does not compare. The simulator shows keys and values with them.
+#[derive(Clone, Copy)]
+pub(crate) enum ShownTypes {
+    None,
+    Contents(fn() -> Option<Shape>),
+    /// The only field of a record that the call uses.
+    Field(fn() -> Option<Shape>),
+    /// All fields of a record.
+    Struct(fn() -> Option<Shape>),
 }
 
 /// Decodes the reply to a request.
@@ -106,12 +118,20 @@ impl<R> Call<R> {
 
     #[inline]
     pub(super) fn encoded(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
-        Self { request, ticket: Ticket { decoder: Decoder::Plain(decode) } }
+        Self {
+            request,
+            ticket: Ticket { decoder: Decoder::Plain(decode) },
+            shown: ShownTypes::None,
+        }
     }
 
     /// Returns a call whose request is a transaction. `decode` gets the answer of its last command.
     pub(super) fn of_parts(request: Result<Request, EncodeError>, decode: Decode<R>) -> Self {
-        Self { request, ticket: Ticket { decoder: Decoder::LastPart(decode) } }
+        Self {
+            request,
+            ticket: Ticket { decoder: Decoder::LastPart(decode) },
+            shown: ShownTypes::None,
+        }
     }
 
     pub(super) fn with_keys(
@@ -122,7 +142,15 @@ impl<R> Call<R> {
             Ok((request, keys)) => (Ok(request), keys),
             Err(error) => (Err(error), Vec::new()),
         };
-        Self { request, ticket: Ticket { decoder: Decoder::WithKeys(keys.into(), decode) } }
+        Self {
+            request,
+            ticket: Ticket { decoder: Decoder::WithKeys(keys.into(), decode) },
+            shown: ShownTypes::None,
+        }
+    }
+
+    pub(super) fn shown_as(self, shown: ShownTypes) -> Self {
+        Self { shown, ..self }
     }
 
     /// Lets the call fail if the collection contains other types.
@@ -241,6 +269,22 @@ impl<R> Decoder<R> {
     }
 }
 
+impl ShownTypes {
+    pub(crate) fn shape(self) -> Option<Shape> {
+        match self {
+            Self::None => None,
+            Self::Contents(shape) | Self::Field(shape) | Self::Struct(shape) => shape(),
+        }
+    }
+}
+
+// The address of a function differs from run to run.
+impl fmt::Debug for ShownTypes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.shape().fmt(f)
+    }
+}
+
 impl Failure {
     /// Converts an outcome without a result.
     fn of(outcome: Outcome) -> Self {
@@ -260,7 +304,7 @@ impl Failure {
 // Not derived: a ticket may be cloned whatever its result is.
 impl<R> Clone for Call<R> {
     fn clone(&self) -> Self {
-        Self { request: self.request.clone(), ticket: self.ticket.clone() }
+        Self { request: self.request.clone(), ticket: self.ticket.clone(), shown: self.shown }
     }
 }
 

@@ -40,6 +40,7 @@ use crate::commands::{
 use crate::tables::{CollectionMut, CollectionRef, Slot};
 use crate::types::Configuration;
 
+pub(crate) use self::call::ShownTypes;
 pub(crate) use self::codec::sealed::Purpose;
 pub(crate) use self::codec::types_of_map;
 pub(crate) use self::emitter::state::Subscription;
@@ -90,6 +91,7 @@ pub use self::space_calls::{clear_collection, drop_collection, set_state_limit, 
 pub use self::transaction::builder::{ConditionFailed, Part, Results, Transaction};
 pub use self::transaction::conditions::Condition;
 pub use self::view_error::ViewError;
+pub use self::visible::ReadObserver;
 
 /// Reads a collection. One that does not exist reads as empty.
 pub(crate) fn query(

@@ -9,21 +9,37 @@ use crate::types::Bytes;
 
 /// The prefixes that a client follows, of which an empty one stands for the collection. `None` on a member.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Visible<'a>(pub(crate) Option<&'a [Bytes]>);
+pub(crate) struct Visible<'a> {
+    pub(crate) followed: Option<&'a [Bytes]>,
+    /// With the number that it has given to the view.
+    pub(crate) observer: Option<(&'static ReadObserver, usize)>,
+}
+
+/// Receives what local reads access, for the reports of the simulator.
+#[derive(Debug)]
+pub struct ReadObserver {
+    /// Receives the name of a collection, and returns a number for this view of it.
+    pub open: fn(&str) -> usize,
+    /// Receives that number, and a key or a prefix of keys.
+    pub access: fn(usize, &[u8]),
+}
 
 impl Visible<'_> {
     /// Returns whether all keys with this prefix are followed.
     pub(crate) fn covers(self, keys: &[u8]) -> bool {
-        self.0.is_none_or(|followed| followed.iter().any(|prefix| keys.starts_with(prefix)))
+        self.followed.is_none_or(|followed| followed.iter().any(|prefix| keys.starts_with(prefix)))
     }
 
     pub(super) fn check(self, keys: &[u8]) -> Result<(), ViewError> {
+        if let Some((observer, view)) = self.observer {
+            (observer.access)(view, keys);
+        }
         if self.covers(keys) { Ok(()) } else { Err(ViewError::NotFollowed) }
     }
 
     /// Fails on a client, which receives neither deadlines nor owners.
     pub(super) fn check_member(self) -> Result<(), ViewError> {
-        self.0.map_or(Ok(()), |_| Err(ViewError::NotForClients))
+        self.followed.map_or(Ok(()), |_| Err(ViewError::NotForClients))
     }
 
     /// Returns the items if the whole collection is followed, and otherwise one error.
@@ -31,7 +47,7 @@ impl Visible<'_> {
     where
         I: Iterator<Item = Result<T, ValueError>>,
     {
-        let error = (!self.covers(&[])).then_some(Err(ValueError::NotFollowed));
+        let error = self.check(&[]).is_err().then_some(Err(ValueError::NotFollowed));
         let items = error.is_none().then_some(items);
         error.into_iter().chain(items.into_iter().flatten())
     }

@@ -193,7 +193,7 @@ impl fmt::Display for Answer {
     }
 }
 
-fn list<T>(
+pub(crate) fn list<T>(
     f: &mut fmt::Formatter<'_>,
     brackets: &str,
     items: &[T],

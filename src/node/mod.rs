@@ -7,6 +7,7 @@ mod for_clients;
 mod history;
 mod image;
 mod locks;
+mod observed;
 mod serving;
 mod source;
 mod status;

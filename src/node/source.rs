@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::engine::Engine;
 use crate::collections::Visible;
-use crate::collections::{self, LocalProcess};
+use crate::collections::{self, LocalProcess, ReadObserver};
 use crate::commands::CollectionKind;
 use crate::interface::{CollectionStatus, Status};
 use crate::tables::Directory;
@@ -31,6 +31,7 @@ pub(super) struct Captured {
     locks_confirmed_for: Ticks,
     /// `None` on a member.
     followed: Option<Arc<Followed>>,
+    pub(super) observer: Option<&'static ReadObserver>,
 }
 
 /// What the views of a client need besides its collections.
@@ -43,7 +44,10 @@ pub(crate) struct Followed {
 
 impl Followed {
     pub(crate) fn visible(&self, name: &str) -> Visible<'_> {
-        Visible(Some(self.prefixes.get(name).map_or(&[], Vec::as_slice)))
+        Visible {
+            followed: Some(self.prefixes.get(name).map_or(&[], Vec::as_slice)),
+            observer: None,
+        }
     }
 }
 
@@ -63,6 +67,7 @@ impl Captured {
             uptime,
             locks_confirmed_for,
             followed: Some(followed),
+            observer: None,
         }
     }
 
@@ -81,6 +86,7 @@ impl Source {
             uptime: self.uptime(),
             locks_confirmed_for: self.locks_confirmed_for(),
             followed: self.followed().cloned(),
+            observer: None,
         }
     }
 
@@ -90,7 +96,11 @@ impl Source {
 
     #[inline]
     pub(super) fn visible(&self, name: &str) -> Visible<'_> {
-        self.followed().map_or(Visible(None), |followed| followed.visible(name))
+        let Self::Captured(captured) = self else { return Visible::default() };
+        Visible {
+            followed: captured.followed.as_ref().and_then(|all| all.visible(name).followed),
+            observer: captured.observer.map(|observer| (observer, (observer.open)(name))),
+        }
     }
 
     pub(super) fn collections(&self) -> impl Iterator<Item = CollectionStatus<'_>> {

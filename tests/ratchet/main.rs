@@ -30,7 +30,7 @@ const LIBRARY: &[&[&str]] = &[
     &["backup", "delivery", "protocol", "remote"],
     &["requests"],
     &["node"],
-    &["clients", "cluster", "manual", "running_node", "ticker"],
+    &["clients", "cluster", "describe", "manual", "running_node", "ticker"],
     &["lib"],
 ];
 

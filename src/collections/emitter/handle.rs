@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::collections::call::{Call, Decode, Failure, Types};
+use crate::collections::call::{Call, Decode, Failure, ShownTypes, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
@@ -264,6 +264,7 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     /// O(m log n), and one message per subscriber.
     pub fn publish(&self, event: &str, payload: impl EncodeAs<E, C>) -> Call<Delivered> {
         self.send(event, encode::<E, C>(payload), true, delivered)
+            .shown_as(ShownTypes::Contents(C::shape))
     }
 
     /// Sends an event to all subscribers once, without acknowledgement. Returns the number of
@@ -275,6 +276,7 @@ impl<E, M, C: Codec<E>> Emitter<E, M, C> {
     /// per subscriber.
     pub fn notify(&self, event: &str, payload: impl EncodeAs<E, C>) -> Call<u64> {
         self.send(event, encode::<E, C>(payload), false, count)
+            .shown_as(ShownTypes::Contents(C::shape))
     }
 
     /// Decodes an event that this node has received. Returns `None` if it belongs to another

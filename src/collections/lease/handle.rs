@@ -1,6 +1,6 @@
 //! The handle and the events of leases.
 
-use crate::collections::call::{Call, Failure, Types};
+use crate::collections::call::{Call, Failure, ShownTypes, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
@@ -112,10 +112,12 @@ impl<T, C: Codec<T>> Leases<T, C> {
             time: time.get(),
             mark: 0,
         });
-        self.handle.call(command.map(CollectionCommand::Lease), |answer| {
-            let values = values(answer)?;
-            Ok(Postcard::decode(values.first().ok_or(Failure::WrongReply)?)?)
-        })
+        self.handle
+            .call(command.map(CollectionCommand::Lease), |answer| {
+                let values = values(answer)?;
+                Ok(Postcard::decode(values.first().ok_or(Failure::WrongReply)?)?)
+            })
+            .shown_as(ShownTypes::Contents(C::shape))
     }
 
     /// Decodes a change. Returns `None` if it belongs to another collection.

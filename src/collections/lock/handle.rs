@@ -1,6 +1,6 @@
 //! The handle and the events of a replicated lock.
 
-use crate::collections::call::{Call, Decode, Failure, Types};
+use crate::collections::call::{Call, Decode, Failure, ShownTypes, Types};
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode};
@@ -161,7 +161,7 @@ impl<T, C: Codec<T>> Lock<T, C> {
     ///
     /// Emits [`LockEvent::Acquired`] when it holds the lock. O(1).
     pub fn acquire(&self, value: impl EncodeAs<T, C>) -> Call<LockRequest> {
-        self.command(self.request(value, true), request)
+        self.command(self.request(value, true), request).shown_as(ShownTypes::Contents(C::shape))
     }
 
     /// Requests the lock if it is free, or has a permit left. Returns `None` otherwise.
@@ -171,6 +171,7 @@ impl<T, C: Codec<T>> Lock<T, C> {
         self.command(self.request(value, false), |answer| {
             if answer.0 == AnswerData::Nothing { Ok(None) } else { request(answer).map(Some) }
         })
+        .shown_as(ShownTypes::Contents(C::shape))
     }
 
     fn request(&self, value: impl EncodeAs<T, C>, waits: bool) -> Result<LockCommand, EncodeError> {

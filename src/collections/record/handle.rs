@@ -11,19 +11,20 @@ use super::check::StructCheck;
 use super::field::{Field, Fields};
 use super::instance;
 use super::writes::{UncheckedRecord, Writes};
-use crate::collections::call::{Call, Decode, Types};
+use crate::collections::call::{Call, Decode, ShownTypes, Types};
 use crate::collections::codec::{Codec, EncodeError};
 use crate::collections::collection::Collection;
 use crate::collections::encode_as::EncodeAs;
 use crate::collections::export::{Export, ImportError};
 use crate::collections::handle_basics::handle_basics;
 use crate::collections::results::{count, first_value, flag, nothing};
+use crate::collections::trace::trace;
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, EntryChange, Query, RecordCommand,
     RecordQuery,
 };
 use crate::interface::RequestKind;
-use crate::types::{Bytes, HandleTypes, KeyValue};
+use crate::types::{Bytes, HandleTypes, KeyValue, Shape};
 
 /// A replicated object whose fields are stored separately, so that two nodes may set different
 /// fields without conflict.
@@ -146,6 +147,7 @@ impl<T> Record<T> {
     /// Reads the value of a field, linearizably. O(log n).
     pub fn read<V, C: Codec<V>>(&self, field: &Field<V, C>) -> Call<Option<V>> {
         self.query(Ok([field.key()].into()), first_value::<V, C>)
+            .shown_as(ShownTypes::Field(C::shape))
     }
 
     /// Reads all fields of `T` at one point in time, linearizably. [`Fields::instance`] converts
@@ -156,7 +158,7 @@ impl<T> Record<T> {
     {
         let names = instance::field_names::<T>().map_err(|_| EncodeError::NotAStruct);
         let keys = names.map(|names| names.iter().map(|name| name.as_bytes().into()).collect());
-        self.query(keys, Fields::read)
+        self.query(keys, Fields::read).shown_as(struct_type::<T>())
     }
 
     /// Converts a change. Returns `None` if it belongs to another collection.
@@ -237,7 +239,7 @@ impl<T: DeserializeOwned> Record<T> {
     /// More fields than [`Config::max_keys`](crate::Config) or [`max_values`](crate::Config) are
     /// inserted by several commands, and other changes may come in between.
     pub fn insert_instance<P: Serialize>(&self, partial: &P) -> Call<Fields> {
-        self.writes().insert_instance(partial)
+        self.writes().insert_instance(partial).shown_as(struct_type::<T>())
     }
 
     /// Sets all fields of `new` if all fields of `expected` have the expected values. Returns
@@ -252,7 +254,7 @@ impl<T: DeserializeOwned> Record<T> {
         new: &P,
         expected: &Q,
     ) -> Call<bool> {
-        self.writes().update_instance_if(new, expected)
+        self.writes().update_instance_if(new, expected).shown_as(struct_type::<T>())
     }
 
     /// Creates the record with the fields of a struct, if the record does not exist. Returns
@@ -262,7 +264,7 @@ impl<T: DeserializeOwned> Record<T> {
     /// startup, one of them creates the record, and removed fields do not come back after a
     /// restart. Emits one [`RecordEvent::Insert`] per field. O(m log n).
     pub fn create<P: Serialize>(&self, initial: &P) -> Call<bool> {
-        self.writes().create(initial)
+        self.writes().create(initial).shown_as(struct_type::<T>())
     }
 
     fn writes(&self) -> Writes<'_> {
@@ -277,6 +279,10 @@ impl<T> Deref for Record<T> {
     fn deref(&self) -> &UncheckedRecord {
         &self.unchecked
     }
+}
+
+fn struct_type<T: DeserializeOwned>() -> ShownTypes {
+    ShownTypes::Struct(|| Some(Shape::new(trace::<T>())))
 }
 
 fn event(change: &EntryChange) -> RecordEvent {

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::check::StructCheck;
 use super::field::{Field, Fields};
 use super::instance::{EncodedField, to_fields};
-use crate::collections::call::{Call, Decode};
+use crate::collections::call::{Call, Decode, ShownTypes};
 use crate::collections::codec::sealed::Kinds;
 use crate::collections::codec::{Codec, EncodeError, types_of_value};
 use crate::collections::collection::Handle;
@@ -101,6 +101,7 @@ impl<'a> Writes<'a> {
     ) -> Call<Option<V>> {
         let command = self.field(field, value).map(RecordCommand::Set);
         self.call(command.map(CollectionCommand::Record), first_value::<V, C>)
+            .shown_as(ShownTypes::Field(C::shape))
     }
 
     pub(super) fn insert<V, C: Codec<V>>(
@@ -110,6 +111,7 @@ impl<'a> Writes<'a> {
     ) -> Call<Option<V>> {
         let command = self.field(field, value).map(|field| RecordCommand::Insert([field].into()));
         self.call(command.map(CollectionCommand::Record), first_value::<V, C>)
+            .shown_as(ShownTypes::Field(C::shape))
     }
 
     pub(super) fn update_if<V, C: Codec<V>>(
@@ -125,6 +127,7 @@ impl<'a> Writes<'a> {
             Ok(RecordCommand::UpdateIf { fields: [new].into(), expected: [expected].into() })
         });
         self.call(command.map(CollectionCommand::Record), flag)
+            .shown_as(ShownTypes::Field(C::shape))
     }
 
     pub(super) fn insert_instance<P: Serialize>(mut self, partial: &P) -> Call<Fields> {

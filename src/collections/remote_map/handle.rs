@@ -7,8 +7,8 @@ use super::results::{
     count, entries, flag, had_value, is_zero, keys_with_value, nothing, removed_entries,
     removed_value, value,
 };
-use crate::collections::call::{Call, Decode, Failure, Types};
-use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
+use crate::collections::call::{Call, Decode, Failure, ShownTypes, Types};
+use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError, types_of_map};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{
     EncodeAs, all_to_find, encode_entries, encode_entry, entry_to_find, to_find,
@@ -208,7 +208,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     pub fn set(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
         let entry = encode_entry::<K, V, C>(key, value);
         let operation = entry.map(|entry| RemoteOperation::Set([entry.to_bytes()].into()));
-        self.command(operation, self::value::<V, C>)
+        self.command(operation, self::value::<V, C>).shown_as(shown_types::<K, V, C>())
     }
 
     /// Sets all `entries`, in order and in one operation. Returns the previous entries of the keys
@@ -221,7 +221,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         entries: impl IntoIterator<Item = (impl EncodeAs<K, C>, impl EncodeAs<V, C>)>,
     ) -> Call<Vec<(K, V)>> {
         let operation = with_keys(encode_entries::<K, V, C>(entries), RemoteOperation::Set);
-        self.bulk(operation, self::entries::<K, V, C>)
+        self.bulk(operation, self::entries::<K, V, C>).shown_as(shown_types::<K, V, C>())
     }
 
     /// Sets the value of `key` if it has none. Returns the existing value, or `None` if the new one
@@ -231,7 +231,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     pub fn insert(&self, key: impl EncodeAs<K, C>, value: impl EncodeAs<V, C>) -> Call<Option<V>> {
         let entry = encode_entry::<K, V, C>(key, value);
         let operation = entry.map(|entry| RemoteOperation::Insert([entry.to_bytes()].into()));
-        self.command(operation, self::value::<V, C>)
+        self.command(operation, self::value::<V, C>).shown_as(shown_types::<K, V, C>())
     }
 
     /// Inserts the `entries` whose keys have no value, in order and in one operation. Returns the
@@ -244,7 +244,7 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
         entries: impl IntoIterator<Item = (impl EncodeAs<K, C>, impl EncodeAs<V, C>)>,
     ) -> Call<Vec<(K, V)>> {
         let operation = with_keys(encode_entries::<K, V, C>(entries), RemoteOperation::Insert);
-        self.bulk(operation, self::entries::<K, V, C>)
+        self.bulk(operation, self::entries::<K, V, C>).shown_as(shown_types::<K, V, C>())
     }
 
     /// Sets `key` to `value` (the new one) if it has the value `expected` (the old one).
@@ -364,6 +364,10 @@ impl<K, V, C: Codec<K> + Codec<V>> RemoteMap<K, V, C> {
     fn deletion(&self, keys: Vec<Bytes>) -> RemoteOperation {
         if self.events { RemoteOperation::Remove(keys) } else { RemoteOperation::Delete(keys) }
     }
+}
+
+fn shown_types<K, V, C: Codec<K> + Codec<V>>() -> ShownTypes {
+    ShownTypes::Contents(types_of_map::<K, V, C>().shape)
 }
 
 /// Makes an operation on entries, and returns it with their keys.

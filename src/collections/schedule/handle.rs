@@ -1,6 +1,6 @@
 //! The handle and the events of a schedule.
 
-use crate::collections::call::{Call, Types};
+use crate::collections::call::{Call, ShownTypes, Types};
 use crate::collections::codec::{Codec, Postcard, ValueError};
 use crate::collections::collection::{Collection, Handle};
 use crate::collections::encode_as::{EncodeAs, encode, to_find};
@@ -187,6 +187,6 @@ impl<K, C: Codec<K>> Schedule<K, C> {
             let request = self.handle.command(CollectionCommand::Schedule(command));
             Ok(Request { types, ..request })
         });
-        Call::encoded(request, flag)
+        Call::encoded(request, flag).shown_as(ShownTypes::Contents(C::shape))
     }
 }

@@ -1,0 +1,24 @@
+//! Shows calls, results and changes with the keys and values that the program has written.
+//!
+//! This module is for `hamok-sim` and the command `hamok`. It is not part of the stable API.
+//!
+//! | file | content |
+//! |---|---|
+//! | `value.rs`, `decoding.rs` | values without their Rust type, and how a shape decodes them |
+//! | `catalog.rs` | the types of all collections, and the keys that a text concerns |
+//! | `requests.rs`, `commands.rs` | calls and their results |
+//! | `changes.rs` | changes, published events and local reads |
+
+mod catalog;
+mod changes;
+mod commands;
+mod decoding;
+mod requests;
+mod value;
+
+pub use self::catalog::{Catalog, Description, Edit, Key};
+pub use self::changes::LocalRead;
+pub use self::decoding::Type;
+pub use self::requests::UntypedCall;
+pub use self::value::Value;
+pub use crate::collections::ReadObserver;

@@ -1,0 +1,221 @@
+//! Shows calls, and the log entries that contain them.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use super::catalog::{Catalog, Description, Printer};
+use super::decoding::Type;
+use crate::collections::{Call, ShownTypes};
+use crate::commands::{
+    Answer, AnswerData, Command, EmitterQuery, MapQuery, Operation, Query, QueueQuery, RangeQuery,
+    RecordQuery, RemoteQuery, Window,
+};
+use crate::interface::{
+    AdminRequest, ExpectedTypes, NodeRequest, RemoteRead, Request, RequestKind,
+};
+use crate::log::{Entry, Payload};
+use crate::types::{Name, Shape};
+
+/// A call without the type of its result.
+#[derive(Clone, Debug)]
+pub struct UntypedCall {
+    /// `None` if a key or value could not be encoded.
+    request: Option<Request>,
+    shown: ShownTypes,
+}
+
+impl UntypedCall {
+    /// Copies a call.
+    #[must_use]
+    pub fn of<R>(call: &Call<R>) -> Self {
+        Self { request: call.request.clone().ok(), shown: call.shown }
+    }
+
+    /// Returns whether the call enters the log.
+    #[must_use]
+    pub fn is_command(&self) -> bool {
+        self.request.as_ref().is_some_and(Request::is_command)
+    }
+
+    /// Returns the shapes that the call expects of its collections.
+    #[must_use]
+    pub fn shapes(&self) -> Vec<(&str, Shape)> {
+        let mut shapes = Vec::new();
+        match self.request.as_ref().map(|request| &request.types) {
+            Some(ExpectedTypes::OfHandle(Some(types))) => {
+                shapes.extend(self.collection().zip((types.shape)()));
+            }
+            Some(ExpectedTypes::OfCollections(used)) => {
+                for (name, types) in &used.handles {
+                    shapes.extend(Some(name.as_str()).zip((types.shape)()));
+                }
+            }
+            Some(ExpectedTypes::OfHandle(None) | ExpectedTypes::Stated(_)) | None => {}
+        }
+        shapes
+    }
+
+    fn collection(&self) -> Option<&str> {
+        let name = match &*self.request.as_ref()?.kind {
+            RequestKind::Command { operation: Operation::Collection { name, .. }, .. }
+            | RequestKind::Subscription { emitter: name, .. }
+            | RequestKind::NodeRequest(NodeRequest::Close(name) | NodeRequest::Reopen(name)) => {
+                name
+            }
+            RequestKind::NodeRequest(NodeRequest::Follow { follow, .. }) => &follow.name,
+            RequestKind::Read(query) | RequestKind::Ready(query) => query.collection()?,
+            RequestKind::RemoteRead(read) => &read.map,
+            RequestKind::Publish(publish) => &publish.emitter,
+            RequestKind::Command { .. }
+            | RequestKind::NodeRequest(_)
+            | RequestKind::AdminRequest(_) => return None,
+        };
+        Some(Name::as_str(name))
+    }
+}
+
+impl Catalog {
+    /// Adds the types that a call uses.
+    pub fn add_call(&mut self, call: &UntypedCall) {
+        for (name, shape) in call.shapes() {
+            self.add_shape(name, &shape);
+        }
+
+        let Some((name, shape)) = call.collection().zip(call.shown.shape()) else { return };
+        let fields = match (call.shown, Type::of(shape.as_str())) {
+            (ShownTypes::Struct(_), Type::Compound(_, fields)) => fields,
+            (ShownTypes::Field(_), field) => {
+                let key = self.call(call, None).keys.remove(0);
+                [(key.text.trim_matches('"').into(), field)].into()
+            }
+            _ => return self.add_shape(name, &shape),
+        };
+
+        let known = &mut self.types_mut(name).fields;
+        known.retain(|(name, _)| fields.iter().all(|(new, _)| new != name));
+        known.extend(fields);
+    }
+
+    /// Describes a call, and its result if it has one.
+    #[must_use]
+    pub fn call(&self, call: &UntypedCall, answer: Option<&Answer>) -> Description {
+        let Some(request) = &call.request else { return plain("a call".into()) };
+        let answer = answer.map(|answer| &answer.0);
+        if let RequestKind::Command { operation, .. } = &*request.kind {
+            return self.operation(operation, answer).unwrap_or_else(|| plain(request.to_string()));
+        }
+
+        let mut printer = self.printer(call.collection().unwrap_or_default());
+        let method = printer.request(request);
+        let Some(name) = call.collection() else { return plain(method) };
+
+        let result = match (&*request.kind, answer) {
+            // The last entry of a page contains its position.
+            (
+                RequestKind::Read(Query::Map { query: MapQuery::Range(_), .. }),
+                Some(AnswerData::Entries(page)),
+            ) => printer.entries(&page[..page.len().saturating_sub(1)]),
+            _ => printer.answer(answer, printer.keys.len() <= 1),
+        };
+        printer.finish(format!("{name}.{method}"), result)
+    }
+
+    /// Describes the call in a log entry, with the same text as [`call`](Self::call).
+    #[must_use]
+    pub fn entry(&self, entry: &Entry) -> Option<Description> {
+        let Payload::Command(bytes) = &entry.payload else { return None };
+        let (Command::Execute { operation, .. }
+        | Command::ExecuteWithBound { operation, .. }
+        | Command::ExecuteWithShapes { operation, .. }) = Command::decode(bytes, u8::MAX).ok()?
+        else {
+            return None;
+        };
+        self.operation(&operation, None)
+    }
+
+    fn operation(&self, operation: &Operation, answer: Option<&AnswerData>) -> Option<Description> {
+        if let Operation::Transaction(transaction) = operation {
+            return Some(self.transaction(transaction, answer));
+        }
+        let Operation::Collection { name, command } = operation else { return None };
+        Some(self.command(name.as_str(), command, answer))
+    }
+}
+
+impl Printer<'_> {
+    fn request(&mut self, request: &Request) -> String {
+        match &*request.kind {
+            RequestKind::Subscription { change, .. } => self.subscription(change),
+            RequestKind::Read(query) => self.query(query),
+            RequestKind::Ready(_) => "ready()".into(),
+            RequestKind::RemoteRead(read) => self.remote_read(read),
+            RequestKind::Publish(publish) => {
+                self.has_text_keys = true;
+                let method = if publish.answered { "publish" } else { "notify" };
+                format!("{method}({}, {})", self.key(&publish.event), self.item(&publish.payload))
+            }
+            RequestKind::NodeRequest(NodeRequest::Follow { follow, is_wanted, .. }) => {
+                let method = if *is_wanted { "follow()" } else { "unfollow()" };
+                if follow.prefix.is_empty() {
+                    return method.into();
+                }
+                format!("prefix({}).{method}", self.prefix(&follow.prefix))
+            }
+            RequestKind::NodeRequest(NodeRequest::Close(_)) => "close()".into(),
+            RequestKind::NodeRequest(NodeRequest::Reopen(_)) => "reopen()".into(),
+            RequestKind::NodeRequest(NodeRequest::Stop) => "stop()".into(),
+            RequestKind::AdminRequest(AdminRequest::Leave) => "leave()".into(),
+            RequestKind::Command { .. }
+            | RequestKind::NodeRequest(_)
+            | RequestKind::AdminRequest(_) => request.to_string(),
+        }
+    }
+
+    fn query(&mut self, query: &Query) -> String {
+        self.has_text_keys = matches!(query, Query::Record { .. } | Query::Emitter { .. });
+        match query {
+            Query::Nothing => "sync()".into(),
+            Query::Usable { .. } => "ready()".into(),
+            Query::Map { query: MapQuery::Get(keys), .. }
+            | Query::Record { query: RecordQuery::Get(keys), .. } => self.with_keys("read", keys),
+            Query::Map { query: MapQuery::Range(range), .. } => self.range(range),
+            Query::Map { query: MapQuery::Len, .. }
+            | Query::Queue { query: QueueQuery::Len, .. } => "read_len()".into(),
+            Query::Queue { query: QueueQuery::Front, .. } => "read_front()".into(),
+            Query::Emitter { query: EmitterQuery::HasSubscribers(event), .. } => {
+                format!("has_subscribers({})", self.key(event))
+            }
+            Query::Lease { lease, .. } => format!("renew({})", self.concerns(lease.to_string())),
+        }
+    }
+
+    fn range(&mut self, query: &RangeQuery) -> String {
+        let method = match &query.window {
+            Window::From { rank: 0, .. } => "read()".into(),
+            Window::From { rank, limit } => format!("read_from({rank}, {limit})"),
+            Window::After { key, .. } => format!("read_after({})", self.key_text(key)),
+            Window::Around { key, distance } => {
+                format!("read_around({}, {distance})", self.key_text(key))
+            }
+        };
+        format!("range({}).{method}", self.prefix(query.range.common_prefix()))
+    }
+
+    fn remote_read(&mut self, read: &RemoteRead) -> String {
+        let prefix = if read.ordered { "read_" } else { "" };
+        match &read.query {
+            None => "sync()".into(),
+            Some(RemoteQuery::Get(keys)) => {
+                self.with_keys(if read.ordered { "read" } else { "get" }, keys)
+            }
+            Some(RemoteQuery::Len) => format!("{prefix}len()"),
+            Some(RemoteQuery::Keys { limit, .. }) => format!("{prefix}keys({limit})"),
+            Some(RemoteQuery::Entries { limit, .. }) => format!("{prefix}entries({limit})"),
+        }
+    }
+}
+
+fn plain(text: String) -> Description {
+    Description { text, ..Description::default() }
+}
