@@ -5,7 +5,7 @@ use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 use futures_util::{FutureExt, Stream};
 use hamok::{
@@ -15,6 +15,7 @@ use hamok::{
 };
 
 use crate::feed::{Feed, Gap};
+use crate::observation::{self, Activity, Observed, Progress};
 use crate::shared::Shared;
 use crate::subscribers::Filter;
 use crate::watch::locked;
@@ -42,6 +43,7 @@ pub struct Changes<C> {
     earlier: VecDeque<Change>,
     /// The first item, if the stream cannot begin as it should.
     obstacle: Option<Missed>,
+    observed: Observed,
 }
 
 /// The events that members publish with an emitter and to which this node subscribes. Returned by
@@ -52,6 +54,7 @@ pub struct Changes<C> {
 pub struct EmittedEvents<C> {
     emitter: C,
     feed: Arc<Feed<Emission>>,
+    observed: Observed,
 }
 
 /// What happens in the group, such as a change of the leader or of the members. Returned by
@@ -61,6 +64,7 @@ pub struct EmittedEvents<C> {
 #[derive(Debug)]
 pub struct Events {
     feed: Arc<Feed<Event>>,
+    observed: Observed,
 }
 
 /// Items that a stream could not deliver. It continues with the items after them.
@@ -115,7 +119,8 @@ impl<C> Changes<C> {
         let (index, follows) =
             shared.inspect(|node| (node.status().applied, node.follows(&collection)));
         let (earlier, obstacle) = (VecDeque::new(), (!follows).then_some(Missed::NotFollowed));
-        Self { collection, feed, shared, skipped: index, index, earlier, obstacle }
+        let observed = Observed::begin(|| Activity::Stream(Some(collection.name().to_owned())));
+        Self { collection, feed, shared, skipped: index, index, earlier, obstacle, observed }
     }
 
     /// Lets a new stream begin after this index instead.
@@ -180,7 +185,7 @@ impl<C> Changes<C> {
         self.skipped = view.status().applied;
         (self.index, self.earlier) = (self.skipped, VecDeque::new());
         self.obstacle.take_if(|it| *it == Missed::Forgotten);
-        read(&view)
+        observation::read(&view, read)
     }
 }
 
@@ -201,27 +206,34 @@ impl<C: Observe> Changes<C> {
     }
 
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<C::Event, Missed>>> {
-        let Self { collection, feed, shared, skipped, index, earlier, obstacle } = self;
+        let Self { collection, feed, shared, skipped, index, earlier, obstacle, observed } = self;
         let is_followed = || shared.inspect(|node| node.follows(collection));
         if let Some(missed) =
             obstacle.take().filter(|it| *it != Missed::NotFollowed || !is_followed())
         {
-            return Poll::Ready(Some(Err(missed)));
+            return deliver(Err(missed), observed);
         }
-        let mut decode =
-            |change: &Change| collection.decode(change).inspect(|_| *index = change.index());
+        let mut decode = |change: &Change| {
+            let event = collection.decode(change)?;
+            *index = change.index();
+            observed.report(|| Progress::Changed(change.clone()));
+            Some(event)
+        };
         while let Some(change) = earlier.pop_front() {
             if let Some(event) = decode(&change) {
-                return Poll::Ready(Some(event.map_err(Missed::Undecodable)));
+                return deliver(event.map_err(Missed::Undecodable), observed);
             }
         }
-        poll(feed, context, |change| (change.index() > *skipped).then(|| decode(change))?)
+        poll(feed, context, observed, |change| {
+            (change.index() > *skipped).then(|| decode(change))?
+        })
     }
 }
 
 impl<E, M, C: Codec<E>> EmittedEvents<Emitter<E, M, C>> {
     pub(crate) fn new(emitter: Emitter<E, M, C>, feed: Arc<Feed<Emission>>) -> Self {
-        Self { emitter, feed }
+        let observed = Observed::begin(|| Activity::Stream(Some(emitter.name().to_owned())));
+        Self { emitter, feed, observed }
     }
 
     /// Returns the next event, or `None` if the node has stopped. Cancel-safe.
@@ -240,13 +252,16 @@ impl<E, M, C: Codec<E>> EmittedEvents<Emitter<E, M, C>> {
     }
 
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<Emitted<E>, Missed>>> {
-        poll(&self.feed, context, |emission| self.emitter.emitted(emission))
+        poll(&self.feed, context, &self.observed, |emission| {
+            self.observed.report(|| Progress::Emitted(emission.clone()));
+            self.emitter.emitted(emission)
+        })
     }
 }
 
 impl Events {
     pub(crate) fn new(feed: Arc<Feed<Event>>) -> Self {
-        Self { feed }
+        Self { feed, observed: Observed::begin(|| Activity::Stream(None)) }
     }
 
     /// Returns the next event, or `None` if the node has stopped. Cancel-safe.
@@ -265,7 +280,10 @@ impl Events {
     }
 
     fn poll(&mut self, context: &Context<'_>) -> Poll<Option<Result<Event, Missed>>> {
-        poll(&self.feed, context, |event| Some(Ok(event.clone())))
+        poll(&self.feed, context, &self.observed, |event| {
+            self.observed.report(|| Progress::Event(Box::new(event.clone())));
+            Some(Ok(event.clone()))
+        })
     }
 }
 
@@ -273,18 +291,30 @@ impl Events {
 fn poll<T, E>(
     feed: &Feed<T>,
     context: &Context<'_>,
+    observed: &Observed,
     mut decode: impl FnMut(&T) -> Option<Result<E, ValueError>>,
 ) -> Poll<Option<Result<E, Missed>>> {
     loop {
-        let item = match ready!(feed.poll(context)) {
+        let Poll::Ready(next) = feed.poll(context) else {
+            observed.report(|| Progress::Pending);
+            return Poll::Pending;
+        };
+        let item = match next {
             Some(Ok(item)) => item,
-            Some(Err(gap)) => return Poll::Ready(Some(Err(gap.into()))),
+            Some(Err(gap)) => return deliver(Err(gap.into()), observed),
             None => return Poll::Ready(None),
         };
         if let Some(event) = decode(&item) {
-            return Poll::Ready(Some(event.map_err(Missed::Undecodable)));
+            return deliver(event.map_err(Missed::Undecodable), observed);
         }
     }
+}
+
+fn deliver<E>(item: Result<E, Missed>, observed: &Observed) -> Poll<Option<Result<E, Missed>>> {
+    if let Err(missed) = &item {
+        observed.report(|| Progress::Missed(missed.to_string()));
+    }
+    Poll::Ready(Some(item))
 }
 
 impl<C: Observe + Unpin> Stream for Changes<C> {

@@ -24,6 +24,8 @@ mod inbox;
 mod keeper;
 mod locks;
 mod node;
+#[doc(hidden)]
+pub mod observation;
 mod pending;
 mod platform;
 mod ready;

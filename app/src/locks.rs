@@ -4,10 +4,12 @@ use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hamok::describe::UntypedCall;
 use hamok::{Call, Collection, Failure, Fence, Index, Lock, LockRequest, Unknown};
 
 use crate::holding::{End, Subject};
 use crate::keeper::{CONFIRMATION_INTERVAL, Held};
+use crate::observation::{Activity, Observed, Progress};
 use crate::shared::InUse;
 
 /// A lock that this process holds. Returned by [`lock`](crate::AppNode::lock).
@@ -25,6 +27,7 @@ pub struct LockGuard {
     held: Held,
     lock: Lock<()>,
     request: LockRequest,
+    observed: Observed,
     /// Is dropped after `held`, so that the node releases the lock before it stops.
     _node: Arc<InUse>,
 }
@@ -52,18 +55,27 @@ impl Wanted {
         call: Call<R>,
         index: fn(R) -> Option<Index>,
     ) -> Result<Option<LockGuard>, Failure> {
+        let observed =
+            Observed::begin(|| Activity::Lock(self.lock.name().to_owned(), UntypedCall::of(&call)));
+        let report = |failure: &Failure| observed.fail(failure);
+
         let mut is_first = true;
         loop {
             let subject = Subject::Lock(self.lock.clone(), self.place);
-            let held = Held::request(&node.0, subject, call.clone(), index).await;
+            let held =
+                Held::request(&node.0, subject, call.clone(), index).await.inspect_err(report);
             let held =
                 held.map_err(|it| if is_first { it } else { Failure::Unknown(Unknown::Stopped) })?;
-            match self.granted(&held).await? {
+            match self.granted(&held).await.inspect_err(report)? {
                 Some(request) if held.take() => {
+                    observed.report(|| Progress::Locked(request.index()));
                     let _node = Arc::clone(node);
-                    return Ok(Some(LockGuard { held, lock: self.lock, request, _node }));
+                    return Ok(Some(LockGuard { held, lock: self.lock, request, observed, _node }));
                 }
-                None if held.touch() && held.state.get().index.is_none() => return Ok(None),
+                None if held.touch() && held.state.get().index.is_none() => {
+                    observed.report(|| Progress::NotLocked);
+                    return Ok(None);
+                }
                 // The request is removed, because this process was silent, is stuck or stops.
                 Some(_) | None => is_first = false,
             }
@@ -127,7 +139,11 @@ impl LockGuard {
     /// Send the fence with each access to a resource that can [check](Fence::check) it.
     #[must_use]
     pub fn fence(&self) -> Option<Fence> {
-        fence(&self.held, &self.lock, self.request)
+        let fence = fence(&self.held, &self.lock, self.request);
+        if fence.is_none() {
+            self.observed.report(|| Progress::Lost);
+        }
+        fence
     }
 
     /// Returns the request by which this process holds the lock.

@@ -5,6 +5,7 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hamok::describe::UntypedCall;
 use hamok::{
     Call, Codec, Collection, Emitter, EncodeAs, Failure, Jobs, Lock, LockRequest, Reply, Request,
     RunningNode, Status, Ticks,
@@ -13,6 +14,7 @@ use hamok::{
 use crate::changes::{Changes, EmittedEvents, Events, Observe};
 use crate::ending::{self, WoundDown};
 use crate::locks::{LockGuard, Wanted};
+use crate::observation::{self, Activity, Observed, Progress};
 use crate::ready;
 use crate::retry::Persistence;
 use crate::shared::{InUse, Shared};
@@ -77,7 +79,8 @@ impl AppNode {
     /// help, for example because a majority has lost its data; the node then keeps running. While
     /// waiting can help, [`Status::problem`](hamok::Status::problem) contains what the node waits for.
     pub async fn ready(&self) -> Result<(), Failure> {
-        ready::ready(self.shared()).await
+        let observed = Observed::begin(|| Activity::Ready);
+        ready::ready(self.shared()).await.inspect_err(|failure| observed.fail(failure))
     }
 
     /// Makes a call and returns its result.
@@ -129,7 +132,16 @@ impl AppNode {
     async fn measured<R>(&self, call: Call<R>, persistence: Persistence) -> Result<R, Failure> {
         let (shared, begun) = (self.shared(), self.shared().host.now());
         shared.keep_alive();
-        let result = shared.call(call, persistence).await;
+
+        let observed = Observed::begin(|| Activity::Call(UntypedCall::of(&call)));
+        let result = async {
+            let (request, ticket) = call.into_parts()?;
+            let reply = shared.request(request, persistence).await?;
+            observed.report(|| Progress::Replied(reply.outcome().clone()));
+            ticket.redeem(reply)
+        };
+        let result = result.await.inspect_err(|failure| observed.fail(failure));
+
         shared.host.on_call(result.as_ref().err(), shared.host.now().saturating_sub(begun));
         result
     }
@@ -156,7 +168,7 @@ impl AppNode {
     /// # }
     /// ```
     pub fn read<R>(&self, read: impl FnOnce(&hamok::Node) -> R) -> R {
-        read(&self.shared().view())
+        observation::read(&self.shared().view(), read)
     }
 
     /// Requests a lock, and waits until this process holds it.
@@ -339,6 +351,7 @@ impl AppNode {
 
     /// Waits for this time on the clock of the node.
     pub async fn sleep(&self, time: Duration) {
+        let _observed = Observed::begin(|| Activity::Sleep(time));
         self.shared().sleep(time).await;
     }
 

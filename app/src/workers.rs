@@ -14,6 +14,7 @@ use hamok::{
 
 use crate::holding::{End, Holding, Subject};
 use crate::keeper::Held;
+use crate::observation::{Activity, Observed, Progress};
 use crate::shared::Shared;
 use crate::watch::unless;
 
@@ -49,10 +50,19 @@ where
 {
     let mut stop = pin!(stop);
     let worked = async {
-        while let Some(next) = unless(&mut stop, next_job(shared, jobs.name())).await {
-            let (held, receipt) = next?;
-            held.end(attempt(&held, &jobs, receipt, &mut execute).await);
-            held.removed().await?;
+        loop {
+            let observed = Observed::begin(|| Activity::Job(jobs.name().to_owned()));
+            let Some(next) = unless(&mut stop, next_job(shared, jobs.name())).await else { break };
+            let (held, receipt) = next.inspect_err(|failure| observed.fail(failure))?;
+
+            let end = attempt(&held, &jobs, receipt, &mut execute, &observed).await;
+            observed.report(|| match &end {
+                End::Complete => Progress::Attempted(Ok(())),
+                End::Fail { reason, .. } => Progress::Attempted(Err(reason.clone())),
+                End::Release => Progress::Lost,
+            });
+            held.end(end);
+            held.removed().await.inspect_err(|failure| observed.fail(failure))?;
         }
         Ok(())
     };
@@ -90,6 +100,7 @@ async fn attempt<T, C: Codec<T>, F, E: Display>(
     jobs: &Jobs<T, C>,
     receipt: JobReceipt,
     execute: &mut impl FnMut(Job<T>) -> F,
+    observed: &Observed,
 ) -> End
 where
     F: Future<Output = Result<(), E>>,
@@ -99,6 +110,7 @@ where
         let claimed = held.shared.view().jobs(jobs).claimed(receipt.claim()).next();
         let ClaimedJob { attempt, fence, value, .. } = claimed?;
         number = attempt;
+        observed.report(|| Progress::Attempt(receipt.job(), attempt));
         Some(match value {
             Ok(value) => {
                 execute(Job { receipt, value, attempt, fence }).await.map_err(|it| it.to_string())
