@@ -65,6 +65,16 @@ impl AppNode {
         Self(Arc::new(InUse(shared)))
     }
 
+    /// Returns whether the process has a guard or executes a job. Only for the simulator, which aims faults at it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_holder(&self) -> bool {
+        self.shared().holdings().iter().any(|holding| {
+            let state = holding.state.get();
+            state.is_taken && !state.is_over
+        })
+    }
+
     pub(crate) fn shared(&self) -> &Arc<Shared> {
         &self.0.0
     }

@@ -123,6 +123,18 @@ impl Settings {
     pub fn configure(&mut self, configure: impl FnOnce(&mut Config) + Send + 'static) {
         self.configure = Some(Box::new(configure));
     }
+
+    /// Adds a function that runs after that of [`configure`](Settings::configure). Only for the simulator.
+    #[doc(hidden)]
+    pub fn configure_further(&mut self, further: fn(&mut Config)) {
+        let first = self.configure.take();
+        self.configure(move |config| {
+            if let Some(first) = first {
+                first(config);
+            }
+            further(config);
+        });
+    }
 }
 
 impl fmt::Debug for Settings {

@@ -74,7 +74,6 @@ mod check;
 pub mod checkers;
 pub mod collections;
 mod coverage;
-#[cfg(feature = "command")]
 #[doc(hidden)]
 pub mod deployments;
 mod exploration;
@@ -93,6 +92,7 @@ pub use hamok_app::{AppNode, Changes, EmittedEvents, Events, Job, LockGuard, Mis
 
 pub use check::{check, check_with};
 pub use coverage::{Coverage, Mark, Reached, Usage};
+pub use deployments::programs::{Application, Machine, Process, Script, Task};
 pub use exploration::{Bounds, Exploration, ExplorationReport, ExplorationVerdict, PathStep};
 pub use observation::{
     CatchUpResult, Checker, Cluster, EndOfRun, Invariant, LivenessResult, LoadResult, NodeState,
@@ -110,7 +110,7 @@ pub use setup::{
 };
 pub use simulation::{
     Expected, Report, RunSize, RunVerdict, SHRINK_STEPS, Schedule, ScheduleError, SeedResult,
-    Shrunk, Simulation, Stopwatch, Swarm, SwarmReport, shrink,
+    Shrunk, Simulation, Stopwatch, Swarm, SwarmReport, Test, shrink,
 };
 pub use workload::{Clients, Context, Servers, SimulatedNode, Workload};
 pub use world::Counts;

@@ -5,6 +5,7 @@ mod failure;
 mod invocation;
 mod repetition;
 mod selection;
+mod situations;
 mod watchdog;
 
 use std::ops::Range;
@@ -16,10 +17,10 @@ use self::failure::explain;
 use self::invocation::Invocation;
 use self::repetition::{explain_difference, is_same_run};
 use self::selection::{Limits, Selection};
-use crate::simulation::{Report, Simulation};
-use crate::workload::Workload;
+use self::situations::Situations;
+use crate::simulation::{Report, Simulation, Test};
 
-/// Runs a workload once for each seed, and panics if a run fails.
+/// Runs an [`Application`](crate::Application) or a workload once for each seed, and panics if a run fails.
 ///
 /// `workload` creates a new one for each run. A run fails if the workload panics, if it calls
 /// [`Context::fail`](crate::Context::fail), or if an invariant of hamok is violated. The panic then
@@ -74,7 +75,7 @@ use crate::workload::Workload;
 /// # Panics
 /// If a run fails.
 #[track_caller]
-pub fn check<W: Workload>(seeds: Range<u64>, workload: impl Fn() -> W + Sync) {
+pub fn check<W: Test>(seeds: Range<u64>, workload: impl Fn() -> W + Sync) {
     check_with(seeds, |simulation| simulation, workload);
 }
 
@@ -88,12 +89,12 @@ pub fn check<W: Workload>(seeds: Range<u64>, workload: impl Fn() -> W + Sync) {
 /// # Panics
 /// If a run fails.
 #[track_caller]
-pub fn check_with<W: Workload>(
+pub fn check_with<W: Test>(
     seeds: Range<u64>,
     configure: impl Fn(Simulation) -> Simulation + Sync,
     workload: impl Fn() -> W + Sync,
 ) {
-    let run = |simulation: Simulation| simulation.run(&mut workload());
+    let run = |simulation: Simulation| simulation.test(workload());
     if let Err(message) = run_selected(seeds, &configure, &run) {
         panic!("{message}");
     }
@@ -117,11 +118,11 @@ fn run_selected(
     };
 
     match Selection::from_environment(seeds)? {
-        Selection::Seed(seed) => run_alone(&case_of(seed)),
+        Selection::Seed(seed) => run_alone(&case_of(seed)).map(drop),
         Selection::Seeds(seeds) => run_seeds(seeds, &case_of),
         Selection::Schedule(path, schedule) => {
             let simulation = schedule.simulation();
-            run_alone(&Case { harness, origin: Origin::File(&path), simulation })
+            run_alone(&Case { harness, origin: Origin::File(&path), simulation }).map(drop)
         }
     }
 }
@@ -132,11 +133,13 @@ fn run_seeds<'a>(
 ) -> Result<(), String> {
     // The first seed runs before any other one can change a static.
     let first = seeds.next().ok_or("there are no seeds to run")?;
-    run_alone(&case_of(first))?;
+    let situations = Situations::default();
+    situations.add(&run_alone(&case_of(first))?);
 
-    let found = seeds.into_par_iter().find_map_first(|seed| {
+    let found = seeds.clone().into_par_iter().find_map_first(|seed| {
         let case = case_of(seed);
         let report = case.run();
+        situations.add(&report);
         if report.passed() && !(seed - first).is_multiple_of(REPEATED_EVERY) {
             return None;
         }
@@ -146,16 +149,17 @@ fn run_seeds<'a>(
         (!is_sound).then(|| Box::new((case, report, again)))
     });
 
-    let Some(found) = found else { return Ok(()) };
+    let Some(found) = found else { return situations.require_all(&(first..seeds.end)) };
     let (case, report, again) = *found;
     judge(&case, &report, &again)
 }
 
 /// Runs a case on this thread, so that the test captures what it prints.
-fn run_alone(case: &Case<'_>) -> Result<(), String> {
+fn run_alone(case: &Case<'_>) -> Result<Report, String> {
     let report = case.run();
     let again = case.run_after(&report, case.simulation.clone());
-    judge(case, &report, &again)
+    judge(case, &report, &again)?;
+    Ok(report)
 }
 
 fn judge(case: &Case<'_>, report: &Report, again: &Report) -> Result<(), String> {

@@ -45,7 +45,6 @@ pub(crate) struct ServerGroup {
 }
 
 /// Returns the checkers for a group of whole servers.
-#[cfg(feature = "command")]
 pub(crate) fn for_servers(group: ServerGroup) -> Vec<Box<dyn Checker>> {
     select(|scope| scope.obstacle(group).is_none())
 }

@@ -65,7 +65,6 @@ mod waste;
 pub use determinism::same_trace;
 pub(crate) use fork::Fork;
 pub(crate) use linearizability::LINEARIZABLE;
-#[cfg(feature = "command")]
 pub(crate) use list::for_servers;
 pub(crate) use list::{ServerGroup, for_exploration, omitted_for_servers};
 pub use list::{all, for_hostile_runs, invariants};

@@ -5,6 +5,7 @@ use std::hash::Hasher;
 use std::panic::resume_unwind;
 use std::time::Duration;
 
+use hamok::clients::GatewayOutput;
 use hamok::{Event, RemoteCall, Role};
 use hamok_server::machine::{NodeStart, NodeStep, Trace};
 use hamok_server::{Connection, Error, Handle, Input, Level, Lookup, Output};
@@ -50,6 +51,7 @@ impl World {
                 self.folders[folder.0].submit(self.network.now, job);
             }
             Output::Remote(call) => self.call_store(pid, &call),
+            Output::Client(output) if process.port.is_some() => self.pass_to_port(pid, output),
             Output::Client(output) => {
                 self.with_fleet(|fleet, world| fleet.on_output(world, pid, output));
             }
@@ -64,6 +66,23 @@ impl World {
             }
             Output::Started(handle) => self.on_started(pid, handle),
             Output::Stopped(result) => self.on_stopped(pid, result),
+            _ => {}
+        }
+    }
+
+    fn pass_to_port(&mut self, pid: Pid, output: GatewayOutput) {
+        let port = self.processes[pid.0].port.as_mut().expect("it has one");
+        match output {
+            GatewayOutput::Send(id, frame) => {
+                if let Some(bytes) = port.write(Connection::new(id), &frame) {
+                    self.carry_out(pid, Output::Send(Connection::new(id), bytes));
+                }
+            }
+            GatewayOutput::Close(id, _) => {
+                port.forget(Connection::new(id));
+                self.carry_out(pid, Output::Close(Connection::new(id)));
+            }
+            GatewayOutput::Authenticate(id, token) => _ = port.tokens.insert(id, token),
             _ => {}
         }
     }

@@ -43,6 +43,8 @@ pub(super) const RULES_OF_DEPLOYMENTS: [Invariant; 7] =
 pub(super) struct Checks {
     pub(super) workload: Option<Load>,
     pub(super) fork: Option<Fork>,
+    /// Whether a test decides the number of calls and timers, so that steps have no limit.
+    pub(super) has_any_load: bool,
     /// The problems that were logged since they were last judged.
     pub(super) lines: Vec<Line>,
     /// The number of connections that all processes have opened.
@@ -141,9 +143,9 @@ impl Checks {
         if usage.second != now.as_secs() {
             *usage = Usage { second: now.as_secs(), ..Usage::default() };
         }
-        usage.steps += 1;
-        if is_idle {
-            usage.idle_steps += 1;
+        if !self.has_any_load {
+            usage.steps += 1;
+            usage.idle_steps += usize::from(is_idle);
         }
 
         for (what, count, limit) in [

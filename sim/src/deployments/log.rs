@@ -93,7 +93,16 @@ impl World {
         text: impl Display,
     ) {
         self.write_line(subject, &text);
+        self.draw_period(subject, kind, time, text);
+    }
 
+    pub(super) fn draw_period(
+        &mut self,
+        subject: Subject,
+        kind: PeriodKind,
+        time: Duration,
+        text: impl Display,
+    ) {
         let moment = self.moment();
         let place = self.place_of(subject);
         if let Some(drawing) = &mut self.drawing {

@@ -19,42 +19,62 @@
 //! | `causes.rs` | what explains a problem that a server logs |
 //! | `situations/` | small deployments without random faults, whose results are known exactly |
 //! | `clients/` | the profiles `clients` and `rights`: a deployment whose servers have clients |
-//! | `run.rs`, `swarms.rs` | the report of one run, and of many |
+//! | `programs/`, `port.rs` | the functions of a user's application, and the port for its clients |
+//! | `run.rs`, `report.rs`, `swarms.rs` | the report of one run, and of many |
+
+#![cfg_attr(not(feature = "command"), expect(dead_code, reason = "the profiles need the rest"))]
 
 mod adapter;
+#[cfg(feature = "command")]
 mod application;
 mod audit;
 mod calls;
+#[cfg(feature = "command")]
 mod calm;
 mod causes;
+#[cfg(feature = "command")]
 mod chaos;
 mod checks;
+#[cfg(feature = "command")]
 mod clients;
 mod contract;
+#[cfg(feature = "command")]
 mod deployment;
 mod drawing;
 mod faults;
 mod fleet_plan;
 mod folder;
 mod journal;
+#[cfg(feature = "command")]
 mod limits;
 mod log;
+#[cfg(feature = "command")]
 mod mistakes;
 mod names;
 mod network;
+#[cfg(feature = "command")]
 mod operator;
 mod pid;
 mod pipe;
+mod port;
 mod process;
+pub(crate) mod programs;
 mod proxy;
+#[cfg(feature = "command")]
 mod recovery;
+mod report;
+#[cfg(feature = "command")]
 mod rounds;
+#[cfg(feature = "command")]
 mod run;
 mod script;
+#[cfg(feature = "command")]
 mod situations;
 mod spec;
 mod streams;
+#[cfg(feature = "command")]
 mod swarms;
+#[cfg(feature = "command")]
 mod verdict;
 mod workload;
 mod world;
@@ -64,8 +84,10 @@ pub use self::names::Names;
 pub use self::network::Host;
 pub use self::pid::Pid;
 pub use self::proxy::Damage;
+#[cfg(feature = "command")]
 pub use self::run::{Run, Simulated, invariants, run, simulate};
 pub use self::spec::{FolderId, Spec};
+#[cfg(feature = "command")]
 pub use self::swarms::{mixed_swarm, observed_swarm, summarize, swarm};
 pub use self::world::World;
 pub use crate::setup::servers::{Dialect, Link, Scenario};

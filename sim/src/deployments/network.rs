@@ -48,6 +48,8 @@ pub struct Host {
     pub(super) is_operator: bool,
     /// Whether it sends any bytes, so that no proxy waits for whole frames.
     pub(super) is_raw: bool,
+    /// Whether its connections go to the [ports for clients](super::port).
+    pub(super) is_client: bool,
     pub(super) target: String,
     pub(super) listener: Option<Pid>,
     pub(super) dialect: Dialect,
@@ -163,6 +165,10 @@ impl Network {
         for id in [id, id.other()] {
             self.abort(id, Cause::Unreachable("the connection was reset".into()));
         }
+    }
+
+    pub(super) fn is_of_client(&self, id: EndId) -> bool {
+        [id, id.other()].iter().any(|id| self.hosts[self.ends[id.0].host].is_client)
     }
 
     pub(super) fn next_due(&self) -> Option<Duration> {
@@ -303,6 +309,7 @@ impl Network {
         let to = self.ends[id.other().0].host;
         self.ends[id.0].proxy.is_misled |= self.ends[id.other().0].proxy.is_misled;
         let Some(owner) = self.ends[id.0].owner else { return };
+        let is_raw = self.hosts[self.ends[id.0].host].is_raw || self.is_of_client(id);
 
         while self.ends[id.0].buffered < BUFFER {
             let end = &mut self.ends[id.0];
@@ -313,7 +320,7 @@ impl Network {
             }
             end.inbox.push_back(Input::Sent(owner.connection, taken.len()));
 
-            let bytes = if self.hosts[end.host].is_raw {
+            let bytes = if is_raw {
                 taken
             } else {
                 end.proxy.pass(&taken, id.has_opened(), &mut self.hosts[to].damage)

@@ -16,6 +16,7 @@ use hamok_server::{Connection, Error, Handle, Input, Output, Server};
 
 use super::contract::Contract;
 use super::pipe::EndId;
+use super::port::Port;
 use super::spec::{FolderId, Spec};
 
 pub(super) struct Process {
@@ -28,6 +29,8 @@ pub(super) struct Process {
     pub(super) server: Option<Server>,
     /// What runs in place of a server.
     pub(super) program: Option<Rc<RefCell<dyn Program>>>,
+    /// Only if its clients run on hosts of the network.
+    pub(super) port: Option<Port>,
     pub(super) contract: Contract,
     pub(super) handle: Option<Handle>,
     /// The result that the server has reported.
@@ -86,6 +89,8 @@ pub(super) struct Clock {
     missed: AtomicU64,
     /// In thousandths.
     speed: u32,
+    /// The id of the task that runs, plus 1. Otherwise 0.
+    task: AtomicU64,
 }
 
 /// Whether a task or a server was woken.
@@ -103,18 +108,23 @@ struct Task {
 impl Process {
     pub(super) fn new(spec: Spec, host: usize, random: [u8; 32], time: &Arc<AtomicU64>) -> Self {
         let Spec { settings, folder, frame, speed, .. } = spec;
-        let address = settings.address.clone();
-        let clock = Clock::new(time, speed);
-        let wakeup = Arc::new(Wakeup::default());
-        let server = Server::new(settings, random, clock.clone(), Arc::clone(&wakeup).into());
+        let empty = Self::empty(settings.address.clone(), host, speed, time);
+        let server = Server::new(settings, random, empty.clock.clone(), empty.waker());
 
+        let stopped = server.as_ref().err().cloned().map(Err);
+        Self { folder, frame, stopped, server: server.ok(), ..empty }
+    }
+
+    /// Returns a process that has neither a server nor a program yet.
+    pub(super) fn empty(address: String, host: usize, speed: u32, time: &Arc<AtomicU64>) -> Self {
         let now = Duration::from_nanos(time.load(Relaxed));
         Self {
             address,
             host,
-            folder,
-            stopped: server.as_ref().err().cloned().map(Err),
-            server: server.ok(),
+            folder: None,
+            stopped: None,
+            server: None,
+            port: None,
             program: None,
             contract: Contract::default(),
             is_copy: false,
@@ -130,11 +140,15 @@ impl Process {
             led_term: None,
             due: now,
             last_step: now,
-            frame,
-            clock,
-            wakeup,
+            frame: None,
+            clock: Clock::new(time, speed),
+            wakeup: Arc::default(),
             tasks: Tasks::default(),
         }
+    }
+
+    pub(super) fn waker(&self) -> Waker {
+        Arc::clone(&self.wakeup).into()
     }
 
     pub(super) fn has_ended(&self) -> bool {
@@ -242,6 +256,10 @@ impl Task {
 }
 
 impl Wakeup {
+    pub(super) fn set(&self) {
+        self.0.store(true, Relaxed);
+    }
+
     pub(super) fn is_set(&self) -> bool {
         self.0.load(Relaxed)
     }
@@ -254,7 +272,20 @@ impl Wakeup {
 
 impl Clock {
     pub(super) fn new(world: &Arc<AtomicU64>, speed: u32) -> Arc<Self> {
-        Arc::new(Self { world: Arc::clone(world), missed: AtomicU64::new(0), speed })
+        Arc::new(Self {
+            world: Arc::clone(world),
+            missed: AtomicU64::new(0),
+            speed,
+            task: AtomicU64::new(0),
+        })
+    }
+
+    pub(super) fn world_time(&self) -> Duration {
+        Duration::from_nanos(self.world.load(Relaxed))
+    }
+
+    pub(super) fn set_task(&self, task: Option<u64>) {
+        self.task.store(task.map_or(0, |id| id + 1), Relaxed);
     }
 
     pub(super) fn miss(&self, sleep: Duration) {
@@ -272,11 +303,15 @@ impl Platform for Clock {
         let passed = self.world.load(Relaxed) - self.missed.load(Relaxed);
         Duration::from_nanos(passed * u64::from(self.speed) / 1_000)
     }
+
+    fn task(&self) -> Option<u64> {
+        self.task.load(Relaxed).checked_sub(1)
+    }
 }
 
 impl Wake for Wakeup {
     fn wake(self: Arc<Self>) {
-        self.0.store(true, Relaxed);
+        self.set();
     }
 }
 

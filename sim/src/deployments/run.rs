@@ -1,19 +1,16 @@
-//! Executes a random run of whole servers, and reports it like a run of nodes.
+//! Executes a random run of whole servers.
 
-use std::hash::Hasher;
 use std::time::Duration;
 
 use super::deployment::Deployment;
-use super::drawing::Drawing;
-use super::world::{Interruption, World};
-use super::{calm, checks, clients, contract};
-use crate::checkers::{ServerGroup, for_servers};
-use crate::coverage::{Coverage, Usage};
+use super::report::common_invariants;
+use super::world::World;
+use super::{calm, checks, clients};
 use crate::history::{History, Tally};
 use crate::observation::{Invariant, Violation};
 use crate::setup::servers::{Plan, Scenario, ServerSetup};
-use crate::setup::{Draws, Settings, Stream};
-use crate::simulation::{Report, RunVerdict, Simulation};
+use crate::setup::{Settings, Stream};
+use crate::simulation::{Report, Simulation};
 use crate::world::catch_panic;
 
 /// The verdict and the trace of a seed.
@@ -60,38 +57,13 @@ pub fn simulate(simulation: Simulation, is_verbose: bool) -> Simulated {
     let plan = simulation.complete_plan();
     let setup = plan.servers.expect("the run has whole servers");
 
-    let mut draws = Draws::new(simulation.seed, &simulation.overrides);
-    if let Some(events) = &simulation.events {
-        draws.choose(events);
-    }
-    let mut world = World::with_draws(draws);
+    let mut world = World::of(&simulation, &plan);
     world.is_verbose = is_verbose;
-    world.step_limit = plan.steps;
-    world.audit.unchecked = plan.unchecked.clone();
-    world.drawing = simulation.records_steps.then(Drawing::default);
 
-    let verdict = execute(&mut world, setup);
+    let result = catch_panic(|| run_script(&mut world, setup));
+    let verdict = world.verdict(result);
 
-    let ended = world.moment();
-    let recording = world.drawing.take().map(|drawing| drawing.finish(verdict.violation(), ended));
-    let mut invariants = invariants(setup.scenario);
-    invariants.retain(|invariant| !plan.unchecked.contains(invariant.code));
-    let report = Report {
-        seed: simulation.seed,
-        plan,
-        overrides: simulation.overrides,
-        events: world.draws.take_events(),
-        has_chosen_events: simulation.events.is_some(),
-        decisions: Vec::new(),
-        verdict,
-        ended,
-        trace_hash: world.hash.finish(),
-        counts: world.counts.clone(),
-        coverage: Coverage::default(),
-        usage: Usage::default(),
-        invariants,
-        recording: recording.unwrap_or_default(),
-    };
+    let report = world.take_report(simulation, plan, verdict, invariants(setup.scenario));
     Simulated {
         report,
         history: world.calls.first_history(),
@@ -104,11 +76,7 @@ pub fn simulate(simulation: Simulation, is_verbose: bool) -> Simulated {
 #[must_use]
 pub fn invariants(scenario: Scenario) -> Vec<Invariant> {
     let has_clients = scenario != Scenario::Deployments;
-    let checkers = for_servers(ServerGroup { is_recovered: false, has_clients });
-    let mut invariants = Vec::from_iter(checkers.iter().map(|checker| checker.invariant()));
-
-    invariants.extend(checks::RULES_OF_SERVERS);
-    invariants.push(contract::CONTRACT);
+    let mut invariants = common_invariants(has_clients);
     if has_clients {
         invariants.extend(clients::RULES_OF_CLIENTS);
     } else {
@@ -120,24 +88,6 @@ pub fn invariants(scenario: Scenario) -> Vec<Invariant> {
         invariants.extend(clients::RULES_OF_RIGHTS);
     }
     invariants
-}
-
-fn execute(world: &mut World, setup: ServerSetup) -> RunVerdict {
-    let mut result = catch_panic(|| run_script(world, setup));
-
-    let is_cut = matches!(world.interruption, Some(Interruption::StepLimit));
-    if result.is_ok() || is_cut {
-        world.interruption = None;
-        result = catch_panic(|| world.finish());
-    }
-
-    match (world.interruption.take(), result) {
-        (Some(Interruption::Violated(violation)), _) => RunVerdict::Violated(violation),
-        (Some(Interruption::StepLimit | Interruption::Unchecked), _) | (None, Ok(())) => {
-            RunVerdict::Passed
-        }
-        (None, Err(panic)) => RunVerdict::Violated(Invariant::NO_PANIC.violated(None, panic)),
-    }
 }
 
 fn run_script(world: &mut World, setup: ServerSetup) {
@@ -152,5 +102,6 @@ fn run_script(world: &mut World, setup: ServerSetup) {
             calm::perform_drills(world);
         }
         Scenario::Clients | Scenario::Rights => clients::run(world, rng, setup),
+        Scenario::Application => panic!("only its test can run an application"),
     }
 }

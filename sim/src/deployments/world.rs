@@ -104,7 +104,7 @@ struct Due {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Work {
+pub(super) enum Work {
     Segment,
     Disk(Pid),
     Step(Pid),
@@ -175,28 +175,40 @@ impl World {
         pid
     }
 
+    /// Adds a process whose [program](Process::program) the caller sets.
+    pub(super) fn launch_without_server(&mut self, address: &str, speed: u32) -> Pid {
+        let host = self.network.host_id(address);
+        self.processes.push(Process::empty(address.to_owned(), host, speed, &self.time));
+        Pid(self.processes.len() - 1)
+    }
+
     pub fn run_for(&mut self, time: Duration) {
         let end = self.now() + time;
         for number in 0..self.processes.len() {
             self.run_tasks(Pid(number));
         }
 
-        while let Some(due) = self.next()
-            && due.at <= end
-        {
-            if self.step_limit.is_some_and(|limit| self.counts.steps >= limit) {
-                self.interrupt(Interruption::StepLimit);
-            }
+        while self.advance(end).is_some() {}
+    }
 
-            self.set_time(due.at);
-            match due.work {
-                Work::Segment => self.advance_network(),
-                Work::Disk(pid) => self.advance_disk(pid),
-                Work::Step(pid) => self.step(pid),
-                Work::Fleet => self.with_fleet(|fleet, world| fleet.advance(world)),
-            }
+    /// Does the next work and returns it. If none is due until `end`, the time becomes `end`.
+    pub(super) fn advance(&mut self, end: Duration) -> Option<Work> {
+        let Some(due) = self.next().filter(|due| due.at <= end) else {
+            self.set_time(end);
+            return None;
+        };
+        if self.step_limit.is_some_and(|limit| self.counts.steps >= limit) {
+            self.interrupt(Interruption::StepLimit);
         }
-        self.set_time(end);
+
+        self.set_time(due.at);
+        match due.work {
+            Work::Segment => self.advance_network(),
+            Work::Disk(pid) => self.advance_disk(pid),
+            Work::Step(pid) => self.step(pid),
+            Work::Fleet => self.with_fleet(|fleet, world| fleet.advance(world)),
+        }
+        Some(due.work)
     }
 
     pub(super) fn with_fleet(&mut self, act: impl FnOnce(&mut dyn Guests, &mut Self)) {
@@ -323,9 +335,18 @@ impl World {
         let mut has_more = false;
         let mut closed = Vec::new();
         for (connection, end) in &process.sockets {
+            let first = process.inputs.len();
             has_more |= self.network.read(*end, &mut process.inputs);
             if matches!(process.inputs.last(), Some(Input::Closed(last, _)) if last == connection) {
                 closed.push(*connection);
+            }
+
+            if let Some(port) = &mut process.port
+                && self.network.is_of_client(*end)
+            {
+                for input in process.inputs.split_off(first) {
+                    port.translate(input, &mut process.inputs);
+                }
             }
         }
 
@@ -335,7 +356,7 @@ impl World {
         has_more
     }
 
-    fn run_tasks(&mut self, pid: Pid) {
+    pub(super) fn run_tasks(&mut self, pid: Pid) {
         self.processes[pid.0].run_tasks(self.network.now);
         self.draw_calls(Subject::Process(pid), Some(pid));
     }

@@ -3,16 +3,13 @@
 //! Runs are deterministic, so a run is only recorded when it is repeated to show it. Other runs pay
 //! nothing for it.
 
-#[cfg_attr(not(feature = "command"), expect(dead_code, reason = "only servers need it"))]
 mod names;
 mod place;
-#[cfg(feature = "command")]
 mod renaming;
 mod rows;
 mod summary;
 mod topic;
 
-#[cfg(feature = "command")]
 pub(crate) use names::ShortNames;
 pub(crate) use place::Place;
 pub use rows::Recording;

@@ -10,7 +10,6 @@ pub(crate) enum Place {
     Node(NodeId),
     Client(u64),
     /// The application in the process of a whole server.
-    #[cfg_attr(not(feature = "command"), expect(dead_code, reason = "only servers need it"))]
     Application(NodeId),
     /// A client of whole servers.
     GatewayClient(usize),

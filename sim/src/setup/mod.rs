@@ -3,6 +3,7 @@
 //! Start with [`Settings`]. [`Plan::draw`] completes them from the seed, and every later decision
 //! of the run is a keyed draw ([`random`]).
 
+mod applications;
 mod fast_map;
 mod fault;
 mod knobs;
@@ -20,6 +21,7 @@ mod settings;
 mod simplifications;
 mod time;
 
+pub(crate) use applications::APPLICATION_FAULTS;
 pub(crate) use fast_map::FastMap;
 pub use fault::Fault;
 pub use knobs::Knobs;

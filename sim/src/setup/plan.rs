@@ -99,7 +99,7 @@ pub struct Plan {
     /// The step budget of the black-box search for a linearization.
     pub search_steps: u64,
     /// If this is present, whole servers run instead of nodes. Of the other fields, only `steps` and
-    /// `unchecked` then have an effect.
+    /// `unchecked` then have an effect, and for an application also `time` and `faults`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) servers: Option<ServerSetup>,
 }

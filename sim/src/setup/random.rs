@@ -280,7 +280,6 @@ impl Rng {
     }
 
     /// Returns an independent generator.
-    #[cfg(feature = "command")]
     pub(crate) fn fork(&mut self) -> Self {
         Self { state: self.raw() }
     }

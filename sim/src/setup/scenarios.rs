@@ -15,8 +15,14 @@ impl Scenario {
         let (deployment, recovery_time) = match self {
             Self::Deployments => (drawn, RECOVERY_OF_SERVERS),
             Self::Clients | Self::Rights => (drawn.for_clients(), RECOVERY_OF_CLIENTS),
+            Self::Application => return Plan::of_application(settings, seed),
         };
+        Plan::of_servers(ServerSetup { scenario: self, deployment, recovery_time }, settings, seed)
+    }
+}
 
+impl Plan {
+    pub(super) fn of_servers(setup: ServerSetup, settings: &Settings, seed: u64) -> Self {
         let calm = Settings {
             profile: Profile::Calm,
             clients: Some(0),
@@ -26,13 +32,11 @@ impl Scenario {
             unchecked: settings.unchecked.clone(),
             ..Settings::new()
         };
-        let mut plan = Plan::draw(&calm, seed);
-        plan.set_servers(ServerSetup { scenario: self, deployment, recovery_time });
+        let mut plan = Self::draw(&calm, seed);
+        plan.set_servers(setup);
         plan
     }
-}
 
-impl Plan {
     /// Returns the scenario, if this is a run of whole servers.
     #[doc(hidden)]
     #[must_use]

@@ -27,6 +27,8 @@ pub enum Scenario {
     Clients,
     /// The servers have limited clients, which make any call and send any frame.
     Rights,
+    /// The servers and clients run the functions of a test. The command has no such profile.
+    Application,
 }
 
 /// The servers of a deployment, and how they find each other.
@@ -96,6 +98,7 @@ impl Scenario {
             Self::Deployments => "deployments",
             Self::Clients => "clients",
             Self::Rights => "rights",
+            Self::Application => "application",
         }
     }
 

@@ -19,9 +19,8 @@ mod swarm;
 mod transfer;
 
 pub use report::{Report, RunVerdict};
-pub use runner::Simulation;
-#[cfg(feature = "command")]
 pub(crate) use runner::judge;
+pub use runner::{Simulation, Test};
 pub use schedule::{Expected, Schedule, ScheduleError};
 pub use shrink::{RunSize, SHRINK_STEPS, Shrunk, shrink};
 pub(crate) use shrink::{SearchLimits, shrink_test};

@@ -1,5 +1,7 @@
 //! The result of a run.
 
+use std::collections::BTreeMap;
+
 use crate::coverage::{Coverage, Usage};
 use crate::history::Tally;
 use crate::observation::{Invariant, Violation};
@@ -36,6 +38,8 @@ pub struct Report {
     pub coverage: Coverage,
     /// The calls and settings that the run has used.
     pub usage: Usage,
+    /// Whether the run has reached each situation that its application has [stated](crate::Application::sometimes).
+    pub situations: BTreeMap<String, bool>,
     /// The invariants that were checked.
     pub invariants: Vec<Invariant>,
     /// What happened, if it was [recorded](super::Simulation::record_steps).

@@ -1,5 +1,6 @@
 //! The entry point: configures and starts runs.
 
+use std::collections::BTreeMap;
 use std::hash::Hasher;
 
 use super::report::{Report, RunVerdict};
@@ -70,6 +71,18 @@ pub struct Simulation {
     pub(crate) events: Option<Vec<RandomEvent>>,
     records_decisions: bool,
     pub(crate) records_steps: bool,
+}
+
+/// What [`check`](crate::check) runs: an [`Application`](crate::Application), or any [`Workload`].
+pub trait Test {
+    /// Executes one run with all checkers. [`Simulation::test`] calls it.
+    fn run_in(self, simulation: Simulation) -> Report;
+}
+
+impl<W: Workload> Test for W {
+    fn run_in(mut self, simulation: Simulation) -> Report {
+        simulation.run(&mut self)
+    }
 }
 
 impl Simulation {
@@ -175,6 +188,14 @@ impl Simulation {
         (report, clients)
     }
 
+    /// Runs an [`Application`](crate::Application) or a workload once, with all checkers.
+    ///
+    /// # Panics
+    /// If a setting or the plan does not apply to it.
+    pub fn test(self, test: impl Test) -> Report {
+        test.run_in(self)
+    }
+
     /// Runs a workload with all checkers.
     pub fn run(self, workload: &mut dyn Workload) -> Report {
         let checkers = self.checkers();
@@ -240,6 +261,7 @@ impl Simulation {
             counts,
             coverage,
             usage: world.usage,
+            situations: BTreeMap::new(),
             invariants,
             plan,
             recording: recording.unwrap_or_default(),
@@ -260,7 +282,12 @@ impl Simulation {
     }
 
     pub(crate) fn complete_plan(&self) -> Plan {
-        self.plan.clone().unwrap_or_else(|| Plan::draw(&self.settings, self.seed))
+        self.plan_or(Plan::draw)
+    }
+
+    /// Returns the plan that was set, or draws one.
+    pub(crate) fn plan_or(&self, draw: fn(&Settings, u64) -> Plan) -> Plan {
+        self.plan.clone().unwrap_or_else(|| draw(&self.settings, self.seed))
     }
 }
 

@@ -289,6 +289,10 @@ fn has_reached_limit(report: &Report) -> bool {
 
 /// Returns what can be simpler in a plan, and the faults that can be removed from it.
 fn settings(plan: &Plan) -> Vec<Removal> {
+    // A test may rely on its number of servers.
+    if plan.scenario() == Some(servers::Scenario::Application) {
+        return Vec::new();
+    }
     if plan.servers.is_some() {
         return servers::SIMPLIFICATIONS.into_iter().map(simpler_deployment).collect();
     }

@@ -41,12 +41,11 @@ pub(crate) use backups::{BACKUP, Raw};
 pub(crate) use clock::{Clock, FASTEST, NOMINAL};
 pub use counts::Counts;
 pub(crate) use events::{Requester, SimEvent};
-#[cfg(any(test, feature = "command"))]
 pub(crate) use external_store::ExternalStore;
 pub(crate) use external_store::FOREIGN;
 pub(crate) use fault::{FaultEffect, GroupRequest, PauseKind, ScheduledFault};
 pub(crate) use link::{Endpoint, Link};
-pub(crate) use panics::catch_panic;
+pub(crate) use panics::{catch_panic, collect_panics, take_caught_panics};
 pub(crate) use promises::PROMISE;
 pub(crate) use quorum::FEWEST_VOTERS;
 pub(crate) use recorder::Recorder;
@@ -54,6 +53,5 @@ pub(crate) use recorder::Recorder;
 pub(crate) use state::testing;
 pub(crate) use state::{ClientGate, StopReason, World};
 pub(crate) use step::check_torn_write;
-#[cfg(feature = "command")]
 pub(crate) use step::issue_writes;
 pub(crate) use transport::{BACKLOGS, BUNDLES};

@@ -1,13 +1,14 @@
 //! Catches panics of nodes and workloads, which are violations and must not abort the simulator.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 thread_local! {
     /// Whether a panic of this thread will be caught.
     static ACTIVE: Cell<bool> = const { Cell::new(false) };
-    static MESSAGE: Cell<Option<String>> = const { Cell::new(None) };
+    /// Those of the panics that nobody has reported yet.
+    static MESSAGES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Runs `action`. If it panics, returns the message and location, and prints nothing.
@@ -18,7 +19,31 @@ pub(crate) fn catch_panic<T>(action: impl FnOnce() -> T) -> Result<T, String> {
     let outer = ACTIVE.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(action));
     ACTIVE.set(outer);
-    result.map_err(|_| MESSAGE.take().unwrap_or_else(|| "no message".to_owned()))
+
+    let result = result
+        .map_err(|_| MESSAGES.with_borrow_mut(Vec::pop).unwrap_or_else(|| "no message".to_owned()));
+    if !outer {
+        MESSAGES.with_borrow_mut(Vec::clear);
+    }
+    result
+}
+
+/// Runs `action` within a [`catch_panic`], and adds all its panics to a list, also those that it has caught itself.
+pub(crate) fn collect_panics<T>(panics: &mut Vec<String>, action: impl FnOnce() -> T) -> Option<T> {
+    let result = catch_panic(action);
+    panics.extend(take_caught_panics());
+    match result {
+        Ok(value) => Some(value),
+        Err(last) => {
+            panics.push(last);
+            None
+        }
+    }
+}
+
+/// Returns the panics that other code has caught within the current [`catch_panic`].
+pub(crate) fn take_caught_panics() -> Vec<String> {
+    MESSAGES.take()
 }
 
 /// Installs a panic hook that stores the messages of caught panics and leaves all others unchanged.
@@ -26,7 +51,8 @@ fn install_hook() {
     let default = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if ACTIVE.get() {
-            MESSAGE.set(Some(info.to_string().replace('\n', " ")));
+            let message = info.to_string().replace('\n', " ");
+            MESSAGES.with_borrow_mut(|messages| messages.push(message));
         } else {
             default(info);
         }

@@ -291,7 +291,6 @@ impl Recorder {
 }
 
 /// What only whole servers need.
-#[cfg(feature = "command")]
 impl Recorder {
     /// Adds a message that a node passes to its connections. It can be received at any later time.
     pub(crate) fn send_on_connection(&mut self, from: NodeId, envelope: &Envelope, now: SimTime) {

@@ -1,5 +1,6 @@
 //! The simulator as its users see it. One program, since each one is linked separately.
 
+mod application;
 mod check;
 #[cfg(feature = "command")]
 mod command;

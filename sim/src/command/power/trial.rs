@@ -63,7 +63,9 @@ impl Trials<'_> {
             Some(Scenario::Deployments) => vec!["--profile deployments"],
             Some(Scenario::Clients) => vec!["--profile clients"],
             Some(Scenario::Rights) => vec!["--profile rights"],
-            None => self.settings.iter().map(String::as_str).collect(),
+            Some(Scenario::Application) | None => {
+                self.settings.iter().map(String::as_str).collect()
+            }
         }
     }
 

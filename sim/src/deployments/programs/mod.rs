@@ -1,0 +1,35 @@
+//! Runs the functions of a user's [`Application`] on whole servers and clients.
+//!
+//! | file | content |
+//! |---|---|
+//! | `application.rs`, `release.rs`, `process.rs`, `machine.rs`, `script.rs` | what a test uses |
+//! | `context.rs`, `executor.rs`, `rounds.rs` | the tasks of a process, and when they run |
+//! | `journal.rs` | what happened to the application |
+//! | `client.rs` | a client on a host of the network |
+//! | `stage.rs`, `starts.rs`, `steps.rs` | the machines of a run, their processes, and the passing of time |
+//! | `faults.rs`, `chaos.rs`, `rollout.rs` | faults, when they occur by chance, and the upgrade |
+//! | `run.rs`, `ending.rs` | the phases of a run, and its final check |
+
+mod application;
+mod chaos;
+mod client;
+mod context;
+mod ending;
+mod executor;
+mod faults;
+mod journal;
+mod machine;
+mod process;
+mod release;
+mod rollout;
+mod rounds;
+mod run;
+mod script;
+mod stage;
+mod starts;
+mod steps;
+
+pub use self::application::Application;
+pub use self::machine::Machine;
+pub use self::process::{Process, Task};
+pub use self::script::Script;

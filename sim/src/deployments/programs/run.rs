@@ -1,0 +1,105 @@
+//! The phases of an application's run.
+
+use std::time::Duration;
+
+use super::application::{Application, ScriptFunction};
+use super::chaos::Chaos;
+use super::machine::Machine;
+use super::rollout::Rollout;
+use super::stage::{FINISHES, Stage, TICK};
+use crate::deployments::checks::DURABLE;
+use crate::deployments::report::common_invariants;
+use crate::deployments::script::PATIENCE;
+use crate::deployments::world::World;
+use crate::observation::Invariant;
+use crate::setup::Plan;
+use crate::setup::servers::{Scenario, Seeds};
+use crate::simulation::{Report, Simulation, Test};
+use crate::world::catch_panic;
+
+impl Test for Application {
+    fn run_in(self, simulation: Simulation) -> Report {
+        let Self { description, script } = self;
+        let mut plan = simulation.plan_or(Plan::of_application);
+        let setup = plan.servers.as_mut().filter(|setup| setup.scenario == Scenario::Application);
+        let setup = setup
+            .expect("the schedule is not that of an `Application`; replay it with its own test");
+        setup.deployment.seeds = if description.is_lobby { Seeds::Invitation } else { Seeds::All };
+        setup.deployment.has_short_log = description.has_stress;
+        let deployment = setup.deployment;
+
+        // The checkers of Raft cover durability here, since that rule needs the simulator's own writes.
+        let mut invariants = common_invariants(description.clients > 0);
+        invariants.retain(|invariant| *invariant != DURABLE);
+        invariants.extend([Invariant::APPLICATION, FINISHES]);
+
+        let mut stage = Stage::new(World::of(&simulation, &plan), &deployment, description);
+        let result = catch_panic(|| stage.run(&plan, script));
+        let verdict = stage.world.verdict(result);
+
+        let mut report = stage.world.take_report(simulation, plan, verdict, invariants);
+        report.situations = stage.context.situations.borrow().clone();
+        report
+    }
+}
+
+impl Stage {
+    fn run(&mut self, plan: &Plan, script: Option<ScriptFunction>) {
+        self.found();
+
+        // The servers can prepare for their clients first, for example with an index.
+        let start_of_clients = self.now() + Duration::from_secs(1);
+        for number in 0..self.description.clients {
+            self.slot(Machine::Client(number)).starts_at = Some(start_of_clients);
+        }
+
+        if let Some(script) = script {
+            self.run_script(script);
+            return self.finish(Rollout::new(self, Duration::ZERO));
+        }
+
+        let time = Duration::from_micros(plan.time.micros());
+        let end = self.now() + time;
+        let mut rollout = Rollout::new(self, time);
+        let mut chaos = Chaos::new(plan);
+        while self.now() < end {
+            chaos.step(self, end);
+            rollout.advance(self);
+        }
+
+        self.run_for(chaos.calm_at.saturating_sub(end));
+        self.finish(rollout);
+    }
+
+    /// Lets the servers form their group, without faults.
+    fn found(&mut self) {
+        let host = Machine::Server(0);
+        self.launch(host);
+        if self.description.is_lobby {
+            self.await_ready(host);
+            let pid = self.machines[&host].pid.expect("it runs");
+            self.lobby = self.world.node(pid).invitation().map(|invitation| invitation.name());
+        }
+
+        for machine in self.servers().into_iter().skip(1) {
+            self.launch(machine);
+        }
+        for machine in self.servers() {
+            self.await_ready(machine);
+        }
+
+        self.is_founded = true;
+        for machine in self.servers() {
+            self.attach(machine);
+        }
+    }
+
+    fn await_ready(&mut self, machine: Machine) {
+        while !self.status(machine).is_some_and(|status| status.ready) {
+            if self.now() > PATIENCE.max(self.description.time_limit) {
+                self.time_out(&format!("{machine} does not become ready; check its settings"));
+            }
+            self.run_for(TICK);
+        }
+    }
+}

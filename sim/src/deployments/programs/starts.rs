@@ -1,0 +1,178 @@
+//! Starts the processes of an application, and removes those that have stopped.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hamok::Membership;
+use hamok::clients::GatewaySettings;
+use hamok_server::Error;
+
+use super::client::ClientProgram;
+use super::context::Context;
+use super::executor::Executor;
+use super::journal::Kind;
+use super::machine::Machine;
+use super::process::Process;
+use super::stage::{Running, Stage};
+use crate::deployments::checks::STOPS;
+use crate::deployments::port::Port;
+use crate::deployments::spec::Spec;
+use crate::setup::Stream;
+
+/// The time after which a process is started again that has ended by itself.
+pub(super) const RESTART_DELAY: Duration = Duration::from_millis(500);
+
+impl Stage {
+    pub(super) fn launch(&mut self, machine: Machine) {
+        let slot = &self.machines[&machine];
+        assert!(slot.running.is_none(), "a machine has one process at a time");
+        let mut rng = self.world.draws.rng(Stream::Application, machine.key(), slot.starts);
+
+        let mut client = None;
+        let pid = if let Machine::Client(number) = machine {
+            let addresses = self.server_addresses();
+            let pid = self.world.launch_without_server(&slot.address, self.speed(machine));
+            let process = &mut self.world.processes[pid.0];
+            let program = ClientProgram::new(process, number.to_string(), addresses, rng.raw());
+            process.program = Some(client.insert(Rc::new(RefCell::new(program))).clone());
+            pid
+        } else {
+            let spec = self.spec(machine);
+            let pid = self.world.launch(spec);
+            self.world.processes[pid.0].port = Some(Port::default());
+            pid
+        };
+
+        let clock = Arc::clone(&self.world.processes[pid.0].clock);
+        let context = Context::new(Rc::clone(&self.context), machine, clock, rng);
+        let slot = self.slot(machine);
+        slot.running = Some(Running {
+            pid,
+            executor: Executor::new(Rc::new(context)),
+            client,
+            process: None,
+            is_upgraded: slot.is_upgraded,
+            is_stopping: false,
+        });
+        slot.pid = Some(pid);
+        slot.starts += 1;
+        slot.starts_at = None;
+        slot.has_left = false;
+
+        if let Some(Err(error)) = self.world.processes[pid.0].stopped.clone() {
+            self.fail(STOPS, format!("{machine} cannot start: {error}"));
+        }
+    }
+
+    /// Gives a process its handle once it has a node, and starts its function.
+    pub(super) fn attach(&mut self, machine: Machine) {
+        let slot = self.machines.get_mut(&machine).expect("the machine exists");
+        let Some(running) = &mut slot.running else { return };
+        // The recovery of a lobby replaces the node of a running process.
+        let is_current =
+            |process: &Process| !process.server().is_some_and(|server| server.is_replaced());
+        if !self.is_founded || running.process.as_ref().is_some_and(is_current) {
+            return;
+        }
+
+        let server = self.world.processes[running.pid.0].handle.clone();
+        let node = match &running.client {
+            Some(client) => client.borrow_mut().runner.take_node(),
+            None => server.as_deref().cloned(),
+        };
+        let Some(node) = node else { return };
+        let process = Process { node, server, context: Rc::clone(&running.executor.context) };
+        if running.process.replace(process.clone()).is_some() {
+            return;
+        }
+
+        let release = self.description.release(running.is_upgraded);
+        let function = if machine.is_server() { release.server } else { release.client };
+        let function = function.expect("each machine has a function");
+        let text = match (running.is_upgraded, slot.starts) {
+            (true, _) => "starts with the second release",
+            (false, 1) => "starts",
+            (false, _) => "starts again",
+        };
+        process.spawn("main", async move |process| {
+            // A server that was removed may be added again.
+            while machine.is_server() && process.ready().await.is_err() {
+                process.sleep(Duration::from_millis(100)).await;
+            }
+
+            process.context.has_begun.set(true);
+            process.context.log(Kind::Start, text);
+            function(process).await;
+        });
+    }
+
+    /// Ends a process whose server or client has shut down. As at the end of `main`, its tasks are dropped.
+    pub(super) fn reap(&mut self, machine: Machine) {
+        let Some(running) = self.running(machine) else { return };
+        let process = &self.world.processes[running.pid.0];
+        if !process.has_ended() && !running.executor.context.has_exited.get() {
+            return;
+        }
+        // A shutdown fails if the disk hangs.
+        if let Some(Err(error)) = process.stopped.clone()
+            && !(matches!(error, Error::Disk(_))
+                && self.machines[&machine].disk_hangs_until.is_some())
+        {
+            self.fail(STOPS, format!("{machine} has stopped: {error}"));
+        }
+
+        let now = self.now();
+        let slot = self.slot(machine);
+        let mut running = slot.running.take().expect("it runs");
+        let server = running.process.as_ref().and_then(Process::server);
+        slot.has_left =
+            server.is_some_and(|server| server.status().membership == Membership::Removed);
+        slot.starts_at = (!slot.has_left).then_some(now + RESTART_DELAY);
+        let text = if slot.has_left { "has left the group" } else { "has shut down" };
+
+        self.world.end(running.pid, true);
+        self.log(Some(machine), Kind::Start, text);
+        self.judge_panics(machine, "in a destructor", running.executor.clear());
+    }
+
+    fn spec(&mut self, machine: Machine) -> Spec {
+        let addresses = self.server_addresses();
+        let slot = &self.machines[&machine];
+        let folder = slot.folder;
+        let mut spec = Spec::new(&slot.address, &addresses);
+        spec.speed = self.speed(machine);
+
+        let settings = &mut spec.settings;
+        settings.has_disk = true;
+        settings.has_remote_store = true;
+        settings.clients = (self.description.clients > 0).then(GatewaySettings::default);
+        if let Some(name) = &self.lobby {
+            let invitation = format!("hamok:{}/{name}", addresses.join(","));
+            settings.join(invitation.parse().expect("it is valid"));
+        } else if self.description.is_lobby {
+            settings.host();
+        }
+
+        if let Some(change) = self.description.release(slot.is_upgraded).settings {
+            self.call_test(|| change(settings));
+        }
+        // The checkers need verbose events.
+        settings.configure_further(|config| config.verbose = true);
+        if self.description.has_stress {
+            settings.history_bytes = Some(1_000);
+            settings.configure_further(|config| {
+                config.max_log_entries = 30;
+                config.trailing_log_bytes = 500;
+            });
+        }
+
+        spec.folder = folder.filter(|_| spec.settings.has_disk);
+        spec
+    }
+
+    fn server_addresses(&self) -> Vec<String> {
+        self.servers().iter().map(|machine| self.machines[machine].address.clone()).collect()
+    }
+}

@@ -1,0 +1,168 @@
+//! Lets time pass. The world and the tasks of the application take turns.
+
+use std::mem::take;
+use std::time::Duration;
+
+use hamok::clients::{GatewayInput, Rights};
+use hamok_server::Input;
+
+use super::executor::{Incident, LONGEST_WORK};
+use super::machine::Machine;
+use super::rounds::Round;
+use super::stage::{Running, Stage, TICK};
+use super::starts::RESTART_DELAY;
+use crate::deployments::pid::Pid;
+use crate::deployments::world::Work;
+use crate::observation::Invariant;
+use crate::setup::Stream;
+use crate::world::take_caught_panics;
+
+impl Stage {
+    pub(super) fn run_for(&mut self, time: Duration) {
+        let end = self.now().saturating_add(time);
+        while self.now() < end {
+            self.step(end);
+        }
+    }
+
+    /// Does the next piece of work, or lets the time reach `end`.
+    pub(super) fn step(&mut self, end: Duration) {
+        self.active.clear();
+
+        let mut next = end.min(self.next_tick);
+        for running in self.machines.values().filter_map(|slot| slot.running.as_ref()) {
+            // A task or a script may have made a call.
+            self.world.run_tasks(running.pid);
+            if let Some(time) = self.next_time_of(running) {
+                next = next.min(time);
+            }
+        }
+
+        match self.world.advance(next) {
+            Some(Work::Step(pid)) => self.after_step(pid),
+            Some(Work::Segment | Work::Disk(_) | Work::Fleet) => {}
+            None => {
+                if self.now() >= self.next_tick {
+                    self.tick();
+                }
+                for machine in self.all() {
+                    self.run_tasks(machine);
+                }
+            }
+        }
+    }
+
+    /// Returns when the tasks of a process can continue. Tasks of two processes may wake each other for ever, so a
+    /// little time passes before each turn.
+    fn next_time_of(&self, running: &Running) -> Option<Duration> {
+        let time = running.executor.next_time()?;
+        Some(time.max(self.world.processes[running.pid.0].paused_until).max(self.now() + TURN))
+    }
+
+    fn after_step(&mut self, pid: Pid) {
+        let found = self.machines.iter().find(|(_, slot)| slot.pid == Some(pid));
+        let (&machine, _) = found.expect("each process has a machine");
+
+        self.judge_panics(machine, "in a codec", take_caught_panics());
+        self.check_tokens(machine, pid);
+        self.run_tasks(machine);
+    }
+
+    /// The token of a client is its number.
+    fn check_tokens(&mut self, machine: Machine, pid: Pid) {
+        let Some(port) = &mut self.world.processes[pid.0].port else { return };
+        for (connection, token) in take(&mut port.tokens) {
+            let number = token.parse().expect("the token is a number");
+            let is_upgraded = self.running(machine).is_some_and(|running| running.is_upgraded);
+            let rights = match self.description.release(is_upgraded).rights {
+                Some(rights) => self.call_test(|| rights(number)),
+                None => Rights::trusted(&Machine::Client(number).to_string()),
+            };
+            self.world
+                .pass(pid, Input::Client(GatewayInput::Authenticated(connection, Some(rights))));
+        }
+    }
+
+    fn run_tasks(&mut self, machine: Machine) {
+        self.attach(machine);
+
+        let now = self.now();
+        let slot = self.machines.get_mut(&machine).expect("the machine exists");
+        if let Some(running) = &mut slot.running
+            && running.executor.next_time().is_some_and(|time| time <= now)
+            && self.world.processes[running.pid.0].paused_until <= now
+        {
+            let result = running.executor.run(now);
+            self.active.push(machine);
+            self.flush_journal();
+            if let Err(incident) = result {
+                self.on_incident(machine, incident);
+            }
+        }
+
+        self.reap(machine);
+    }
+
+    fn on_incident(&mut self, machine: Machine, incident: Incident) {
+        match incident {
+            Incident::Panics { task, messages, ends_process } => {
+                self.judge_panics(machine, &format!("task {task:?}"), messages);
+                if ends_process {
+                    self.crash(machine, Some(RESTART_DELAY));
+                }
+            }
+            Incident::NeverWaits(task) => {
+                let text = format!(
+                    "the application never lets time pass: task {task:?} of {machine} has run for \
+                     {LONGEST_WORK:?} without waiting; add a `sleep` to its loop"
+                );
+                self.fail(Invariant::APPLICATION, text);
+            }
+        }
+    }
+
+    fn tick(&mut self) {
+        let now = self.now();
+        self.next_tick += TICK;
+        self.ticks += u64::from(self.is_founded);
+
+        for machine in self.all() {
+            let slot = self.slot(machine);
+            if slot.disk_hangs_until.take_if(|until| *until <= now).is_some() {
+                let folder = slot.folder.expect("only a server's disk hangs");
+                self.world.set_disk_hung(folder, false);
+            }
+            if self.slot(machine).starts_at.is_some_and(|time| time <= now) {
+                self.launch(machine);
+            }
+            self.begin_rounds(machine);
+        }
+    }
+
+    fn begin_rounds(&mut self, machine: Machine) {
+        let Some(running) = self.running(machine).filter(|running| !running.is_stopping) else {
+            return;
+        };
+        let draws = &self.world.draws;
+        let chance = *draws.rng(Stream::Think, 0, 0).pick(&ROUNDS_PER_MILLION_TICKS);
+
+        for (position, rounds) in running.executor.context.loops.all().iter().enumerate() {
+            let key = (position as u64) << 16 | machine.key();
+            if self.context.faults_have_ended.get() {
+                rounds.end();
+            } else if rounds.round.get().is_none()
+                && draws.chance(chance, Stream::Operation, key, self.ticks)
+            {
+                self.rounds += 1;
+                rounds.begin(Round {
+                    number: self.rounds,
+                    rng: draws.rng(Stream::Operation, key, self.ticks),
+                });
+            }
+        }
+    }
+}
+
+const TURN: Duration = Duration::from_micros(50);
+/// Each seed has one of these rates.
+const ROUNDS_PER_MILLION_TICKS: [u32; 3] = [30_000, 80_000, 160_000];

@@ -1,0 +1,80 @@
+//! The plan of a run of an [`Application`](crate::Application).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::fault::Fault;
+use super::plan::Plan;
+use super::profile::Profile;
+use super::random::{Draws, Rng, Stream};
+use super::servers::{self, Dialect, Link, Scenario, Seeds, ServerSetup};
+use super::settings::Settings;
+
+/// The faults of an application, and how often each occurs in a million seconds of the profile `storm`.
+pub(crate) const APPLICATION_FAULTS: [(Fault, u32); 12] = [
+    (Fault::Crash, 15_000),
+    (Fault::CrashMidway, 50_000),
+    (Fault::CrashLeader, 15_000),
+    (Fault::CrashAll, 5_000),
+    (Fault::Stop, 15_000),
+    (Fault::Pause, 25_000),
+    (Fault::Partition, 25_000),
+    (Fault::OneWay, 25_000),
+    (Fault::IsolateLeader, 15_000),
+    (Fault::IsolateHolder, 50_000),
+    (Fault::Flap, 25_000),
+    (Fault::SlowDisk, 10_000),
+];
+
+impl Plan {
+    /// # Panics
+    /// If a setting has no meaning for an application.
+    pub(crate) fn of_application(settings: &Settings, seed: u64) -> Self {
+        assert!(settings.clients.is_none(), "use `Application::clients` to add clients");
+        assert!(settings.profile != Profile::Hostile, "an application has no profile `hostile`");
+        let mut rng = Draws::new(seed, &[]).rng(Stream::Plan, 0, 0);
+
+        let size = settings.nodes.unwrap_or(3) as usize;
+        let round_trip = Duration::from_micros(rng.magnitude(500, 50_000));
+        let deployment = servers::Plan {
+            size,
+            seeds: Seeds::All,
+            max_servers: size,
+            has_disks: true,
+            dialect: Dialect::Current,
+            is_game: false,
+            has_short_log: false,
+            link: Link { round_trip, jitter: round_trip / 8, ..Link::default() },
+        };
+
+        // The application has its own time limit.
+        let setup = ServerSetup { scenario: Scenario::Application, deployment, recovery_time: 0 };
+        let mut plan = Self::of_servers(setup, settings, seed);
+        plan.time = settings.time;
+        plan.faults = rates(settings, &mut rng);
+        plan
+    }
+}
+
+fn rates(settings: &Settings, rng: &mut Rng) -> BTreeMap<Fault, u32> {
+    let mut rates = BTreeMap::new();
+    for (fault, rate) in APPLICATION_FAULTS {
+        let factor = match settings.profile {
+            Profile::Calm => 0,
+            Profile::Storm => 1,
+            Profile::Radioactive => 3,
+            Profile::Swarm | Profile::Hostile => *rng.pick(&[0, 0, 1, 2]),
+        };
+        rates.insert(fault, factor * rate);
+    }
+
+    for (&fault, &rate) in &settings.faults {
+        let known = APPLICATION_FAULTS.map(|(fault, _)| fault);
+        assert!(
+            rate == 0 || known.contains(&fault),
+            "an application has no fault {fault:?}; use one of {known:?}"
+        );
+        rates.insert(fault, rate);
+    }
+    rates
+}

@@ -1,0 +1,7 @@
+//! Tests of an [`Application`].
+
+mod faults;
+mod scripts;
+mod setups;
+mod support;
+mod verdicts;
