@@ -20,11 +20,14 @@ use hamok::{
 #[derive(Debug)]
 pub struct Script {
     is_limited: bool,
-    actions: Vec<Action>,
+    /// The actions, in their order.
+    pub actions: Vec<Action>,
 }
 
-#[derive(Debug)]
-enum Action {
+/// One step of a script.
+#[derive(Debug, PartialEq)]
+#[expect(missing_docs, reason = "it is only public for the generator of the seeds")]
+pub enum Action {
     /// Time passes, and all frames arrive.
     Pass(u8),
     Request(u8, u8),
@@ -36,16 +39,19 @@ enum Action {
 }
 
 /// Replaces this number of bytes at a position of a frame.
-#[derive(Clone, Debug)]
-pub(crate) struct Edit {
+#[derive(Clone, Debug, PartialEq)]
+pub struct Edit {
     at: usize,
     removed: usize,
     bytes: Vec<u8>,
 }
 
-#[derive(Clone, Copy, Debug)]
-enum Side {
+/// The receiver of a frame.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Side {
+    /// The gateway of the member.
     Gateway,
+    /// The client.
     Client,
 }
 
@@ -83,7 +89,7 @@ fn action(u: &mut Unstructured<'_>) -> Result<Action> {
     Ok(match kind {
         0..=3 => Action::Alter(to, u.arbitrary()?),
         4 => Action::Invent(to, bytes(u, 80)?),
-        5..=7 => Action::Pass(*u.choose(&[1, 1, 1, 1, 2, 2, 4, 12])?),
+        5..=7 => Action::Pass(*u.choose(&PASSING_TICKS)?),
         8..=13 => Action::Request(u.int_in_range(0..=LAST_REQUEST)?, u.int_in_range(0..=3)?),
         14 => Action::Disconnect,
         _ => Action::Resume,
@@ -370,10 +376,13 @@ const LOCK: Lock<u8> = Lock::new("lock");
 const JOBS: Jobs<u8> = Jobs::new("jobs");
 const LEASES: Leases<u8> = Leases::new("leases");
 const NEWS: Emitter<u8, ()> = Emitter::new("news");
-const LAST_REQUEST: u8 = 24;
+/// The highest kind of request.
+pub const LAST_REQUEST: u8 = 24;
+/// The durations of [`Action::Pass`].
+pub const PASSING_TICKS: [u8; 8] = [1, 1, 1, 1, 2, 2, 4, 12];
 const HIDDEN: u8 = 3;
 const SECRET: &[u8] = b"a secret value";
 pub(crate) const TICK: Duration = Duration::from_millis(50);
 /// Longer scripts take too much time.
-const MAX_ACTIONS: usize = 24;
+pub const MAX_ACTIONS: usize = 200;
 const MAX_ROUNDS: usize = 2_000;

@@ -1,7 +1,6 @@
 //! What the fuzz targets do with their inputs.
 //!
-//! Each file in `fuzz_targets/` passes its input to the module with the same name. So the corpus
-//! can also be replayed by `cargo test`, on a stable toolchain.
+//! Each file in `fuzz_targets/` passes its input to the module with the same name.
 
 pub mod admin;
 pub mod clients;

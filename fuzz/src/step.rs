@@ -26,11 +26,14 @@ pub struct Script {
     max_log_entries: u64,
     /// The latest format version that each node accepts.
     versions: [u8; 3],
-    actions: Vec<Action>,
+    /// The actions, in their order.
+    pub actions: Vec<Action>,
 }
 
-#[derive(Debug)]
-enum Action {
+/// One step of a script.
+#[derive(Debug, PartialEq)]
+#[expect(missing_docs, reason = "it is only public for the generator of the seeds")]
+pub enum Action {
     /// Time passes for the first node.
     Tick(u64),
     /// Time passes for the others, and they exchange their messages.
@@ -104,13 +107,13 @@ fn action(u: &mut Unstructured<'_>) -> Result<Action> {
         }
         13..=15 => {
             let from = u.int_in_range(1..=2)?;
-            let length = u.int_in_range(0..=40)?;
+            let length = u.int_in_range(0..=MAX_FORGED_BYTES)?;
             Action::Forge { from, content: u.bytes(length.min(u.len()))?.to_vec() }
         }
         16 | 17 => Action::Confirm { of: 0, write: u.int_in_range(0..=15)? },
         18 => Action::Confirm { of: u.int_in_range(0..=2)?, write: u.int_in_range(0..=15)? },
         19 if u.ratio(1, 8_u8)? => Action::WriteFails { write: u.int_in_range(0..=15)? },
-        19..=21 => Action::Request(u.int_in_range(0..=30)?, u.int_in_range(0..=7)?),
+        19..=21 => Action::Request(u.int_in_range(0..=LAST_REQUEST)?, u.int_in_range(0..=7)?),
         22 if u.ratio(1, 8_u8)? => Action::Resumed,
         22 if u.ratio(1, 8_u8)? => Action::PeerEnded(u.int_in_range(1..=3)?),
         _ => Action::RemoteResult { call: u.int_in_range(0..=15)?, result: u.int_in_range(0..=7)? },
@@ -422,9 +425,13 @@ const LEASES: Leases<u8> = Leases::new("leases");
 const EMITTER: Emitter<u8, u8> = Emitter::new("emitter");
 const REMOTE: RemoteMap<u8, u8> = RemoteMap::new("remote map");
 /// In this time, a group is founded and switches to the format version of its nodes.
-const MAX_UNDISTURBED: u64 = 20;
+pub const MAX_UNDISTURBED: u64 = 20;
 /// Longer scripts take too much time.
-const MAX_ACTIONS: usize = 100;
+pub const MAX_ACTIONS: usize = 400;
+/// The highest kind of request.
+pub const LAST_REQUEST: u8 = 30;
+/// The longest content of a forged message.
+pub const MAX_FORGED_BYTES: usize = 40;
 /// The most messages that arrive at once. It ends an endless exchange.
 const MAX_DELIVERIES: usize = 1_000;
 /// The number of messages and writes from which the input can choose.

@@ -3,13 +3,13 @@
 use arbitrary::{Result, Unstructured};
 
 /// Replaces the number at a position of an encoded message.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Edit {
     position: usize,
     new: New,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 enum New {
     Value(u64),
     /// Adds this to the old number.

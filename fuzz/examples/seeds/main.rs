@@ -1,6 +1,11 @@
 //! Writes the seeds of all targets to `corpus/`.
 //!
-//! Envelopes and files come from short simulations, and the bytes of connections from real servers. Scripts are random bytes.
+//! Envelopes, files and the long scripts of `step` and `clients` come from simulations, and the bytes
+//! of connections from real servers. The other scripts are random bytes.
+
+mod clients;
+mod step;
+mod timeline;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -9,11 +14,14 @@ use std::path::Path;
 use std::rc::Rc;
 use std::{fs, io};
 
+use arbitrary::Unstructured;
 use hamok::{Jobs, Lock, Map, NodeId, Output, Queue};
 use hamok_fuzz::admin::{Decoder, backup_of};
 use hamok_fuzz::{connection, random, schedule};
 use hamok_server::FOR_OPERATORS;
 use hamok_sim::{Checker, Cluster, Invariant, Step, Violation};
+
+use crate::timeline::Timeline;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let collector = Collector::default();
@@ -42,11 +50,31 @@ fn main() -> Result<(), Box<dyn Error>> {
     for (name, input) in connection::seeds() {
         write("connection", &name, &input)?;
     }
+    write_simulated_scripts()?;
     write_backups()?;
     write_frames_of_operators()?;
 
     let invitation = b"hamok:192.0.2.1:7401,[::1]:7401,\n a%20b%C3%A9/5f0c83a1d4e6b792";
     write_for_admin(Decoder::Invitation, "invitation", &[invitation])?;
+    Ok(())
+}
+
+fn write_simulated_scripts() -> Result<(), Box<dyn Error>> {
+    for seed in 0..SIMULATED_SCRIPTS {
+        let timeline = Timeline::record(seed);
+        let name = format!("run-{seed}");
+        let choices = random::bytes(seed, CHOICES);
+        // Short scripts run faster, and mutations can extend them.
+        let quarters = 1 + seed as usize % 4;
+
+        let length = hamok_fuzz::step::MAX_ACTIONS * quarters / 4;
+        let input = step::input(&timeline, length, &mut Unstructured::new(&choices))?;
+        write("step", &name, &input)?;
+
+        let length = hamok_fuzz::clients::MAX_ACTIONS * quarters / 4;
+        let input = clients::input(&timeline, length, &mut Unstructured::new(&choices))?;
+        write("clients", &name, &input)?;
+    }
     Ok(())
 }
 
@@ -144,8 +172,12 @@ fn keep_shorter<K: Ord>(found: &mut BTreeMap<K, Vec<u8>>, key: K, bytes: &[u8]) 
 
 /// The number of simulations. Together they contain every kind of message.
 const RUNS: u64 = 40;
-/// The number of seeds for each target that executes scripts.
+/// The number of random seeds for each target that executes scripts.
 const SCRIPTS: u64 = 6;
 const SCRIPT_BYTES: usize = 200;
+/// The number of simulations that become scripts.
+const SIMULATED_SCRIPTS: u64 = 16;
+/// The number of random bytes for the calls of such a script.
+const CHOICES: usize = 10_000;
 /// The length of a frame's header. The code of the record comes next.
 const FRAME_HEADER: usize = 13;
