@@ -1,15 +1,21 @@
 #!/usr/bin/env bash
-# Builds all fuzz targets for ClusterFuzzLite, with their seeds and dictionaries.
+# Builds all fuzz targets for ClusterFuzzLite, and copies them to $OUT with their seeds and the dictionary.
+# Arguments go to `cargo fuzz build`.
 set -euo pipefail
+shopt -s nullglob
+: "${OUT:?set it to the folder that receives the targets}"
 
-cargo fuzz build --release
-for target in $(cargo fuzz list); do
-    cp "fuzz/target/x86_64-unknown-linux-gnu/release/$target" "$OUT/"
-    # A target that builds its own samples has no seeds.
-    if compgen -G "fuzz/corpus/$target/seed-*" >/dev/null; then
-        zip --quiet --junk-paths "$OUT/${target}_seed_corpus.zip" fuzz/corpus/"$target"/seed-*
-    fi
-done
-for target in admin connection envelope step stored; do
+# `--release` alone would remove the checks of the invariants and of overflows.
+cargo fuzz build --release --debug-assertions "$@"
+
+targets=$(cargo fuzz list)
+for target in $targets; do
+    cp "fuzz/target/$(uname -m)-unknown-linux-gnu/release/$target" "$OUT/"
     cp fuzz/numbers.dict "$OUT/$target.dict"
+
+    # A target that builds its own samples has no seeds.
+    seeds=(fuzz/corpus/"$target"/seed-*)
+    if [ "${#seeds[@]}" -gt 0 ]; then
+        python3 -m zipfile --create "$OUT/${target}_seed_corpus.zip" "${seeds[@]}"
+    fi
 done
