@@ -85,6 +85,7 @@ mod recording;
 pub mod reports;
 mod setup;
 mod simulation;
+mod story;
 mod workload;
 mod world;
 

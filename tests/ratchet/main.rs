@@ -42,7 +42,7 @@ const SIMULATOR: &[&[&str]] = &[
     &["linearizability"],
     &["observation"],
     &["recording"],
-    &["coverage"],
+    &["coverage", "story"],
     &["world"],
     &["faults"],
     &["workload"],

@@ -44,7 +44,7 @@ pub(super) fn explain(case: &Case<'_>, report: &Report) -> String {
     }
     hints.push(("reproduce", case.command()));
 
-    format!("{} fails\n\n{}", case.origin, test_failure(report, shrunk.as_ref(), &hints))
+    format!("{} fails\n\n{}", case.origin, test_failure(report, &recorded, shrunk.as_ref(), &hints))
 }
 
 /// Returns the budget of the search. It counts steps, so that each machine finds the same run.

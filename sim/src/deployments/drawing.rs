@@ -1,8 +1,9 @@
 //! Passes what servers, clients and their callers do to the [`Recorder`].
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use hamok::{Input, NodeId, Output, Write};
+use hamok::{Event, Input, NodeId, Output, Write};
 use hamok_server::machine::{NodeStart, NodeStep};
 
 use super::pid::Pid;
@@ -10,6 +11,7 @@ use crate::history::HistoryEvent;
 use crate::observation::{NodeState, Violation};
 use crate::recording::{PeriodKind, Place, Recording, ShortNames, Topic};
 use crate::setup::{Moment, SimTime};
+use crate::story::Commits;
 use crate::world::{Recorder, issue_writes};
 
 /// Records a run. It only reads the world, so the run does not change.
@@ -23,6 +25,10 @@ pub(super) struct Drawing {
     open_periods: Vec<OpenPeriod>,
     /// The number of events of calls that were added.
     pub(super) added_calls: usize,
+    /// The lane of the application in each process of a test.
+    pub(super) applications: BTreeMap<Pid, Place>,
+    /// What that application has changed.
+    pub(super) commits: Commits,
 }
 
 struct Node {
@@ -39,6 +45,9 @@ struct OpenPeriod {
 impl Drawing {
     /// Returns the lane of a process. It has none before its node starts.
     pub(super) fn place_of(&self, pid: Pid) -> Place {
+        if let Some(client @ Place::GatewayClient(_)) = self.applications.get(&pid) {
+            return *client;
+        }
         self.nodes.get(&pid).map_or(Place::Run, |node| Place::Node(node.state.id))
     }
 
@@ -69,7 +78,9 @@ impl Drawing {
     pub(super) fn on_start(&mut self, moment: Moment, pid: Pid, start: &NodeStart) {
         // After the recovery of a lobby, the process has had another node.
         self.on_end(moment, pid);
-        self.names.add(start.status.identity.peer);
+        let lane = self.applications.get(&pid).copied();
+        let number = if let Some(Place::Application(number)) = lane { Some(number) } else { None };
+        self.names.add(start.status.identity.peer, number);
 
         let state = NodeState {
             id: start.config.id,
@@ -83,6 +94,12 @@ impl Drawing {
         let place = Place::Node(state.id);
         self.begin(moment, place);
         self.recorder.end_period(place, PeriodKind::Down, "restarts");
+        // A server without a disk returns with another id, but keeps its lane.
+        for (former, node) in &self.nodes {
+            if lane.is_some() && self.applications.get(former).copied() == lane {
+                self.recorder.end_period(Place::Node(node.state.id), PeriodKind::Down, "restarts");
+            }
+        }
         self.recorder.state(&state);
         self.nodes.insert(pid, Node { state, unconfirmed: Vec::new() });
     }
@@ -90,6 +107,12 @@ impl Drawing {
     pub(super) fn on_step(&mut self, moment: Moment, pid: Pid, step: &NodeStep) {
         self.begin(moment, self.place_of(pid));
         let node = self.nodes.get_mut(&pid).expect("a node starts before it steps");
+        for output in step.outputs.iter().filter(|_| self.applications.contains_key(&pid)) {
+            if let Output::Event(Event::Changed(change)) = output {
+                let at = Duration::from_micros(moment.at.micros());
+                self.commits.add(at, step.after.identity, change, &node.state.issued);
+            }
+        }
         node.follow(step);
 
         let no_requesters = BTreeMap::new();

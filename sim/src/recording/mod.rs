@@ -3,10 +3,12 @@
 //! Runs are deterministic, so a run is only recorded when it is repeated to show it. Other runs pay
 //! nothing for it.
 
+mod editing;
 mod names;
 mod place;
 mod renaming;
 mod rows;
+mod story;
 mod summary;
 mod topic;
 
@@ -14,5 +16,6 @@ pub(crate) use names::ShortNames;
 pub(crate) use place::Place;
 pub use rows::Recording;
 pub(crate) use rows::{Line, Message, Note, Period, PeriodKind, Row};
+pub(crate) use story::{Story, TimedEdit};
 pub(crate) use summary::{FIELDS, Positions, Summary};
 pub(crate) use topic::Topic;

@@ -15,8 +15,9 @@ pub(crate) struct ShortNames {
 }
 
 impl ShortNames {
-    pub(crate) fn add(&mut self, peer: Peer) {
-        let next = NodeId::new(self.nodes.len() as u64 + 1);
+    /// The server of an application already has a number.
+    pub(crate) fn add(&mut self, peer: Peer, number: Option<NodeId>) {
+        let next = number.unwrap_or(NodeId::new(self.nodes.len() as u64 + 1));
         let short = *self.nodes.entry(peer.id).or_insert(next);
         self.words.insert(peer.id.to_string(), short.to_string());
         self.add_number(peer.id.get().to_string(), short.to_string());

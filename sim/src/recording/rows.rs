@@ -2,6 +2,7 @@
 
 use super::names::ShortNames;
 use super::place::Place;
+use super::story::Story;
 use super::summary::Summary;
 use super::topic::Topic;
 use crate::setup::{Moment, SimTime};
@@ -16,6 +17,8 @@ pub struct Recording {
     pub(crate) violation: Option<usize>,
     /// The names that have replaced long ones. It is empty in the world of nodes.
     pub(crate) names: ShortNames,
+    /// Only the run of an [`Application`](crate::Application) has one.
+    pub(crate) story: Option<Story>,
 }
 
 /// What happened at one place at one moment. Most rows are the step of a node.
@@ -98,7 +101,18 @@ impl Note {
     }
 }
 
+impl Row {
+    pub(crate) fn has(&self, topic: Topic) -> bool {
+        self.lines.iter().any(|line| matches!(line, Line::Note(note) if note.topic == topic))
+    }
+}
+
 impl Recording {
+    /// Returns the part of the story that explains the failure of an application.
+    pub(crate) fn summary(&self) -> Option<&str> {
+        self.story.as_ref()?.summary.as_deref()
+    }
+
     /// Returns whether a message is lost: it was not received, although the run was long enough.
     pub(crate) fn is_lost(&self, message: &Message) -> bool {
         let end = self.rows.last().map_or(SimTime::ZERO, |row| row.moment.at);

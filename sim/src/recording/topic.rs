@@ -5,6 +5,10 @@ use hamok::Event;
 /// What an event is about. The picture has a filter for each topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Topic {
+    /// The lines of an application that its report shows.
+    Story,
+    /// Its other lines.
+    Application,
     Calls,
     Changes,
     Elections,
@@ -25,7 +29,9 @@ pub(crate) enum Topic {
 
 impl Topic {
     /// In the order of their declaration, since the page refers to them by position.
-    pub(crate) const NAMES: [(Self, &str); 16] = [
+    pub(crate) const NAMES: [(Self, &str); 18] = [
+        (Self::Story, "story of the report"),
+        (Self::Application, "rest of the story"),
         (Self::Calls, "calls of clients"),
         (Self::Changes, "changes of data"),
         (Self::Elections, "elections"),

@@ -100,22 +100,36 @@ impl SwarmResult<'_> {
 /// Describes the failure of a test. `hints` are the files and commands that explain it, with labels.
 pub(crate) fn test_failure(
     report: &Report,
+    recorded: &Report,
     shrunk: Option<&Shrunk>,
     hints: &[(&str, String)],
 ) -> String {
     let mut lines = Lines::new(false);
-    add_verdict(&mut lines, report);
-    lines.add("ended", report.ended);
+    // The story is that of the smaller run, so the values in the message must be, too.
+    let summary = recorded.recording.summary();
+    let shown = if summary.is_some() { recorded } else { report };
+    add_verdict(&mut lines, shown);
+
+    let mut start = String::new();
+    if let Some((heading, table)) = summary.and_then(|summary| summary.split_once('\n')) {
+        lines.add("story", heading);
+        start = format!("{}{table}\n", lines.finish());
+        lines = Lines::new(false);
+    }
+
+    lines.add("ended", shown.ended);
     if let Some(shrunk) = shrunk {
         lines.add("smaller", shrunk);
         if let Some(Violation { text, .. }) = shrunk.report.verdict.violation()
-            && report.verdict.violation().is_none_or(|it| it.text != *text)
+            && shown.verdict.violation().is_none_or(|violation| violation.text != *text)
         {
             lines.add("", text);
         }
     }
-    hints.iter().for_each(|(label, text)| lines.add(label, text));
-    lines.finish()
+    for (label, text) in hints {
+        lines.add(label, text);
+    }
+    start + &lines.finish()
 }
 
 fn add_verdict(lines: &mut Lines, report: &Report) {

@@ -17,4 +17,5 @@ mod page;
 mod reasons;
 mod regressions;
 mod servers;
+mod story;
 mod variants;

@@ -15,7 +15,6 @@ use crate::deployments::process::Clock;
 use crate::setup::Rng;
 
 /// The part that all processes of a run share.
-#[derive(Default)]
 pub(super) struct RunContext {
     pub(super) journal: Journal,
     /// Whether each [stated](super::Application::sometimes) situation was reached.
@@ -45,6 +44,12 @@ pub(super) struct NewTask {
     pub(super) name: String,
     pub(super) future: LocalBoxFuture<'static, ()>,
     pub(super) rng: Rng,
+}
+
+impl RunContext {
+    pub(super) fn new(journal: Journal) -> Self {
+        Self { journal, situations: RefCell::default(), faults_have_ended: Cell::new(false) }
+    }
 }
 
 impl Context {

@@ -7,6 +7,7 @@ use super::journal::Kind;
 use super::machine::Machine;
 use super::rollout::Rollout;
 use super::stage::{Stage, TICK};
+use crate::story::FINAL_CHECK;
 
 impl Stage {
     pub(super) fn finish(&mut self, mut rollout: Rollout) {
@@ -88,7 +89,7 @@ impl Stage {
         let pid = self.machines[&machine].pid;
 
         let checks = self.description.final_checks.clone();
-        let mut task = process.spawn("final check", async move |process| {
+        let mut task = process.spawn(FINAL_CHECK, async move |process| {
             // Local reads then show all acknowledged changes.
             process.call(hamok::sync()).await?;
             for check in checks {

@@ -10,6 +10,7 @@ use futures_util::future::LocalBoxFuture;
 use super::context::{Context, NewTask};
 use crate::deployments::process::Wakeup;
 use crate::setup::Rng;
+use crate::story::TaskId;
 use crate::world::collect_panics;
 
 pub(super) struct Executor {
@@ -26,6 +27,7 @@ pub(super) struct Executor {
 
 struct Task {
     id: u64,
+    in_story: TaskId,
     name: String,
     future: LocalBoxFuture<'static, ()>,
     rng: Rng,
@@ -91,7 +93,10 @@ impl Executor {
 
     /// Describes each task that has not ended.
     pub(super) fn waits(&self) -> Vec<String> {
-        self.tasks.iter().map(|task| format!("task {:?} waits", task.name)).collect()
+        let trail = self.context.run.journal.capture.trail();
+        let describe =
+            |task: &Task| format!("task {:?} {}", task.name, trail.state_of(task.in_story));
+        self.tasks.iter().map(describe).collect()
     }
 
     /// Drops all tasks. Returns the panics of their destructors.
@@ -111,8 +116,11 @@ impl Executor {
                 Arc::new(TaskWaker { task: Wakeup::default(), executor: Arc::clone(&self.wakeup) });
             waker.wake_by_ref();
 
+            let actor = self.context.machine.actor();
+            let in_story = self.context.run.journal.capture.trail().add_task(actor, &name);
             let position = rng.below(self.tasks.len() + 1);
-            self.tasks.insert(position, Task { id: self.next_id, name, future, rng, waker });
+            self.tasks
+                .insert(position, Task { id: self.next_id, in_story, name, future, rng, waker });
             self.next_id += 1;
         }
     }
@@ -141,8 +149,10 @@ impl Executor {
 
         let of_process = self.context.rng.replace(task.rng.clone());
         self.context.clock.set_task(Some(task.id));
-        let poll = collect_panics(&mut messages, || {
-            task.future.as_mut().poll(&mut task::Context::from_waker(&waker))
+        let poll = self.context.run.journal.capture.observe(task.in_story, || {
+            collect_panics(&mut messages, || {
+                task.future.as_mut().poll(&mut task::Context::from_waker(&waker))
+            })
         });
         self.context.clock.set_task(None);
         task.rng = self.context.rng.replace(of_process);

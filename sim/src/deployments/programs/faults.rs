@@ -148,6 +148,7 @@ impl Stage {
         let state = if is_holder { " while it has a lock or a job" } else { "" };
         self.log(Some(machine), Kind::Fault, format!("{cause}{state}"));
         self.world.end(running.pid, has_power);
+        self.context.journal.end_process(machine);
         self.parked.push(running.executor);
     }
 }

@@ -1,12 +1,21 @@
-//! What happened to the application, in order.
+//! What happens to the application. It goes to the log of the world, and to the [story](crate::story).
 
 use std::cell::RefCell;
+use std::sync::Arc;
+
+use hamok::NodeId;
 
 use super::machine::Machine;
+use crate::deployments::world::World;
+use crate::recording::Place;
+pub(super) use crate::story::Mention as Kind;
+use crate::story::{Actor, Capture};
 
-/// The lines that have not reached the log of the world yet.
-#[derive(Default)]
-pub(super) struct Journal(RefCell<Vec<Line>>);
+pub(super) struct Journal {
+    /// The lines that have not reached the log of the world yet.
+    lines: RefCell<Vec<Line>>,
+    pub(super) capture: Capture,
+}
 
 pub(super) struct Line {
     /// `None` if it concerns the whole run.
@@ -15,23 +24,37 @@ pub(super) struct Line {
     pub(super) text: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
-    Phase,
-    Fault,
-    /// A process or its function starts or ends.
-    Start,
-    /// A round of [`repeat`](super::Process::repeat) begins.
-    Round,
-    Note,
-}
-
 impl Journal {
+    pub(super) fn of(world: &World) -> Self {
+        let capture = Capture::new(Arc::clone(&world.time), world.drawing.is_some());
+        Self { lines: RefCell::default(), capture }
+    }
+
     pub(super) fn add(&self, machine: Option<Machine>, kind: Kind, text: impl Into<String>) {
-        self.0.borrow_mut().push(Line { machine, kind, text: text.into() });
+        let text = text.into();
+        self.capture.trail().note(machine.map(Machine::actor), kind, &text);
+        self.lines.borrow_mut().push(Line { machine, kind, text });
+    }
+
+    pub(super) fn end_round(&self) {
+        self.capture.trail().next_work();
+    }
+
+    pub(super) fn end_process(&self, machine: Machine) {
+        self.capture.trail().end_process(&machine.actor());
     }
 
     pub(super) fn take(&self) -> Vec<Line> {
-        self.0.take()
+        self.lines.take()
+    }
+}
+
+impl Machine {
+    pub(super) fn actor(self) -> Actor {
+        let lane = match self {
+            Self::Server(number) => Place::Application(NodeId::new(number as u64)),
+            Self::Client(number) => Place::GatewayClient(number),
+        };
+        Actor { name: self.to_string(), lane }
     }
 }

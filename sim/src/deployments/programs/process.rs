@@ -73,6 +73,7 @@ impl Process {
                 self.context.rng.replace(rng);
                 self.context.log(Kind::Round, format!("begins round {number}"));
                 round(number).await;
+                self.context.run.journal.end_round();
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The phases of an application's run.
 
+use std::mem::take;
 use std::time::Duration;
 
 use super::application::{Application, ScriptFunction};
@@ -15,6 +16,7 @@ use crate::observation::Invariant;
 use crate::setup::Plan;
 use crate::setup::servers::{Scenario, Seeds};
 use crate::simulation::{Report, Simulation, Test};
+use crate::story::add_story;
 use crate::world::catch_panic;
 
 impl Test for Application {
@@ -37,8 +39,22 @@ impl Test for Application {
         let result = catch_panic(|| stage.run(&plan, script));
         let verdict = stage.world.verdict(result);
 
+        let commits = stage.world.drawing.as_mut().map(|drawing| take(&mut drawing.commits));
         let mut report = stage.world.take_report(simulation, plan, verdict, invariants);
         report.situations = stage.context.situations.borrow().clone();
+        if let Some(commits) = commits {
+            // The story does not explain a bug of hamok.
+            let failure = report.verdict.violation().filter(|violation| {
+                [Invariant::APPLICATION, FINISHES].contains(&violation.invariant)
+            });
+            let message = failure.map(|violation| violation.text.as_str());
+            add_story(
+                &mut report.recording,
+                &stage.context.journal.capture.trail(),
+                &commits,
+                message,
+            );
+        }
         report
     }
 }

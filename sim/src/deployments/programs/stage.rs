@@ -7,11 +7,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::{Membership, Role, Status};
+use indexmap::IndexMap;
 
 use super::client::ClientProgram;
 use super::context::RunContext;
 use super::executor::Executor;
-use super::journal::{Kind, Line};
+use super::journal::{Journal, Kind, Line};
 use super::machine::Machine;
 use super::process::Process;
 use super::release::Description;
@@ -100,7 +101,7 @@ impl Stage {
             machines.insert(machine, slot);
         }
 
-        let context = RunContext::default();
+        let context = RunContext::new(Journal::of(&world));
         for situation in &description.situations {
             context.situations.borrow_mut().insert(situation.clone(), false);
         }
@@ -215,6 +216,7 @@ impl Stage {
     /// Fails with what is missing, and with what each task waits for.
     pub(super) fn time_out(&mut self, missing: &str) -> ! {
         let mut text = format!("{missing}\nafter a wait of {:?}:", self.description.time_limit);
+        let mut states = IndexMap::<String, Vec<String>>::new();
         for machine in self.all() {
             let mut lines = match self.running(machine) {
                 Some(running) => running.executor.waits(),
@@ -225,8 +227,13 @@ impl Stage {
             }
 
             for line in lines {
-                write!(text, "\n{machine}: {line}").expect("text grows in memory");
+                states.entry(line).or_default().push(machine.to_string());
             }
+        }
+
+        for (line, mut machines) in states {
+            machines.dedup();
+            write!(text, "\n{}: {line}", machines.join(", ")).expect("text grows in memory");
         }
         self.fail(FINISHES, text)
     }

@@ -45,6 +45,10 @@ impl Stage {
             pid
         };
 
+        if let Some(drawing) = &mut self.world.drawing {
+            drawing.applications.insert(pid, machine.actor().lane);
+        }
+
         let clock = Arc::clone(&self.world.processes[pid.0].clock);
         let context = Context::new(Rc::clone(&self.context), machine, clock, rng);
         let slot = self.slot(machine);
@@ -134,6 +138,7 @@ impl Stage {
 
         self.world.end(running.pid, true);
         self.log(Some(machine), Kind::Start, text);
+        self.context.journal.end_process(machine);
         self.judge_panics(machine, "in a destructor", running.executor.clear());
     }
 

@@ -27,6 +27,8 @@ pub(super) struct Causes {
     violation: Option<usize>,
     /// Whether the notices of servers are causes, because the violation names nothing else.
     follows_notices: bool,
+    /// Whether the causes are the lines that the story has selected.
+    follows_story: bool,
 }
 
 /// What a violation concerns.
@@ -47,6 +49,10 @@ struct Subject {
 impl Causes {
     /// Selects the causes of a violation. Each fault is a cause if the run only `needs` its own.
     pub(super) fn of(recording: &Recording, violation: &Violation, needs_faults: bool) -> Self {
+        if recording.summary().is_some() {
+            return Self::of_story(recording);
+        }
+
         let concerns = |word| violation.invariant.name.contains(word);
         let quorum = concerns("quorum") || concerns("learner");
         let subject = match violation.invariant {
@@ -86,19 +92,41 @@ impl Causes {
                 positions.insert(row.place, state.positions);
             }
         }
-        Self { subject, rows, messages, violation: recording.violation, follows_notices }
+        Self {
+            subject,
+            rows,
+            messages,
+            violation: recording.violation,
+            follows_notices,
+            follows_story: false,
+        }
+    }
+
+    fn of_story(recording: &Recording) -> Self {
+        let is_cause = |row: &Row| row.has(Topic::Story) || row.has(Topic::Violation);
+        Self {
+            subject: Subject::default(),
+            rows: recording.rows.iter().map(is_cause).collect(),
+            messages: vec![false; recording.messages.len()],
+            violation: recording.violation,
+            follows_notices: false,
+            follows_story: true,
+        }
     }
 
     /// Returns whether a note in this row is a cause. One without a subject belongs to its row.
     pub(super) fn has_note(&self, row: usize, note: &Note) -> bool {
         let has_subject = note.entry.is_some() || !note.keys.is_empty();
-        let is_relevant = !has_subject || self.subject.contains(note);
+        let is_relevant = self.follows_story || !has_subject || self.subject.contains(note);
         self.violation == Some(row) || self.rows[row] && is_relevant
     }
 
     /// Describes what the violation concerns. Returns `None` if it names nothing.
     pub(super) fn subject(&self) -> Option<String> {
         let Subject { keys, entries, terms, quorum, data } = &self.subject;
+        if self.follows_story {
+            return Some("the story in the report".to_owned());
+        }
         if *data {
             return Some("changes of data".to_owned());
         }

@@ -5,15 +5,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hamok::describe::Edit;
 use serde_json::{Value, json};
 
 use super::causes::Causes;
-use crate::recording::{FIELDS, Line, Message, Period, Place, Recording, Summary, Topic};
+use crate::recording::{
+    FIELDS, Line, Message, Period, Place, Recording, Story, Summary, TimedEdit, Topic,
+};
 use crate::simulation::{Report, RunVerdict};
 
-/// Returns the data of the page.
-pub(super) fn of(report: &Report, command: &str, causes: Option<&Causes>) -> Value {
-    let recording = &report.recording;
+/// Returns the data of the page. `recording` may be a part of the one in the report.
+pub(super) fn of(
+    report: &Report,
+    recording: &Recording,
+    command: &str,
+    causes: Option<&Causes>,
+) -> Value {
     let first = recording.rows.len().saturating_sub(MOST_ROWS);
     let (verdict, violation, reason) = match &report.verdict {
         RunVerdict::Passed => ("passed", None, None),
@@ -39,6 +46,9 @@ pub(super) fn of(report: &Report, command: &str, causes: Option<&Causes>) -> Val
         "ended": report.ended.to_string(),
         "command": command,
         "omitted": first,
+        "isThinned": recording.rows.len() != report.recording.rows.len(),
+        "hasSummary": recording.summary().is_some(),
+        "edits": recording.story.as_ref().map(edits),
         "places": places,
         "topics": Topic::NAMES.map(|(_, name)| name),
         "fields": FIELDS,
@@ -185,5 +195,28 @@ fn periods(tables @ &Tables { recording, first, .. }: &Tables<'_>) -> Vec<Value>
     visible.map(period).collect()
 }
 
+/// Each edit is `[microseconds, collection, kind, key, value]`. Its kind may need no key or value.
+fn edits(story: &Story) -> Vec<Value> {
+    let short = |text: &str| match text.char_indices().nth(LONGEST_VALUE) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    };
+
+    let mut shown = Vec::new();
+    for TimedEdit { at, collection, edit } in &story.edits {
+        let at = at.as_micros() as u64;
+        shown.push(match edit {
+            Edit::Set(key, value) => json!([at, collection, "set", key, short(value)]),
+            Edit::Mark(key, state) => json!([at, collection, "mark", key, state]),
+            Edit::Remove(key) => json!([at, collection, "remove", key]),
+            Edit::Push(value) => json!([at, collection, "push", "", short(value)]),
+            Edit::Pop => json!([at, collection, "pop"]),
+            Edit::Clear => json!([at, collection, "clear"]),
+        });
+    }
+    shown
+}
+
+const LONGEST_VALUE: usize = 300;
 /// The page shows at most this many rows: those before the end.
-const MOST_ROWS: usize = 20_000;
+pub(super) const MOST_ROWS: usize = 20_000;

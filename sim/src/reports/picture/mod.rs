@@ -11,6 +11,7 @@ use std::fmt;
 
 use causes::Causes;
 
+use crate::recording::Recording;
 use crate::simulation::Report;
 
 /// Shows what happened in a [recorded](crate::Simulation::record_steps) run: its nodes, clients and
@@ -40,25 +41,37 @@ impl Picture<'_> {
     /// Returns a web page. It is one file that needs no network.
     #[must_use]
     pub fn html(&self) -> String {
+        let recording = &self.report.recording;
+        let is_long_story = recording.story.is_some() && recording.rows.len() > data::MOST_ROWS;
+        let thinned = is_long_story.then(|| recording.thinned(data::MOST_ROWS / 2));
+        let recording = thinned.as_ref().unwrap_or(recording);
+
         // In a script element, only `<` can end the data. JSON contains it only within strings.
-        let data = data::of(self.report, self.command, self.causes().as_ref())
+        let data = data::of(self.report, recording, self.command, self.causes(recording).as_ref())
             .to_string()
             .replace('<', "\\u003c");
-        let script = [MODEL, DIAGRAM, PANELS, CONTROLS].concat();
+        let script = [MODEL, DIAGRAM, PANELS, COLLECTIONS, CONTROLS].concat();
         // The data comes last, because it may contain the other marks.
         let page = TEMPLATE.replace("/* style */", STYLE).replace("/* script */", &script);
         page.replacen("/* data */", &data, 1)
     }
 
-    fn causes(&self) -> Option<Causes> {
-        let Report { verdict, recording, has_chosen_events, .. } = self.report;
+    fn causes(&self, recording: &Recording) -> Option<Causes> {
+        let Report { verdict, has_chosen_events, .. } = self.report;
         verdict.violation().map(|it| Causes::of(recording, it, *has_chosen_events))
     }
 }
 
 impl fmt::Display for Picture<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        text::write(f, &self.report.recording, self.causes().as_ref())
+        let Report { verdict, recording, .. } = self.report;
+        if let Some(story) = &recording.story {
+            if let Some((violation, summary)) = verdict.violation().zip(recording.summary()) {
+                writeln!(f, "{}\n\nSTORY: {summary}", violation.text)?;
+            }
+            writeln!(f, "WHOLE STORY\n{}\nSTEPS OF THE NODES", story.whole)?;
+        }
+        text::write(f, recording, self.causes(recording).as_ref())
     }
 }
 
@@ -67,6 +80,7 @@ const STYLE: &str = include_str!("page.css");
 const MODEL: &str = include_str!("model.js");
 const DIAGRAM: &str = include_str!("diagram.js");
 const PANELS: &str = include_str!("panels.js");
+const COLLECTIONS: &str = include_str!("collections.js");
 const CONTROLS: &str = include_str!("controls.js");
 
 #[cfg(test)]

@@ -14,7 +14,8 @@ function showVerdict() {
   const where = violation?.node ? `${violation.node}: ` : "";
   show("violation", violation ? `${where}${violation.text}` : reason ?? "");
   const omitted = data.omitted > 0 ? `The first ${data.omitted} events are left out. ` : "";
-  show("facts", `${omitted}Seed ${seed}, ended with ${data.ended}. Repeat it: ${data.command}`);
+  const thinned = data.isThinned ? "The page has only some steps of the nodes; the transcript has all. " : "";
+  show("facts", `${omitted}${thinned}Seed ${seed}, ended with ${data.ended}. Repeat it: ${data.command}`);
   document.getElementById("only-causes").hidden = !violation?.about;
   show("causes", violation?.about
     ? `Bright events happened before the violation and concern ${violation.about}. Others are dimmed. `
@@ -70,6 +71,7 @@ function showSelected() {
   });
   document.getElementById("event").replaceChildren(...event);
   document.getElementById("state").replaceChildren(stateTable(row));
+  showCollections(row.at);
 }
 
 function stateTable(row) {

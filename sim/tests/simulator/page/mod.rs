@@ -6,9 +6,11 @@ use std::fs;
 use std::path::Path;
 
 use browser::{Browser, IS_INSTALLED};
+use hamok::Map;
 use hamok_sim::reports::Picture;
 use hamok_sim::{
-    Checker, Clients, Cluster, Invariant, Profile, SimTime, Simulation, Step, Violation,
+    Application, Checker, Clients, Cluster, Invariant, Profile, Report, SimTime, Simulation, Step,
+    Violation,
 };
 
 /// Objects to the thirtieth log entry.
@@ -30,12 +32,16 @@ impl Checker for Objector {
 /// Opens the page of a run that violates a rule. Each test needs another name. Returns `None` if the
 /// test is skipped.
 fn open(name: &str) -> Option<Browser> {
+    let run = Simulation::new(1).profile(Profile::Calm).time(SimTime::from_secs(20));
+    let report = run.record_steps().run_checked(&mut Clients::new(), vec![Box::new(Objector)]);
+    open_report(name, &report)
+}
+
+fn open_report(name: &str, report: &Report) -> Option<Browser> {
     if !*IS_INSTALLED {
         return None;
     }
-    let run = Simulation::new(1).profile(Profile::Calm).time(SimTime::from_secs(20));
-    let report = run.record_steps().run_checked(&mut Clients::new(), vec![Box::new(Objector)]);
-    let html = Picture { report: &report, command: "repeat it" }.html();
+    let html = Picture { report, command: "repeat it" }.html();
     assert!(html.len() < 1_000_000, "{} bytes", html.len());
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::create_dir_all(&folder).expect("the folder can be written");
@@ -107,5 +113,23 @@ fn only_the_changes_of_a_key_can_be_shown() {
     );
     assert_eq!(count(&mut browser, ".line[data-topic=disks]"), 0);
     assert!(count(&mut browser, ".line[data-topic='changes of data']") > 0);
+    assert!(browser.errors.is_empty(), "{:?}", browser.errors);
+}
+
+#[test]
+fn the_collections_of_an_application_follow_the_selected_call() {
+    const POINTS: Map<String, i64> = Map::new("points");
+    let application = Application::new(async |node| {
+        while node.retry(POINTS.add("ada", 1234)).await != Ok(Some(2468)) {}
+        panic!("too many points");
+    });
+    let report = Simulation::new(1).nodes(1).record_steps().test(application.script(|_| {}));
+
+    let Some(mut browser) = open_report("collections", &report) else { return };
+    assert!(text(&mut browser, "#lines").contains(r#"points.add("ada", 1234) → 2468"#));
+    assert_eq!(count(&mut browser, ".line[data-topic=disks]"), 0);
+    assert_eq!(text(&mut browser, "#collections .changed"), "2468");
+    browser.evaluate("document.getElementById('previous').click()");
+    assert_eq!(text(&mut browser, "#collections .changed"), "1234");
     assert!(browser.errors.is_empty(), "{:?}", browser.errors);
 }

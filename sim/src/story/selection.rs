@@ -1,0 +1,182 @@
+//! Selects the lines that fit on one screen, and explain a failure best.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::focus::Focus;
+use super::line::{Kind, Suspicion};
+use super::suspects::Lines;
+use super::trail::Mention;
+
+pub(super) struct Selection<'a> {
+    lines: &'a Lines,
+    pub(super) shown: BTreeSet<usize>,
+    /// The likely causes among them.
+    pub(super) causes: BTreeSet<usize>,
+    /// The number of printed rows, which includes remarks.
+    rows: usize,
+}
+
+impl<'a> Selection<'a> {
+    pub(super) fn of(lines: &'a Lines, focus: &Focus) -> Self {
+        let mut selection =
+            Self { lines, shown: BTreeSet::new(), causes: BTreeSet::new(), rows: 0 };
+        for &position in focus.last_lines.iter().take(3) {
+            selection.show(position);
+        }
+        selection.show_suspects(focus);
+
+        // The search for a smaller run has left the faults that the failure needs.
+        let faults = Vec::from_iter(selection.of_kind(Mention::Fault));
+        if faults.len() <= FEW_FAULTS {
+            for fault in faults {
+                selection.show(fault);
+            }
+        }
+
+        selection.show_relevant(focus);
+        selection
+    }
+
+    fn show_suspects(&mut self, focus: &Focus) {
+        let lines = self.lines;
+        let mut suspects = Vec::new();
+        for (position, line) in lines.all.iter().enumerate() {
+            let Some(suspicion) = line.suspicion else { continue };
+            let context = lines.before(position).take(2).chain(lines.after(position).take(2));
+            let context = context.chain(line.evidence.iter().copied());
+            let nearby = context.map(|other| focus.relevance[other]).max().unwrap_or(0);
+
+            let relevance = focus.relevance[position].max(nearby.saturating_sub(1));
+            let is_last = focus.last_lines.iter().take(3).any(|last| *last == position);
+            let score = suspicion.weight() + relevance + 2 * u32::from(is_last);
+            suspects.push((Reverse(score), Reverse(position), suspicion));
+        }
+        suspects.sort();
+
+        let Some(&(Reverse(best), ..)) = suspects.first() else { return };
+        let mut examples = BTreeMap::<Suspicion, usize>::new();
+        for (Reverse(score), Reverse(position), suspicion) in suspects {
+            let count = examples.entry(suspicion).or_default();
+            // A second example of a pattern is only useful if it is as likely as the best.
+            let is_wanted =
+                if *count == 0 { score + 4 >= best } else { *count < 2 && score == best };
+            if is_wanted && self.rows < ROWS_FOR_SUSPECTS {
+                *count += 1;
+                self.show_case(position, score + 1 >= best && suspicion != Suspicion::Warning);
+            }
+        }
+    }
+
+    /// Shows a suspect with its evidence, its neighbours, and the fault that has led to it.
+    fn show_case(&mut self, position: usize, is_cause: bool) {
+        let lines = self.lines;
+        let mut case = vec![position];
+        case.extend(&lines.all[position].evidence);
+        for &evidence in &lines.all[position].evidence {
+            case.extend(&lines.all[evidence].evidence);
+        }
+
+        for &part in &case {
+            let shown = self.show(part);
+            if is_cause && lines.all[part].suspicion.is_some() {
+                self.causes.extend(shown);
+            }
+        }
+        for &part in &case {
+            self.show_background(part);
+        }
+        for neighbour in lines.before(position).take(2).chain(lines.after(position).take(1)) {
+            self.show(neighbour);
+        }
+    }
+
+    /// Shows the fault or the restart that explains a line.
+    fn show_background(&mut self, position: usize) {
+        let all = &self.lines.all;
+        let line = &all[position];
+        if line.kind == Kind::Gap || line.suspicion == Some(Suspicion::Rejected) {
+            let starts = self.of_kind(Mention::Start).take_while(|start| *start < position);
+            if let Some(start) = starts.filter(|start| all[*start].actor == line.actor).last() {
+                self.show(start);
+            }
+        }
+        if line.kind != Kind::Gap && !line.suspicion.is_some_and(Suspicion::follows_fault) {
+            return;
+        }
+
+        let is_near = |fault: &usize| {
+            all[*fault].at <= line.at + AFTER_CALL && line.at <= all[*fault].at + LONGEST_FAULT
+        };
+        // The evidence for a loss or a second attempt begins with the machine that had the fault.
+        let victim = line.evidence.first().map_or(line, |first| &all[*first]);
+        let nearest = self.of_kind(Mention::Fault).filter(is_near).min_by_key(|fault| {
+            let fault = &all[*fault];
+            let is_elsewhere = fault.actor != victim.actor && fault.actor != line.actor;
+            fault.at.abs_diff(line.at) * if is_elsewhere { 10 } else { 1 }
+        });
+        if let Some(fault) = nearest {
+            self.show(fault);
+        }
+    }
+
+    /// Fills the screen with the last lines about the keys of the failure. A short story is shown completely.
+    fn show_relevant(&mut self, focus: &Focus) {
+        let lines = self.lines;
+        let mut rest = Vec::from_iter((0..lines.all.len()).filter(|position| {
+            let line = &lines.all[*position];
+            line.folded_into.is_none() && line.kind != Kind::Mention(Mention::Round)
+        }));
+        let is_short = rest.len() <= MOST_ROWS * 2 / 3;
+        rest.retain(|position| !self.shown.contains(position));
+
+        let score = |position: usize| match focus.relevance[position] {
+            0 => 0,
+            relevance => relevance + u32::from(lines.all[position].is_write()),
+        };
+        rest.sort_by_key(|position| Reverse((score(*position), *position)));
+        let best = focus.relevance.iter().max().copied().unwrap_or(0);
+        let limit = if self.causes.is_empty() { MOST_ROWS } else { self.rows + ROWS_BESIDE_CAUSES };
+
+        for position in rest {
+            let is_relevant = score(position) + 2 >= best || self.causes.is_empty();
+            if !is_short && (!is_relevant || self.rows >= limit) {
+                break;
+            }
+            self.show(position);
+
+            // What the task has done around a write shows why it has written.
+            if lines.all[position].is_write() {
+                for neighbour in lines.before(position).take(1).chain(lines.after(position).take(1))
+                {
+                    self.show(neighbour);
+                }
+            }
+        }
+    }
+
+    /// Shows a line if there is room. Returns the position of the line that stands for it.
+    fn show(&mut self, position: usize) -> Option<usize> {
+        let position = self.lines.all[position].folded_into.unwrap_or(position);
+        if self.rows < MOST_ROWS && self.shown.insert(position) {
+            self.rows += 1 + self.lines.all[position].remarks.len();
+        }
+        self.shown.get(&position).copied()
+    }
+
+    fn of_kind(&self, kind: Mention) -> impl Iterator<Item = usize> + use<'a> {
+        let all = &self.lines.all;
+        (0..all.len()).filter(move |position| all[*position].kind == Kind::Mention(kind))
+    }
+}
+
+const MOST_ROWS: usize = 32;
+/// No further suspect is added once so many rows are used.
+const ROWS_FOR_SUSPECTS: usize = 18;
+const ROWS_BESIDE_CAUSES: usize = 8;
+const FEW_FAULTS: usize = 4;
+
+/// A fault can explain a call that began this long before it, and a line this long after it.
+const AFTER_CALL: Duration = Duration::from_secs(5);
+const LONGEST_FAULT: Duration = Duration::from_secs(60);

@@ -1,0 +1,367 @@
+//! Finds the patterns of common bugs, which consist of several lines.
+//!
+//! A remark states a fact of the run. Whether that fact has caused the failure is only a guess.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use hamok::Index;
+use hamok::describe::Key;
+
+use super::line::{Kind, Line, Suspicion, overlap, seconds};
+use super::trail::{Mention, TaskId};
+
+/// The lines of a run, and tables of their positions.
+pub(super) struct Lines {
+    pub(super) all: Vec<Line>,
+    /// Those of each piece of work.
+    works: BTreeMap<u64, Vec<usize>>,
+    /// Those that show the changes of each log entry.
+    effects: BTreeMap<Index, Vec<usize>>,
+}
+
+impl Lines {
+    pub(super) fn new(all: Vec<Line>) -> Self {
+        let mut works = BTreeMap::<_, Vec<_>>::new();
+        let mut effects = BTreeMap::<_, Vec<_>>::new();
+        for (position, line) in all.iter().enumerate() {
+            if line.stamp.task.is_some() && line.kind != Kind::Mention(Mention::Round) {
+                works.entry(line.stamp.work).or_default().push(position);
+            }
+            if let Some(index) = line.index.filter(|_| line.is_write() || line.kind == Kind::Change)
+            {
+                effects.entry(index).or_default().push(position);
+            }
+        }
+
+        let mut lines = Self { all, works, effects };
+        for position in 0..lines.all.len() {
+            lines.find_missed_write(position);
+            lines.find_interleaving(position);
+            lines.find_repetition(position);
+            lines.find_half_done(position);
+        }
+        lines.follow_locks();
+        lines.follow_jobs();
+        lines.follow_streams();
+        lines.fold();
+        lines
+    }
+
+    /// Returns the positions of the previous lines of the same piece of work, the nearest first.
+    pub(super) fn before(&self, position: usize) -> impl Iterator<Item = usize> {
+        let work = self.work_of(position);
+        work[..work.partition_point(|other| *other < position)].iter().rev().copied().take(REACH)
+    }
+
+    /// Returns the positions of the next lines of the same piece of work.
+    pub(super) fn after(&self, position: usize) -> impl Iterator<Item = usize> {
+        let work = self.work_of(position);
+        work[work.partition_point(|other| *other <= position)..].iter().copied().take(REACH)
+    }
+
+    fn work_of(&self, position: usize) -> &[usize] {
+        self.works.get(&self.all[position].stamp.work).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the positions of the changes after a log entry.
+    fn effects_after(&self, index: Index) -> impl Iterator<Item = usize> {
+        self.effects.range(index.next()..).flat_map(|(_, positions)| positions).copied()
+    }
+
+    fn mark(&mut self, position: usize, suspicion: Suspicion, remark: String, evidence: &[usize]) {
+        let line = &mut self.all[position];
+        line.suspect(suspicion);
+        line.remarks.push(remark);
+        line.evidence.extend(evidence);
+    }
+
+    /// Finds the write that a stale read has not seen.
+    fn find_missed_write(&mut self, position: usize) {
+        let read = &self.all[position];
+        if let (Some(Suspicion::StaleRead), Some(index)) = (read.suspicion, read.index) {
+            let write = self
+                .effects_after(index)
+                .find(|write| overlap(&self.all[*write].changed, &read.keys));
+            self.all[position].evidence.extend(write);
+        }
+    }
+
+    /// Finds another write between a task's read of a key and its unconditional write.
+    fn find_interleaving(&mut self, position: usize) -> Option<()> {
+        let write = &self.all[position];
+        if CONDITIONS.iter().any(|condition| write.text.contains(condition)) {
+            return None;
+        }
+
+        let previous = self.before(position).find(|other| {
+            self.all[*other].index.is_some() && overlap(&self.all[*other].keys, &write.changed)
+        })?;
+        let read = &self.all[previous];
+        let seen = read.index.filter(|_| matches!(read.kind, Kind::Query | Kind::LocalRead))?;
+        let between =
+            self.effects_after(seen).take_while(|other| self.all[*other].index < write.index);
+        let other = between
+            .filter(|other| overlap(&self.all[*other].changed, &write.changed))
+            .filter(|other| overlap(&self.all[*other].changed, &read.keys))
+            .last()?;
+
+        let remark = format!(
+            "its read of {} has not seen the write by {} of {}",
+            seconds(read.at),
+            self.all[other].actor_name(),
+            seconds(self.all[other].at)
+        );
+        let mut evidence = vec![previous, other];
+        evidence.extend(self.before(other).take(1));
+        self.mark(position, Suspicion::Interleaved, remark, &evidence);
+        Some(())
+    }
+
+    /// Finds a call that was executed with an unknown outcome, and then executed again.
+    fn find_repetition(&mut self, position: usize) {
+        let first = &self.all[position];
+        if first.suspicion != Some(Suspicion::Unknown) || !first.is_write() {
+            return;
+        }
+        if let Some(second) = self.equal_write(first, self.after(position)) {
+            let remark = format!("the call of {} is executed a second time", seconds(first.at));
+            self.mark(second, Suspicion::Repeated, remark, &[position]);
+        }
+    }
+
+    /// Finds the same call as `first`, if to repeat it changes the data again.
+    fn equal_write(&self, first: &Line, mut others: impl Iterator<Item = usize>) -> Option<usize> {
+        let accumulates = ACCUMULATING.iter().any(|method| first.text.contains(method));
+        let is_equal =
+            |other: &usize| self.all[*other].is_write() && self.all[*other].text == first.text;
+        others.find(is_equal).filter(|_| accumulates && first.is_write())
+    }
+
+    /// Finds a piece of work that ends with its process, after a write.
+    fn find_half_done(&mut self, position: usize) {
+        let line = &self.all[position];
+        if line.kind != Kind::Killed && line.suspicion != Some(Suspicion::Interrupted) {
+            return;
+        }
+
+        let write = self.before(position).take(3).find(|other| self.all[*other].is_write());
+        if write.is_some() || line.is_write() {
+            self.all[position].suspect(Suspicion::HalfDone);
+            self.all[position].evidence.extend(write);
+        }
+    }
+
+    /// Finds what tasks do with a guard whose lock they have lost, and waits that never end.
+    fn follow_locks(&mut self) {
+        let mut guards = BTreeMap::<Option<TaskId>, Vec<usize>>::new();
+        for position in 0..self.all.len() {
+            let line = &self.all[position];
+            let own = guards.entry(line.stamp.task).or_default();
+            if let Kind::Locked(_) = line.kind {
+                own.push(position);
+                self.explain_loss(position);
+                continue;
+            }
+
+            for &guard in &*own {
+                self.find_use_after_loss(position, guard);
+            }
+            if self.all[position].kind == Kind::Unlocked {
+                own.retain(|guard| self.all[*guard].keys != self.all[position].keys);
+            }
+        }
+
+        for position in 0..self.all.len() {
+            let line = &self.all[position];
+            if line.kind != Kind::Blocked {
+                continue;
+            }
+            let own = &guards[&line.stamp.task];
+            let holder = self.all.iter().rposition(|other| {
+                matches!(other.kind, Kind::Locked(None)) && other.keys == line.keys
+            });
+            let is_blocked =
+                |holder: usize| self.after(holder).any(|next| self.all[next].kind == Kind::Blocked);
+            let is_cycle = !own.is_empty() && holder.is_some_and(is_blocked);
+
+            let line = &mut self.all[position];
+            line.suspect(if is_cycle { Suspicion::Deadlock } else { Suspicion::Warning });
+            line.evidence.extend(own.iter().copied().chain(holder));
+        }
+    }
+
+    /// Returns the position of the line in which the group takes the lock from a guard.
+    fn loss_of(&self, guard: usize) -> Option<usize> {
+        let Kind::Locked(Some(end)) = self.all[guard].kind else { return None };
+        self.effects
+            .get(&end)?
+            .iter()
+            .copied()
+            .find(|other| self.all[*other].keys == self.all[guard].keys)
+    }
+
+    /// Links the loss of a lock to its former and its next holder.
+    fn explain_loss(&mut self, guard: usize) {
+        let Some(loss) = self.loss_of(guard) else { return };
+        let next_holder = (loss..self.all.len()).find(|other| {
+            matches!(self.all[*other].kind, Kind::Locked(_))
+                && self.all[*other].keys == self.all[guard].keys
+        });
+        self.all[loss].evidence.push(guard);
+        self.all[loss].evidence.extend(next_holder);
+    }
+
+    fn find_use_after_loss(&mut self, position: usize, guard: usize) {
+        let line = &self.all[position];
+        if let Some(loss) = self.loss_of(guard)
+            && line.is_write()
+            && line.index > self.all[loss].index
+        {
+            let lock = &self.all[guard].keys[0].collection;
+            let remark = format!(
+                "executed without the lock {lock}, which it lost at {}",
+                seconds(self.all[loss].at)
+            );
+            self.mark(position, Suspicion::WithoutLock, remark, &[loss]);
+        }
+    }
+
+    /// Finds jobs that begin again, and the writes that they repeat.
+    fn follow_jobs(&mut self) {
+        let mut attempts = BTreeMap::<Key, Vec<usize>>::new();
+        for position in 0..self.all.len() {
+            if self.all[position].kind != Kind::Attempt {
+                continue;
+            }
+            let earlier = attempts.entry(self.all[position].keys[0].clone()).or_default();
+            if let Some(&last) = earlier.last() {
+                let job = &self.all[position].keys[..1];
+                let mut evidence = vec![last];
+                evidence.extend(self.after(last).take(3));
+                evidence.extend((last..position).rfind(|other| self.all[*other].changed == job));
+                self.all[position].suspect(Suspicion::SecondAttempt);
+                self.all[position].evidence = evidence;
+            }
+
+            for write in Vec::from_iter(self.after(position)) {
+                let before = earlier.iter().rev().flat_map(|attempt| self.after(*attempt));
+                if let Some(first) = self.equal_write(&self.all[write], before) {
+                    let time = seconds(self.all[first].at);
+                    let remark =
+                        format!("an earlier attempt at this job has done the same at {time}");
+                    self.mark(write, Suspicion::Repeated, remark, &[first, position]);
+                }
+            }
+            earlier.push(position);
+        }
+    }
+
+    /// Finds the changes and the published events that the reader of a stream has not received.
+    fn follow_streams(&mut self) {
+        let mut gaps = BTreeMap::<Reader, Vec<usize>>::new();
+        let mut received = BTreeSet::new();
+        for (position, line) in self.all.iter().enumerate() {
+            let Some(key) = line.keys.last() else { continue };
+            if line.kind == Kind::Gap {
+                gaps.entry(Reader::of(line, key)).or_default().push(position);
+            } else if line.kind == Kind::Item {
+                received.insert((Reader::of(line, key), line.index, key.clone()));
+            }
+        }
+
+        let end = self.all.last().map_or(Duration::ZERO, |line| line.at);
+        for position in 0..self.all.len() {
+            let line = &self.all[position];
+            let is_event = line.kind == Kind::Query
+                && PUBLISHING.iter().any(|method| line.text.contains(method));
+            let keys = if is_event { &line.keys } else { &line.changed };
+
+            let mut names = Vec::new();
+            let mut evidence = Vec::new();
+            for (reader, gaps) in &gaps {
+                let Some(key) = keys.iter().rfind(|key| key.collection == reader.collection) else {
+                    continue;
+                };
+                let gap = gaps.iter().copied().find(|gap| *gap > position);
+                // Without a gap, a change is still on its way, or outside of the stream's prefix.
+                let is_due = if is_event {
+                    line.at + DELIVERY_TIME < end
+                } else {
+                    gap.is_some_and(|gap| !self.catches_up(gap))
+                };
+                let item = (reader.clone(), line.index.filter(|_| !is_event), key.clone());
+                if is_due && !received.contains(&item) && !line.text.contains("subscri") {
+                    names.push(reader.actor.as_str());
+                    evidence.extend(gap);
+                }
+            }
+
+            if !names.is_empty() {
+                let remark = format!("no stream of {} returns this", names.join(" or "));
+                self.mark(position, Suspicion::Missed, remark, &evidence);
+            }
+        }
+    }
+
+    /// Returns whether a task reads the collection after a gap in its stream.
+    fn catches_up(&self, gap: usize) -> bool {
+        self.after(gap).take(3).any(|next| {
+            self.all[next].kind == Kind::LocalRead
+                && overlap(&self.all[next].keys, &self.all[gap].keys)
+        })
+    }
+
+    /// Folds the lines of a loop that changes nothing into those of its first pass.
+    fn fold(&mut self) {
+        for work in self.works.values() {
+            let mut recent: Vec<usize> = Vec::new();
+            for &position in work {
+                let line = &self.all[position];
+                let equal = recent.iter().rev().take(LONGEST_LOOP).copied().find(|other| {
+                    let other = &self.all[*other];
+                    other.text == line.text
+                        && other.result == line.result
+                        && other.remarks == line.remarks
+                });
+
+                if line.is_write() || matches!(line.kind, Kind::Locked(_) | Kind::Item) {
+                    recent.clear();
+                } else if let Some(first) = equal {
+                    let at = line.at;
+                    self.all[first].repeats.push(at);
+                    self.all[position].folded_into = Some(first);
+                } else {
+                    // A value that returns after another one is no repetition.
+                    recent.retain(|other| self.all[*other].text != line.text);
+                    recent.push(position);
+                }
+            }
+        }
+    }
+}
+
+/// A machine that has had a stream of a collection.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Reader {
+    actor: String,
+    collection: String,
+}
+
+impl Reader {
+    fn of(line: &Line, key: &Key) -> Self {
+        Self { actor: line.actor_name().to_owned(), collection: key.collection.clone() }
+    }
+}
+
+/// Parts of the calls that check the stored value themselves.
+const CONDITIONS: [&str; 7] =
+    ["_if(", "_if_by(", ".insert", "_within(", ".has(", ".lacks(", ".pop"];
+/// Parts of the calls that are not idempotent.
+const ACCUMULATING: [&str; 4] = [".add", ".push", ".pop", ".open("];
+const PUBLISHING: [&str; 2] = [".publish(", ".notify("];
+
+/// The most lines of a piece of work that are searched in each direction.
+const REACH: usize = 40;
+const LONGEST_LOOP: usize = 4;
+const DELIVERY_TIME: Duration = Duration::from_secs(1);

@@ -1,0 +1,192 @@
+//! What the tasks of an application have done, as data.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use hamok::describe::LocalRead;
+use hamok::{Index, JobId};
+use hamok_app::observation::{Activity, Progress};
+
+use crate::recording::Place;
+
+/// A run that is not recorded only keeps the activities that have not ended, to report what its tasks wait for.
+#[derive(Default)]
+pub(crate) struct Trail {
+    pub(super) is_recorded: bool,
+    /// The time of the world in nanoseconds.
+    pub(super) time: Arc<AtomicU64>,
+    pub(super) tasks: Vec<Task>,
+    pub(super) acts: BTreeMap<u64, Act>,
+    pub(super) reads: Vec<Read>,
+    pub(super) notes: Vec<Note>,
+    pub(super) last_polled: Option<TaskId>,
+    /// That of the last event.
+    pub(super) now: Stamp,
+}
+
+/// A server or a client.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Actor {
+    pub(crate) name: String,
+    pub(crate) lane: Place,
+}
+
+/// The position of a task among all tasks of the run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TaskId(pub(super) usize);
+
+pub(super) struct Task {
+    pub(super) actor: Actor,
+    pub(super) name: String,
+    /// See [`Stamp::work`].
+    pub(super) work: u64,
+    /// The streams that had no item in its last poll.
+    pub(super) awaited_streams: Vec<u64>,
+    /// The end of its process.
+    pub(super) killed: Option<Stamp>,
+}
+
+/// When and where something has happened.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Stamp {
+    pub(super) at: Duration,
+    /// Counts the events of the run.
+    pub(super) order: u64,
+    pub(super) task: Option<TaskId>,
+    /// Identifies a *piece of work*: a round, an attempt at a job, or what else a task does between those.
+    pub(super) work: u64,
+}
+
+/// An activity with its progress so far.
+pub(super) struct Act {
+    pub(super) activity: Activity,
+    pub(super) begun: Stamp,
+    pub(super) steps: Vec<(Stamp, Progress)>,
+    pub(super) ended: Option<Stamp>,
+}
+
+pub(super) struct Read {
+    pub(super) stamp: Stamp,
+    pub(super) applied: Index,
+    pub(super) seen: LocalRead,
+}
+
+pub(super) struct Note {
+    pub(super) stamp: Stamp,
+    pub(super) actor: Option<Actor>,
+    pub(super) kind: Mention,
+    pub(super) text: String,
+}
+
+/// The kind of a line that the simulator or the application writes itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mention {
+    Phase,
+    Fault,
+    /// A process or its function starts or ends.
+    Start,
+    /// A round of `repeat` begins.
+    Round,
+    Note,
+    /// A warning or an error in the log of the application.
+    Warning,
+}
+
+/// The name of the task for each attempt at the final check.
+pub(crate) const FINAL_CHECK: &str = "final check";
+/// Limits the memory of a program that reads or logs in a busy loop.
+pub(super) const MOST_EVENTS: usize = 100_000;
+
+impl Trail {
+    pub(crate) fn add_task(&mut self, actor: Actor, name: &str) -> TaskId {
+        let work = self.stamp().order;
+        let name = name.to_owned();
+        self.tasks.push(Task { actor, name, work, awaited_streams: Vec::new(), killed: None });
+        TaskId(self.tasks.len() - 1)
+    }
+
+    pub(crate) fn note(&mut self, actor: Option<Actor>, kind: Mention, text: &str) {
+        if kind == Mention::Round {
+            self.next_work();
+        }
+        if self.is_recorded && self.notes.len() < MOST_EVENTS {
+            let stamp = self.stamp();
+            self.notes.push(Note { stamp, actor, kind, text: text.to_owned() });
+        }
+    }
+
+    /// Lets the current task begin another piece of work.
+    pub(crate) fn next_work(&mut self) {
+        if let Some(task) = self.now.task {
+            self.tasks[task.0].work = self.stamp().order;
+        }
+    }
+
+    /// Records that the tasks of a process will not run again.
+    pub(crate) fn end_process(&mut self, actor: &Actor) {
+        let stamp = self.stamp();
+        for (number, task) in self.tasks.iter_mut().enumerate() {
+            if task.actor == *actor && task.killed.is_none() {
+                task.killed = Some(Stamp { task: Some(TaskId(number)), work: task.work, ..stamp });
+            }
+        }
+    }
+
+    pub(super) fn begin(&mut self, activity: Activity) -> u64 {
+        let begun = self.stamp();
+        self.acts.insert(begun.order, Act { activity, begun, steps: Vec::new(), ended: None });
+        begun.order
+    }
+
+    pub(super) fn progress(&mut self, number: u64, progress: Progress) {
+        if matches!(progress, Progress::Attempt(..)) {
+            self.next_work();
+        }
+        let stamp = self.stamp();
+        let Some(act) = self.acts.get_mut(&number) else { return };
+
+        match (progress, &act.activity) {
+            (Progress::Ended, Activity::Sleep(_)) => _ = self.acts.remove(&number),
+            (Progress::Ended, _) if !self.is_recorded => _ = self.acts.remove(&number),
+            (Progress::Ended, _) => act.ended = Some(stamp),
+            (Progress::Pending, _) => {
+                let task = stamp.task.expect("only tasks are observed");
+                self.tasks[task.0].awaited_streams.push(number);
+            }
+            (Progress::Lost, _) if act.is_lost() => {}
+            (_, Activity::Stream(_)) if !self.is_recorded => {}
+            (progress, _) => act.steps.push((stamp, progress)),
+        }
+    }
+
+    pub(super) fn stamp(&mut self) -> Stamp {
+        self.now.at = Duration::from_micros(self.time.load(Ordering::Relaxed) / 1_000);
+        self.now.order += 1;
+        self.now.work = self.now.task.map_or(0, |task| self.tasks[task.0].work);
+        self.now
+    }
+
+    pub(super) fn task_of(&self, act: &Act) -> &Task {
+        &self.tasks[act.begun.task.expect("only tasks are observed").0]
+    }
+}
+
+impl Act {
+    /// Returns the request by which a guard has got its lock.
+    pub(super) fn lock_request(&self) -> Option<Index> {
+        let (_, Progress::Locked(request)) = self.steps.first()? else { return None };
+        Some(*request)
+    }
+
+    /// Returns the job that a worker has begun.
+    pub(super) fn job(&self) -> Option<JobId> {
+        let (_, Progress::Attempt(job, _)) = self.steps.first()? else { return None };
+        Some(*job)
+    }
+
+    pub(super) fn is_lost(&self) -> bool {
+        matches!(self.steps.last(), Some((_, Progress::Lost)))
+    }
+}

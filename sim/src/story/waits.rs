@@ -1,0 +1,88 @@
+//! What a task waits for. The text is the same whether the run is recorded or not.
+
+use hamok::describe::Catalog;
+use hamok_app::observation::Activity;
+
+use super::line::{CALL_WIDTH, clipped};
+use super::trail::{Act, TaskId, Trail};
+
+impl Trail {
+    /// Returns what a task holds and awaits, such as "holds the lock a, and waits for a job of mails".
+    pub(crate) fn state_of(&self, task: TaskId) -> String {
+        let mut held = Vec::new();
+        let mut awaited = Vec::new();
+        for (number, act) in self.acts.iter().filter(|(_, act)| act.ended.is_none()) {
+            let is_own = if let Activity::Stream(_) = act.activity {
+                self.tasks[task.0].awaited_streams.contains(number)
+            } else {
+                act.begun.task == Some(task)
+            };
+            if is_own {
+                match holding(act) {
+                    Some(text) => held.push(text),
+                    None => awaited.push(self.awaited(act)),
+                }
+            }
+        }
+
+        awaited.dedup();
+        if awaited.len() > MOST_WAITS {
+            let further = awaited.split_off(MOST_WAITS).len();
+            awaited.push(format!("{further} more"));
+        }
+        if awaited.is_empty() {
+            awaited.push("something outside of hamok, such as a task or a channel".to_owned());
+        }
+        held.push(format!("waits for {}", awaited.join(", and for ")));
+        held.join(", and ")
+    }
+
+    /// Returns the guards of a lock that running tasks have.
+    pub(super) fn guards_of(&self, lock: &str) -> impl Iterator<Item = &Act> {
+        self.acts.values().filter(move |act| {
+            matches!(&act.activity, Activity::Lock(name, _) if name == lock)
+                && act.lock_request().is_some()
+                && act.ended.is_none()
+                && !act.is_lost()
+                && self.task_of(act).killed.is_none()
+        })
+    }
+
+    pub(super) fn awaited(&self, act: &Act) -> String {
+        match &act.activity {
+            Activity::Call(call) => {
+                let mut catalog = Catalog::default();
+                catalog.add_call(call);
+                clipped(&catalog.call(call, None).text, CALL_WIDTH)
+            }
+            Activity::Lock(name, _) => {
+                let mut text = format!("the lock {name}");
+                for guard in self.guards_of(name) {
+                    let holder = self.task_of(guard);
+                    text += &format!(" (held by {}, task {:?})", holder.actor.name, holder.name);
+                }
+                text
+            }
+            Activity::Job(name) => match act.job() {
+                Some(job) => format!("the group to end {job} of {name}"),
+                None => format!("a job of {name}"),
+            },
+            Activity::Stream(Some(name)) => format!("the stream of {name}"),
+            Activity::Stream(None) => "an event of the group".to_owned(),
+            Activity::Ready => "ready()".to_owned(),
+            Activity::Sleep(time) => format!("sleep({time:?})"),
+            Activity::Read(_) => "a local read".to_owned(),
+        }
+    }
+}
+
+fn holding(act: &Act) -> Option<String> {
+    match (&act.activity, act.steps.len()) {
+        (Activity::Lock(name, _), 1) => Some(format!("holds the lock {name}")),
+        (Activity::Lock(name, _), 2..) => Some(format!("has lost the lock {name}")),
+        (Activity::Job(name), 1) => Some(format!("executes {} of {name}", act.job()?)),
+        _ => None,
+    }
+}
+
+const MOST_WAITS: usize = 3;

@@ -1,0 +1,181 @@
+//! Ten services with one ordinary bug each. All make other calls, too, which a report must leave out.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use hamok::clients::Rights;
+use hamok::{Failure, Jobs, Lock, Map, MapEvent};
+use hamok_sim::{Application, Process, ensure};
+use serde::{Deserialize, Serialize};
+
+const POINTS: Map<u64, i64> = Map::new("points");
+const VISITS: Map<u64, i64> = Map::new("visits");
+const ORDERS: Map<u64, Order> = Map::new("orders");
+const INVOICES: Map<u64, u32> = Map::new("invoices");
+const BONUSES: Jobs<u64> = Jobs::new("bonuses");
+const LOCKS: [Lock<()>; 2] = [Lock::new("stock"), Lock::new("till")];
+
+#[derive(Serialize, Deserialize)]
+struct Order {
+    item: String,
+    price: u32,
+}
+
+pub(super) fn lost_update() -> Application {
+    service(async |node, _| {
+        let customer = node.random(0..2);
+        let points = node.retry(POINTS.read(customer)).await?;
+        node.sleep(Duration::from_millis(20)).await;
+        let replaced = node.retry(POINTS.set(customer, points.unwrap_or(0) + 10)).await?;
+        if replaced != points {
+            node.retry(INVOICES.set(customer, 0)).await?;
+        }
+        Ok(())
+    })
+    .finally(async |node| {
+        node.call(POINTS.read_all([0, 1])).await?;
+        ensure!(node.call(INVOICES.read_len()).await? == 0, "points are missing");
+        Ok(())
+    })
+}
+
+pub(super) fn repeated_add() -> Application {
+    with_check_of_points(service(async |node, customer| {
+        while let Err(failure) = node.call(POINTS.add(customer, 1234)).await {
+            tracing::warn!(customer, "once more");
+            node.sleep(Duration::from_millis(200)).await;
+            if !matches!(failure, Failure::Unknown(_)) {
+                break;
+            }
+        }
+        Ok(())
+    }))
+}
+
+pub(super) fn repeated_job() -> Application {
+    with_check_of_points(Application::new(async |node| {
+        node.spawn("worker", async |node| {
+            let pay = async |customer| {
+                node.retry(POINTS.add(customer, 1234)).await?;
+                node.sleep(Duration::from_millis(100)).await;
+                Ok::<(), Failure>(())
+            };
+            node.work(&BONUSES, |job| pay(job.value)).await
+        });
+        serve(&node, &async |node, customer| node.retry(BONUSES.push(customer)).await.map(drop))
+            .await;
+    }))
+}
+
+pub(super) fn lost_lock() -> Application {
+    service(async |node, _| {
+        let guard = node.lock(&LOCKS[0], ()).await?;
+        let number = node.retry(POINTS.read(0)).await?.unwrap_or(0) + 1;
+        node.sleep(Duration::from_millis(50)).await;
+        let replaced = node.retry(POINTS.set(0, number)).await?;
+        assert!(replaced < Some(number), "a ticket was sold twice");
+        guard.release().await
+    })
+}
+
+pub(super) fn stale_read() -> Application {
+    let confirmed = Cell::new(None);
+    service(async move |node, number| {
+        if let Some(last) = confirmed.get() {
+            let found = node.read(|view| view.map(&ORDERS).contains_key(last));
+            assert_eq!(found, Ok(true), "order {last} is missing");
+        }
+        node.retry(ORDERS.set(number, tea())).await?;
+        confirmed.set(Some(number));
+        Ok(())
+    })
+}
+
+pub(super) fn two_writes() -> Application {
+    with_check_of_invoices(service(async |node, number| {
+        node.retry(ORDERS.set(number, tea())).await?;
+        node.retry(INVOICES.set(number, 3)).await.map(drop)
+    }))
+}
+
+pub(super) fn missed_event() -> Application {
+    with_check_of_invoices(Application::new(async |node| {
+        if node.number() > 0 {
+            return serve(&node, &order).await;
+        }
+        let mut changes = node.changes(&ORDERS);
+        while let Some(change) = changes.next().await {
+            if let Ok(MapEvent::Insert { key, value }) = change {
+                _ = node.retry(INVOICES.set(key, value.price)).await;
+            }
+        }
+    }))
+}
+
+pub(super) fn opposite_locks() -> Application {
+    service(async |node, _| {
+        let first = node.number() % 2;
+        let _first = node.lock(&LOCKS[first], ()).await?;
+        node.sleep(Duration::from_millis(50)).await;
+        node.lock(&LOCKS[1 - first], ()).await.map(drop)
+    })
+}
+
+pub(super) fn missing_right() -> Application {
+    service(async |_, _| Ok(()))
+        .clients(1, async |client| _ = order(&client, 7).await)
+        .rights(|_| Rights::user("ada").read(&ORDERS))
+        .finally(async |node| {
+            ensure!(node.call(ORDERS.read_len()).await? > 0, "nothing was sold");
+            Ok(())
+        })
+}
+
+pub(super) fn incompatible_upgrade() -> Application {
+    const PRICES: Map<u64, u32> = Map::new("orders");
+    service(order).upgrade(async |node| _ = node.retry(PRICES.set(0, 3)).await).finally(
+        async |node| {
+            ensure!(node.call(ORDERS.read(0)).await?.is_some(), "nothing was sold");
+            Ok(())
+        },
+    )
+}
+
+fn service(work: impl AsyncFn(&Process, u64) -> Result<(), Failure> + 'static) -> Application {
+    Application::new(async move |node| serve(&node, &work).await)
+}
+
+async fn serve(node: &Process, work: &impl AsyncFn(&Process, u64) -> Result<(), Failure>) {
+    node.repeat(async |round| {
+        _ = work(node, round).await;
+        _ = node.call(VISITS.add(node.random(0..50), 1)).await;
+    })
+    .await;
+}
+
+async fn order(node: &Process, number: u64) -> Result<(), Failure> {
+    node.retry(ORDERS.set(number, tea())).await.map(drop)
+}
+
+fn tea() -> Order {
+    Order { item: "tea".to_owned(), price: 3 }
+}
+
+fn with_check_of_points(application: Application) -> Application {
+    application.finally(async |node| {
+        for entry in node.read(|view| Vec::from_iter(view.map(&POINTS).iter())) {
+            let (customer, points) = entry?;
+            ensure!(points == 1234, "customer {customer} has {points} points");
+        }
+        Ok(())
+    })
+}
+
+fn with_check_of_invoices(application: Application) -> Application {
+    application.finally(async |node| {
+        let orders = node.read(|view| view.map(&ORDERS).len());
+        let invoices = node.read(|view| view.map(&INVOICES).len());
+        ensure!(orders == invoices, "an invoice is missing");
+        Ok(())
+    })
+}

@@ -1,0 +1,114 @@
+//! The story in the report of an application.
+
+mod bugs;
+mod values;
+
+use std::time::Duration;
+
+use hamok_sim::reports::Picture;
+use hamok_sim::{Application, Report, Simulation};
+
+fn transcript(report: &Report) -> String {
+    Picture { report, command: "" }.to_string()
+}
+
+/// Checks the first screen of the first failure. The run is not made smaller, so it has all its calls and faults.
+#[track_caller]
+fn assert_explains(application: fn() -> Application, cause: &str, others: &[&str]) {
+    let run =
+        |simulation: Simulation| simulation.test(application().time_limit(Duration::from_secs(40)));
+    let failed = (0..100).map(|seed| run(Simulation::new(seed))).find(|report| !report.passed());
+    let failed = failed.expect("a seed finds the bug");
+
+    let recorded = run(Simulation::new(failed.seed).record_steps());
+    assert_eq!(recorded.trace_hash, failed.trace_hash);
+    assert_eq!(recorded.verdict, failed.verdict);
+
+    let text = transcript(&recorded);
+    let (screen, _) = text.split_once("WHOLE STORY").expect("it has a story");
+    println!("seed {}: {screen}", failed.seed);
+    assert!(screen.lines().count() <= 45);
+    assert!(screen.lines().any(|line| line.starts_with('*') && line.contains(cause)), "{cause}");
+    for other in others {
+        assert!(screen.contains(other), "{other}");
+    }
+}
+
+#[test]
+fn a_lost_update_shows_the_write_that_was_not_seen() {
+    assert_explains(bugs::lost_update, "points.set(", &["points.read(", "has not seen the write"]);
+}
+
+#[test]
+fn a_repeated_call_shows_that_the_first_was_executed() {
+    let others = [
+        ", 1234) → 2468",
+        "in fact executed",
+        "a second time",
+        "WARN once more customer=",
+        "FAULT",
+    ];
+    assert_explains(bugs::repeated_add, ", 1234) → unknown", &others);
+}
+
+#[test]
+fn a_repeated_job_shows_both_attempts() {
+    assert_explains(
+        bugs::repeated_job,
+        "→ 2468",
+        &["of bonuses, attempt 1", "an earlier attempt", "FAULT"],
+    );
+}
+
+#[test]
+fn a_write_after_the_loss_of_a_lock_is_marked() {
+    assert_explains(
+        bugs::lost_lock,
+        "takes the lock stock",
+        &["executed without the lock stock", "FAULT"],
+    );
+}
+
+#[test]
+fn a_stale_read_shows_what_it_has_missed() {
+    assert_explains(
+        bugs::stale_read,
+        "locally → None",
+        &["stale: it misses orders[", r#"{item: "tea", price: 3}"#],
+    );
+}
+
+#[test]
+fn a_crash_between_two_writes_shows_the_first() {
+    assert_explains(bugs::two_writes, ".set(", &["orders.set(", "FAULT"]);
+}
+
+#[test]
+fn a_missed_change_names_the_reader() {
+    assert_explains(
+        bugs::missed_event,
+        "orders.set(",
+        &["no stream of server 0", "opens a stream of orders"],
+    );
+}
+
+#[test]
+fn a_deadlock_shows_who_holds_each_lock() {
+    let waits = [
+        "holds the lock stock, and waits for the lock till (held by server",
+        "holds the lock till, and waits for the lock stock (held by server",
+    ];
+    assert_explains(bugs::opposite_locks, "waits until the end", &waits);
+}
+
+#[test]
+fn a_denied_call_is_marked() {
+    assert_explains(bugs::missing_right, "no right to this call", &["client 0", "orders.set(7, "]);
+}
+
+#[test]
+fn an_incompatible_upgrade_shows_both_types() {
+    let others =
+        ["contains u64 => {item: String, price: u32}", "expects u64 => u32", "second release"];
+    assert_explains(bugs::incompatible_upgrade, "orders.set(0, 3) → refused", &others);
+}
