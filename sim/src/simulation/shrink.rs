@@ -79,6 +79,7 @@ pub(crate) fn shrink_test(
     limits: SearchLimits,
 ) -> Option<Shrunk> {
     let mut search = Search::new(report, run, limits)?;
+    search.remove_most_events();
     search.shrink();
 
     // After a change of the application, a replay must not pass only because it ends early.
@@ -103,6 +104,7 @@ struct Search<'a> {
     /// Whether a run with this failure may end at its maximum number of steps.
     may_be_cut: bool,
     keeps_nodes: bool,
+    keeps_operations: bool,
     /// The smallest failing run so far.
     best: Report,
     /// The number of steps that may still be simulated.
@@ -141,6 +143,7 @@ impl<'a> Search<'a> {
             failure,
             may_be_cut,
             keeps_nodes,
+            keeps_operations: false,
             best: report.clone(),
             steps,
             rejected: BTreeSet::new(),
@@ -154,6 +157,62 @@ impl<'a> Search<'a> {
             before: RunSize::of(original),
             after,
             is_minimal: self.steps > 0,
+        }
+    }
+
+    /// Takes the largest gains first. The bug of an application rarely depends on a setting, or on more than a few
+    /// faults, and each attempt with another setting costs a whole run.
+    fn remove_most_events(&mut self) {
+        self.limit_steps();
+        self.keeps_operations = self.requires_load();
+        let empty = Schedule { events: Some(Vec::new()), ..Schedule::of(&self.best) };
+        if !self.keeps_operations && self.try_run(empty) {
+            return;
+        }
+
+        if self.best.plan.servers.is_none() {
+            self.remove_frequent_faults();
+        }
+        self.thin_out_events(false);
+    }
+
+    /// Returns whether the final check also fails for lack of operations, which would be another failure.
+    fn requires_load(&mut self) -> bool {
+        let mut operations = self.best.events.clone();
+        operations.retain(RandomEvent::is_operation);
+        if self.failure.invariant.code != UNFINISHED || operations.is_empty() {
+            return false;
+        }
+
+        let idle = self.execute(&Schedule { events: Some(Vec::new()), ..Schedule::of(&self.best) });
+        if Failure::of(&idle).as_ref() != Some(&self.failure) {
+            return false;
+        }
+        let needs_faults =
+            !self.try_run(Schedule { events: Some(operations), ..Schedule::of(&self.best) });
+        needs_faults || first_line(&idle) != first_line(&self.best)
+    }
+
+    /// Switches off the faults that occur often, such as those of single messages. That changes the time of everything
+    /// else, so the failure needs several seeds to occur again.
+    fn remove_frequent_faults(&mut self) {
+        let mut schedule = Schedule { events: None, ..Schedule::of(&self.best) };
+        for (fault, rate) in &mut schedule.plan.faults {
+            let events = self.best.events.iter().filter(|event| event.stream == fault.stream());
+            if events.count() >= FREQUENT {
+                *rate = 0;
+            }
+        }
+        if schedule.plan == self.best.plan {
+            return;
+        }
+
+        let reserve = self.steps / 2;
+        for number in 0..SEEDS_WITHOUT_FREQUENT {
+            let seed = schedule.seed.wrapping_add(number);
+            if self.steps < reserve || self.try_run(Schedule { seed, ..schedule.clone() }) {
+                return;
+            }
         }
     }
 
@@ -208,16 +267,12 @@ impl<'a> Search<'a> {
     fn remove_events(&mut self, is_same: Relation, other_seeds: bool) {
         let mut groups: Vec<RandomEvent> = Vec::new();
         for event in &self.best.events {
-            if !groups.iter().any(|other| is_same(other, event)) {
+            let is_kept = self.keeps_operations && event.is_operation();
+            if !is_kept && !groups.iter().any(|other| is_same(other, event)) {
                 groups.push(*event);
             }
         }
-        let removal = |first: RandomEvent| -> Removal {
-            Box::new(move |run| {
-                let events = run.events.iter_mut();
-                events.for_each(|it| it.retain(|event| !is_same(&first, event)));
-            })
-        };
+        let removal = |first| without_events(move |event| is_same(&first, event));
         self.remove(&groups.into_iter().map(removal).collect::<Vec<Removal>>(), other_seeds);
     }
 
@@ -250,8 +305,7 @@ impl<'a> Search<'a> {
         if self.steps == 0 || is_forbidden || self.rejected.contains(&hash) {
             return false;
         }
-        let report = (self.run)(schedule.simulation());
-        self.steps = self.steps.saturating_sub(report.ended.step + STEPS_OF_START);
+        let report = self.execute(&schedule);
         let is_kept = Failure::of(&report).as_ref() == Some(&self.failure)
             && report.events.len() <= self.most_events(&report.plan)
             && (self.may_be_cut || !has_reached_limit(&report));
@@ -262,6 +316,12 @@ impl<'a> Search<'a> {
             self.rejected.insert(hash);
         }
         is_kept
+    }
+
+    fn execute(&mut self, schedule: &Schedule) -> Report {
+        let report = (self.run)(schedule.simulation());
+        self.steps = self.steps.saturating_sub(report.ended.step + STEPS_OF_START);
+        report
     }
 
     /// Returns the maximum number of events in a run with this plan. A smaller group makes up for
@@ -287,9 +347,21 @@ fn has_reached_limit(report: &Report) -> bool {
     report.plan.steps.is_some_and(|limit| report.ended.step >= limit)
 }
 
+fn first_line(report: &Report) -> Option<&str> {
+    report.verdict.violation()?.text.lines().next()
+}
+
+fn without_events(is_removed: impl Fn(&RandomEvent) -> bool + 'static) -> Removal {
+    Box::new(move |run| {
+        if let Some(events) = &mut run.events {
+            events.retain(|event| !is_removed(event));
+        }
+    })
+}
+
 /// Returns what can be simpler in a plan, and the faults that can be removed from it.
 fn settings(plan: &Plan) -> Vec<Removal> {
-    // A test may rely on its number of servers.
+    // A test may rely on its number of servers, and on its duration.
     if plan.scenario() == Some(servers::Scenario::Application) {
         return Vec::new();
     }
@@ -317,10 +389,16 @@ fn simpler_deployment(simplify: fn(&mut servers::Plan)) -> Removal {
 impl Failure {
     fn of(report: &Report) -> Option<Self> {
         let Violation { invariant, text, .. } = report.verdict.violation()?;
+        // The errors of final checks have no line of code, so all their words count.
+        let (text, count) = match invariant.code {
+            UNFINISHED => (first_line(report).unwrap_or_default(), usize::MAX),
+            _ => (text.as_str(), FIRST_WORDS),
+        };
+
         let words = text.split_whitespace().map(|word| word.trim_end_matches([',', ';', ':']));
         let is_stable =
             |word: &&str| word.chars().all(char::is_alphabetic) || word.contains(".rs:");
-        let words = words.filter(is_stable).take(FIRST_WORDS);
+        let words = words.filter(is_stable).take(count);
         Some(Self { invariant: *invariant, words: words.map(str::to_owned).collect() })
     }
 }
@@ -358,6 +436,12 @@ impl fmt::Display for Shrunk {
 
 /// The number of words by which failures of one invariant are distinguished.
 const FIRST_WORDS: usize = 4;
+/// The code of the rule that an application finishes its work.
+const UNFINISHED: &str = "AF";
+/// The number of seeds with which a run is tried without its frequent faults.
+const SEEDS_WITHOUT_FREQUENT: u64 = 24;
+/// A kind of fault is frequent if a run has so many of it.
+const FREQUENT: usize = 10;
 /// The number of seeds with which a run is tried in half of its steps.
 const SEEDS_TO_SHORTEN: u64 = 8;
 /// The number of steps in which several seeds are tried without a part.
