@@ -50,24 +50,31 @@ fn transcript(mut report: Report) -> String {
 }
 
 fn first_difference(one: &str, other: &str) -> String {
-    let mut one = one.lines().map(str::trim);
-    let mut other = other.lines().map(str::trim);
-    let mut place = "the start";
+    let mut one = one.lines().map(words);
+    let mut other = other.lines().map(words);
+    let mut place = "the start".to_owned();
 
     loop {
         match (one.next(), other.next()) {
             (None, None) => return "in data that the transcript does not show".to_owned(),
             (Some(left), Some(right)) if left == right => {
-                if left.starts_with("step ") {
+                // A line of the story has its own time. The parts of a step follow its heading.
+                if left.starts_with("step ") || !place.starts_with("step ") {
                     place = left;
                 }
             }
             (left, right) => {
-                let [left, right] = [left, right].map(|line| line.unwrap_or("(the end)"));
-                return format!("two runs are equal until {place}\none:   {left}\nother: {right}");
+                let [left, right] =
+                    [left, right].map(|line| line.unwrap_or("(the end)".to_owned()));
+                return format!("after: {place}\none:   {left}\nother: {right}");
             }
         }
     }
+}
+
+/// Removes the padding and the mark of a line, which depend on later lines.
+fn words(line: &str) -> String {
+    Vec::from_iter(line.split_whitespace().skip_while(|word| *word == "*")).join(" ")
 }
 
 /// If a run has two equally likely forms, so many runs show both in 99 % of all cases.

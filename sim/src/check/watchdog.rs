@@ -73,10 +73,11 @@ fn wait_until_stuck(
 
         let name = match code {
             Code::Workload => "the workload".to_owned(),
+            Code::Test => "a script or another function of the test".to_owned(),
             Code::Task(prefix, number) => format!("a task of {prefix}{number}"),
         };
         return Some(format!(
-            "{name} never lets time pass: it has been stuck at {at} for {} s of real time\n{}\n\
+            "{name} never lets time pass: it was called at {at}, and has been stuck for {} s of real time\n{}\n\
              If it needs more time, raise {STUCK_SECONDS}; 0 means no limit.\n\
              A stuck thread cannot be stopped, so all tests of this program end here.",
             limit.as_secs(),

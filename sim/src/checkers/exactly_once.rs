@@ -18,8 +18,8 @@ use crate::setup::SimTime;
 #[derive(Debug, Default)]
 pub(super) struct ExactlyOnce {
     changes: ReportedChanges,
-    /// The requests without a reply, with the time of the request, and whether it has a timeout.
-    pending: BTreeMap<NodeId, BTreeMap<RequestId, (SimTime, bool)>>,
+    /// The requests without a reply, with the time of the request, and its timeout unless that is the default.
+    pending: BTreeMap<NodeId, BTreeMap<RequestId, (SimTime, Option<Ticks>)>>,
 }
 
 impl ExactlyOnce {
@@ -31,16 +31,16 @@ impl ExactlyOnce {
         }
         let pending = self.pending.entry(step.node).or_default();
         for (id, request) in requests(step) {
-            let has_timeout = request.demand().timeout != Some(Ticks::FOREVER);
-            pending.entry(id).or_insert((step.moment.at, has_timeout));
+            pending.entry(id).or_insert((step.moment.at, request.demand().timeout));
         }
         for reply in replies(step) {
             if pending.remove(&reply.id()).is_none() {
                 return Err(format!("a reply without a pending request: {reply}"));
             }
             // A command without a timeout waits for all earlier ones, which a busy group answers slowly.
-            let later =
-                pending.range_mut(reply.id()..).filter(|(_, (_, has_timeout))| !has_timeout);
+            let later = pending
+                .range_mut(reply.id()..)
+                .filter(|(_, (_, timeout))| *timeout == Some(Ticks::FOREVER));
             later.for_each(|(_, (since, _))| *since = step.moment.at);
         }
         let load = &step.after.load;
@@ -64,13 +64,16 @@ impl ExactlyOnce {
         for (node, pending) in &self.pending {
             let healthy = liveness.healthy.contains(node) && cluster.node(*node).up;
             // Without a timeout, a command waits for as long as its node is outside the group.
-            let has_leader =
-                cluster.node(*node).status.as_ref().is_some_and(|it| it.leader.is_some());
-            for (id, (requested, has_timeout)) in pending {
+            // It also waits for the external store, whose queue LV judges.
+            let status = cluster.node(*node).status.as_ref();
+            let can_proceed = status.is_some_and(|status| {
+                status.leader.is_some() && status.load.queued_operations == 0
+            });
+            for (id, (requested, timeout)) in pending {
                 let waited = end.moment.at.since((*requested).max(liveness.began));
                 if healthy
-                    && (*has_timeout || has_leader)
-                    && waited > longest_wait(cluster, *node, liveness)
+                    && (*timeout != Some(Ticks::FOREVER) || can_proceed)
+                    && waited > longest_wait(cluster, *node, *timeout, liveness)
                 {
                     let text = format!("request {id} from {requested} has no reply");
                     return Err(Self::INVARIANT.violated(Some(*node), text));
@@ -81,13 +84,20 @@ impl ExactlyOnce {
     }
 }
 
-/// Returns twice the request timeout in microseconds. The duration of a tick follows from the
+/// Returns twice the request timeout, or twice a longer one of the request, in
+/// microseconds. The duration of a tick follows from the
 /// liveness phase, which takes at least 40 minimum election timeouts.
-fn longest_wait(cluster: &Cluster<'_>, node: NodeId, liveness: &LivenessResult) -> u64 {
+fn longest_wait(
+    cluster: &Cluster<'_>,
+    node: NodeId,
+    timeout: Option<Ticks>,
+    liveness: &LivenessResult,
+) -> u64 {
     let config = &cluster.node(node).config;
     let elections = config.election_timeout.get().saturating_mul(40).max(1);
     let tick = liveness.deadline.since(liveness.began) / elections;
-    config.request_timeout.get().saturating_mul(2).saturating_mul(tick)
+    let own = timeout.filter(|timeout| *timeout != Ticks::FOREVER).unwrap_or(Ticks::ZERO);
+    config.request_timeout.max(own).get().saturating_mul(2).saturating_mul(tick)
 }
 
 impl Rule for ExactlyOnce {
@@ -227,7 +237,7 @@ mod tests {
             disagreement: String::new(),
         };
         let mut checker = ExactlyOnce::default();
-        let requests = BTreeMap::from([(RequestId::new(7), (SimTime::ZERO, true))]);
+        let requests = BTreeMap::from([(RequestId::new(7), (SimTime::ZERO, None))]);
         checker.pending.insert(last.node, requests);
         for (at, overdue) in [(9, false), (11, true)] {
             let moment = crate::Moment { at: SimTime::from_secs(at), step: 1 };

@@ -14,6 +14,7 @@ mod admissions;
 mod answers;
 mod bounded_exchanges;
 mod by_index;
+mod closed;
 mod collection_rules;
 mod commit_immutability;
 mod commit_quorum;

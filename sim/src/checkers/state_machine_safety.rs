@@ -7,8 +7,9 @@ use std::fmt::Display;
 use hamok::{EntryId, Event, Index, NodeId, Status, Stored};
 
 use super::by_index::ByIndex;
+use super::closed::{Closed, ClosedCollections};
 use super::rule::Rule;
-use super::steps::{events, stops};
+use super::steps::events;
 use crate::observation::{Cluster, Invariant, Step, Subject};
 
 /// Remembers the effects of each entry on the first node that applied it. Needs verbose events.
@@ -17,6 +18,7 @@ pub(super) struct StateMachineSafety {
     applied: ByIndex<Applied>,
     /// The last entry that each node has applied since its start.
     positions: BTreeMap<NodeId, Index>,
+    closed: ClosedCollections,
 }
 
 /// The effects of an entry.
@@ -26,8 +28,10 @@ struct Applied {
     entry: EntryId,
     digest: u64,
     outcome: u64,
-    /// Changes, expired sessions and unreadable commands. `None` if the node stopped in this step.
+    /// Changes, expired sessions and unreadable commands. `None` if the node has stopped.
     events: Option<Vec<Event>>,
+    /// The collections whose changes may be missing in `events`.
+    closed: Closed,
 }
 
 impl StateMachineSafety {
@@ -87,9 +91,10 @@ impl Applied {
         }
         let digest = other.digest;
         if let (Some(first), Some(then)) = (&self.events, events) {
-            self.compare_events(first, (node, then))?;
+            self.compare_events(first, other, then)?;
         } else if self.events.is_none() {
             self.events = events.map(copies);
+            self.closed = other.closed.clone();
         }
         self.compare_state(node, digest)
     }
@@ -97,16 +102,21 @@ impl Applied {
     fn compare_events(
         &self,
         events: &[Event],
-        (node, others): (NodeId, &[&Event]),
+        other: &Self,
+        others: &[&Event],
     ) -> Result<(), String> {
         let shown = |event: Option<&Event>| event.map_or("none".to_owned(), Event::to_string);
-        for place in 0..events.len().max(others.len()) {
-            let (first, then) = (events.get(place), others.get(place).copied());
-            if first != then {
-                return Err(self.difference(node, "events are", [first, then].map(shown)));
+        let is_open = |event: &&Event| !self.closed.hides(event) && !other.closed.hides(event);
+        let mut events = events.iter().filter(is_open);
+        let mut others = others.iter().copied().filter(is_open);
+
+        loop {
+            match [events.next(), others.next()] {
+                [None, None] => return Ok(()),
+                [first, then] if first == then => {}
+                both => return Err(self.difference(other.first, "events are", both.map(shown))),
             }
         }
-        Ok(())
     }
 
     fn compare_state(&self, node: NodeId, digest: u64) -> Result<(), String> {
@@ -124,14 +134,23 @@ impl Applied {
 impl Rule for StateMachineSafety {
     const INVARIANT: Invariant =
         Invariant::new("SM", "all nodes apply the same entries with the same results");
-    const SUBJECTS: &[Subject] = &[Subject::COLLECTIONS];
+    const SUBJECTS: &[Subject] = &[Subject::COLLECTIONS, Subject::UNUSUAL];
     const IS_PER_GROUP: bool = true;
 
     fn on_step(&mut self, _: &Cluster<'_>, step: &Step<'_>) -> Result<(), String> {
-        let (mut effects, is_complete) = (Vec::new(), !stops(step));
+        let closed = self.closed.update(step);
+        let is_complete = !closed.is_stopped();
+        let mut effects = Vec::new();
         for event in events(step) {
             if let Event::Applied { entry, digest, outcome } = *event {
-                let applied = Applied { first: step.node, entry, digest, outcome, events: None };
+                let applied = Applied {
+                    first: step.node,
+                    entry,
+                    digest,
+                    outcome,
+                    events: None,
+                    closed: closed.clone(),
+                };
                 self.apply(applied, is_complete.then_some(&effects))?;
                 effects.clear();
             } else if let Event::SnapshotLoaded { last } = *event {
@@ -151,12 +170,20 @@ impl Rule for StateMachineSafety {
         let origin = stored.snapshot().expect("a recovered group begins with one");
         // No node applies this entry, so only its state is compared.
         let entry = origin.last();
-        let applied = Applied { first, entry, digest: origin.digest(), outcome: 0, events: None };
+        let applied = Applied {
+            first,
+            entry,
+            digest: origin.digest(),
+            outcome: 0,
+            events: None,
+            closed: Closed::default(),
+        };
         self.applied = ByIndex::starting_at(entry.index, applied);
     }
 
     fn on_start(&mut self, _: &Cluster<'_>, node: NodeId) -> Result<(), String> {
         self.positions.remove(&node);
+        self.closed.on_start(node);
         Ok(())
     }
 }

@@ -81,7 +81,9 @@ impl ExecutedOperations {
         if fence.index <= last {
             return Err(format!("the later operation {last} was executed before"));
         }
-        if fence.previous != last {
+        // A map that was dropped begins anew, and `adopt` permits that.
+        let begins_anew = fence.adopt && fence.previous == Index::ZERO;
+        if fence.previous != last && !begins_anew {
             return Err(format!("the last executed operation is {last}"));
         }
         self.outcomes.insert(fence.index, outcome.clone());

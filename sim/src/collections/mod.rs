@@ -33,6 +33,7 @@ pub(crate) use kinds::{ClientOperation, EXPORTED, rules};
 pub use kinds::{Kind, Operation};
 pub use map::MapOperation;
 pub use queue::QueueOperation;
+pub(crate) use queue_order::QUEUE_ORDER;
 pub use record::RecordOperation;
 pub use result::CallResult;
 pub(crate) use rule::CollectionRule;

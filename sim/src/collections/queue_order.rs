@@ -6,6 +6,10 @@ use hamok::{Change, CollectionKind, Queue, QueueEvent};
 
 use super::rule::CollectionRule;
 
+/// The code of the rule. It identifies a push by its value, and needs an event for each change. So it only applies to
+/// runs with a history: an application may push a value twice, close a queue, or import one without events.
+pub(crate) const QUEUE_ORDER: &str = "QO";
+
 /// The contents of each queue, by the changes that the first node to apply each entry reported.
 #[derive(Debug, Default)]
 pub(crate) struct QueueOrder {
@@ -23,7 +27,7 @@ struct Contents {
 
 impl CollectionRule for QueueOrder {
     fn code(&self) -> &'static str {
-        "QO"
+        QUEUE_ORDER
     }
 
     fn name(&self) -> &'static str {

@@ -129,10 +129,11 @@ impl Run<'_> {
         match check_recovered(&self.world, &liveness.healthy) {
             Ok(()) => _ = liveness.agreed.get_or_insert(now),
             // A group that has agreed still appends the time while a distant deadline is pending.
+            // Other workloads may also leave schedules and entries that expire.
             Err(_)
                 if liveness.agreed.is_some()
                     && self.phases.settled
-                    && self.ends_with_time()
+                    && (self.ends_with_time() || !self.world.has_own_clients)
                     && now < liveness.deadline.plus(2 * PATIENCE) =>
             {
                 self.phases.liveness = Some(liveness);
@@ -171,6 +172,9 @@ impl Run<'_> {
         } else if settled && !waits {
             self.begin_last_stage(&healthy);
         } else if overdue && !settled {
+            if self.world.has_workload_lost_majority() {
+                self.phases.liveness = None;
+            }
             self.world.stopped = Some(StopReason::Completed);
         }
     }
@@ -189,7 +193,14 @@ impl Run<'_> {
             status
                 .is_some_and(|it| matches!(it.membership, Membership::Voter | Membership::Learner))
         };
-        let members: Vec<NodeId> = healthy.iter().filter(is_member).copied().collect();
+        let mut members: Vec<NodeId> = healthy.iter().filter(is_member).copied().collect();
+        let stopped = members.extract_if(.., |id| world.machines[*id].is_stopped).count();
+        if stopped > 0 && members.is_empty() {
+            // The workload has stopped all members, so they only have to agree.
+            world.served.write.get_or_insert(world.now);
+            world.served.read.get_or_insert(world.now);
+        }
+
         let turn = usize::try_from(number).expect("there are few probes");
         let Some(&node) = members.get(turn % members.len().max(1)) else { return };
         let key = 0;
@@ -203,6 +214,11 @@ impl Run<'_> {
 
     /// Disturbs the healthy group once more, or ends the run.
     fn begin_last_stage(&mut self, healthy: &BTreeSet<NodeId>) {
+        if self.world.may_reject_writes() {
+            self.world.stopped = Some(StopReason::Completed);
+            return;
+        }
+
         let leader = healthy.iter().find_map(|&id| {
             let status = self.world.nodes[&id].status.as_ref()?;
             (status.role == Role::Leader).then_some((id, status.term))

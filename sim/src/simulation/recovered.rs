@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{Configuration, MemberRole, Membership, NodeId, Peer, Priority, Role, Status};
+use hamok::{
+    Configuration, MemberRole, Membership, NodeId, Peer, Priority, ProblemKind, Role, Status,
+};
 
 use crate::world::World;
 
@@ -28,7 +30,9 @@ pub(super) fn check_recovered(world: &World, healthy: &BTreeSet<NodeId>) -> Resu
     for (id, status) in all {
         if first.configuration.contains(status.identity.peer) {
             compare((leader, first), (id, status))?;
-            if let Some(problem) = &status.problem {
+            if let Some(problem) = &status.problem
+                && !is_caused_by_workload(world, problem.kind())
+            {
                 return Err(format!("{id} reports a problem: {problem}"));
             }
         } else {
@@ -36,6 +40,13 @@ pub(super) fn check_recovered(world: &World, healthy: &BTreeSet<NodeId>) -> Resu
         }
     }
     check_leader(world, healthy, first)
+}
+
+fn is_caused_by_workload(world: &World, problem: ProblemKind) -> bool {
+    use ProblemKind::{StateFull, StateLimitTooHigh, StateNearLimit};
+
+    matches!(problem, StateFull | StateNearLimit | StateLimitTooHigh)
+        && world.has_limit_of_workload()
 }
 
 /// Checks that a node without membership was removed and knows it. Unless it was asked to leave, a
@@ -78,7 +89,7 @@ fn check_leader(world: &World, healthy: &BTreeSet<NodeId>, leader: &Status) -> R
             return Err(format!("{peer} is not promoted"));
         }
     }
-    if leader.load.queued_operations > 0 {
+    if leader.load.queued_operations > 0 && world.unadopted_maps.is_empty() {
         let queued = leader.load.queued_operations;
         return Err(format!("{queued} operations wait for the external store"));
     }

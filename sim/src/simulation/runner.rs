@@ -6,6 +6,7 @@ use std::hash::Hasher;
 use super::report::{Report, RunVerdict};
 use super::run::Run;
 use crate::checkers::{self, LINEARIZABLE};
+use crate::collections::QUEUE_ORDER;
 use crate::history::History;
 use crate::linearizability::{Verdict, search};
 use crate::observation::Checker;
@@ -75,7 +76,7 @@ pub struct Simulation {
 
 /// What [`check`](crate::check) runs: an [`Application`](crate::Application), or any [`Workload`].
 pub trait Test {
-    /// Executes one run with all checkers. [`Simulation::test`] calls it.
+    /// Executes one run with all checkers. That of queues needs a [history](Workload::history) with unique values. [`Simulation::test`] calls it.
     fn run_in(self, simulation: Simulation) -> Report;
 }
 
@@ -198,7 +199,10 @@ impl Simulation {
 
     /// Runs a workload with all checkers.
     pub fn run(self, workload: &mut dyn Workload) -> Report {
-        let checkers = self.checkers();
+        let mut checkers = self.checkers();
+        if workload.history().is_none() {
+            checkers.retain(|checker| checker.invariant().code != QUEUE_ORDER);
+        }
         self.run_checked(workload, checkers)
     }
 

@@ -198,6 +198,7 @@ impl<'a> Context<'a> {
 
     /// Puts the [options](crate::Options) of the run into effect, before any node starts.
     pub(crate) fn use_options(&mut self) {
+        self.world.has_own_clients = true;
         self.world.plan.use_options(self.world.options);
         self.world.rates = Rates::new(&self.world.plan);
     }

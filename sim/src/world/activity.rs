@@ -21,6 +21,8 @@ pub(crate) struct Turn {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Code {
     Workload,
+    /// A script, or another function of the test outside the tasks.
+    Test,
     /// A task of the process whose name has this prefix and this number.
     Task(&'static str, u64),
 }
@@ -35,7 +37,7 @@ pub(crate) fn watched<T>(code: Code, now: SimTime, poll: impl FnOnce() -> T) -> 
     poll()
 }
 
-/// Executes a long computation of the simulator's own workload.
+/// Executes code of the simulator that a workload or a script calls, and that may take long.
 pub(crate) fn unwatched<T>(compute: impl FnOnce() -> T) -> T {
     let _outer = OuterCode(begin_turn(None));
     compute()

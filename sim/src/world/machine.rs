@@ -39,6 +39,8 @@ pub(crate) struct Machine {
     pub(crate) past: PastRuns,
     /// It was asked to join the group again, or does so by itself.
     pub(crate) rejoins: bool,
+    /// Its node has [stopped](hamok::stop), so it rejects all requests.
+    pub(crate) is_stopped: bool,
     /// The number of steps with a write and other outputs. The key of
     /// [`Fault::CrashMidway`](crate::Fault).
     pub(crate) mixed_steps: u64,
@@ -110,6 +112,7 @@ impl Machine {
         self.backlogs.clear();
         self.requests = 0;
         self.rejoins = false;
+        self.is_stopped = false;
     }
 
     /// A client names the request that it cancels by its token. Replaces that token by the id.

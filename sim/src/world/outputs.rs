@@ -110,7 +110,9 @@ impl World {
                         let reply = Box::new(reply);
                         self.queue.push(self.now, SimEvent::Reply { client, token, reply });
                     }
-                    Some(Requester::WriteProbe) if is_done(&reply) => {
+                    Some(Requester::WriteProbe)
+                        if is_done(&reply) || self.exceeds_limit_of_workload(&reply) =>
+                    {
                         self.served.write.get_or_insert(self.now);
                     }
                     Some(Requester::ReadProbe) if is_done(&reply) => {
@@ -143,6 +145,7 @@ impl World {
                 if let Event::SnapshotSent { to, .. } = event {
                     self.steady_load.on_snapshot(to);
                 }
+                self.machine(id).is_stopped |= matches!(event, Event::Stopped);
                 self.admit_manually(id, &event);
                 self.react(id, &event);
                 self.emitted.push((id, event));

@@ -1,6 +1,6 @@
 //! The state of the world, and how messages and requests travel through it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hamok::Membership::{Learner, Voter};
 use hamok::{
@@ -34,6 +34,12 @@ pub(crate) struct World {
     pub(crate) rates: Rates,
     /// The options of the plan. They only apply if the workload uses them.
     pub(crate) options: Options,
+    /// Whether the workload is that of the simulator. Others may use any call, and need not clean up.
+    pub(crate) has_own_clients: bool,
+    /// The remote maps that such a workload has dropped and written again, and not adopted yet.
+    pub(crate) unadopted_maps: BTreeSet<String>,
+    /// Whether such a workload has asked to change the members.
+    pub(super) workload_changes_members: bool,
     pub(crate) usage: Usage,
     /// Only kept in runs with a model.
     pub(crate) applied: AppliedLog,
@@ -137,6 +143,9 @@ impl World {
             rates: Rates::new(&plan),
             plan,
             options,
+            has_own_clients: false,
+            workload_changes_members: false,
+            unadopted_maps: BTreeSet::new(),
             usage: Usage::default(),
             applied: AppliedLog::default(),
             late_messages: 0,

@@ -121,6 +121,7 @@ impl World {
         } else {
             let fails = fault == Some(Fault::RemoteFails);
             let result = self.external_store.execute_as(call, fails, delivery.oddity);
+            self.on_remote_result(call, &result);
             let checked =
                 self.checkers.iter_mut().try_for_each(|checker| checker.on_call(call, &result));
             let is_judged = self.plan.checks("RM");

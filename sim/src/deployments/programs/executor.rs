@@ -9,9 +9,9 @@ use futures_util::future::LocalBoxFuture;
 
 use super::context::{Context, NewTask};
 use crate::deployments::process::Wakeup;
-use crate::setup::Rng;
+use crate::setup::{Rng, SimTime};
 use crate::story::TaskId;
-use crate::world::collect_panics;
+use crate::world::{Code, collect_panics, watched};
 
 pub(super) struct Executor {
     pub(super) context: Rc<Context>,
@@ -104,7 +104,7 @@ impl Executor {
         let mut panics = Vec::new();
         self.take_spawned();
         while let Some(task) = self.tasks.pop() {
-            collect_panics(&mut panics, || drop(task));
+            watch(&self.context, || collect_panics(&mut panics, || drop(task)));
             self.take_spawned();
         }
         panics
@@ -133,7 +133,7 @@ impl Executor {
                 continue;
             }
 
-            let result = self.poll(position);
+            let result = watch(&Rc::clone(&self.context), || self.poll(position));
             if result.is_err() || now < self.context.blocked_until.get() {
                 self.wakeup.set();
                 return result;
@@ -181,6 +181,13 @@ impl Wake for TaskWaker {
         self.task.set();
         self.executor.set();
     }
+}
+
+/// Lets the watchdog of a test see that code of this process runs.
+fn watch<T>(context: &Context, run: impl FnOnce() -> T) -> T {
+    let prefix = if context.machine.is_server() { "server " } else { "client " };
+    let now = SimTime::from_micros(context.clock.world_time().as_micros() as u64);
+    watched(Code::Task(prefix, context.machine.number() as u64), now, run)
 }
 
 /// This number of passes over the woken tasks takes one [`SLICE`] of time.

@@ -8,6 +8,7 @@ use super::chaos::Chaos;
 use super::machine::Machine;
 use super::rollout::Rollout;
 use super::stage::{FINISHES, Stage, TICK};
+use crate::collections::QUEUE_ORDER;
 use crate::deployments::checks::DURABLE;
 use crate::deployments::report::common_invariants;
 use crate::deployments::script::PATIENCE;
@@ -32,7 +33,7 @@ impl Test for Application {
 
         // The checkers of Raft cover durability here, since that rule needs the simulator's own writes.
         let mut invariants = common_invariants(description.clients > 0);
-        invariants.retain(|invariant| *invariant != DURABLE);
+        invariants.retain(|invariant| *invariant != DURABLE && invariant.code != QUEUE_ORDER);
         invariants.extend([Invariant::APPLICATION, FINISHES]);
 
         let mut stage = Stage::new(World::of(&simulation, &plan), &deployment, description);

@@ -10,7 +10,7 @@ use super::machine::Machine;
 use super::process::Process;
 use super::stage::Stage;
 use crate::observation::Invariant;
-use crate::world::catch_panic;
+use crate::world::{Code, catch_panic, watched};
 
 /// Controls the machines of an [`Application`](crate::Application). See [`script`](crate::Application::script).
 ///
@@ -183,7 +183,7 @@ impl Stage {
                     script.stage.is_up(machine) || script.stage.is_removed(machine)
                 });
             }
-            function(&mut script);
+            watched(Code::Test, script.stage.world.moment().at, || function(&mut script));
         });
     }
 

@@ -16,13 +16,14 @@ use super::journal::{Journal, Kind, Line};
 use super::machine::Machine;
 use super::process::Process;
 use super::release::Description;
+use crate::collections::QUEUE_ORDER;
 use crate::deployments::pid::Pid;
 use crate::deployments::spec::FolderId;
 use crate::deployments::world::{Subject, World};
 use crate::observation::Invariant;
 use crate::setup::Stream;
 use crate::setup::servers::Plan;
-use crate::world::catch_panic;
+use crate::world::{Code, catch_panic, watched};
 
 pub(super) const FINISHES: Invariant =
     Invariant::new("AF", "the application finishes its work within the time limit");
@@ -82,6 +83,7 @@ impl Stage {
     pub(super) fn new(mut world: World, plan: &Plan, description: Description) -> Self {
         world.set_links(|link| *link = plan.link);
         world.checks.has_any_load = true;
+        world.audit.unchecked.insert(QUEUE_ORDER.to_owned());
 
         let mut machines = BTreeMap::new();
         let clients = (0..description.clients).map(Machine::Client);
@@ -198,7 +200,8 @@ impl Stage {
 
     /// Runs code of the test that is not part of a task.
     pub(super) fn call_test<T>(&mut self, call: impl FnOnce() -> T) -> T {
-        catch_panic(call).unwrap_or_else(|panic| self.fail(Invariant::APPLICATION, panic))
+        let result = watched(Code::Test, self.world.moment().at, || catch_panic(call));
+        result.unwrap_or_else(|panic| self.fail(Invariant::APPLICATION, panic))
     }
 
     /// Fails unless the test expects all these panics.

@@ -15,7 +15,7 @@ use crate::deployments::pid::Pid;
 use crate::deployments::world::Work;
 use crate::observation::Invariant;
 use crate::setup::Stream;
-use crate::world::take_caught_panics;
+use crate::world::{take_caught_panics, unwatched};
 
 impl Stage {
     pub(super) fn run_for(&mut self, time: Duration) {
@@ -38,7 +38,7 @@ impl Stage {
             }
         }
 
-        match self.world.advance(next) {
+        match unwatched(|| self.world.advance(next)) {
             Some(Work::Step(pid)) => self.after_step(pid),
             Some(Work::Segment | Work::Disk(_) | Work::Fleet) => {}
             None => {

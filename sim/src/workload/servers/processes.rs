@@ -53,9 +53,9 @@ struct Process<P: Program> {
     node: SimulatedNode,
     /// The requests that wait, because clients are quiet.
     held: Vec<(RequestId, Request)>,
-    /// The requests without a reply: when they were sent, on the clock of the node, and whether they have
-    /// a timeout.
-    pending: BTreeMap<RequestId, (u64, bool)>,
+    /// The requests without a reply: when they were sent, on the clock of the node, and their own
+    /// timeout, or zero.
+    pending: BTreeMap<RequestId, (u64, Ticks)>,
     /// The time of its earliest timer, on that clock.
     alarm: Option<u64>,
     /// Whether a request has failed, or the process was not confirmed, since this was last read.
@@ -91,7 +91,7 @@ impl<P: Program> Processes<P> {
     pub(crate) fn was_disturbed(&mut self, context: &Context<'_>, id: NodeId) -> bool {
         let Some(process) = self.running.get_mut(&id) else { return true };
         let is_slow =
-            |(sent, _): &(u64, bool)| context.local_time(id).saturating_sub(*sent) > PROMPT;
+            |(sent, _): &(u64, Ticks)| context.local_time(id).saturating_sub(*sent) > PROMPT;
         std::mem::take(&mut process.was_disturbed)
             || !context.is_awake(id)
             || !process.held.is_empty()
@@ -233,9 +233,10 @@ impl<P: Program> Process<P> {
     /// it is suspended.
     fn end_lost_requests(&mut self, context: &Context<'_>) {
         let now = context.local_time(self.node.id);
-        let limit = 2 * context.plan().knobs.request_timeout * context.plan().tick;
-        self.pending.retain(|&id, &mut (sent, has_timeout)| {
-            let is_lost = has_timeout && now.saturating_sub(sent) > limit;
+        let plan = context.plan();
+        self.pending.retain(|&id, &mut (sent, timeout)| {
+            let limit = plan.knobs.request_timeout.max(timeout.get()).saturating_mul(2 * plan.tick);
+            let is_lost = now.saturating_sub(sent) > limit;
             if is_lost {
                 self.backend.on_reply(id, None);
             }
@@ -246,8 +247,8 @@ impl<P: Program> Process<P> {
     fn send(&mut self, context: &mut Context<'_>) {
         let node = self.node.id;
         for (id, request) in self.held.drain(..) {
-            let has_timeout = request.demand().timeout != Some(Ticks::FOREVER);
-            self.pending.insert(id, (context.local_time(node), has_timeout));
+            let timeout = request.demand().timeout.unwrap_or(Ticks::ZERO);
+            self.pending.insert(id, (context.local_time(node), timeout));
             let token = |id: RequestId| self.start << 32 | id.get();
             let cancels = request.cancelled().map(|id| cancel(RequestId::new(token(id))));
             let request = cancels.map_or(request, |call| crate::setup::parts_of(call).0);

@@ -1,0 +1,235 @@
+//! What `check` reports about programs that are stuck, that cannot be repeated, or that need faults to fail.
+
+#![expect(clippy::disallowed_methods, reason = "some tests run themselves with other variables")]
+
+use std::cell::{Cell, RefCell};
+use std::future::{pending, poll_fn};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::process::Command;
+use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc;
+use std::task::Poll;
+use std::time::Duration;
+use std::{env, fs, thread};
+
+use hamok::{Index, Map};
+use hamok_sim::{AppNode, Application, Fault, Profile, Servers, SimTime, Simulation, check_with};
+
+const POINTS: Map<u64, i64> = Map::new("points");
+
+/// Selects the program of a test that has started itself.
+const CHILD: &str = "HAMOK_TEST_CHILD";
+
+fn calm(simulation: Simulation) -> Simulation {
+    simulation.profile(Profile::Calm).time(SimTime::from_secs(8))
+}
+
+fn message_of(test: impl FnOnce()) -> String {
+    let panic = catch_unwind(AssertUnwindSafe(test)).expect_err("the test fails");
+    *panic.downcast().expect("the message has arguments")
+}
+
+/// Runs the current test in another process, where it must fail. The variables are the first words of `command`.
+fn output_of_child(program: &str, command: &str) -> String {
+    let variables = command.split_whitespace().map_while(|word| word.split_once('='));
+    let mut child = Command::new(env::current_exe().expect("the program has a path"));
+    child.args(["--exact", thread::current().name().expect("a test has a name")]);
+    let output = child.env(CHILD, program).envs(variables).output().expect("it starts");
+
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(101), "{text}");
+    text
+}
+
+/// Returns the rest of the first line that contains `words`.
+#[track_caller]
+fn after<'a>(message: &'a str, words: &str) -> &'a str {
+    let Some((_, rest)) = message.split_once(words) else { panic!("no {words:?} in {message}") };
+    rest.lines().next().unwrap_or_default().trim()
+}
+
+async fn get_stuck(node: &AppNode, program: &str) {
+    if program == "is blocked" {
+        let (_sender, receiver) = mpsc::channel::<()>();
+        _ = receiver.recv();
+    }
+    loop {
+        node.timeout(Duration::from_secs(1), async {}).await;
+    }
+}
+
+#[test]
+fn a_poll_without_an_end_names_its_test_its_seed_and_its_cause() {
+    if let Ok(program) = env::var(CHILD) {
+        let program: &str = program.leak();
+        if program == "computes" {
+            return check_with(5..9, calm, || {
+                Application::new(async move |node| get_stuck(&node, program).await)
+            });
+        }
+        return check_with(5..9, calm, || {
+            Servers::new(async move |node| get_stuck(&node, program).await)
+        });
+    }
+
+    for program in ["computes", "is blocked"] {
+        let output = output_of_child(program, "HAMOK_SIM_STUCK_SECONDS=1");
+
+        assert!(after(&output, "STUCK").contains("never lets time pass"), "{output}");
+        assert!(after(&output, "HAMOK_SIM_SEED=5").contains("a_poll_without_an_end"), "{output}");
+        assert_eq!(
+            output.contains(&format!("It {program}.")),
+            cfg!(target_os = "linux"),
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn a_function_that_only_yields_fails_its_run() {
+    let mut servers = Servers::new(async |_| {
+        poll_fn(|context| {
+            context.waker().wake_by_ref();
+            Poll::<()>::Pending
+        })
+        .await;
+    });
+
+    let report = calm(Simulation::new(0)).run(&mut servers);
+    assert!(report.to_string().contains("never lets time pass"), "{report}");
+}
+
+#[test]
+fn a_failure_that_cannot_be_repeated_shows_where_two_runs_differ() {
+    let runs = AtomicU64::new(0);
+    let servers = || {
+        // The first seed runs twice, and passes.
+        let run = runs.fetch_add(1, Ordering::Relaxed).max(1);
+        Servers::new(async move |node| {
+            node.note(format!("run number {run}"));
+            _ = node.retry(POINTS.set(run, 1)).await;
+            assert!(run != 2, "the original failure");
+        })
+    };
+
+    let message = message_of(|| check_with(3..5, calm, servers));
+
+    assert!(message.starts_with("seed 4 cannot be repeated"), "{message}");
+    assert!(message.contains("the original failure") && message.contains("HashMap"), "{message}");
+    assert!(after(&message, " one:").ends_with("run number 4"), "{message}");
+    assert!(after(&message, " other:").ends_with("run number 5"), "{message}");
+}
+
+#[test]
+fn a_panic_outside_the_run_names_its_seed() {
+    let message = message_of(|| check_with(3..5, calm, || -> Servers { panic!("no servers") }));
+    assert!(message.starts_with("seed 3 fails") && message.contains("no servers"), "{message}");
+}
+
+/// Repeats an addition whose outcome is unknown.
+async fn add_points(node: &AppNode, customers: &Cell<u64>) {
+    loop {
+        let customer = customers.replace(customers.get() + 1);
+        let sum = loop {
+            node.sleep(Duration::from_millis(500)).await;
+            if let Ok(sum) = node.call(POINTS.add(customer, 1)).await {
+                break sum;
+            }
+        };
+        assert!(sum == Some(1), "too many points");
+    }
+}
+
+#[test]
+fn the_printed_commands_repeat_a_failure_and_continue_its_search() {
+    if env::var(CHILD).is_ok() {
+        let servers = || {
+            let customers = Cell::new(0);
+            Servers::new(async move |node| add_points(&node, &customers).await)
+        };
+        return check_with(0..50, |run| run.profile(Profile::Storm).nodes(3), servers);
+    }
+    let transcript = |output: &str| {
+        let path = after(output, "\ntranscript");
+        let text = fs::read_to_string(path).expect("it was written");
+        fs::remove_file(path).expect("it exists");
+        text
+    };
+
+    let stopped = output_of_child("", "HAMOK_SIM_SHRINK_STEPS=1");
+    let more = format!("HAMOK_SIM_SHRINK_STEPS={}", after(&stopped, "HAMOK_SIM_SHRINK_STEPS="));
+    let continued = output_of_child("", &more);
+    let reproduced = output_of_child("", after(&stopped, "\nreproduce"));
+    for output in [&continued, &reproduced] {
+        let (faults, _) = after(output, " faults → ").split_once(',').expect("more follows");
+        assert!(faults.parse::<u64>().expect("it is a number") <= 5, "{output}");
+        assert!(after(output, " nodes → ").starts_with(['3', '5']), "{output}");
+        assert!(output.contains("too many points"), "{output}");
+    }
+
+    let expected = transcript(&reproduced);
+    let replayed = output_of_child("", after(&reproduced, "\nreplay"));
+    assert!(transcript(&replayed) == expected, "{replayed}");
+}
+
+#[test]
+fn a_final_check_that_needs_rounds_keeps_them_in_the_smaller_run() {
+    let application = || {
+        let add = async |node: hamok_sim::Process| {
+            node.repeat(async |_| _ = node.retry(POINTS.add(0, 1)).await).await;
+        };
+        Application::new(add).time_limit(Duration::from_secs(2)).finally(async |node| {
+            match node.call(POINTS.read(0)).await?.unwrap_or(0) {
+                1 => Ok(()),
+                sum => Err(format!("the sum is {sum}").into()),
+            }
+        })
+    };
+
+    let message = message_of(|| check_with(0..1, calm, application));
+    assert!(message.contains("the sum is") && !message.contains("the sum is 0"), "{message}");
+}
+
+struct OnDrop<F: FnMut()>(F);
+
+impl<F: FnMut()> Drop for OnDrop<F> {
+    fn drop(&mut self) {
+        (self.0)();
+    }
+}
+
+#[test]
+fn a_destructor_reads_its_node_at_a_crash_and_after_the_run() {
+    let applied = Rc::new(RefCell::new(Vec::new()));
+    let log = Rc::clone(&applied);
+    let mut servers = Servers::new(async move |node| {
+        let _status = OnDrop(|| log.borrow_mut().push(node.status().applied));
+        let _view = OnDrop(|| log.borrow_mut().push(node.read(|view| view.status().applied)));
+        pending::<()>().await;
+    });
+
+    let crashes =
+        calm(Simulation::new(0)).time(SimTime::from_secs(60)).fault(Fault::Crash, 100_000);
+    let report = crashes.run(&mut servers);
+    assert!(report.passed(), "{report}");
+    let at_crashes = applied.borrow().len();
+    drop(servers);
+
+    let applied = applied.take();
+    assert!(0 < at_crashes && at_crashes < applied.len(), "{at_crashes} of {applied:?}");
+    assert!(!applied.contains(&Index::ZERO), "{applied:?}");
+}
+
+#[test]
+fn destructors_that_panic_fail_their_test_without_an_abort() {
+    let servers = || {
+        Servers::new(async |_| {
+            let _guard = OnDrop(|| panic!("not finished"));
+            pending::<()>().await;
+        })
+    };
+
+    let message = message_of(|| check_with(2..3, calm, servers));
+    assert!(message.starts_with("seed 2 fails") && message.contains("not finished"), "{message}");
+}
