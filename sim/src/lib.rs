@@ -106,8 +106,8 @@ pub use recording::Recording;
 #[doc(hidden)]
 pub use setup::servers;
 pub use setup::{
-    Fault, Knobs, Load, Moment, Options, Override, Plan, Profile, RandomEvent, Settings, SimTime,
-    Stream, UnknownProfile,
+    Fault, Knobs, Load, Moment, Options, Override, Plan, PlanError, Profile, RandomEvent, Settings,
+    SimTime, Stream, UnknownProfile,
 };
 pub use simulation::{
     Expected, Report, RunSize, RunVerdict, SHRINK_STEPS, Schedule, ScheduleError, SeedResult,

@@ -13,13 +13,14 @@ use hamok_sim::deployments::{self, Scenario};
 use hamok_sim::reports::Format;
 use hamok_sim::{Bounds, Exploration, Fault, Profile, Settings, SimTime};
 
-use super::values::{duration, number, seeds, shard};
+use super::output::note;
+use super::values::{duration, micros, number, rate, seeds, shard};
 
 /// Runs hamok clusters in simulated time, injects faults, and checks every step
 ///
-/// Exit codes: 0 passed, 1 violation, 2 wrong usage, 3 unknown (a budget was exhausted), 4 two
-/// equal runs differ, 5 a planted bug survived, 6 a required situation was not reached, 70 internal
-/// error, 130 interrupted.
+/// Exit codes: 0 passed, 1 violation, 2 wrong usage, 3 unknown (a budget was exhausted, or a saved
+/// failure cannot be repeated), 4 two equal runs differ, 5 a planted bug survived, 6 a required
+/// situation was not reached, 70 internal error, 130 interrupted.
 #[derive(Debug, Parser)]
 #[command(version, max_term_width = 100, after_help = "Example: hamok-sim swarm --seeds 1000")]
 pub(super) struct Arguments {
@@ -79,10 +80,10 @@ pub(super) struct RunArguments {
 
 #[derive(Debug, Args)]
 pub(super) struct SwarmArguments {
-    /// The number of seeds from 0 on, or a range without its end
-    #[arg(long, value_name = "N|A..B", value_parser = seeds, default_value = "100")]
-    pub(super) seeds: Range<u64>,
-    /// Start no more runs after this time
+    /// The number of seeds from 0 on, or a range without its end [default: 100, or no limit with --for]
+    #[arg(long, value_name = "N|A..B", value_parser = seeds)]
+    pub(super) seeds: Option<Range<u64>>,
+    /// Start runs for this time, such as 10m, or until --seeds are done
     #[arg(long = "for", value_name = "TIME", value_parser = duration)]
     pub(super) limit: Option<Duration>,
     /// The number of parallel runs [default: all cores]
@@ -291,18 +292,18 @@ pub(super) struct SettingsArguments {
     /// The number of clients [default: drawn, or 4]
     #[arg(long, value_name = "N", value_parser = value_parser!(u64).range(0..=10_000))]
     clients: Option<u64>,
-    /// The minimum simulated time with faults
-    #[arg(long, value_name = "TIME", value_parser = duration, default_value = "60s")]
-    time: Duration,
-    /// The minimum number of operations during this time
-    #[arg(long, value_name = "N", default_value = "200")]
-    ops: u64,
+    /// The minimum simulated time with faults [default: 60s]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    time: Option<Duration>,
+    /// The minimum number of operations during this time [default: 200]
+    #[arg(long, value_name = "N")]
+    ops: Option<u64>,
     /// End the run after this number of steps
     #[arg(long, value_name = "N")]
     steps: Option<u64>,
-    /// The step budget of the search for a linearization
-    #[arg(long, value_name = "N", default_value_t = Settings::SEARCH_STEPS)]
-    search_steps: u64,
+    /// The step budget of the search for a linearization [default: 2000000]
+    #[arg(long, value_name = "N")]
+    search_steps: Option<u64>,
     /// Switch off a fault, or the checks of an invariant. Faults have the names of their options,
     /// and invariants the codes in JSON results
     #[arg(long, value_name = "FAULT|CODE", value_parser = Omitted::parse)]
@@ -361,10 +362,10 @@ impl SettingsArguments {
         };
         settings.nodes = self.nodes;
         settings.clients = self.clients;
-        settings.time = SimTime::from_micros(micros(self.time));
-        settings.operations = self.ops;
+        settings.time = self.time.map(micros).map_or(settings.time, SimTime::from_micros);
+        settings.operations = self.ops.unwrap_or(settings.operations);
         settings.steps = self.steps;
-        settings.search_steps = self.search_steps;
+        settings.search_steps = self.search_steps.unwrap_or(settings.search_steps);
         settings.faults = self.faults.0.iter().copied().collect();
         for omitted in &self.without {
             match omitted {
@@ -392,6 +393,24 @@ impl SettingsArguments {
         Ok(())
     }
 
+    /// Warns about the given options that whole servers ignore. It is no error, since released versions
+    /// accept such options with their default values.
+    pub(super) fn warn_for_servers(&self) {
+        let options = [
+            self.nodes.and(Some("--nodes")),
+            self.clients.and(Some("--clients")),
+            self.time.and(Some("--time")),
+            self.ops.and(Some("--ops")),
+            self.search_steps.and(Some("--search-steps")),
+            (!self.settings().faults.is_empty()).then_some("fault rates"),
+        ];
+        let ignored = Vec::from_iter(options.into_iter().flatten());
+
+        if !ignored.is_empty() {
+            note(&format!("warning: runs of whole servers ignore {}", ignored.join(", ")));
+        }
+    }
+
     /// Whether no profile and no setting is given. A swarm then also runs whole servers.
     pub(super) fn is_default(&self) -> bool {
         self.profile.is_none() && self.settings() == Settings::new()
@@ -404,7 +423,7 @@ impl SettingsArguments {
 }
 
 impl Omitted {
-    fn parse(name: &str) -> Result<Self, String> {
+    pub(super) fn parse(name: &str) -> Result<Self, String> {
         let found = Self::all().find(|omitted| omitted.name() == name);
         found.ok_or_else(|| {
             let known = Vec::from_iter(Self::all().map(Self::name)).join(", ");
@@ -444,11 +463,13 @@ impl Args for FaultArguments {
         let option = |fault: Fault| {
             Arg::new(fault.name())
                 .long(fault.name())
-                .value_name("PPM")
-                .value_parser(value_parser!(u32).range(0..=1_000_000))
-                .help(format!("{} [per million {}]", fault.description(), fault.unit()))
+                .value_name("RATE")
+                .value_parser(rate)
+                .help(format!("{} [share of {}]", fault.description(), fault.unit()))
                 .hide_short_help(true)
-                .help_heading("Fault rates, instead of those of the profile")
+                .help_heading(
+                    "Fault rates, as 10% or in parts per million, instead of the profile's",
+                )
         };
         command.args(Fault::ALL.map(option))
     }
@@ -466,11 +487,6 @@ fn format() -> impl TypedValueParser<Value = Format> {
 /// Parses the number of events in an exploration.
 fn bound() -> RangedI64ValueParser<u8> {
     value_parser!(u8).range(0..=20)
-}
-
-/// Returns the duration in microseconds.
-pub(super) fn micros(duration: Duration) -> u64 {
-    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -522,6 +538,16 @@ mod tests {
         let error = Omitted::parse("rain").expect_err("there is no such fault");
         assert!(error.starts_with("\"rain\" is neither") && error.contains("drop, "), "{error}");
         assert!(error.contains(" LV, ") && error.contains(" MX, "), "{error}");
+    }
+
+    #[test]
+    fn a_rate_is_a_percentage_or_parts_per_million() {
+        for (text, ppm) in [("10", 10), ("10%", 100_000), ("2.5%", 25_000), ("0.0001%", 1)] {
+            assert_eq!(rate(text), Ok(ppm), "{text}");
+        }
+        for text in ["", "%", ".%", "0.1", "-1%", "100.1%", "0.00001%", "1.2.3%", "1000001"] {
+            assert!(rate(text).is_err(), "{text}");
+        }
     }
 
     #[test]

@@ -2,7 +2,9 @@
 
 use hamok_sim::deployments::{self, Scenario, Simulated};
 use hamok_sim::history::{History, Tally};
-use hamok_sim::{Plan, Report, Schedule, Settings};
+use hamok_sim::{Plan, Report, Schedule, Settings, Stopwatch};
+
+use super::output::RealTime;
 
 /// The results of a run.
 pub(super) struct Execution {
@@ -11,6 +13,8 @@ pub(super) struct Execution {
     pub(super) tally: Tally,
     /// Only whole servers have one.
     pub(super) log: Option<String>,
+    /// The duration in microseconds of real time.
+    pub(super) wall: u64,
 }
 
 /// What a run collects in addition. It does not change the run.
@@ -30,6 +34,7 @@ pub(super) fn schedule_of(scenario: Option<Scenario>, settings: &Settings, seed:
 }
 
 pub(super) fn execute(schedule: &Schedule, options: Options) -> Execution {
+    let time = RealTime::start();
     let mut simulation = schedule.simulation();
     if options.records_steps {
         simulation = simulation.record_steps();
@@ -38,7 +43,7 @@ pub(super) fn execute(schedule: &Schedule, options: Options) -> Execution {
     if schedule.plan.scenario().is_some() {
         let Simulated { report, history, tally, trace } =
             deployments::simulate(simulation, options.is_verbose);
-        return Execution { report, history, tally, log: Some(trace) };
+        return Execution { report, history, tally, log: Some(trace), wall: time.micros() };
     }
     let (report, clients) = simulation.run_clients();
     Execution {
@@ -46,5 +51,6 @@ pub(super) fn execute(schedule: &Schedule, options: Options) -> Execution {
         history: clients.history().clone(),
         tally: clients.tally().clone(),
         log: None,
+        wall: time.micros(),
     }
 }

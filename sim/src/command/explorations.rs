@@ -6,9 +6,10 @@ use hamok_sim::reports::ExplorationResult;
 use hamok_sim::{Exploration, ExplorationVerdict, Stopwatch};
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::arguments::{ExploreArguments, micros};
+use super::arguments::ExploreArguments;
 use super::output::{Error, Exit, RealTime, print, style};
 use super::power;
+use super::values::micros;
 
 pub(super) fn explore(arguments: &ExploreArguments) -> Result<Exit, Error> {
     let exploration = Exploration { bounds: arguments.bounds(), max_states: arguments.states };

@@ -4,26 +4,33 @@ use std::fs;
 use std::path::Path;
 
 use hamok_sim::history::History;
-use hamok_sim::{Report, Schedule, Shrunk, Simulation, deployments, shrink};
+use hamok_sim::reports::shell_word;
+use hamok_sim::{Plan, Report, Schedule, Shrunk, Simulation, deployments, shrink};
 
 use super::execution::Execution;
-use super::output::{self, Error};
+use super::output::{self, Error, note};
 
 /// Returns the name of the files about a run. A seed of the default swarm can fail in both worlds.
-pub(super) fn name_of(report: &Report) -> String {
-    match report.plan.scenario() {
-        Some(_) => format!("seed-{}.deployment", report.seed),
-        None => format!("seed-{}", report.seed),
+pub(super) fn name_of(seed: u64, plan: &Plan) -> String {
+    match plan.scenario() {
+        Some(_) => format!("seed-{seed}.deployment"),
+        None => format!("seed-{seed}"),
     }
 }
 
-/// Saves the schedule, the history and any log of a run in `folder`. Returns their paths.
-pub(super) fn save(folder: &Path, execution: &Execution) -> Result<Vec<String>, Error> {
-    fs::create_dir_all(folder).map_err(|error| Error::internal(&folder.display(), &error))?;
-    let name = name_of(&execution.report);
+/// Saves the schedule of a failing run in `folder`. Returns its path.
+pub(super) fn save(folder: &Path, schedule: &Schedule) -> Result<String, Error> {
+    create(folder)?;
+    let name = name_of(schedule.seed, &schedule.plan);
+    output::save(&folder.join(format!("{name}.json")), |file| schedule.write(file))
+}
+
+/// Saves the history and any log of a run beside its schedule. Returns their paths.
+pub(super) fn save_details(folder: &Path, execution: &Execution) -> Result<Vec<String>, Error> {
+    let name = name_of(execution.report.seed, &execution.report.plan);
     let path = |extension: &str| folder.join(format!("{name}.{extension}"));
 
-    let mut files = vec![save_schedule(&path("json"), &execution.report)?];
+    let mut files = Vec::new();
     if let Some(log) = &execution.log {
         files.push(output::save(&path("txt"), |file| file.write_all(log.as_bytes()))?);
     }
@@ -31,40 +38,47 @@ pub(super) fn save(folder: &Path, execution: &Execution) -> Result<Vec<String>, 
     Ok(files)
 }
 
-/// Searches for a smaller run with the same failure. Saves it in `folder` as a schedule and, for
-/// nodes, as a test. Adds their paths to `files`. `name` is that of the original run.
-pub(super) fn save_smaller(
-    (folder, name): (&Path, &str),
-    report: &Report,
-    steps: u64,
-    files: &mut Vec<String>,
-) -> Result<Option<Shrunk>, Error> {
+/// Searches for a smaller run with the same failure, unless `steps` is 0.
+pub(super) fn search_smaller(report: &Report, steps: u64) -> Option<Shrunk> {
     if steps == 0 {
-        return Ok(None);
+        return None;
     }
-    eprintln!("seed {} failed; searching for a smaller run with this failure", report.seed);
+
+    note(&format!("seed {} failed; searching for a smaller run with this failure", report.seed));
     let run = |simulation: Simulation| match report.plan.scenario() {
         Some(_) => deployments::simulate(simulation, false).report,
         None => simulation.run_clients().0,
     };
-    let shrunk = shrink(report, &run, steps);
-    let Some(smaller) = shrunk.as_ref().map(|shrunk| &shrunk.report) else { return Ok(None) };
-    fs::create_dir_all(folder).map_err(|error| Error::internal(&folder.display(), &error))?;
-    files.push(save_schedule(&folder.join(small_name(name)), smaller)?);
+    shrink(report, &run, steps)
+}
 
-    // The library has no stable way to run whole servers.
-    if report.plan.scenario().is_some() {
-        return Ok(shrunk);
+/// Saves a smaller run in `folder` as a schedule and, for nodes, as a test. Returns their paths. `name` is that of the
+/// original run.
+pub(super) fn save_smaller(
+    folder: &Path,
+    name: &str,
+    smaller: &Report,
+) -> Result<Vec<String>, Error> {
+    create(folder)?;
+    let mut files = vec![save_schedule(&folder.join(small_name(name)), smaller)?];
+
+    // The library has no stable way to run the profiles of whole servers.
+    if smaller.plan.scenario().is_none() {
+        let function = name.replace(|c: char| !c.is_alphanumeric(), "_");
+        let test = test_of(&function, &small_name(name));
+        let path = folder.join(format!("{function}.rs"));
+        files.push(output::save(&path, |file| file.write_all(test.as_bytes()))?);
     }
-    let function = name.replace(|c: char| !c.is_alphanumeric(), "_");
-    let test = test_of(&function, &small_name(name));
-    files.push(output::save(&folder.join(format!("{function}.rs")), |it| write!(it, "{test}"))?);
-    Ok(shrunk)
+    Ok(files)
+}
+
+fn create(folder: &Path) -> Result<(), Error> {
+    fs::create_dir_all(folder).map_err(|error| Error::internal(&folder.display(), &error))
 }
 
 /// Returns the command that repeats the smaller run.
 pub(super) fn replay_command(folder: &Path, name: &str) -> String {
-    format!("hamok-sim replay {}", folder.join(small_name(name)).display())
+    format!("hamok-sim replay {}", shell_word(folder.join(small_name(name)).display()))
 }
 
 /// Returns the name of the schedule with the smaller run. That run can have another seed.

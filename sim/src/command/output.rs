@@ -19,6 +19,7 @@ pub(super) enum Exit {
     Survived = 5,
     /// A swarm has not reached a required situation.
     NotReached = 6,
+    Interrupted = 130,
 }
 
 /// The reason why the program failed.
@@ -29,20 +30,28 @@ pub(super) struct Error {
 }
 
 /// Measures real time since its creation.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct RealTime {
-    #[expect(clippy::disallowed_types, reason = "the duration is only printed")]
-    began: std::time::Instant,
+    began: Instant,
 }
 
-/// Prints results.
+#[expect(clippy::disallowed_types, reason = "real time has no effect on a run")]
+type Instant = std::time::Instant;
+
+/// Prints results. A closed pipe is no error, so that the exit code still reports the verdict.
 pub(super) fn print(text: &str) -> Result<(), Error> {
     let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(|error| Error {
-        // The reader has all that it needs.
-        code: if error.kind() == io::ErrorKind::BrokenPipe { 0 } else { 70 },
-        text: format!("cannot print results: {error}"),
-    })
+    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            Err(Error::internal(&"cannot print results", &error))
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+/// Prints a line to standard error. A failure is ignored, since it cannot be reported anywhere.
+pub(super) fn note(text: &str) {
+    _ = writeln!(io::stderr(), "{text}");
 }
 
 /// Writes a file with results. Returns its path.
@@ -78,6 +87,8 @@ impl Exit {
             Self::Violation
         } else if !report.nondeterministic.is_empty() {
             Self::Nondeterminism
+        } else if report.is_interrupted {
+            Self::Interrupted
         } else if report.unknown.len() as u64 > report.seeds / TOLERATED {
             Self::Unknown
         } else {
@@ -97,12 +108,17 @@ impl Error {
         Self { text: format!("{what}: {reason}"), code: 70 }
     }
 
+    /// Returns the error for a saved run about which the program has no verdict.
+    pub(super) fn unknown(path: &Path, reason: &dyn Display) -> Self {
+        Self { code: Exit::Unknown as u8, ..Self::file(path, reason) }
+    }
+
     pub(super) fn usage(text: &str) -> Self {
         Self { text: text.to_owned(), code: 2 }
     }
 
     pub(super) fn interrupted() -> Self {
-        Self { text: "interrupted".to_owned(), code: 130 }
+        Self { text: "interrupted".to_owned(), code: Exit::Interrupted as u8 }
     }
 
     pub(super) fn exit(&self) -> u8 {
@@ -117,15 +133,14 @@ impl Display for Error {
 }
 
 impl RealTime {
-    #[expect(clippy::disallowed_types, reason = "the duration is only printed")]
     pub(super) fn start() -> Self {
-        Self { began: std::time::Instant::now() }
+        Self { began: Instant::now() }
     }
 }
 
 impl Stopwatch for RealTime {
     fn micros(&self) -> u64 {
-        super::arguments::micros(self.began.elapsed())
+        super::values::micros(self.began.elapsed())
     }
 }
 

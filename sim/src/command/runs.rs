@@ -3,16 +3,30 @@
 use std::path::Path;
 
 use hamok_sim::reports::{Format, RunResult, Style, SwarmResult};
-use hamok_sim::{Report, RunVerdict, Schedule, Stopwatch, deployments};
+use hamok_sim::{RunVerdict, Schedule, deployments};
 use serde_json::{Map, Value};
 
 use super::arguments::{RunArguments, RunOutputArguments};
-use super::execution::{Options, execute, schedule_of};
-use super::output::{Error, Exit, RealTime, print, style};
+use super::execution::{Execution, Options, execute, schedule_of};
+use super::output::{Error, Exit, note, print, style};
 use super::{failures, showing};
+
+/// Where a run comes from.
+pub(super) struct Origin<'a> {
+    /// The command that repeats the run.
+    pub(super) command: String,
+    /// The file with its schedule, if it was read.
+    pub(super) file: Option<&'a Path>,
+    /// How the run differs from the saved one.
+    pub(super) difference: Option<String>,
+}
 
 pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
     arguments.settings.check_scenario().map_err(Error::usage)?;
+    if arguments.settings.scenario().is_some() {
+        arguments.settings.warn_for_servers();
+    }
+
     let settings = arguments.settings.settings();
     let scenario = arguments.settings.scenario();
     let command = match scenario {
@@ -21,34 +35,35 @@ pub(super) fn run(arguments: &RunArguments) -> Result<Exit, Error> {
     };
 
     let schedule = schedule_of(scenario, &settings, arguments.seed);
-    simulate(&schedule, None, &command, &arguments.output).map(|(_, exit)| exit)
+    let execution = execute(&schedule, Options::default());
+    present(&execution, &Origin { command, file: None, difference: None }, &arguments.output)
 }
 
-/// Executes a run, prints its result, and saves the requested files. `file` contains the schedule, if it was read.
-pub(super) fn simulate(
-    schedule: &Schedule,
-    file: Option<&Path>,
-    command: &str,
+/// Prints the result of a run, and saves the requested files. A failing run is shrunk first.
+pub(super) fn present(
+    execution: &Execution,
+    origin: &Origin<'_>,
     arguments: &RunOutputArguments,
-) -> Result<(Report, Exit), Error> {
+) -> Result<Exit, Error> {
     let RunOutputArguments { save, history, show, shrinking, output } = arguments;
-    let time = RealTime::start();
-    let execution = execute(schedule, Options::default());
-    let wall = time.micros();
-    let report = &execution.report;
+    let Origin { command, file, difference } = origin;
+    let Execution { report, tally, wall, .. } = execution;
 
     let mut files = Vec::new();
     let mut shrunk = None;
     let name = match file.and_then(Path::file_stem) {
         Some(stem) => stem.to_string_lossy().replace(".small", ""),
-        None => failures::name_of(report),
+        None => failures::name_of(report.seed, &report.plan),
     };
     if let RunVerdict::Violated(_) = report.verdict {
         if file.is_none() {
-            files = failures::save(&output.out, &execution)?;
+            files.push(failures::save(&output.out, &Schedule::of(report))?);
+            files.extend(failures::save_details(&output.out, execution)?);
         }
-        let steps = shrinking.shrink_steps;
-        shrunk = failures::save_smaller((&output.out, &name), report, steps, &mut files)?;
+        shrunk = failures::search_smaller(report, shrinking.shrink_steps);
+    }
+    if let Some(shrunk) = &shrunk {
+        files.extend(failures::save_smaller(&output.out, &name, &shrunk.report)?);
     }
 
     if let Some(path) = save {
@@ -66,28 +81,30 @@ pub(super) fn simulate(
     }
     files.extend(show.html.iter().map(|path| path.display().to_string()));
 
-    let tally = &execution.tally;
-    let result = RunResult { report, tally, wall, files: &files, shrunk: shrunk.as_ref(), command };
+    let result =
+        RunResult { report, tally, wall: *wall, files: &files, shrunk: shrunk.as_ref(), command };
     let style = style(output.format, output.verbose);
-    let exit = if report.plan.scenario().is_some() {
-        print_for_servers(&result, style)?
-    } else {
-        print(&result.render(style))?;
-        Exit::of(report)
-    };
-    Ok((execution.report, exit))
+    let text = result.render_replay(style, difference.as_deref());
+    if report.plan.scenario().is_some() {
+        return print_for_servers(&result, style, text);
+    }
+    print(&text)?;
+    Ok(Exit::of(report))
 }
 
 /// Release 0.1.2 has reported a run of whole servers as a swarm of one seed. Its exit codes and its JSON fields
 /// remain.
-fn print_for_servers(result: &RunResult<'_>, style: Style) -> Result<Exit, Error> {
-    let RunResult { report, wall, files, shrunk, command, .. } = *result;
-    let summary = deployments::summarize(report, wall, command);
+fn print_for_servers(
+    result: &RunResult<'_>,
+    style: Style,
+    mut text: String,
+) -> Result<Exit, Error> {
+    let RunResult { report, tally, wall, files, shrunk, command } = *result;
+    let summary = deployments::summarize(report, tally, wall, command);
     for difference in &summary.nondeterministic {
-        eprintln!("seed {} cannot be repeated: {}", difference.seed, difference.text);
+        note(&format!("seed {} cannot be repeated: {}", difference.seed, difference.text));
     }
 
-    let mut text = result.render(style);
     if style.format == Format::Json {
         let swarm = SwarmResult { report: &summary, wall, files, shrunk, requires_coverage: false };
         let mut released = fields_of(&swarm.render(style));

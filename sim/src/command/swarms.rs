@@ -1,112 +1,247 @@
 //! Runs of many seeds.
+//!
+//! Other threads simulate. The main thread prints and saves their results, so it can give a summary at any time.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::mpsc;
 use std::time::Duration;
 
-use hamok_sim::deployments::{self, Scenario, mixed_swarm};
+use hamok_sim::deployments::{mixed_swarm, observed_swarm};
 use hamok_sim::reports::SwarmResult;
-use hamok_sim::{RunVerdict, Shrunk, Stopwatch, Swarm, SwarmReport};
-use indicatif::{ProgressBar, ProgressStyle};
+use hamok_sim::{SeedResult, Shrunk, Stopwatch, Swarm, SwarmReport};
+use signal_hook::consts::{SIGINT, SIGTERM};
 
-use super::arguments::{SwarmArguments, micros};
-use super::execution::{Options, execute, schedule_of};
-use super::output::{Error, Exit, RealTime, print, style};
+use super::arguments::SwarmArguments;
+use super::execution::{Options, execute};
+use super::output::{Error, Exit, RealTime, note, print, style};
+use super::progress::Progress;
+use super::signals::{self, is_interrupted, unless_interrupted};
+use super::values::micros;
 use super::{failures, usage};
 
 pub(super) fn swarm(arguments: &SwarmArguments) -> Result<Exit, Error> {
-    arguments.settings.check_scenario().map_err(Error::usage)?;
-    let scenario = arguments.settings.scenario();
-    if scenario.is_some() && (arguments.require_coverage || arguments.usage.is_some()) {
-        return Err(Error::usage("this profile has no options for coverage"));
-    }
+    check_arguments(arguments)?;
+    // Catching SIGHUP would end a swarm under `nohup`.
+    signals::catch(&[SIGINT, SIGTERM])?;
 
-    let (swarm, report, wall) = run_in_threads(arguments, &|swarm, time, go_on, bar| {
-        let done = |report: &SwarmReport| {
-            for failure in &report.failures {
-                bar.println(format!("seed {}: {}", failure.seed, failure.text));
-            }
-            bar.inc(1);
-        };
-        if let Some(scenario) = scenario {
-            return deployments::observed_swarm(scenario, swarm, time, go_on, &done);
-        }
-        if arguments.settings.is_default() {
-            return mixed_swarm(swarm, time, go_on, &done);
-        }
-        swarm.run(time, go_on, &|report| {
-            if let RunVerdict::Violated(violation) = &report.verdict {
-                bar.println(format!("seed {}: {violation}", report.seed));
-            }
-            bar.inc(1);
-        })
-    })?;
-    let (files, shrunk) = save_failures(&swarm, &report, arguments)?;
-    let (files, shrunk, requires_coverage) =
-        (&files[..], shrunk.as_ref(), arguments.require_coverage);
-    let result = SwarmResult { report: &report, wall, files, shrunk, requires_coverage };
+    let mut campaign = Campaign::new(&arguments.output.out);
+    let wall = campaign.run(arguments)?;
+    let explained = campaign.explain_failures(arguments.shrinking.shrink_steps);
+
+    let Campaign { report, files, shrunk, error, .. } = campaign;
+    let result = SwarmResult {
+        report: &report,
+        wall,
+        files: &Vec::from_iter(files.into_values().flatten()),
+        shrunk: shrunk.as_ref(),
+        requires_coverage: arguments.require_coverage,
+    };
     print(&result.render(style(arguments.output.format, arguments.output.verbose)))?;
+    error.map_or(explained, Err)?;
+
     let exit = Exit::of_swarm(&report);
-    let usage =
-        arguments.usage.as_ref().map(|it| usage::report(Some(&report.usage), it == "write"));
-    let is_covered = usage.transpose()?.is_none_or(|it| it == Exit::Pass)
-        && (!requires_coverage || report.coverage.missing().next().is_none());
+    if report.is_interrupted {
+        return Ok(exit);
+    }
+    let is_covered = check_coverage(arguments, &report)?;
     Ok(if exit == Exit::Pass && !is_covered { Exit::NotReached } else { exit })
 }
 
-type Run<'a> =
-    dyn Fn(&Swarm, &RealTime, &(dyn Fn() -> bool + Sync), &ProgressBar) -> SwarmReport + Sync + 'a;
+/// The results of a swarm so far.
+struct Campaign<'a> {
+    folder: &'a Path,
+    report: SwarmReport,
+    /// The saved files, by seed.
+    files: BTreeMap<u64, Vec<String>>,
+    /// A smaller run with the first failure.
+    shrunk: Option<Shrunk>,
+    /// Why a schedule could not be saved. The swarm continues, since its log has the seeds.
+    error: Option<Error>,
+}
 
-/// Calls `run` with the threads, the time limit and the progress bar. Also returns the real time.
-fn run_in_threads(
-    arguments: &SwarmArguments,
-    run: &Run<'_>,
-) -> Result<(Swarm, SwarmReport, u64), Error> {
-    let swarm = Swarm {
+impl<'a> Campaign<'a> {
+    fn new(folder: &'a Path) -> Self {
+        let report = SwarmReport::default();
+        Self { folder, report, files: BTreeMap::new(), shrunk: None, error: None }
+    }
+
+    /// Runs the seeds. Returns the real time in microseconds.
+    fn run(&mut self, arguments: &SwarmArguments) -> Result<u64, Error> {
+        let swarm = swarm_of(arguments);
+        let (count, _) = swarm.seeds_of_shard().size_hint();
+        if count == 0 {
+            let (index, shards) = swarm.shard;
+            let shard = index + 1;
+            note(&format!(
+                "warning: shard {shard}/{shards} has none of the seeds {:?}",
+                swarm.seeds
+            ));
+        }
+        let total = (swarm.seeds.end < u64::MAX).then_some(count as u64);
+        let mut progress = Progress::new(total, arguments.limit);
+
+        let threads = rayon::ThreadPoolBuilder::new().num_threads(arguments.jobs.unwrap_or(0));
+        let threads = threads.build().map_err(|error| Error::internal(&"threads", &error))?;
+        let scenario = arguments.settings.scenario();
+        let is_mixed = arguments.settings.is_default();
+        let limit = arguments.limit.map_or(u64::MAX, micros);
+        let time = RealTime::start();
+        let (sender, results) = mpsc::channel();
+
+        let simulate = move || {
+            let go_on = || time.micros() < limit && !is_interrupted();
+            // After a signal, nothing receives the results.
+            let done = |result: &SwarmReport| _ = sender.send(result.clone());
+            if is_mixed {
+                mixed_swarm(&swarm, &time, &go_on, &done);
+            } else {
+                observed_swarm(scenario, &swarm, &time, &go_on, &done);
+            }
+            time.micros()
+        };
+        let receive = || {
+            for result in results.try_iter() {
+                for finding in self.record(result) {
+                    progress.note(&finding);
+                }
+            }
+            progress.update(&self.report, Duration::from_micros(time.micros()));
+        };
+        let wall = unless_interrupted(move || threads.install(simulate), receive);
+
+        self.report.is_interrupted = is_interrupted();
+        Ok(wall.unwrap_or_else(|| time.micros()))
+    }
+
+    /// Adds the result of a seed, and saves its failures. Returns a text about each finding.
+    fn record(&mut self, result: SwarmReport) -> Vec<String> {
+        let describe = |SeedResult { seed, text, command, .. }: &SeedResult| {
+            format!("seed {seed}: {text}\n  reproduce: {command}")
+        };
+
+        let mut findings = Vec::from_iter(result.unknown.iter().map(describe));
+        for failure in result.failures.iter().chain(&result.nondeterministic) {
+            match failures::save(self.folder, &failure.schedule) {
+                Ok(file) => {
+                    findings.push(format!("{}\n  written: {file}", describe(failure)));
+                    self.files.entry(failure.seed).or_default().push(file);
+                }
+                Err(error) => {
+                    findings.push(format!("{}\n  not written: {error}", describe(failure)));
+                    self.error = Some(error);
+                }
+            }
+        }
+
+        self.report.add(result);
+        findings
+    }
+
+    /// Repeats the first failing runs to save their histories, and shrinks one. A signal ends this early.
+    fn explain_failures(&mut self, steps: u64) -> Result<(), Error> {
+        for failure in self.report.failures.iter().take(EXPLAINED) {
+            let schedule = failure.schedule.clone();
+            let repeat = move || execute(&schedule, Options::default());
+            let Some(execution) = unless_interrupted(repeat, || {}) else { break };
+            let files = self.files.entry(failure.seed).or_default();
+            files.extend(failures::save_details(self.folder, &execution)?);
+
+            if self.shrunk.is_none() {
+                let search = move || failures::search_smaller(&execution.report, steps);
+                self.shrunk = unless_interrupted(search, || {}).flatten();
+                if let Some(shrunk) = &self.shrunk {
+                    let name = failures::name_of(failure.seed, &failure.schedule.plan);
+                    files.extend(failures::save_smaller(self.folder, &name, &shrunk.report)?);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check_arguments(arguments: &SwarmArguments) -> Result<(), Error> {
+    arguments.settings.check_scenario().map_err(Error::usage)?;
+    let needs_coverage = arguments.require_coverage || arguments.usage.is_some();
+    if needs_coverage && arguments.settings.scenario().is_some() {
+        return Err(Error::usage("this profile has no options for coverage"));
+    }
+
+    if arguments.settings.scenario().is_some() || arguments.settings.is_default() {
+        arguments.settings.warn_for_servers();
+    }
+    Ok(())
+}
+
+fn swarm_of(arguments: &SwarmArguments) -> Swarm {
+    let end = if arguments.limit.is_some() { u64::MAX } else { DEFAULT_SEEDS };
+    Swarm {
         settings: arguments.settings.settings(),
-        seeds: arguments.seeds.clone(),
+        seeds: arguments.seeds.clone().unwrap_or(0..end),
         shard: arguments.shard,
         fail_fast: arguments.fail_fast,
-    };
-    let threads = rayon::ThreadPoolBuilder::new().num_threads(arguments.jobs.unwrap_or(0));
-    let threads = threads.build().map_err(|error| Error::internal(&"threads", &error))?;
-    let time = RealTime::start();
-    let bar = progress_bar((arguments.seeds.end - arguments.seeds.start) / arguments.shard.1);
-    let limit = arguments.limit.map_or(u64::MAX, micros);
-    let report = threads.install(|| run(&swarm, &time, &|| time.micros() < limit, &bar));
-    bar.finish_and_clear();
-    Ok((swarm, report, time.micros()))
-}
-
-/// Repeats the first failing seeds to save their schedules and histories. Returns the files, and a
-/// smaller run with the first failure.
-fn save_failures(
-    swarm: &Swarm,
-    report: &SwarmReport,
-    arguments: &SwarmArguments,
-) -> Result<(Vec<String>, Option<Shrunk>), Error> {
-    let (mut files, mut shrunk) = (Vec::new(), None);
-    let (folder, steps) = (&arguments.output.out, arguments.shrinking.shrink_steps);
-    for failure in report.failures.iter().take(SAVED) {
-        let scenario = Scenario::of(failure);
-        let schedule = schedule_of(scenario, &swarm.settings, failure.seed);
-        let execution = execute(&schedule, Options::default());
-        files.extend(failures::save(folder, &execution)?);
-
-        if shrunk.is_none() {
-            let report = &execution.report;
-            let name = failures::name_of(report);
-            shrunk = failures::save_smaller((folder, &name), report, steps, &mut files)?;
-        }
     }
-    Ok((files, shrunk))
 }
 
-/// It is hidden unless standard error is a terminal.
-fn progress_bar(seeds: u64) -> ProgressBar {
-    let style = ProgressStyle::with_template("{bar:40} {pos}/{len} seeds, {per_sec}, {eta} left");
-    let bar = ProgressBar::new(seeds).with_style(style.expect("the template is valid"));
-    bar.enable_steady_tick(Duration::from_millis(200));
-    bar
+/// Returns whether the runs have reached all that the arguments require.
+fn check_coverage(arguments: &SwarmArguments, report: &SwarmReport) -> Result<bool, Error> {
+    if let Some(mode) = &arguments.usage
+        && usage::report(Some(&report.usage), mode == "write")? != Exit::Pass
+    {
+        return Ok(false);
+    }
+    Ok(!arguments.require_coverage || report.coverage.missing().next().is_none())
 }
 
-/// The maximum number of failing seeds that are saved.
-const SAVED: usize = 10;
+const DEFAULT_SEEDS: u64 = 100;
+/// The maximum number of failing runs whose histories are saved.
+const EXPLAINED: usize = 10;
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+
+    use hamok_sim::deployments::{Scenario, summarize};
+    use hamok_sim::{Invariant, RunVerdict, Schedule, Settings};
+
+    use super::*;
+    use crate::command::execution::schedule_of;
+
+    fn failure(seed: u64) -> SwarmReport {
+        let mut settings = Settings::new();
+        settings.steps = Some(1);
+        let schedule = schedule_of(Some(Scenario::Deployments), &settings, seed);
+
+        let mut run = execute(&schedule, Options::default());
+        run.report.verdict = RunVerdict::Violated(Invariant::NO_PANIC.violated(None, "a bug"));
+        summarize(&run.report, &run.tally, 1, "run it")
+    }
+
+    #[test]
+    fn each_failure_is_described_and_saved_at_once() {
+        let folder = tempfile::tempdir().expect("it can be created");
+        let mut campaign = Campaign::new(folder.path());
+
+        for seed in (0..=EXPLAINED as u64).rev() {
+            let text = campaign.record(failure(seed)).concat();
+            assert!(text.contains("a bug") && text.contains("reproduce: run it"), "{text}");
+
+            let (_, path) = text.split_once("written: ").expect("it names the file");
+            let saved = Schedule::read(File::open(path).expect("it exists")).expect("it is valid");
+            assert_eq!(saved.seed, seed);
+            assert_eq!(saved.result.and_then(|result| result.violated).as_deref(), Some("NP"));
+        }
+        assert!(campaign.report.failures.is_sorted_by_key(|failure| failure.seed));
+    }
+
+    #[test]
+    fn a_failure_that_cannot_be_saved_is_still_reported() {
+        let no_folder = tempfile::NamedTempFile::new().expect("it can be created");
+        let mut campaign = Campaign::new(no_folder.path());
+
+        let text = campaign.record(failure(1)).concat();
+
+        assert!(text.contains("a bug") && text.contains("not written"), "{text}");
+        assert!(campaign.error.is_some() && !campaign.report.passed());
+    }
+}

@@ -29,6 +29,25 @@ pub(super) fn shard(text: &str) -> Result<(u64, u64), String> {
     }
 }
 
+/// Returns parts per million. The text is such a number, or a percentage.
+pub(super) fn rate(text: &str) -> Result<u32, String> {
+    let ppm = match text.strip_suffix('%') {
+        Some(percent) => percent_as_ppm(percent),
+        None => text.parse().ok(),
+    };
+    ppm.filter(|ppm| *ppm <= 1_000_000).ok_or_else(|| {
+        "use 0% to 100% with at most four decimals, or 0 to 1000000 parts per million".to_owned()
+    })
+}
+
+fn percent_as_ppm(text: &str) -> Option<u32> {
+    let (whole, decimals) = text.split_once('.').unwrap_or((text, ""));
+    if decimals.len() > 4 || !text.ends_with(|last: char| last.is_ascii_digit()) {
+        return None;
+    }
+    format!("0{whole}{decimals:0<4}").parse().ok()
+}
+
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (count, unit) = text.split_at(digits);
@@ -44,4 +63,9 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     };
     let whole = count.checked_mul(micros).ok_or("the time is too long")?;
     Ok(Duration::from_micros(whole))
+}
+
+/// Returns the duration in microseconds.
+pub(super) fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }

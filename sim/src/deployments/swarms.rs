@@ -1,13 +1,9 @@
 //! Runs of many seeds, and the default swarm, which contains all profiles.
 
-use std::collections::BTreeMap;
-
 use super::run::{Simulated, simulate};
-use crate::checkers::same_trace;
+use crate::history::Tally;
 use crate::setup::servers::Scenario;
-use crate::simulation::{
-    Report, Schedule, SeedResult, Simulation, Stopwatch, Swarm, SwarmReport, is_repeated,
-};
+use crate::simulation::{Report, Schedule, SeedResult, Simulation, Stopwatch, Swarm, SwarmReport};
 
 /// Runs the seeds of a swarm with whole servers. See [`Swarm::run`].
 pub fn swarm(
@@ -17,19 +13,22 @@ pub fn swarm(
     go_on: &(dyn Fn() -> bool + Sync),
     done: &(dyn Fn() + Sync),
 ) -> SwarmReport {
-    observed_swarm(scenario, swarm, stopwatch, go_on, &|_| done())
+    observed_swarm(Some(scenario), swarm, stopwatch, go_on, &|_| done())
 }
 
-/// Like [`swarm`], but passes the result of each seed to `done`.
+/// Like [`swarm`], but passes the result of each seed to `done`. Without a scenario, it runs nodes.
 pub fn observed_swarm(
-    scenario: Scenario,
+    scenario: Option<Scenario>,
     swarm: &Swarm,
     stopwatch: &dyn Stopwatch,
     go_on: &(dyn Fn() -> bool + Sync),
     done: &(dyn Fn(&SwarmReport) + Sync),
 ) -> SwarmReport {
     swarm.run_each(go_on, &|seed| {
-        let summary = run_seed(scenario, swarm, seed, stopwatch);
+        let summary = match scenario {
+            Some(scenario) => run_seed(scenario, swarm, seed, stopwatch),
+            None => swarm.run_seed(seed, stopwatch).1,
+        };
         done(&summary);
         summary
     })
@@ -44,17 +43,21 @@ pub fn mixed_swarm(
 ) -> SwarmReport {
     all.run_each(go_on, &|seed| {
         let mixture = Mixture::of(seed);
-        let one = Swarm { seeds: seed..seed + 1, shard: (0, 1), ..all.clone() };
-        let mut report = one.run(stopwatch, &|| mixture.has_nodes, &|_| {});
-        report.seeds = 1;
+        let mut report = if mixture.has_nodes {
+            all.run_seed(seed, stopwatch).1
+        } else {
+            SwarmReport { seeds: 1, idle: 1, ..SwarmReport::default() }
+        };
 
         if let Some(scenario) = mixture.servers {
             let servers = run_seed(scenario, all, seed, stopwatch);
             *report.traces.entry(seed).or_default() ^= servers.traces[&seed];
             report.repeated = report.repeated.max(servers.repeated);
+            report.idle = report.idle.min(servers.idle);
             report.simulated += servers.simulated;
             report.failures.extend(servers.failures);
             report.nondeterministic.extend(servers.nondeterministic);
+            report.unknown.extend(servers.unknown);
         }
 
         done(&report);
@@ -64,32 +67,9 @@ pub fn mixed_swarm(
 
 /// Returns the result of a swarm with only this run. Some seeds are run again, to compare their traces.
 #[must_use]
-pub fn summarize(report: &Report, wall: u64, command: &str) -> SwarmReport {
-    let seed = report.seed;
-    let violation = report.verdict.violation();
-    let code = violation.map(|violation| violation.invariant.code);
-    let result = |text| SeedResult { seed, wall, code, text, command: command.to_owned() };
-
-    let mut summary = SwarmReport {
-        seeds: 1,
-        simulated: report.ended.at.micros(),
-        counts: report.counts.clone(),
-        traces: BTreeMap::from([(seed, report.trace_hash)]),
-        slowest: vec![result(String::new())],
-        ..SwarmReport::default()
-    };
-    if let Some(violation) = violation {
-        summary.failures.push(result(format!("{violation} ({})", report.ended)));
-    }
-
-    if is_repeated(seed) {
-        summary.repeated = 1;
-        let second = simulate(Schedule::of(report).simulation(), false).report;
-        if let Err(violation) = same_trace(report.trace_hash, second.trace_hash) {
-            summary.nondeterministic.push(result(violation.to_string()));
-        }
-    }
-    summary
+pub fn summarize(report: &Report, tally: &Tally, wall: u64, command: &str) -> SwarmReport {
+    let repeat = || simulate(Schedule::of(report).simulation(), false).report;
+    SwarmReport::of_run(report, tally, wall, command, repeat)
 }
 
 impl Scenario {
@@ -136,7 +116,7 @@ fn run_seed(
     let wall = stopwatch.micros() - began;
 
     let command = scenario.command_line(&swarm.settings, seed);
-    SwarmReport { tally, ..summarize(&report, wall, &command) }
+    summarize(&report, &tally, wall, &command)
 }
 
 #[cfg(test)]

@@ -16,6 +16,9 @@ pub struct Tally {
     pub total: Outcomes,
     /// Each kind of operation, such as `queue.pop`.
     pub by_operation: BTreeMap<String, Outcomes>,
+    /// Whether the faults of a run have ended before any operation was done.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    was_idle_with_faults: bool,
 }
 
 /// The number of operations by outcome.
@@ -35,6 +38,16 @@ pub struct Outcomes {
 }
 
 impl Tally {
+    /// Returns whether no operation was done while faults could occur.
+    pub(crate) const fn is_idle(&self) -> bool {
+        self.total.done == 0 || self.was_idle_with_faults
+    }
+
+    /// Records that the faults of the run have ended.
+    pub(crate) const fn end_faults(&mut self) {
+        self.was_idle_with_faults |= self.total.done == 0;
+    }
+
     /// Counts an operation that starts.
     pub(crate) fn begin(&mut self, operation: &str) {
         self.total.started += 1;

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
-use super::lines::{Colour, Lines, Speed};
+use super::lines::{Colour, Lines, Speed, shell_word};
 use super::result::{Format, RunResult, Style, SwarmResult};
-use super::{details, json};
+use super::{details, json, overview};
 use crate::coverage::Mark;
+use crate::history::Tally;
 use crate::observation::Violation;
 use crate::simulation::{Report, RunVerdict, Shrunk, SwarmReport};
 
@@ -13,27 +14,46 @@ impl RunResult<'_> {
     /// Returns the result as lines of text.
     #[must_use]
     pub fn render(&self, style: Style) -> String {
+        self.render_replay(style, None)
+    }
+
+    /// Like [`render`](Self::render). `difference` describes how the run differs from the saved one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn render_replay(&self, style: Style, difference: Option<&str>) -> String {
         if style.format == Format::Json {
-            return format!("{}\n", json::run(self));
+            return format!("{}\n", json::run(self, difference));
         }
         let Self { report, tally, wall, files, shrunk, command } = *self;
         let mut lines = Lines::new(style.colour);
-        add_verdict(&mut lines, report);
+
+        if difference.is_none() || !report.passed() {
+            add_verdict(&mut lines, report);
+        }
+        if let Some(difference) = difference {
+            lines.add_coloured(Colour::Yellow, "differs", difference);
+        }
+        if report.passed() && tally.is_idle() {
+            add_idle(&mut lines, tally);
+        }
+
+        if !style.verbose {
+            overview::add(&mut lines, report, tally, wall);
+        }
         lines.add("trace", format_args!("{:016x}", report.trace_hash));
         if style.verbose {
             details::run(&mut lines, report);
             details::operations(&mut lines, tally);
-        } else {
-            let counts = &report.counts;
-            let faults: u64 = counts.faults.values().chain(counts.server_faults.values()).sum();
-            let (ended, operations) = (report.ended, tally.total.started);
-            lines.add("ended", format!("{ended}; {operations} operations, {faults} faults"));
-        }
-        if report.passed() || style.verbose {
             lines.add("speed", Speed { simulated: report.ended.at.micros(), wall });
         }
-        add_shrunk(&mut lines, shrunk);
-        files.iter().for_each(|file| lines.add("written", file));
+
+        add_shrunk(&mut lines, shrunk, files);
+        for file in files {
+            lines.add("written", file);
+        }
+        if !files.iter().any(|file| file.ends_with(".html")) {
+            lines.add("picture", "add `--html run.html` to see the run as a web page");
+        }
         lines.add(if report.passed() { "repeat" } else { "reproduce" }, command);
         lines.finish()
     }
@@ -59,15 +79,7 @@ impl SwarmResult<'_> {
         }
         let Self { report, wall, files, shrunk, requires_coverage } = *self;
         let mut lines = Lines::new(style.colour);
-        let (seeds, violations) = (report.seeds, report.failures.len());
-        let (differing, unknown) = (report.nondeterministic.len(), report.unknown.len());
-        let summary = format!(
-            "{seeds} seeds: {violations} violations, {differing} not repeatable, {unknown} unknown"
-        );
-        match report.passed() {
-            true => lines.add_coloured(Colour::Green, "passed", summary),
-            false => lines.add_coloured(Colour::Red, "FAILED", summary),
-        }
+        add_swarm_verdict(&mut lines, report);
         lines.add("trace", format_args!("{:016x} over all seeds", report.trace_hash()));
         lines.add("speed", Speed { simulated: report.simulated, wall });
         // Whole servers do not report situations.
@@ -86,7 +98,7 @@ impl SwarmResult<'_> {
         }
         let shown = if style.verbose { usize::MAX } else { SHOWN };
         add_findings(&mut lines, report, shown);
-        add_shrunk(&mut lines, shrunk);
+        add_shrunk(&mut lines, shrunk, files);
         files.iter().take(shown).for_each(|file| lines.add("written", file));
         add_remaining(&mut lines, files.len(), shown);
         let failures = report.failures.iter().chain(&report.nondeterministic);
@@ -146,15 +158,52 @@ pub(super) fn add_violation(lines: &mut Lines, Violation { invariant, node, text
     lines.add("", format_args!("{node}{text}"));
 }
 
+fn add_idle(lines: &mut Lines, tally: &Tally) {
+    let when = if tally.total.done == 0 { "" } else { " before the faults ended" };
+    let text = format!("no useful work: no operation was done{when}, so this run shows little");
+    lines.add_coloured(Colour::Yellow, "warning", text);
+}
+
+fn add_swarm_verdict(lines: &mut Lines, report: &SwarmReport) {
+    let SwarmReport { seeds, idle, .. } = *report;
+    let summary = format!(
+        "{seeds} seeds: {} violations, {} not repeatable, {} unknown",
+        report.failures.len(),
+        report.nondeterministic.len(),
+        report.unknown.len()
+    );
+
+    if !report.passed() {
+        let ending = if report.is_interrupted { "; interrupted" } else { "" };
+        lines.add_coloured(Colour::Red, "FAILED", summary + ending);
+    } else if report.is_interrupted {
+        lines.add_coloured(Colour::Yellow, "interrupted", summary);
+    } else if seeds == 0 {
+        lines.add_coloured(Colour::Yellow, "empty", "0 seeds: nothing was checked");
+    } else {
+        lines.add_coloured(Colour::Green, "passed", summary);
+    }
+
+    if idle > 0 {
+        let text = format!(
+            "no useful work in {idle} of {seeds} seeds: no operation was done before the faults ended"
+        );
+        lines.add_coloured(Colour::Yellow, "warning", text);
+    }
+}
+
 /// Describes a smaller run with the same failure.
-fn add_shrunk(lines: &mut Lines, shrunk: Option<&Shrunk>) {
+fn add_shrunk(lines: &mut Lines, shrunk: Option<&Shrunk>, files: &[String]) {
     let Some(shrunk) = shrunk else { return };
     lines.add("smaller", shrunk);
     if let RunVerdict::Violated(Violation { text, .. }) = &shrunk.report.verdict {
         lines.add("", text);
     }
     if !shrunk.is_minimal {
-        lines.add("", "the search was stopped; `hamok-sim shrink` continues it");
+        let file = files.iter().find(|file| file.ends_with(".small.json"));
+        let file = shell_word(file.map_or("FILE", String::as_str));
+        lines.add("", "the search stopped at its step limit; `shrink --steps N` sets another one");
+        lines.add("continue", format_args!("hamok-sim shrink {file}"));
     }
 }
 
@@ -204,7 +253,7 @@ mod tests {
                 RunResult { report, tally, wall: 5, files, shrunk: None, command: "run it" };
             let text = result.render(Style::default());
             let lines: Vec<&str> = text.lines().collect();
-            assert!(lines.len() <= 8, "{text}");
+            assert!(lines.len() <= 14, "{text}");
             assert_eq!(lines[0], first);
             assert!(lines.last().is_some_and(|last| last.ends_with("run it")), "{text}");
             let verbose = result.render(Style { verbose: true, ..Style::default() });

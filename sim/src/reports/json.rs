@@ -8,7 +8,7 @@ use crate::observation::Violation;
 use crate::simulation::{Report, RunSize, RunVerdict, SeedResult, Shrunk};
 
 /// Returns the result of one run.
-pub(super) fn run(result: &RunResult<'_>) -> Value {
+pub(super) fn run(result: &RunResult<'_>, difference: Option<&str>) -> Value {
     let RunResult { report, tally, wall, files, shrunk, command } = result;
     let Report { seed, plan, overrides, verdict, ended, trace_hash, counts, invariants, .. } =
         report;
@@ -23,6 +23,8 @@ pub(super) fn run(result: &RunResult<'_>) -> Value {
         "verdict": verdict,
         "violation": violation,
         "unknown": unknown,
+        "differs": difference,
+        "idle": u64::from(report.passed() && tally.is_idle()),
         "seed": seed,
         "trace": format!("{trace_hash:016x}"),
         "step": ended.step,
@@ -44,14 +46,23 @@ pub(super) fn run(result: &RunResult<'_>) -> Value {
 pub(super) fn swarm(result: &SwarmResult<'_>) -> Value {
     let SwarmResult { report, wall, files, shrunk, .. } = result;
     let seeds = |results: &[SeedResult]| -> Vec<Value> { results.iter().map(seed).collect() };
+    let verdict = if !report.passed() {
+        "failed"
+    } else if report.is_interrupted {
+        "interrupted"
+    } else {
+        "passed"
+    };
     json!({
-        "verdict": if report.passed() { "passed" } else { "failed" },
+        "verdict": verdict,
+        "interrupted": report.is_interrupted,
         "seeds": report.seeds,
         "trace": format!("{:016x}", report.trace_hash()),
         "simulated_micros": report.simulated,
         "wall_micros": wall,
         "repeated": report.repeated,
         "thin": report.thin,
+        "idle": report.idle,
         "counts": report.counts,
         "coverage": report.coverage,
         "not_reached": report.coverage.missing().collect::<Vec<Mark>>(),

@@ -81,4 +81,20 @@ impl fmt::Display for Speed {
     }
 }
 
+/// Returns a number with its noun: "1 node", "2 nodes".
+pub(super) fn counted(count: u64, noun: &str) -> String {
+    let ending = if count == 1 { "" } else { "s" };
+    format!("{count} {noun}{ending}")
+}
+
+/// Returns the text as one word of a shell command, in quotes if it needs them.
+#[must_use]
+pub fn shell_word(text: impl fmt::Display) -> String {
+    let text = text.to_string();
+    if text.chars().all(|letter| letter.is_alphanumeric() || "/._-:".contains(letter)) {
+        return text;
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 const LABEL_WIDTH: usize = 11;

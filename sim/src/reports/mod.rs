@@ -7,11 +7,14 @@ mod exploration;
 mod human;
 mod json;
 mod lines;
+mod overview;
 mod picture;
 mod result;
 
 pub use exploration::ExplorationResult;
 pub(crate) use human::test_failure;
 pub(crate) use lines::labelled;
+#[doc(hidden)]
+pub use lines::shell_word;
 pub use picture::Picture;
 pub use result::{Format, RunResult, Style, SwarmResult};

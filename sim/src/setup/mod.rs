@@ -20,6 +20,7 @@ pub mod servers;
 mod settings;
 mod simplifications;
 mod time;
+mod validation;
 
 pub(crate) use applications::APPLICATION_FAULTS;
 pub(crate) use fast_map::FastMap;
@@ -37,3 +38,4 @@ pub(crate) use request::{parts_of, request_of};
 pub use settings::Settings;
 pub(crate) use simplifications::SIMPLIFICATIONS;
 pub use time::{Moment, SimTime};
+pub use validation::PlanError;

@@ -132,6 +132,7 @@ impl Plan {
         }
         plan.faults = rates(settings, &draws);
         plan.nodes = settings.nodes.unwrap_or(plan.nodes);
+        plan.spares = plan.spares.min(MOST_NODES.saturating_sub(plan.nodes));
         // With two nodes, one that forgets its vote and log ends the group.
         plan.diskless &= plan.nodes > 2;
         if settings.profile == Profile::Swarm {
@@ -383,6 +384,8 @@ impl Plan {
     }
 }
 
+/// The maximum number of members of a group.
+pub(super) const MOST_NODES: u64 = 63;
 /// The share of runs with a [departure](Plan::departure), in parts per million.
 const DEPARTURES: u32 = 300_000;
 /// The share of runs with an [application](Plan::application), in parts per million.

@@ -24,6 +24,4 @@ pub use runner::{Simulation, Test};
 pub use schedule::{Expected, Schedule, ScheduleError};
 pub use shrink::{RunSize, SHRINK_STEPS, Shrunk, shrink};
 pub(crate) use shrink::{SearchLimits, shrink_test};
-#[cfg(feature = "command")]
-pub(crate) use swarm::is_repeated;
 pub use swarm::{SeedResult, Stopwatch, Swarm, SwarmReport};

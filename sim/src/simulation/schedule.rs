@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::report::Report;
 use super::runner::Simulation;
-use crate::setup::{Override, Plan, RandomEvent};
+use crate::setup::{Override, Plan, PlanError, RandomEvent};
 
 /// A saved run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,6 +66,8 @@ pub enum ScheduleError {
         /// The version of the file.
         version: u32,
     },
+    /// The plan cannot be run.
+    Plan(PlanError),
 }
 
 impl Schedule {
@@ -120,7 +122,7 @@ impl Schedule {
     /// Reads a file.
     ///
     /// # Errors
-    /// If the input is not a valid schedule.
+    /// If the input is not a valid schedule, or if its plan cannot be run.
     pub fn read(mut reader: impl Read) -> Result<Self, ScheduleError> {
         let mut bytes = Vec::new();
         reader.read_to_end(&mut bytes).map_err(ScheduleError::Io)?;
@@ -129,7 +131,10 @@ impl Schedule {
         if format != FORMAT || version != VERSION {
             return Err(ScheduleError::Format { format, version });
         }
-        serde_json::from_slice(&bytes).map_err(ScheduleError::Malformed)
+
+        let schedule: Self = serde_json::from_slice(&bytes).map_err(ScheduleError::Malformed)?;
+        schedule.plan.validate().map_err(ScheduleError::Plan)?;
+        Ok(schedule)
     }
 }
 
@@ -145,6 +150,7 @@ impl fmt::Display for ScheduleError {
         match self {
             Self::Io(error) => write!(f, "the file cannot be read: {error}"),
             Self::Malformed(error) => write!(f, "not a valid schedule: {error}"),
+            Self::Plan(error) => write!(f, "not a valid schedule: {error}"),
             Self::Format { format, version } => write!(
                 f,
                 "unsupported format {format:?}, version {version}; this program reads {FORMAT:?}, \

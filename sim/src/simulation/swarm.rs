@@ -5,11 +5,12 @@ use std::hash::Hasher;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rayon::iter::{IntoParallelIterator, ParallelIterator};
+use rayon::iter::{ParallelBridge, ParallelIterator};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::report::{Report, RunVerdict};
 use super::runner::Simulation;
+use super::schedule::Schedule;
 use crate::checkers::same_trace;
 use crate::coverage::{Coverage, Usage};
 use crate::history::Tally;
@@ -39,6 +40,10 @@ pub struct SwarmReport {
     pub repeated: u64,
     /// The number of runs that were too short: see [`Report::is_thin`].
     pub thin: u64,
+    /// The number of seeds that passed, but completed no operation while faults could occur.
+    pub idle: u64,
+    /// Whether a signal has ended the command `hamok-sim swarm`.
+    pub is_interrupted: bool,
     /// The simulated time of all runs, in microseconds.
     pub simulated: u64,
     /// The number of events of each type.
@@ -75,6 +80,8 @@ pub struct SeedResult {
     pub text: String,
     /// The command that repeats the run.
     pub command: String,
+    /// The run, to save or repeat it.
+    pub schedule: Schedule,
 }
 
 /// Measures real time. The simulator itself does not read clocks.
@@ -92,24 +99,39 @@ impl Swarm {
         go_on: &(dyn Fn() -> bool + Sync),
         done: &(dyn Fn(&Report) + Sync),
     ) -> SwarmReport {
-        self.run_each(go_on, &|seed| {
+        self.run_each(&|| true, &|seed| {
+            if !go_on() {
+                return SwarmReport::default();
+            }
             let (report, summary) = self.run_seed(seed, stopwatch);
             done(&report);
             summary
         })
     }
 
+    /// Returns the seeds of the shard, in ascending order.
+    #[doc(hidden)]
+    pub fn seeds_of_shard(&self) -> impl Iterator<Item = u64> + use<> {
+        let (shard, shards) = self.shard;
+        let Range { start, end } = self.seeds;
+
+        let mut first = (start - start % shards).saturating_add(shard);
+        if shard >= shards {
+            first = end;
+        } else if first < start {
+            first = first.saturating_add(shards);
+        }
+        (first..end).step_by(usize::try_from(shards).unwrap_or(usize::MAX))
+    }
+
+    /// Starts the seeds in ascending order, until `go_on` first returns false.
     pub(crate) fn run_each(
         &self,
         go_on: &(dyn Fn() -> bool + Sync),
         run_seed: &(dyn Fn(u64) -> SwarmReport + Sync),
     ) -> SwarmReport {
         let stop = AtomicBool::new(false);
-        let (shard, shards) = self.shard;
         let run = |seed| {
-            if seed % shards != shard || stop.load(Ordering::Relaxed) || !go_on() {
-                return SwarmReport::default();
-            }
             let summary = run_seed(seed);
             if self.fail_fast && !summary.passed() {
                 stop.store(true, Ordering::Relaxed);
@@ -120,47 +142,21 @@ impl Swarm {
             all.add(one);
             all
         };
-        let mut report =
-            self.seeds.clone().into_par_iter().map(run).reduce(SwarmReport::default, merge);
-        report.sort();
-        report
+
+        let seeds = self.seeds_of_shard().take_while(|_| !stop.load(Ordering::Relaxed) && go_on());
+        seeds.par_bridge().panic_fuse().map(run).reduce(SwarmReport::default, merge)
     }
 
-    fn run_seed(&self, seed: u64, stopwatch: &dyn Stopwatch) -> (Report, SwarmReport) {
+    pub(crate) fn run_seed(&self, seed: u64, stopwatch: &dyn Stopwatch) -> (Report, SwarmReport) {
         let began = stopwatch.micros();
         let simulation = Simulation::new(seed).settings(self.settings.clone());
         let (report, clients) = simulation.clone().run_clients();
         let wall = stopwatch.micros() - began;
-        let code = report.verdict.violation().map(|violation| violation.invariant.code);
-        let result = |text| {
-            let command = self.settings.command_line(seed);
-            SeedResult { seed, wall, code, text, command }
-        };
-        let mut summary = SwarmReport {
-            seeds: 1,
-            simulated: report.ended.at.micros(),
-            counts: report.counts.clone(),
-            coverage: report.coverage.clone(),
-            usage: report.usage.clone(),
-            tally: clients.tally().clone(),
-            traces: BTreeMap::from([(seed, report.trace_hash)]),
-            slowest: vec![result(String::new())],
-            ..SwarmReport::default()
-        };
-        match &report.verdict {
-            RunVerdict::Passed => summary.thin = u64::from(report.is_thin(clients.tally())),
-            RunVerdict::Violated(violation) => {
-                summary.failures.push(result(format!("{violation} ({})", report.ended)));
-            }
-            RunVerdict::Unknown(reason) => summary.unknown.push(result(reason.clone())),
-        }
-        if is_repeated(seed) {
-            summary.repeated = 1;
-            let (second, _) = simulation.run_clients();
-            if let Err(violation) = same_trace(report.trace_hash, second.trace_hash) {
-                summary.nondeterministic.push(result(violation.to_string()));
-            }
-        }
+
+        let command = self.settings.command_line(seed);
+        let repeat = || simulation.run_clients().0;
+        let mut summary = SwarmReport::of_run(&report, clients.tally(), wall, &command, repeat);
+        summary.thin = u64::from(report.passed() && report.is_thin(clients.tally()));
         (report, summary)
     }
 }
@@ -184,32 +180,81 @@ impl SwarmReport {
         hasher.finish()
     }
 
-    fn add(&mut self, other: Self) {
+    /// Adds the results of other seeds.
+    #[doc(hidden)]
+    pub fn add(&mut self, other: Self) {
         self.seeds += other.seeds;
         self.repeated += other.repeated;
         self.thin += other.thin;
+        self.idle += other.idle;
         self.simulated += other.simulated;
         self.counts += &other.counts;
         self.coverage.add(&other.coverage);
         self.usage.add(other.usage);
         self.tally += &other.tally;
         self.traces.extend(other.traces);
-        self.failures.extend(other.failures);
-        self.nondeterministic.extend(other.nondeterministic);
-        self.unknown.extend(other.unknown);
+        insert_by_seed(&mut self.failures, other.failures);
+        insert_by_seed(&mut self.nondeterministic, other.nondeterministic);
+        insert_by_seed(&mut self.unknown, other.unknown);
         self.slowest.extend(other.slowest);
         self.slowest.sort_by_key(|slow| (std::cmp::Reverse(slow.wall), slow.seed));
         self.slowest.truncate(SLOWEST_SHOWN);
     }
 
-    fn sort(&mut self) {
-        for results in [&mut self.failures, &mut self.nondeterministic, &mut self.unknown] {
-            results.sort_by_key(|result| result.seed);
+    /// Returns the result of a swarm with one run. For some seeds, it calls `repeat` and compares the traces.
+    pub(crate) fn of_run(
+        report: &Report,
+        tally: &Tally,
+        wall: u64,
+        command: &str,
+        repeat: impl FnOnce() -> Report,
+    ) -> Self {
+        let result = |text| SeedResult {
+            seed: report.seed,
+            wall,
+            code: report.verdict.violation().map(|violation| violation.invariant.code),
+            text,
+            command: command.to_owned(),
+            schedule: Schedule::of(report),
+        };
+        let mut summary = Self {
+            seeds: 1,
+            simulated: report.ended.at.micros(),
+            counts: report.counts.clone(),
+            coverage: report.coverage.clone(),
+            usage: report.usage.clone(),
+            tally: tally.clone(),
+            traces: BTreeMap::from([(report.seed, report.trace_hash)]),
+            slowest: vec![result(String::new())],
+            ..Self::default()
+        };
+
+        match &report.verdict {
+            RunVerdict::Passed => summary.idle = u64::from(tally.is_idle()),
+            RunVerdict::Violated(violation) => {
+                summary.failures.push(result(format!("{violation} ({})", report.ended)));
+            }
+            RunVerdict::Unknown(reason) => summary.unknown.push(result(reason.clone())),
         }
+
+        if is_repeated(report.seed) {
+            summary.repeated = 1;
+            if let Err(violation) = same_trace(report.trace_hash, repeat().trace_hash) {
+                summary.nondeterministic.push(result(violation.to_string()));
+            }
+        }
+        summary
     }
 }
 
-pub(crate) fn is_repeated(seed: u64) -> bool {
+fn insert_by_seed(results: &mut Vec<SeedResult>, others: Vec<SeedResult>) {
+    if !others.is_empty() {
+        results.extend(others);
+        results.sort_by_key(|result| result.seed);
+    }
+}
+
+fn is_repeated(seed: u64) -> bool {
     Draws::new(seed, &[]).raw(Stream::Phases, 9, 0).is_multiple_of(REPEATED)
 }
 

@@ -298,6 +298,9 @@ impl Workload for Clients {
 
     fn on_phase(&mut self, context: &mut Context<'_>, phase: Phase) {
         self.tasks.on_phase(context, phase);
+        if phase == Phase::Liveness {
+            self.tally.end_faults();
+        }
         if phase == Phase::Settled {
             self.application.on_settled(context);
         }

@@ -1,28 +1,27 @@
 //! The command line: exit codes and output.
 
-use std::io::Read;
 use std::path::PathBuf;
-use std::process::{Command, Output, Stdio};
-use std::{fs, str};
+use std::process::{Command, Output};
+use std::{fs, io, str};
 
-fn hamok_sim(arguments: &str) -> Command {
+pub(crate) fn hamok_sim(arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_hamok-sim"));
     command.args(arguments.split_whitespace()).current_dir(env!("CARGO_TARGET_TMPDIR"));
     command
 }
 
-fn output(arguments: &str) -> (Option<i32>, String, String) {
+pub(crate) fn output(arguments: &str) -> (Option<i32>, String, String) {
     let Output { status, stdout, stderr } =
         hamok_sim(arguments).output().expect("the command starts");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("the output is text");
     (status.code(), text(stdout), text(stderr))
 }
 
-fn scratch(name: &str) -> PathBuf {
+pub(crate) fn scratch(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name)
 }
 
-const SHORT: &str = "--time 10s --ops 20 --profile calm";
+pub(crate) const SHORT: &str = "--time 10s --ops 20 --profile calm";
 
 #[test]
 fn a_passed_run_ends_with_the_command_that_repeats_it() {
@@ -44,7 +43,7 @@ fn deployments_have_a_trace_and_no_settings() {
     assert_eq!(output("swarm --profile deployments --nodes 3").0, Some(2));
 }
 
-fn json_of(arguments: &str) -> (Option<i32>, serde_json::Value) {
+pub(crate) fn json_of(arguments: &str) -> (Option<i32>, serde_json::Value) {
     let (code, out, err) = output(&format!("{arguments} --format json"));
     (code, serde_json::from_str(&out).unwrap_or_else(|_| panic!("{arguments}: {out}{err}")))
 }
@@ -83,6 +82,10 @@ fn a_failing_run_of_servers_is_shrunk_replayed_and_drawn() {
 
     let (code, shrunk) = json_of("shrink hasty.json --steps 1 --out hasty");
     assert_eq!((code, &shrunk["violation"]["code"]), (Some(1), &"CL".into()), "{shrunk}");
+
+    let (_, out, _) = output("shrink hasty.json --steps 1 --out hasty");
+    assert!(out.contains("stopped at its step limit"), "{out}");
+    assert!(out.contains("hamok-sim shrink hasty/hasty.small.json\n"), "{out}");
 
     let (code, again) = json_of("replay hasty/hasty.small.json --shrink-steps 0 --html hasty.html");
     assert_eq!((code, &again["step"]), (Some(1), &shrunk["smaller"]["steps"]), "{again}");
@@ -266,16 +269,63 @@ fn a_run_that_reaches_its_step_limit_passes() {
 }
 
 #[test]
-fn a_closed_standard_output_is_no_failure() {
-    let mut command = hamok_sim(&format!("run {SHORT}"));
-    let mut child =
-        command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
-    drop(child.stdout.take());
-    let mut errors = String::new();
-    child.stderr.take().expect("it is piped").read_to_string(&mut errors).expect("it is text");
-    let status = child.wait().expect("it ends");
-    assert!(!errors.contains("panicked"), "{errors}");
-    assert_eq!(status.code(), Some(0), "{errors}");
+fn closed_pipes_leave_the_exit_code_unchanged() {
+    history("invented.jsonl", &[("q", r#"{"queue":"pop"}"#, r#"{"value":"x"}"#)]);
+    for (line, expected) in [
+        ("run --steps 50 --trace --save piped.json", 0),
+        ("replay piped.json", 0),
+        ("shrink piped.json", 0),
+        ("replay nowhere.json", 2),
+        ("swarm --seeds 1 --shard 2/2 --require-coverage", 6),
+        ("explore --states 5", 3),
+        ("check invented.jsonl", 1),
+        ("power --results", 0),
+        ("--help", 0),
+    ] {
+        let (reader, writer) = io::pipe().expect("it can be created");
+        drop(reader);
+
+        let mut command = hamok_sim(line);
+        command.stdout(writer.try_clone().expect("it can be cloned")).stderr(writer);
+        assert_eq!(command.status().expect("it starts").code(), Some(expected), "{line}");
+    }
+}
+
+#[test]
+fn each_profile_describes_its_run_in_a_dozen_lines() {
+    let of_nodes = ["calm", "storm", "radioactive", "swarm", "hostile"];
+    for profile in of_nodes.into_iter().chain(["deployments", "clients", "rights"]) {
+        let (_, out, _) = output(&format!("run --seed 42 --profile {profile}"));
+
+        assert!(out.lines().count() <= 12 && out.contains("--html"), "{out}");
+        for label in ["simulated", "happened", "operations", "checked", "picture"] {
+            assert!(out.lines().any(|line| line.starts_with(label)), "{label}: {out}");
+        }
+        assert_eq!(out.contains("whole server"), !of_nodes.contains(&profile), "{out}");
+        assert_eq!(out.contains("linearizability"), profile != "hostile", "{out}");
+    }
+}
+
+#[test]
+fn a_run_without_useful_work_has_a_warning() {
+    for command in ["run", "swarm --seeds 2"] {
+        for settings in ["", "--time 0 --ops 0", "--steps 1", "--drop 100%"] {
+            let (code, out, _) = output(&format!("{command} --profile calm {settings}"));
+            assert_eq!(code, Some(0), "{out}");
+            assert_eq!(out.contains("no useful work"), !settings.is_empty(), "{settings}: {out}");
+        }
+    }
+}
+
+#[test]
+fn whole_servers_name_the_settings_that_they_ignore() {
+    for command in ["run", "swarm --seeds 1"] {
+        let line = format!("{command} --profile clients --steps 1");
+        assert_eq!(output(&line).2, "");
+
+        let (code, _, err) = output(&format!("{line} --time 60s --ops 200"));
+        assert!(code == Some(0) && err.contains("ignore --time, --ops"), "{err}");
+    }
 }
 
 #[test]

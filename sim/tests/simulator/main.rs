@@ -1,6 +1,8 @@
 //! The simulator as its users see it. One program, since each one is linked separately.
 
 mod application;
+#[cfg(feature = "command")]
+mod campaigns;
 mod check;
 #[cfg(feature = "command")]
 mod command;
@@ -17,6 +19,8 @@ mod page;
 mod random_programs;
 mod reasons;
 mod regressions;
+#[cfg(feature = "command")]
+mod schedules;
 mod servers;
 mod story;
 mod variants;

@@ -3,13 +3,12 @@
 use std::fs::File;
 use std::io::{self, Seek};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use hamok_sim::Stopwatch;
 
 use crate::command::output::{Error, RealTime};
+use crate::command::signals::{catch, is_interrupted};
 
 /// How a program has ended.
 pub(super) struct Ended {
@@ -20,21 +19,18 @@ pub(super) struct Ended {
     pub(super) micros: u64,
 }
 
-static IS_INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
-
 /// From now on, a signal lets [`run`] fail, so that its callers can remove their files.
 pub(super) fn catch_signals() -> Result<(), Error> {
     let mut signals = signal_hook::consts::TERM_SIGNALS.to_vec();
     #[cfg(unix)]
     signals.push(signal_hook::consts::SIGHUP);
-    let register = |signal| signal_hook::flag::register(signal, IS_INTERRUPTED.clone()).map(drop);
-    signals.into_iter().try_for_each(register).map_err(|error| Error::internal(&"signals", &error))
+    catch(&signals)
 }
 
 /// Runs a program for at most `limit` microseconds.
 pub(super) fn run(command: &mut Command, limit: u64) -> Result<Ended, Error> {
     let ended = wait(command, limit);
-    if IS_INTERRUPTED.load(Ordering::Relaxed) {
+    if is_interrupted() {
         return Err(Error::interrupted());
     }
     ended.map_err(|error| Error::internal(&command.get_program().display(), &error))
@@ -50,7 +46,7 @@ fn wait(command: &mut Command, limit: u64) -> io::Result<Ended> {
         if let Some(status) = child.try_wait()? {
             break Some(status);
         }
-        if time.micros() > limit || IS_INTERRUPTED.load(Ordering::Relaxed) {
+        if time.micros() > limit || is_interrupted() {
             kill(&mut child)?;
             break None;
         }

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use super::child;
 use super::mutant::{Edit, Mutant};
 use super::planting::{Misplaced, SWITCH, plant};
-use crate::command::output::Error;
+use crate::command::output::{Error, note};
 
 /// Returns the root of the workspace from which this program was built.
 pub(crate) fn source_tree() -> Result<PathBuf, Error> {
@@ -72,7 +72,7 @@ pub(super) fn build(
     }
     copy(root, folder, Path::new(""), sources)?;
     let target = folder.join("target");
-    eprintln!("note: building the planted bugs in {}", folder.display());
+    note(&format!("note: building the planted bugs in {}", folder.display()));
     let mut command = Command::new("cargo");
     command.args(["build", "--quiet", "--release", "--package", "hamok-sim", "--target-dir"]);
     // The temporary files of the linker are removed with the folder, too.

@@ -10,8 +10,8 @@ use serde_json::Value;
 use super::measurement::Time;
 use super::mutant::{Mutant, select};
 use super::{child, copy};
-use crate::command::arguments::micros;
 use crate::command::output::{Error, Exit, print};
+use crate::command::values::micros;
 
 /// Explores the library without a planted bug, and then with each of these. Prints which
 /// explorations find a violation.

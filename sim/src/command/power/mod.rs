@@ -24,8 +24,9 @@ use self::measurement::Measurement;
 use self::mutant::Mutant;
 use self::results::Results;
 use self::trial::{BrokenControl, Trials};
-use super::arguments::{PowerArguments, micros};
-use super::output::{Error, Exit, print};
+use super::arguments::PowerArguments;
+use super::output::{Error, Exit, note, print};
+use super::values::micros;
 
 pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
     let root = copy::source_tree()?;
@@ -44,6 +45,10 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
     if arguments.results {
         return print_saved(folder, &selected, arguments.format);
     }
+    if selected.iter().any(|mutant| mutant.scenario().is_some()) {
+        arguments.settings.warn_for_servers();
+    }
+
     let sources = copy::planted_sources(&root, &mutants)?;
     let temporary = copy::temporary_folder()?;
     let copied = arguments.dir.as_deref().unwrap_or(temporary.path());
@@ -58,7 +63,7 @@ pub(super) fn power(arguments: &PowerArguments) -> Result<Exit, Error> {
     };
     let writing = Mutex::new(());
     let done = |mutant: &Mutant, measurement: &Measurement| {
-        eprintln!("note: {} {}", mutant.id, table::short(measurement));
+        note(&format!("note: {} {}", mutant.id, table::short(measurement)));
         if !arguments.write {
             return Ok(());
         }

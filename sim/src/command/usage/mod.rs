@@ -8,7 +8,7 @@ use std::fs;
 use hamok_sim::Usage;
 
 use self::items::Items;
-use super::output::{Error, Exit};
+use super::output::{Error, Exit, note};
 use super::power::source_tree;
 
 const FILE: &str = "sim/USAGE.md";
@@ -28,7 +28,9 @@ struct Row {
 /// swarm, it keeps the counts in the file.
 pub(super) fn report(usage: Option<&Usage>, writes: bool) -> Result<Exit, Error> {
     let gaps = check(usage, writes)?;
-    gaps.iter().for_each(|gap| eprintln!("hamok-sim: {gap}"));
+    for gap in &gaps {
+        note(&format!("hamok-sim: {gap}"));
+    }
     Ok(if gaps.is_empty() { Exit::Pass } else { Exit::NotReached })
 }
 

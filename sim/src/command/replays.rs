@@ -1,0 +1,169 @@
+//! Repeats saved runs, and compares them with their saved results.
+
+use std::fs;
+use std::path::{self, Path};
+
+use hamok_sim::deployments::Scenario;
+use hamok_sim::reports::shell_word;
+use hamok_sim::{Invariant, Report, Schedule, Settings};
+use serde::Deserialize;
+
+use super::arguments::{
+    Omitted, ReplayArguments, RunOutputArguments, ShrinkArguments, ShrinkingArguments,
+};
+use super::execution::{Execution, Options, execute};
+use super::output::{Error, Exit, note};
+use super::runs::{self, Origin};
+
+pub(super) fn replay(arguments: &ReplayArguments) -> Result<Exit, Error> {
+    let saved = SavedRun::read(&arguments.file)?;
+    let execution = saved.repeat(None)?;
+    runs::present(&execution, &saved.origin(&execution.report), &arguments.output)
+}
+
+/// Runs a failing schedule again, and searches for a smaller run.
+pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Exit, Error> {
+    let ShrinkArguments { file, steps, show, output } = arguments;
+    let saved = SavedRun::read(file)?;
+    let execution = saved.repeat(Some(*steps))?;
+
+    if execution.report.verdict.violation().is_none() {
+        note("note: the run has no violation, so there is nothing to shrink");
+    }
+
+    let files = RunOutputArguments {
+        save: None,
+        history: None,
+        show: show.clone(),
+        shrinking: ShrinkingArguments { shrink_steps: *steps },
+        output: output.clone(),
+    };
+    runs::present(&execution, &saved.origin(&execution.report), &files)
+}
+
+struct SavedRun<'a> {
+    path: &'a Path,
+    schedule: Schedule,
+    /// Whether the file is a [`SavedSeed`].
+    is_only_seed: bool,
+}
+
+/// What release 0.1.2 has saved of a run of whole servers.
+#[derive(Deserialize)]
+struct SavedSeed {
+    format: String,
+    profile: Scenario,
+    seed: u64,
+}
+
+impl<'a> SavedRun<'a> {
+    fn read(path: &'a Path) -> Result<Self, Error> {
+        let bytes = fs::read(path).map_err(|error| Error::file(path, &error))?;
+
+        if let Ok(SavedSeed { format, profile, seed }) = serde_json::from_slice(&bytes)
+            && format == "hamok-sim deployment"
+        {
+            let schedule = Schedule::new(seed, profile.plan(&Settings::new(), seed));
+            return Ok(Self { path, schedule, is_only_seed: true });
+        }
+
+        let schedule = Schedule::read(&bytes[..]).map_err(|error| Error::file(path, &error))?;
+        Ok(Self { path, schedule, is_only_seed: false })
+    }
+
+    /// Executes the run. Fails if it needs the code of an application.
+    fn repeat(&self, shrink_steps: Option<u64>) -> Result<Execution, Error> {
+        let is_application = self.schedule.plan.scenario() == Some(Scenario::Application);
+        if is_application || self.schedule.test.is_some() {
+            let advice = self.advice(shrink_steps);
+            let reason =
+                format!("this run needs your application, which hamok-sim lacks\n{advice}");
+            return Err(Error::file(self.path, &reason));
+        }
+
+        let execution = execute(&self.schedule, Options::default());
+
+        // Releases up to 0.1.2 do not name the test, so only the violated rule indicates one.
+        if let Some(code) = self.violated().filter(|code| is_rule_of_application(code))
+            && violated_by(&execution.report) != Some(code)
+        {
+            let reason = format!(
+                "cannot repeat the violation of {code}; it probably needs your application\n{}",
+                self.advice(shrink_steps)
+            );
+            return Err(Error::unknown(self.path, &reason));
+        }
+        Ok(execution)
+    }
+
+    /// Explains how the test of an application repeats or shrinks the run.
+    fn advice(&self, shrink_steps: Option<u64>) -> String {
+        // Cargo runs a test in the folder of its package.
+        let path = path::absolute(self.path).unwrap_or_else(|_| self.path.to_owned());
+        let mut variables = format!("HAMOK_SIM_REPLAY={}", shell_word(path.display()));
+        if let Some(steps) = shrink_steps {
+            variables.push_str(&format!(" HAMOK_SIM_SHRINK_STEPS={steps}"));
+        }
+
+        let test = self.schedule.test.as_deref().filter(|name| !name.is_empty());
+        let test = shell_word(test.unwrap_or("NAME_OF_THE_TEST"));
+        format!("Run its test in your project:\n    {variables} cargo test {test}")
+    }
+
+    fn origin(&self, report: &Report) -> Origin<'a> {
+        Origin {
+            command: format!("hamok-sim replay {}", shell_word(self.path.display())),
+            file: Some(self.path),
+            difference: self.difference(report),
+        }
+    }
+
+    /// Describes how a run differs from the saved one, if it does.
+    fn difference(&self, report: &Report) -> Option<String> {
+        let found = outcome(violated_by(report));
+        if self.is_only_seed {
+            return Some(format!(
+                "this run has {found}, but release 0.1.2 gave the seed another run"
+            ));
+        }
+
+        let saved = self.schedule.result.as_ref()?;
+        let has_same_trace = saved.trace == format!("{:016x}", report.trace_hash);
+        if has_same_trace && self.violated() == violated_by(report) {
+            return None;
+        }
+
+        let expected = outcome(self.violated());
+        let mut lines = vec![
+            format!(
+                "this run has {found}; the saved one had {expected} and the trace {}",
+                saved.trace
+            ),
+            "the code or the file has changed, or the saved run had another workload".to_owned(),
+        ];
+        if saved.violated.is_some() && report.passed() {
+            lines.push("a changed run can miss the bug, so confirm a fix with a swarm".to_owned());
+        }
+        Some(lines.join("\n"))
+    }
+
+    fn violated(&self) -> Option<&str> {
+        self.schedule.result.as_ref()?.violated.as_deref()
+    }
+}
+
+fn violated_by(report: &Report) -> Option<&str> {
+    report.verdict.violation().map(|violation| violation.invariant.code)
+}
+
+fn outcome(violated: Option<&str>) -> String {
+    violated.map_or("no violation".to_owned(), |code| format!("a violation of {code}"))
+}
+
+fn is_rule_of_application(code: &str) -> bool {
+    let is_own = Omitted::parse(code).is_ok() || ALWAYS_CHECKED.contains(&code);
+    code == Invariant::APPLICATION.code || !is_own
+}
+
+/// The codes of the simulator's rules that `--without` does not list.
+const ALWAYS_CHECKED: [&str; 6] = ["CO", "DD", "FD", "IT", "MD", "RO"];
