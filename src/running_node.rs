@@ -8,7 +8,7 @@ use crate::node::Node;
 
 /// A node that runs, with its network, its disk and a clock.
 ///
-/// `hamok_tokio::Node` implements this trait for servers, and `hamok_sim::SimulatedNode` for tests.
+/// `hamok_tokio::Node` implements this trait for servers, and `hamok_sim::AppNode` for tests.
 /// An async function that is generic over it runs on both:
 ///
 /// ```

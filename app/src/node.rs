@@ -23,7 +23,7 @@ use crate::workers::{self, Job};
 
 /// A running node, as an application uses it.
 ///
-/// `hamok_tokio::Node` and `hamok_sim::SimulatedNode` dereference to it. So this function runs on both,
+/// `hamok_tokio::Node` and `hamok_sim::Process` dereference to it. So this function runs on both,
 /// as `send_mails(&node)`:
 ///
 /// ```

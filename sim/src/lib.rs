@@ -3,6 +3,10 @@
 //! It runs a cluster in simulated time on a single thread, injects faults, and checks every step. A
 //! run only depends on its seed, so every violation can be reproduced.
 //!
+//! # Test your application
+//!
+//! Pass an [`Application`] to [`check`]. [The manual](hamok::manual::testing) shows that with a small service.
+//!
 //! # Run it
 //!
 //! The command `hamok-sim` runs the simulator's own clients:

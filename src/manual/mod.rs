@@ -160,6 +160,10 @@ pub mod guarantees {}
 pub mod simulator {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/testing.md")]
+pub mod testing {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/fuzzing.md")]
 pub mod fuzzing {}
 

@@ -20,6 +20,9 @@ use crate::observation::Violation;
 
 /// The servers of an application: an async function runs on each node.
 ///
+/// Use [`Application`](crate::Application) for new tests. It has the settings of real servers, a final check, and
+/// stricter rules for panics and crashes.
+///
 /// It starts when its node is a member of the group. If the node crashes, the function is dropped.
 /// It starts again after the restart. It only runs while its node does, and its clock drifts with
 /// that of the node.

@@ -3,5 +3,6 @@
 mod faults;
 mod scripts;
 mod setups;
+mod shop;
 mod support;
 mod verdicts;

@@ -37,7 +37,7 @@ fn servers_have_real_settings_or_those_of_the_test() {
     assert_fails(&calm(small.stress()), &["TooLarge"]);
     let invalid = application(100)
         .settings(|settings| settings.configure(|config| config.election_timeout = Ticks::ZERO));
-    assert_fails(&calm(invalid), &["server 0", "election_timeout"]);
+    assert_fails(&calm(invalid), &["has stopped", "election_timeout"]);
 }
 
 #[test]
