@@ -172,8 +172,8 @@ impl<'a> Search<'a> {
 
         if self.best.plan.servers.is_none() {
             self.remove_frequent_faults();
+            self.thin_out_events(false);
         }
-        self.thin_out_events(false);
     }
 
     /// Returns whether the final check also fails for lack of operations, which would be another failure.
@@ -216,8 +216,24 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// The events that the bug of an application needs are close in time, so halving all events finds them soonest.
+    /// The plan stays, since a test may rely on its number of servers and on its duration.
+    fn shrink_application(&mut self) {
+        self.choose_events();
+        loop {
+            let before = self.best.events.len();
+            self.remove_events(|a, b| a == b, false);
+            if self.best.events.len() == before {
+                return;
+            }
+        }
+    }
+
     fn shrink(&mut self) {
         self.limit_steps();
+        if self.best.plan.scenario() == Some(servers::Scenario::Application) {
+            return self.shrink_application();
+        }
 
         // Servers draw from one generator, so another plan or seed changes all their faults, and a rare
         // failure is lost. Omitting events changes less.
@@ -361,10 +377,6 @@ fn without_events(is_removed: impl Fn(&RandomEvent) -> bool + 'static) -> Remova
 
 /// Returns what can be simpler in a plan, and the faults that can be removed from it.
 fn settings(plan: &Plan) -> Vec<Removal> {
-    // A test may rely on its number of servers, and on its duration.
-    if plan.scenario() == Some(servers::Scenario::Application) {
-        return Vec::new();
-    }
     if plan.servers.is_some() {
         return servers::SIMPLIFICATIONS.into_iter().map(simpler_deployment).collect();
     }
