@@ -3,10 +3,11 @@
 use std::fmt;
 use std::path::Path;
 
-use super::invocation::{Invocation, quoted};
+use super::invocation::Invocation;
 use super::selection::{Limits, REPLAY, SEED, SHRINK_STEPS};
 use super::watchdog::guard;
 use crate::reports::labelled;
+use crate::reports::shell_word;
 use crate::simulation::{Report, RunVerdict, Simulation};
 use crate::world::catch_panic;
 
@@ -39,7 +40,7 @@ impl Harness<'_> {
         let test = &self.invocation.command;
         match origin {
             Origin::Seed(seed) => format!("{SEED}={seed} {test}"),
-            Origin::File(path) => format!("{REPLAY}={} {test}", quoted(&path.to_string_lossy())),
+            Origin::File(path) => format!("{REPLAY}={} {test}", shell_word(path.display())),
         }
     }
 }

@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::{env, thread};
 
+use crate::reports::shell_word;
+
 /// How the running test was started.
 pub(super) struct Invocation {
     /// Empty outside a test.
@@ -29,7 +31,7 @@ fn command(test: &str, package: Option<&str>, arguments: &[String]) -> String {
     let is_in_deps = folder(1) == Some("deps");
     let is_doc_test = program.file_stem().is_some_and(|name| name == "rust_out");
     if test.is_empty() && !is_in_deps && !is_doc_test {
-        return Vec::from_iter(arguments.iter().map(|word| quoted(word))).join(" ");
+        return Vec::from_iter(arguments.iter().map(shell_word)).join(" ");
     }
 
     let mut words = vec!["cargo", "test"];
@@ -53,15 +55,6 @@ fn command(test: &str, package: Option<&str>, arguments: &[String]) -> String {
         }
     }
     words.join(" ")
-}
-
-/// Returns a word as a shell needs it.
-pub(super) fn quoted(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "-_./:=".contains(letter);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]

@@ -91,7 +91,7 @@ pub(super) fn counted(count: u64, noun: &str) -> String {
 #[must_use]
 pub fn shell_word(text: impl fmt::Display) -> String {
     let text = text.to_string();
-    if text.chars().all(|letter| letter.is_alphanumeric() || "/._-:".contains(letter)) {
+    if text.chars().all(|letter| letter.is_alphanumeric() || "/._-:=".contains(letter)) {
         return text;
     }
     format!("'{}'", text.replace('\'', r"'\''"))
