@@ -126,6 +126,9 @@ impl Narrator<'_> {
                     .any(|effect| effect.call.as_ref().is_some_and(|call| call.contains("_all(")));
             if line.suspicion.is_some() && !may_have_parts {
                 line.remarks.push("in fact, it changed nothing".to_owned());
+                if line.suspicion == Some(Suspicion::Unknown) {
+                    line.suspicion = Some(Suspicion::NotExecuted);
+                }
             }
             return;
         };

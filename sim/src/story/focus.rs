@@ -32,7 +32,7 @@ impl Focus {
             for key in keys {
                 collections.insert(key.collection.as_str());
                 if !key.is_prefix && keys.len() <= FEW_KEYS {
-                    recent.entry(key).or_insert(3_u32.saturating_sub(age));
+                    recent.entry(key).or_insert(NAMED_KEY.saturating_sub(age));
                 }
             }
         }
@@ -42,13 +42,15 @@ impl Focus {
             let is_used =
                 collections.contains(key.collection.as_str()) || is_named(&key.collection, &named);
             let is_named = !key.is_prefix && is_named(&key.text, &named);
-            2 * u32::from(is_used) + 3 * u32::from(is_named) + recent.get(key).unwrap_or(&0)
+            USED_COLLECTION * u32::from(is_used)
+                + NAMED_KEY * u32::from(is_named)
+                + recent.get(key).unwrap_or(&0)
         };
         let of_line = |line: &Line| {
             let of_keys = line.keys.iter().chain(&line.changed).map(of_key).max().unwrap_or(0);
             let mut own = words(&line.text).chain(words(&line.result));
             let has_value = own.any(|word| named.contains(word) && is_distinctive(word));
-            of_keys + u32::from(has_value)
+            of_keys + line.skipped.as_ref().map_or(0, of_key) + u32::from(has_value)
         };
         Self { relevance: lines.all.iter().map(of_line).collect(), last_lines }
     }
@@ -89,5 +91,9 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
+/// The relevance of a key that the message names, or that the failed task has used last.
+pub(super) const NAMED_KEY: u32 = 3;
+/// That of a collection that the message names, or that the failed task has used.
+const USED_COLLECTION: u32 = 2;
 /// A call with more keys than this does not indicate one of them.
 const FEW_KEYS: usize = 4;

@@ -22,6 +22,8 @@ pub(super) struct Line {
     pub(super) keys: Vec<Key>,
     /// The keys that it has changed.
     pub(super) changed: Vec<Key>,
+    /// The collection that the program usually changes next, but not here.
+    pub(super) skipped: Option<Key>,
     /// The log entry of its effect, or the last one that it has read.
     pub(super) index: Option<Index>,
     pub(super) suspicion: Option<Suspicion>,
@@ -93,6 +95,7 @@ impl Line {
             remarks: Vec::new(),
             keys: Vec::new(),
             changed: Vec::new(),
+            skipped: None,
             index: None,
             suspicion: None,
             evidence: Vec::new(),

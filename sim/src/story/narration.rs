@@ -236,7 +236,9 @@ impl Narrator<'_> {
         let last = tasks.iter().rposition(|task| task.name == FINAL_CHECK);
         self.lines.retain(|line| {
             let check = line.stamp.task.filter(|task| tasks[task.0].name == FINAL_CHECK);
-            line.is_write() || check.is_none_or(|task| Some(task.0) == last)
+            // The simulator begins each attempt with this call.
+            let is_routine = line.text == "sync()" && line.result.is_empty();
+            line.is_write() || check.is_none_or(|task| Some(task.0) == last && !is_routine)
         });
     }
 }

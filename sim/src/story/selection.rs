@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::focus::Focus;
+use super::focus::{Focus, NAMED_KEY};
 use super::line::{Kind, Suspicion};
 use super::suspects::Lines;
 use super::trail::Mention;
@@ -22,7 +22,7 @@ impl<'a> Selection<'a> {
     pub(super) fn of(lines: &'a Lines, focus: &Focus) -> Self {
         let mut selection =
             Self { lines, shown: BTreeSet::new(), causes: BTreeSet::new(), rows: 0 };
-        for &position in focus.last_lines.iter().take(3) {
+        for &position in focus.last_lines.iter().take(LAST_LINES) {
             selection.show(position);
         }
         selection.show_suspects(focus);
@@ -56,6 +56,9 @@ impl<'a> Selection<'a> {
         suspects.sort();
 
         let Some(&(Reverse(best), ..)) = suspects.first() else { return };
+        // A harmless pattern on other keys is no cause, even if it is the only one.
+        let has_focus = focus.relevance.iter().any(|relevance| *relevance > 1);
+        let least = Suspicion::Unknown.weight() + u32::from(has_focus);
         let mut examples = BTreeMap::<Suspicion, usize>::new();
         for (Reverse(score), Reverse(position), suspicion) in suspects {
             let count = examples.entry(suspicion).or_default();
@@ -64,7 +67,7 @@ impl<'a> Selection<'a> {
                 if *count == 0 { score + 4 >= best } else { *count < 2 && score == best };
             if is_wanted && self.rows < ROWS_FOR_SUSPECTS {
                 *count += 1;
-                self.show_case(position, score + 1 >= best && suspicion != Suspicion::Warning);
+                self.show_case(position, score + 1 >= best && score >= least);
             }
         }
     }
@@ -114,7 +117,7 @@ impl<'a> Selection<'a> {
         let nearest = self.of_kind(Mention::Fault).filter(is_near).min_by_key(|fault| {
             let fault = &all[*fault];
             let is_elsewhere = fault.actor != victim.actor && fault.actor != line.actor;
-            fault.at.abs_diff(line.at) * if is_elsewhere { 10 } else { 1 }
+            (fault.at.abs_diff(line.at) * if is_elsewhere { 10 } else { 1 }, is_elsewhere)
         });
         if let Some(fault) = nearest {
             self.show(fault);
@@ -128,7 +131,7 @@ impl<'a> Selection<'a> {
             let line = &lines.all[*position];
             line.folded_into.is_none() && line.kind != Kind::Mention(Mention::Round)
         }));
-        let is_short = rest.len() <= MOST_ROWS * 2 / 3;
+        let is_short = rest.len() <= SHORT_STORY;
         rest.retain(|position| !self.shown.contains(position));
 
         let score = |position: usize| match focus.relevance[position] {
@@ -140,7 +143,8 @@ impl<'a> Selection<'a> {
         let limit = if self.causes.is_empty() { MOST_ROWS } else { self.rows + ROWS_BESIDE_CAUSES };
 
         for position in rest {
-            let is_relevant = score(position) + 2 >= best || self.causes.is_empty();
+            let is_relevant = focus.relevance[position] >= best.saturating_sub(1).max(NAMED_KEY)
+                || self.causes.is_empty();
             if !is_short && (!is_relevant || self.rows >= limit) {
                 break;
             }
@@ -150,7 +154,9 @@ impl<'a> Selection<'a> {
             if lines.all[position].is_write() {
                 for neighbour in lines.before(position).take(1).chain(lines.after(position).take(1))
                 {
-                    self.show(neighbour);
+                    if self.causes.is_empty() || focus.relevance[neighbour] > 0 {
+                        self.show(neighbour);
+                    }
                 }
             }
         }
@@ -174,7 +180,10 @@ impl<'a> Selection<'a> {
 const MOST_ROWS: usize = 32;
 /// No further suspect is added once so many rows are used.
 const ROWS_FOR_SUSPECTS: usize = 18;
+const SHORT_STORY: usize = 26;
 const ROWS_BESIDE_CAUSES: usize = 8;
+/// Those of the task that has failed.
+const LAST_LINES: usize = 4;
 const FEW_FAULTS: usize = 4;
 
 /// A fault can explain a call that began this long before it, and a line this long after it.

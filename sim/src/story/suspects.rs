@@ -41,6 +41,7 @@ impl Lines {
             lines.find_repetition(position);
             lines.find_half_done(position);
         }
+        lines.find_skipped_writes();
         lines.follow_locks();
         lines.follow_jobs();
         lines.follow_streams();
@@ -107,7 +108,7 @@ impl Lines {
             .last()?;
 
         let remark = format!(
-            "its read of {} has not seen the write by {} of {}",
+            "its read at {} has not seen the write of {} at {}",
             seconds(read.at),
             self.all[other].actor_name(),
             seconds(self.all[other].at)
@@ -145,10 +146,49 @@ impl Lines {
             return;
         }
 
-        let write = self.before(position).take(3).find(|other| self.all[*other].is_write());
+        let write = self.before(position).take(NEAR).find(|other| self.all[*other].is_write());
         if write.is_some() || line.is_write() {
             self.all[position].suspect(Suspicion::HalfDone);
             self.all[position].evidence.extend(write);
+        }
+    }
+
+    /// Finds writes that a failure has separated from the write that usually follows them.
+    fn find_skipped_writes(&mut self) {
+        let collection =
+            |position: usize| Some(self.all[position].changed.first()?.collection.as_str());
+        let successor = |position| self.after(position).take(NEAR).find_map(collection);
+
+        let mut successors = BTreeMap::<&str, Vec<Option<&str>>>::new();
+        let mut troubled = Vec::new();
+        for position in 0..self.all.len() {
+            let Some(name) = collection(position) else { continue };
+            let mut near = [position].into_iter().chain(self.after(position).take(NEAR));
+            match near
+                .find(|other| self.all[*other].suspicion.is_some_and(Suspicion::follows_fault))
+            {
+                Some(trouble) => troubled.push((position, name, trouble)),
+                None => successors.entry(name).or_default().push(successor(position)),
+            }
+        }
+
+        let mut found = Vec::new();
+        for (position, name, trouble) in troubled {
+            let Some(others) = successors.get(name) else { continue };
+            if let Some(usual) = others[0]
+                && usual != name
+                && others.iter().all(|other| *other == Some(usual))
+                && !self.after(position).any(|next| collection(next) == Some(usual))
+            {
+                found.push((position, Key::all(usual), trouble));
+            }
+        }
+
+        for (position, skipped, trouble) in found {
+            let remark =
+                format!("the change of {} that usually follows is missing", skipped.collection);
+            self.mark(position, Suspicion::HalfDone, remark, &[trouble]);
+            self.all[position].skipped = Some(skipped);
         }
     }
 
@@ -238,10 +278,11 @@ impl Lines {
             if let Some(&last) = earlier.last() {
                 let job = &self.all[position].keys[..1];
                 let mut evidence = vec![last];
-                evidence.extend(self.after(last).take(3));
+                evidence.extend(self.after(last).take(NEAR));
                 evidence.extend((last..position).rfind(|other| self.all[*other].changed == job));
-                self.all[position].suspect(Suspicion::SecondAttempt);
-                self.all[position].evidence = evidence;
+                let first = &self.all[last];
+                let remark = format!("{} began it at {}", first.actor_name(), seconds(first.at));
+                self.mark(position, Suspicion::SecondAttempt, remark, &evidence);
             }
 
             for write in Vec::from_iter(self.after(position)) {
@@ -306,7 +347,7 @@ impl Lines {
 
     /// Returns whether a task reads the collection after a gap in its stream.
     fn catches_up(&self, gap: usize) -> bool {
-        self.after(gap).take(3).any(|next| {
+        self.after(gap).take(NEAR).any(|next| {
             self.all[next].kind == Kind::LocalRead
                 && overlap(&self.all[next].keys, &self.all[gap].keys)
         })
@@ -363,5 +404,7 @@ const PUBLISHING: [&str; 2] = [".publish(", ".notify("];
 
 /// The most lines of a piece of work that are searched in each direction.
 const REACH: usize = 40;
+/// The number of lines that count as the direct neighbours of one.
+const NEAR: usize = 3;
 const LONGEST_LOOP: usize = 4;
 const DELIVERY_TIME: Duration = Duration::from_secs(1);

@@ -218,7 +218,7 @@ impl Stage {
 
     /// Fails with what is missing, and with what each task waits for.
     pub(super) fn time_out(&mut self, missing: &str) -> ! {
-        let mut text = format!("{missing}\nafter a wait of {:?}:", self.description.time_limit);
+        let mut text = format!("{missing}\nafter a wait of {:?}", self.description.time_limit);
         let mut states = IndexMap::<String, Vec<String>>::new();
         for machine in self.all() {
             let mut lines = match self.running(machine) {
@@ -234,6 +234,9 @@ impl Stage {
             }
         }
 
+        if !states.is_empty() {
+            text.push(':');
+        }
         for (line, mut machines) in states {
             machines.dedup();
             write!(text, "\n{}: {line}", machines.join(", ")).expect("text grows in memory");

@@ -80,7 +80,11 @@ fn a_stale_read_shows_what_it_has_missed() {
 
 #[test]
 fn a_crash_between_two_writes_shows_the_first() {
-    assert_explains(bugs::two_writes, ".set(", &["orders.set(", "FAULT"]);
+    assert_explains(
+        bugs::two_writes,
+        "orders.set(",
+        &["the change of invoices that usually follows", "FAULT"],
+    );
 }
 
 #[test]
