@@ -62,6 +62,7 @@
 //! | `linearizability/` | decides whether a history is linearizable |
 //! | `observation/` | what checkers see |
 //! | `recording/` | what happened in a run, to show it |
+//! | `story/` | what an application has done, and which of it explains a failure |
 //! | `coverage/` | situations that runs should reach |
 //! | `world/` | machines with clocks and disks, the network, the external store |
 //! | `faults/` | when faults occur and what they do |

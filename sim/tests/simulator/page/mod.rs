@@ -4,6 +4,7 @@ mod browser;
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use browser::{Browser, IS_INSTALLED};
 use hamok::Map;
@@ -34,15 +35,15 @@ impl Checker for Objector {
 fn open(name: &str) -> Option<Browser> {
     let run = Simulation::new(1).profile(Profile::Calm).time(SimTime::from_secs(20));
     let report = run.record_steps().run_checked(&mut Clients::new(), vec![Box::new(Objector)]);
-    open_report(name, &report)
+    open_report(name, &report, 1_000_000)
 }
 
-fn open_report(name: &str, report: &Report) -> Option<Browser> {
+fn open_report(name: &str, report: &Report, most_bytes: usize) -> Option<Browser> {
     if !*IS_INSTALLED {
         return None;
     }
     let html = Picture { report, command: "repeat it" }.html();
-    assert!(html.len() < 1_000_000, "{} bytes", html.len());
+    assert!(html.len() < most_bytes, "{} bytes", html.len());
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::create_dir_all(&folder).expect("the folder can be written");
     let page = folder.join("page.html");
@@ -125,11 +126,30 @@ fn the_collections_of_an_application_follow_the_selected_call() {
     });
     let report = Simulation::new(1).nodes(1).record_steps().test(application.script(|_| {}));
 
-    let Some(mut browser) = open_report("collections", &report) else { return };
+    let Some(mut browser) = open_report("collections", &report, 1_000_000) else { return };
     assert!(text(&mut browser, "#lines").contains(r#"points.add("ada", 1234) → 2468"#));
     assert_eq!(count(&mut browser, ".line[data-topic=disks]"), 0);
     assert_eq!(text(&mut browser, "#collections .changed"), "2468");
     browser.evaluate("document.getElementById('previous').click()");
     assert_eq!(text(&mut browser, "#collections .changed"), "1234");
+    assert!(browser.errors.is_empty(), "{:?}", browser.errors);
+}
+
+#[test]
+fn the_page_of_a_long_run_keeps_the_start_of_its_story() {
+    const POINTS: Map<u64, i64> = Map::new("points");
+    let application = Application::new(async |node| _ = node.retry(POINTS.add(4, 10)).await)
+        .in_lobby()
+        .time_limit(Duration::from_secs(300))
+        .finally(async |_| Err("it never holds".into()));
+    let report = Simulation::new(3).nodes(5).record_steps().test(application);
+
+    let Some(mut browser) = open_report("long", &report, 3_000_000) else { return };
+    assert!(text(&mut browser, "#facts").contains("only some steps"));
+    assert_eq!(count(&mut browser, "#state [data-role=leader]"), 1);
+    browser.evaluate("document.getElementById('diagram').focus()");
+    browser.press("Home");
+    assert!(text(&mut browser, "#lines").contains("points.add(4, 10)"));
+    browser.evaluate("document.querySelector('#topics [name=replication]').click()");
     assert!(browser.errors.is_empty(), "{:?}", browser.errors);
 }
