@@ -42,7 +42,7 @@
 //! | follow the changes of a collection | [`Node::changes`] |
 //! | receive published events | [`Node::emitted`] |
 //! | observe the leader and the members | [`Node::members`], [`Node::status`], [`Node::events`] |
-//! | test the same functions with [simulated faults](hamok::manual::simulator) | [`AppNode`] |
+//! | test the same functions with [simulated faults](hamok::manual::testing) | [`AppNode`] |
 //! | let players form a [lobby](hamok::manual::lobbies) | [`Builder::host`], [`Node::invitation`], [`Builder::join`], [`Node::recover`] |
 //! | use a group [without joining it](hamok::manual::clients) | `Client` and `ClientPort`, with the feature `clients` |
 //! | call from a game loop, without `async` | [`Pending`] |

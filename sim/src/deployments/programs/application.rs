@@ -178,13 +178,10 @@ impl fmt::Debug for Application {
     }
 }
 
-/// Returns an error from a [final check](Application::finally) unless a condition holds. The arguments are
-/// those of [`assert!`].
+/// Returns an error from a [final check](Application::finally) unless a condition holds. The further
+/// arguments are its message, as for [`format!`].
 #[macro_export]
 macro_rules! ensure {
-    ($condition:expr $(,)?) => {
-        $crate::ensure!($condition, "`{}` is false", ::core::stringify!($condition))
-    };
     ($condition:expr, $($message:tt)+) => {
         if !$condition {
             let message = ::std::format!($($message)+);

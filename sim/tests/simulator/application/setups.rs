@@ -64,7 +64,7 @@ fn a_lobby_continues_after_its_host_has_left() {
         }
     });
     assert_passes(&calm(application.in_lobby().finally(async |node| {
-        ensure!(node.status().configuration.members().count() == 2);
+        ensure!(node.status().configuration.members().count() == 2, "the host is a member");
         Ok(())
     })));
 }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use hamok::clients::{AtMost, Rights};
 use hamok::{Failure, Jobs, Map, Transaction};
-use hamok_sim::{AppNode, Application, Job, Process, check, ensure};
+use hamok_app::{AppNode, Job};
+use hamok_sim::{Application, Process, check, ensure};
 
 use super::support::{assert_fails, first_failure};
 
