@@ -10,7 +10,7 @@ use crate::collections::QUEUE_ORDER;
 use crate::history::History;
 use crate::linearizability::{Verdict, search};
 use crate::observation::Checker;
-use crate::setup::{Draws, Fault, Override, Plan, Profile, RandomEvent, Settings, SimTime};
+use crate::setup::{Draws, Fault, Moment, Override, Plan, Profile, RandomEvent, Settings, SimTime};
 use crate::workload::{Clients, Workload};
 use crate::world::{Recorder, StopReason, World};
 
@@ -230,24 +230,7 @@ impl Simulation {
         }
         let mut run = Run::new(world, workload);
         let reason = run.run();
-        let mut ended = run.world.moment();
-        let verdict = match reason {
-            StopReason::Violated(violation, moment) => {
-                ended = moment;
-                RunVerdict::Violated(violation)
-            }
-            StopReason::TooManySteps => {
-                RunVerdict::Unknown("the run took too many steps".to_owned())
-            }
-            StopReason::Completed | StopReason::StepLimit
-                if plan.is_hostile() || plan.unchecked.contains(LINEARIZABLE.code) =>
-            {
-                RunVerdict::Passed
-            }
-            StopReason::Completed | StopReason::StepLimit => {
-                judge(run.workload.history(), plan.search_steps)
-            }
-        };
+        let (verdict, ended) = conclude(&run, &plan, reason);
         let mut world = run.world;
         let (happened, decisions) = (world.draws.take_events(), world.draws.take_recorded());
         let (trace_hash, counts) = (world.trace.finish(), world.counts);
@@ -293,6 +276,27 @@ impl Simulation {
     pub(crate) fn plan_or(&self, draw: fn(&Settings, u64) -> Plan) -> Plan {
         self.plan.clone().unwrap_or_else(|| draw(&self.settings, self.seed))
     }
+}
+
+/// Returns the verdict about a run that has stopped, and its moment.
+fn conclude(run: &Run<'_>, plan: &Plan, reason: StopReason) -> (RunVerdict, Moment) {
+    let mut ended = run.world.moment();
+    let verdict = match reason {
+        StopReason::Violated(violation, moment) => {
+            ended = moment;
+            RunVerdict::Violated(violation)
+        }
+        StopReason::TooManySteps => RunVerdict::Unknown("the run took too many steps".to_owned()),
+        StopReason::Completed | StopReason::StepLimit
+            if plan.is_hostile() || plan.unchecked.contains(LINEARIZABLE.code) =>
+        {
+            RunVerdict::Passed
+        }
+        StopReason::Completed | StopReason::StepLimit => {
+            judge(run.workload.history(), plan.search_steps)
+        }
+    };
+    (verdict, ended)
 }
 
 /// Searches for a linearization of the history.

@@ -97,42 +97,7 @@ impl World {
         match output {
             Output::Persist(write) => self.write(id, write),
             Output::Send(envelope) => self.send(id, &envelope, encoded),
-            Output::Reply(reply) => {
-                let requester = self.machine(id).pending.remove(&reply.id());
-                if self.machine(id).administering.remove(&reply.id()) && is_done(&reply) {
-                    self.group.on_completed(self.now, id, reply.id());
-                }
-                match requester {
-                    Some(Requester::Client { client, token }) => {
-                        self.reply(id, client, token, reply)
-                    }
-                    Some(Requester::LocalClient { client, token }) => {
-                        let reply = Box::new(reply);
-                        self.queue.push(self.now, SimEvent::Reply { client, token, reply });
-                    }
-                    Some(Requester::WriteProbe)
-                        if is_done(&reply) || self.exceeds_limit_of_workload(&reply) =>
-                    {
-                        self.served.write.get_or_insert(self.now);
-                    }
-                    Some(Requester::ReadProbe) if is_done(&reply) => {
-                        self.served.read.get_or_insert(self.now);
-                    }
-                    Some(Requester::Admin) if is_done(&reply) => {
-                        self.group.on_completed(self.now, id, reply.id());
-                    }
-                    Some(Requester::WriteProbe | Requester::ReadProbe | Requester::Admin) => {}
-                    Some(Requester::SteadyLoad { number }) => {
-                        let next = self.steady_load.on_reply(self.now, id, number, &reply);
-                        if let Some((at, write)) = next {
-                            self.queue.push(at, write);
-                        }
-                    }
-                    Some(Requester::AdminJoin) => self.on_join_reply(id, &reply),
-                    // A checker reports replies without a request.
-                    None => {}
-                }
-            }
+            Output::Reply(reply) => self.pass_on_reply(id, reply),
             Output::Event(event) => {
                 self.counts.applied += u64::from(matches!(event, Event::Applied { .. }));
                 self.counts.removals += u64::from(matches!(event, Event::Removed { .. }));
@@ -157,6 +122,42 @@ impl World {
                 let call = Box::new(call);
                 self.queue.push(at, SimEvent::RemoteCall { node: id, start, call, delivery });
             }
+        }
+    }
+
+    /// Passes the reply of a node to its requester.
+    fn pass_on_reply(&mut self, id: NodeId, reply: Reply) {
+        let requester = self.machine(id).pending.remove(&reply.id());
+        if self.machine(id).administering.remove(&reply.id()) && is_done(&reply) {
+            self.group.on_completed(self.now, id, reply.id());
+        }
+        match requester {
+            Some(Requester::Client { client, token }) => self.reply(id, client, token, reply),
+            Some(Requester::LocalClient { client, token }) => {
+                let reply = Box::new(reply);
+                self.queue.push(self.now, SimEvent::Reply { client, token, reply });
+            }
+            Some(Requester::WriteProbe)
+                if is_done(&reply) || self.exceeds_limit_of_workload(&reply) =>
+            {
+                self.served.write.get_or_insert(self.now);
+            }
+            Some(Requester::ReadProbe) if is_done(&reply) => {
+                self.served.read.get_or_insert(self.now);
+            }
+            Some(Requester::Admin) if is_done(&reply) => {
+                self.group.on_completed(self.now, id, reply.id());
+            }
+            Some(Requester::WriteProbe | Requester::ReadProbe | Requester::Admin) => {}
+            Some(Requester::SteadyLoad { number }) => {
+                let next = self.steady_load.on_reply(self.now, id, number, &reply);
+                if let Some((at, write)) = next {
+                    self.queue.push(at, write);
+                }
+            }
+            Some(Requester::AdminJoin) => self.on_join_reply(id, &reply),
+            // A checker reports replies without a request.
+            None => {}
         }
     }
 

@@ -260,10 +260,7 @@ impl World {
         if is_member && is_configuration_committed(after) {
             self.machines[id].rejoins = false;
         }
-        let members = |it: &Status| {
-            (it.group, it.configuration_index, is_configuration_committed(it), it.version)
-        };
-        if members(before) != members(after) || !is_configuration_committed(after) {
+        if may_change_group(before, after) {
             self.counts.versions_raised += u64::from(self.group.update(after));
             if !self.plan.is_hostile() {
                 self.group.check_removals(self.now, after)?;
@@ -348,6 +345,19 @@ pub(crate) fn check_torn_write(id: NodeId, image: &Stored, part: &Write) -> Resu
         left.term()
     );
     Err(Invariant::DISK_READABLE.violated(Some(id), text))
+}
+
+/// Returns whether the members or the version of the group may have changed in a step.
+fn may_change_group(before: &Status, after: &Status) -> bool {
+    let members = |status: &Status| {
+        (
+            status.group,
+            status.configuration_index,
+            is_configuration_committed(status),
+            status.version,
+        )
+    };
+    members(before) != members(after) || !is_configuration_committed(after)
 }
 
 /// Returns whether a step brought the node forward: it stored, committed or delivered something
