@@ -29,6 +29,12 @@ impl Node {
         self.engine().raft.forbid_founding();
     }
 
+    /// Closes the collections that are closed on the node that this one replaces. Only for `hamok-server`.
+    #[doc(hidden)]
+    pub fn keep_closed_as(&mut self, former: &mut Self) {
+        self.engine().requests.keep_closed_as(&former.engine().requests);
+    }
+
     /// Sets the members that are not expected to return once they stop responding, for example
     /// because they have no disk. The list is used while this node leads, and is not stored.
     ///

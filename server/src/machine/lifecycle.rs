@@ -6,7 +6,8 @@
 //!               +-----------+  the recovery of a lobby
 //! ```
 //!
-//! A failure or [`Command::Stop`] leads from any phase to `Closing`.
+//! A failure or [`Command::Stop`] leads from any phase to `Closing`. A founder that gives up its group remains in
+//! `Running`, with another node.
 
 use std::mem;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use super::identity::survey::Survey;
 use super::io::{Command, Input, Level, Output, Rejection};
 use super::lobby::{Recovery, Verdict, check_recovery};
 use super::members::MemberReport;
-use super::network::{Endpoint, Network, Probes};
+use super::network::{Addresses, Endpoint, Network, Probes};
 use super::running::{Running, member_reports};
 use super::slot::Slot;
 use super::start::{self, Claim, Contents};
@@ -322,6 +323,7 @@ impl<S: Slot> Lifecycle<S> {
             Phase::Running => {
                 self.step_running()?;
                 self.answer_recovery()?;
+                self.give_up_abandoned_group()?;
             }
             Phase::Leaving { until } => {
                 self.step_running()?;
@@ -341,7 +343,8 @@ impl<S: Slot> Lifecycle<S> {
         };
 
         let Self { slot, endpoint, settings, .. } = self;
-        let mut running = Running::start(*claim, survey, slot, endpoint, settings);
+        let mut running = Running::start(*claim, survey, slot, S::start, endpoint, settings);
+        endpoint.network.context.outputs.push(Output::Started);
         if let Some(former) = self.running.take() {
             running.probes = former.probes;
         }
@@ -442,6 +445,48 @@ impl<S: Slot> Lifecycle<S> {
 
         self.phase = Phase::Claiming(Box::new(Claim::new(network, storage, settings, contents)?));
         network.context.step_again();
+        Ok(())
+    }
+
+    /// Replaces the node of a group that never began by a new incarnation, whose first write replaces the log.
+    ///
+    /// The node has applied nothing. So the program keeps its handles and its pending requests, unlike in a recovery.
+    fn give_up_abandoned_group(&mut self) -> Result<(), Error> {
+        let Self { running, slot, endpoint, storage, settings, .. } = self;
+        let running = running.as_mut().expect("a node runs in this phase");
+        // The next node would take the confirmation of a write for that of its own.
+        if !running.must_give_up_group() || storage.is_busy() {
+            return Ok(());
+        }
+        assert_eq!(slot.status().last.index.get(), 1, "only a leader adds entries");
+
+        let unsent = running.stepper().unsent.take().expect("the node has had no leader");
+        let requests = unsent.into_requests(slot.node().uptime());
+        running.stop(&mut endpoint.network.context);
+        endpoint.close();
+
+        let network = &mut endpoint.network;
+        let text = "this server has founded a group that never began; it joins the group of the other founders";
+        network.context.log(Level::Warn, text.into());
+        network.addresses = Addresses::default();
+        let survey = mem::take(&mut network.own.survey);
+
+        let config = running.config.clone();
+        settings.configure(move |new| *new = config);
+        let contents = Contents { id: Some(network.own.id), ..Contents::default() };
+        let mut claim = Claim::new(network, storage, settings, contents)?;
+        claim.has_begun_to_join = true;
+        claim.node.keep_closed_as(&mut slot.node_mut());
+        // This process already has the seat and the address.
+        network.own.profile.is_running = true;
+
+        let probes = mem::take(&mut running.probes);
+        let exchange = |slot: &mut S, node, _: &_, _: &_| *slot.node_mut() = node;
+        *running = Running::start(claim, &survey, slot, exchange, endpoint, settings);
+        running.probes = probes;
+        for (id, request) in requests {
+            running.stepper().request(id, request);
+        }
         Ok(())
     }
 

@@ -132,6 +132,7 @@ pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
 mod trace;
+mod unsent;
 
 pub use self::bare::Machine;
 pub use self::io::{Input, Output, Rejection};

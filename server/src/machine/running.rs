@@ -8,7 +8,9 @@ use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use hamok::{Config, Envelope, Event, Input, NodeId, RemoteResult, Role, Status, Ticks};
+use hamok::{
+    Bootstrap, Config, Envelope, Event, Input, Node, NodeId, RemoteResult, Role, Status, Ticks,
+};
 
 use super::context::Context;
 use super::identity::card::{Card, Progress};
@@ -46,11 +48,12 @@ pub(crate) struct Running {
 const MAX_ROUNDS: usize = 4;
 
 impl Running {
-    /// Puts the node of a claim that has succeeded into the slot, and emits [`Output::Started`].
-    pub(crate) fn start(
+    /// Runs the node of a claim that has succeeded. `install` puts it into the slot.
+    pub(crate) fn start<S: Slot>(
         claim: Claim,
         survey: &Survey,
-        slot: &mut impl Slot,
+        slot: &mut S,
+        install: fn(&mut S, Node, &Config, &Settings),
         endpoint: &mut Endpoint,
         settings: &Settings,
     ) -> Self {
@@ -58,7 +61,7 @@ impl Running {
         node.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
         let mut stepper = Stepper::new(&mut node, &config, settings);
         let status = node.status();
-        slot.start(node, &config, settings);
+        install(slot, node, &config, settings);
         stepper.tick(endpoint.network.context.clock, slot);
 
         endpoint.network.own.leaderless_since = begun;
@@ -95,7 +98,6 @@ impl Running {
         };
         let contacts = running.watch.on_survey(&mut endpoint.network, slot, survey);
         running.on_surveyed(slot, endpoint, contacts);
-        endpoint.network.context.outputs.push(Output::Started);
         running
     }
 
@@ -147,6 +149,14 @@ impl Running {
         self.watch.stop();
     }
 
+    /// Whether its group is abandoned, and a new incarnation can take over its requests.
+    pub(crate) fn must_give_up_group(&self) -> bool {
+        // A server without other seeds would found yet another group.
+        self.watch.is_abandoned()
+            && !matches!(self.config.bootstrap, Bootstrap::Found)
+            && self.stepper.as_ref().is_some_and(|stepper| stepper.unsent.is_some())
+    }
+
     /// Returns the status of the node, with the problem that the last survey has found.
     pub(crate) fn status(&self, slot: &impl Slot) -> Status {
         let mut status = slot.status();
@@ -154,7 +164,7 @@ impl Running {
         status
     }
 
-    fn stepper(&mut self) -> &mut Stepper {
+    pub(crate) fn stepper(&mut self) -> &mut Stepper {
         self.stepper.as_mut().expect("a node that has ended makes no step")
     }
 

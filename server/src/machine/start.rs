@@ -15,10 +15,10 @@ use crate::machine::identity::card::{Profile, fingerprint};
 use crate::machine::identity::own::Own;
 use crate::machine::identity::seats::{inherited_id, may_still_run};
 use crate::machine::identity::survey::Survey;
-use crate::machine::identity::{claims, diagnosis, founding};
+use crate::machine::identity::{claims, diagnosis};
 use crate::machine::io::Level;
 use crate::machine::lobby::last_entry_of;
-use crate::machine::network::{Addresses, Network, Round, Seeds};
+use crate::machine::network::{Network, Round, Seeds};
 use crate::machine::storage::Storage;
 use crate::settings::Settings;
 
@@ -37,8 +37,6 @@ pub(crate) struct Claim {
     is_restored: bool,
     /// Whether a survey has found a conflict.
     had_conflict: bool,
-    /// Whether the last survey has found that its group is [abandoned](founding::is_abandoned).
-    seems_abandoned: bool,
     pub(crate) begun: Duration,
     stage: Stage,
 }
@@ -179,7 +177,6 @@ impl Claim {
             is_new,
             is_restored,
             had_conflict: false,
-            seems_abandoned: false,
             begun,
             stage,
         })
@@ -216,28 +213,18 @@ impl Claim {
         }
     }
 
-    fn on_survey(&mut self, mut folder: Folder<'_>, survey: Survey) -> Result<Stage, Error> {
+    fn on_survey(&mut self, folder: Folder<'_>, survey: Survey) -> Result<Stage, Error> {
         let me = folder.network.card();
         let now = folder.network.context.now;
 
         let second_group =
             if self.is_restored { diagnosis::of_restored(&me, &survey) } else { None };
         if let Some(problem) = claims::conflict(&me, &survey).or(second_group) {
-            // A handshake has no checksum, so one flipped bit can look like a conflict.
+            // Up to release 0.1.2, a handshake has no checksum. So one flipped bit can look like a conflict.
             if self.had_conflict {
                 return Err(Error::Conflict(problem));
             }
             self.had_conflict = true;
-            return Ok(Stage::Waiting(now));
-        }
-
-        // This, too, needs a second survey.
-        let was_suspected = self.seems_abandoned;
-        self.seems_abandoned = founding::is_abandoned(&me, &self.node.status(), &survey);
-        if self.seems_abandoned {
-            if was_suspected {
-                self.discard_group(&mut folder)?;
-            }
             return Ok(Stage::Waiting(now));
         }
 
@@ -259,19 +246,6 @@ impl Claim {
             folder.storage.submit(&mut folder.network.context, Job::StoreId(self.config.id));
         }
         Ok(Stage::Storing(survey))
-    }
-
-    /// Replaces the node by a new incarnation, which joins the other group. Its first write replaces the log.
-    fn discard_group(&mut self, folder: &mut Folder<'_>) -> Result<(), Error> {
-        let text = "this server has founded a group that never began; it joins the group of the other founders";
-        folder.network.context.log(Level::Warn, text.into());
-
-        self.node = Node::new(self.config.clone()).map_err(Error::Config)?;
-        self.traced_data = None;
-        self.has_begun_to_join = true;
-        folder.network.addresses = Addresses::default();
-        folder.describe(&self.node);
-        Ok(())
     }
 }
 

@@ -10,13 +10,14 @@ use std::mem;
 use std::time::Duration;
 
 use hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewayStatus, Goodbye};
-use hamok::{Config, Node, Request, RequestId, Ticker};
+use hamok::{Config, Event, Node, Request, RequestId, Ticker};
 
 use super::context::Context;
 use super::departure::Departure;
 use super::io::{Output, Rejection};
 use super::slot::Slot;
 use super::trace::{NodeStep, Trace};
+use super::unsent::Unsent;
 use crate::settings::Settings;
 
 /// It exists while its node runs.
@@ -28,6 +29,8 @@ pub(crate) struct Stepper {
     /// The requests of the program. They come last, so they see what has arrived with them.
     requests: Vec<(RequestId, Request)>,
     pub(crate) departure: Departure,
+    /// `None` once the node has had a leader.
+    pub(crate) unsent: Option<Unsent>,
     /// The time of the clock at which the node has work.
     due: Duration,
     /// Buffers that are empty between two calls.
@@ -53,6 +56,7 @@ impl Stepper {
             inputs: Vec::new(),
             requests: Vec::new(),
             departure: Departure::default(),
+            unsent: Some(Unsent::new(config)),
             due: Duration::ZERO,
             of_node: Vec::new(),
             of_gateway: Vec::new(),
@@ -93,6 +97,7 @@ impl Stepper {
         if let Some(gateway) = &mut self.gateway {
             gateway.requests(&mut slot.node_mut(), &mut |request| self.inputs.push(request));
         }
+        let copies = if self.unsent.is_some() { self.requests.clone() } else { Vec::new() };
         for (id, request) in self.requests.drain(..) {
             self.inputs.push(hamok::Input::Request(id, request));
         }
@@ -103,6 +108,12 @@ impl Stepper {
             self.due = slot.step(&mut self.ticker, &mut self.inputs, &mut self.of_node);
         }
         self.departure.on_outputs(&self.of_node);
+        if let Some(unsent) = &mut self.unsent {
+            unsent.on_step(copies, &self.of_node, slot.node().uptime());
+            if self.of_node.iter().any(names_leader) {
+                self.unsent = None;
+            }
+        }
 
         match &mut self.gateway {
             Some(gateway) => {
@@ -169,6 +180,10 @@ impl Stepper {
             context.outputs.extend(self.of_gateway.drain(..).map(Output::Client));
         }
     }
+}
+
+fn names_leader(output: &hamok::Output) -> bool {
+    matches!(output, hamok::Output::Event(Event::LeaderChanged { leader: Some(_), .. }))
 }
 
 /// Closes the new connection of a client while no gateway runs.

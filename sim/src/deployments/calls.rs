@@ -83,7 +83,11 @@ impl Calls {
 
         let mut number = 0;
         while goes_on() {
-            if let Some(group) = node.status().group {
+            // A group with only its first entry may be abandoned. The call would then run in another one.
+            let status = node.status();
+            if let Some(group) = status.group
+                && status.last.index.get() != 1
+            {
                 number += 1;
                 self.call(&node, group, CallId { client, number }, &mut rng).await;
             }

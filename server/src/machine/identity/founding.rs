@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use hamok::{NodeId, Peer, Problem, ProblemKind, Status};
 
 use super::card::Card;
+use super::joining::is_established;
 use super::survey::{Reason, Survey};
 
 /// Returns the founders that this server publishes, or what is missing.
@@ -56,7 +57,8 @@ pub(crate) fn founders(
 
 /// Whether this server has founded a group that can never begin, since the other founders are in another one.
 ///
-/// That happens if it ended before they got its first message. Its log then has only the first entry, and no data.
+/// That happens if it ended or was cut off before they got its first message. Its log then has only the first entry,
+/// and no data. The other group must have begun, or else two founders could both give up their groups.
 pub(crate) fn is_abandoned(me: &Card, status: &Status, survey: &Survey) -> bool {
     if status.last.index.get() != 1 || status.snapshot.index.get() != 0 {
         return false;
@@ -70,7 +72,7 @@ pub(crate) fn is_abandoned(me: &Card, status: &Status, survey: &Survey) -> bool 
     survey.cards().filter(|card| card.is_foreign_to(me) && is_founder(card)).any(|card| {
         let remains =
             |peer: Peer| peer.id == me.id || peer.id != card.id && !card.has_member(peer.id);
-        !founders.is_quorum(remains)
+        is_established(card, survey) && !founders.is_quorum(remains)
     })
 }
 
@@ -187,13 +189,14 @@ mod tests {
     #[test]
     fn a_group_is_abandoned_if_it_has_one_entry_and_most_founders_are_in_another() {
         for (last, snapshot, results, expected) in [
-            (1, 0, "b group=2 members=bc", true),
-            (1, 0, "b group=2 members=c", true),
-            (2, 0, "b group=2 members=bc", false),
-            (1, 1, "b group=2 members=bc", false),
-            (1, 0, "b group=2 members=ab", false),
-            (1, 0, "b group=1 members=abc", false),
-            (1, 0, "b group=2 members=bc data=99", false),
+            (1, 0, "b group=2 led members=bc", true),
+            (1, 0, "b group=2 led members=c", true),
+            (1, 0, "b group=2 members=bc", false),
+            (2, 0, "b group=2 led members=bc", false),
+            (1, 1, "b group=2 led members=bc", false),
+            (1, 0, "b group=2 led members=ab", false),
+            (1, 0, "b group=1 led members=abc", false),
+            (1, 0, "b group=2 led members=bc data=99", false),
         ] {
             let mut status = status(None);
             status.last.index = hamok::Index::new(last);

@@ -34,6 +34,8 @@ pub(crate) struct Watch {
     pub(crate) has_begun_to_join: bool,
     /// When a survey first led to a [doubtful](joining::doubt) group.
     doubts_since: Option<Duration>,
+    /// How many surveys in a row have found that its group is [abandoned](founding::is_abandoned).
+    abandoned_in: u64,
     /// Why seeds refuse this node. Each reason is logged once.
     refusals: BTreeMap<String, String>,
     pub(crate) lobby: Option<Observer>,
@@ -80,6 +82,7 @@ impl Watch {
             founders_since: now,
             has_begun_to_join: false,
             doubts_since: None,
+            abandoned_in: 0,
             refusals: BTreeMap::new(),
             lobby: None,
             verdict: Verdict::Undecided,
@@ -105,6 +108,11 @@ impl Watch {
         let survey = self.round.as_mut()?.poll(network)?;
         self.round = None;
         Some(self.on_survey(network, slot, &survey))
+    }
+
+    /// One survey is not enough, since the handshakes of older servers have no checksum.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.abandoned_in >= 2
     }
 
     /// Ends the connections of the current survey.
@@ -221,6 +229,14 @@ impl Watch {
             }
             None => diagnosis::of_member(me, status, survey, &network.own.claimants),
         };
+
+        // The players of a lobby decide themselves whether to join another group.
+        if self.lobby.is_none() && founding::is_abandoned(me, status, survey) {
+            self.abandoned_in += 1;
+            network.has_news |= !self.is_abandoned();
+        } else {
+            self.abandoned_in = 0;
+        }
 
         // A founder enters the group with its first message from another one.
         let is_invited = |card: &Card| {

@@ -156,6 +156,14 @@ pub(super) fn founder_reaches_nobody(stage: &mut Stage<'_>) {
     stage.within(5 * SECOND, "one founds a group", |world| founder(world).is_some());
     let n = founder(stage.world).expect("the wait has succeeded");
     let founder = pids.remove(n);
+    if stage.rng.chance(500_000) {
+        stage.world.cut(founder, Cut::Host, 15 * SECOND);
+        stage.unite(&pids, 15 * SECOND);
+        pids.push(founder);
+        stage.unite(&pids, 25 * SECOND);
+        return;
+    }
+
     stage.world.cut(founder, Cut::Host, 300 * MS);
     stage.world.run_for(250 * MS);
     stage.world.cut_power(founder, MS);

@@ -1,6 +1,6 @@
 //! One deployment becomes one group.
 
-use hamok::ProblemKind;
+use hamok::{Collection, Failure, NotExecuted, ProblemKind, Queue, Ticks};
 use hamok_sim::deployments::{Cut, Pid, Spec, World};
 
 use super::{MS, SECOND, newcomer};
@@ -220,4 +220,54 @@ fn a_founder_that_has_reached_nobody_joins_the_group_that_the_others_have_founde
     let returned = world.start_ready(spec);
     assert!(world.is_logged("founded a group that never began"));
     assert_eq!((world.keys(returned), world.voters(returned)), (1, 3));
+}
+
+#[test]
+fn a_founder_that_was_cut_off_joins_the_others_with_its_handle_and_its_pending_calls() {
+    const CALLS: Queue<u8> = Queue::new("calls");
+    const CLOSED: Queue<u8> = Queue::new("closed");
+
+    for restarts in [false, true] {
+        let world = &mut World::new(1);
+        let pods = world.addresses::<3>();
+        let folders = [(); 3].map(|()| world.folder());
+        let start = |world: &mut World, n: usize| {
+            let spec = with_name(world, &pods[n], "all", &pods).max_servers(3).folder(folders[n]);
+            world.start(spec)
+        };
+        let nodes = [0, 1, 2].map(|n| start(world, n));
+
+        let first = |world: &World| (0..3).find(|n| world.status(nodes[*n]).group.is_some());
+        world.wait_until("one has founded a group", |world| first(world).is_some());
+        let n = first(world).expect("one has");
+        let mut founder = nodes[n];
+        world.cut(founder, Cut::Host, 15 * SECOND);
+        world.run_for(100 * MS);
+        if restarts {
+            world.kill(founder);
+            founder = start(world, n);
+        }
+
+        world.spawn(founder, async |node| {
+            let late = node.call(CALLS.push(0).with_timeout(Ticks::new(1))).await;
+            assert_eq!(late, Err(Failure::NotExecuted(NotExecuted::NoLeader)));
+            node.retry(CALLS.push(1)).await.expect("the next node executes it");
+        });
+        let other = nodes[(n + 1) % 3];
+        world.ready(other);
+        world.write(other, 1);
+        assert_ne!(world.status(other).group, world.status(founder).group);
+
+        let handle = world.node(founder).clone();
+        world.call(founder, async |node| node.call(CLOSED.close()).await).expect("it is local");
+        world.ready(founder);
+        world.run_for(10 * SECOND);
+
+        assert!(world.is_logged("founded a group that never began"));
+        assert_eq!((world.keys(founder), world.voters(founder)), (1, 3));
+        assert_eq!(world.status(other).problem, None);
+        assert_eq!(handle.read(|view| view.queue(&CALLS).len()), 1);
+        let refused = world.call(founder, async |node| node.call(CLOSED.push(1)).await);
+        assert_eq!(refused, Err(Failure::NotExecuted(NotExecuted::Closed)));
+    }
 }
