@@ -124,6 +124,14 @@ pub(super) mod sealed {
 ///
 /// A type whose serialization has no fixed order, such as a hash map, is not suitable for keys or for
 /// values that are compared.
+///
+/// # Recursive types
+///
+/// Each level of a value, such as a node of a linked list, takes stack space while it is encoded or decoded. **A very
+/// deep value overflows the stack, which aborts the process.** The possible depth depends on the type, the build and
+/// the thread. The codec has no limit, since a limit would refuse values that are already stored. Limit the depth in
+/// your program, or store the nodes in a `Vec`. Only the check of values from untrusted clients,
+/// [`is_safe_to_decode`](Codec::is_safe_to_decode), has a limit of 64 levels.
 #[derive(Clone, Copy, Debug)]
 pub enum Postcard {}
 
