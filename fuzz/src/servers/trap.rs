@@ -108,6 +108,8 @@ impl Dialect {
         };
         if let Ok(rest @ 1..) = rest {
             bytes[bytes.len() - rest] &= self as u8;
+            // Without its mark, the checksum is ignored, and edited bytes reach the decoder.
+            bytes[bytes.len() - 1] = 0;
         }
     }
 

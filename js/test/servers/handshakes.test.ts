@@ -94,8 +94,9 @@ describe('connections', { concurrency: 8 }, () => {
     );
     await world.local({ address: b, dataDir, seeds: [recorder] });
     const hello = await until('it has asked its seed', () => recorded);
-    // The purpose follows the address.
-    hello[hello.indexOf(b) + b.length] = 0;
+    // The purpose and the features follow the address. Like release 0.1.2, it sends no checksum.
+    hello.set([0, 3], hello.indexOf(b) + b.length);
+    hello.fill(0, hello.length - 12);
     assert.ok((await exchange(a, hello)).includes(a));
   });
 

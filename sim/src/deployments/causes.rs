@@ -25,7 +25,7 @@ pub(super) enum Cause {
     Fault,
     /// A founder may then be left with a group that never begins.
     FaultAtFounding,
-    /// A handshake has no checksum, so any of its fields may be wrong.
+    /// The handshake of an older server has no checksum, so any of its fields may be wrong.
     FlippedHandshake,
     /// A server is new, has moved or has lost its data. It may seem to succeed a voter, or list other seeds.
     Change,
@@ -90,7 +90,7 @@ impl Causes {
 
         match line.problem.kind() {
             ProblemKind::Waiting => true,
-            _ if any(&[FlippedHandshake]) => true,
+            _ if any(&[FlippedHandshake]) && plan.dialect != Dialect::Current => true,
             ProblemKind::SlowNetwork => any(&[Fault, Copy, LostMajority]) || has_long_way(plan),
             ProblemKind::MessageTooLarge => any(&[Fault, Copy]),
             ProblemKind::Removed => any(&[Leave, Copy]) || any(&[Change]) && any(&[Fault]),

@@ -19,7 +19,7 @@ pub struct Damage {
 #[derive(Debug, Default)]
 pub(super) struct Proxy {
     pub(super) dialect: Dialect,
-    /// Whether a handshake was damaged. It has no checksum, so the sender may assume other features.
+    /// Whether a handshake was damaged. That of an older server has no checksum, so the sender may assume other features.
     pub(super) is_misled: bool,
     /// Whether the first frame has passed.
     is_open: bool,
@@ -108,7 +108,10 @@ fn translate(frame: &[u8], dialect: Dialect, is_hello: bool) -> Vec<u8> {
     let features = frame.len() - trailing.len();
     match dialect {
         Dialect::Current => {}
-        Dialect::WithoutStreams => frame[features] = 0,
+        Dialect::WithoutStreams => {
+            frame[features] = 0;
+            frame.truncate(frame.len() - CHECKSUM);
+        }
         Dialect::FirstRelease => frame.truncate(features),
     }
 
@@ -121,3 +124,5 @@ fn translate(frame: &[u8], dialect: Dialect, is_hello: bool) -> Vec<u8> {
 const LENGTH: usize = 4;
 /// The length, `hamok` and the version.
 const HANDSHAKE_HEADER: usize = 10;
+/// The checksum at the end of a handshake, with its mark.
+const CHECKSUM: usize = 12;

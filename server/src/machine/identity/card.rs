@@ -209,10 +209,15 @@ impl fmt::Display for Card {
     }
 }
 
-/// Returns a short form of an address: its FNV-1a hash with 64 bits.
+/// Returns a short form of an address.
 pub(crate) fn fingerprint(address: &str) -> u64 {
-    address.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+    fnv1a(address.as_bytes())
+}
+
+/// Returns the FNV-1a hash with 64 bits. Any change of one byte changes it.
+pub(crate) fn fnv1a(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
     })
 }
 

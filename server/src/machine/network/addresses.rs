@@ -46,8 +46,8 @@ impl Addresses {
         }
     }
 
-    /// Takes the address from a later handshake of the process that was accepted in a seat. A handshake has no
-    /// checksum, so a bit of the earlier address may have flipped.
+    /// Takes the address from a later handshake of the process that was accepted in a seat. Up to release 0.1.2,
+    /// a handshake has no checksum, so a bit of the earlier address may have flipped.
     ///
     /// The processes of the first release look alike, so a member only gets the address that it has published.
     pub(super) fn correct(&mut self, card: &Card) {

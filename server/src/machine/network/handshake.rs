@@ -1,7 +1,8 @@
 //! The first frame in each direction. It identifies both nodes and their cluster.
 //!
 //! Each frame ends with the features of the transport, an [`Extension`] and the progress of the server.
-//! Its last entry in a lobby, and its condition, may follow. Servers of the first release send none of them, and ignore them.
+//! Its last entry in a lobby, its condition and a checksum follow. Servers of the first release send none of them, and
+//! ignore them. Releases up to 0.1.2 send no checksum, and ignore it.
 
 use std::fmt;
 
@@ -12,7 +13,7 @@ use super::link::FEATURES;
 use super::shared::Network;
 use super::sockets::{Socket, TooLong, write_frame};
 use crate::address::MAX_ADDRESS_BYTES;
-use crate::machine::identity::card::{Card, Profile, Progress};
+use crate::machine::identity::card::{Card, Profile, Progress, fnv1a};
 use crate::machine::identity::survey::Reason;
 use crate::machine::io::Cause;
 
@@ -23,6 +24,11 @@ const MAGIC: &[u8] = b"hamok";
 /// The first bytes of the handshake of an operator. Its purpose is in the place of the version, since servers
 /// of the first release reply to an unknown version, but not to an unknown purpose.
 pub const FOR_OPERATORS: &[u8] = b"hamok\x81";
+/// The last bytes of a frame with a checksum. They are found without decoding what may be damaged. No other frame
+/// ends with 0xff, since no text and no number does.
+const CHECKSUM_MARK: &[u8] = b"sum\xff";
+/// The feature that announces a checksum. It reveals a frame whose end is missing or damaged.
+const HAS_CHECKSUM: u64 = 4;
 
 /// What the node that opened the connection sends.
 #[derive(Debug, Serialize, Deserialize)]
@@ -79,6 +85,8 @@ struct Decoded<T> {
 pub(super) enum Refusal {
     /// It belongs to another cluster.
     OtherCluster { expected: String, found: String },
+    /// The introduction has arrived damaged at the server with this address.
+    Damaged { at: String },
 }
 
 #[derive(Debug)]
@@ -87,6 +95,8 @@ pub(super) enum HandshakeError {
     Io(Cause),
     /// The other side does not speak this protocol.
     NotHamok,
+    /// Its checksum is wrong or missing.
+    Damaged,
     /// Its first bytes are not the length of a handshake.
     TooLong,
     OtherVersion {
@@ -156,6 +166,9 @@ pub(super) fn read_hello(
     if let Err(HandshakeError::OtherVersion { .. }) = decoded {
         // The start of each handshake contains the version.
         send(network, socket, &(), Extension::default());
+    } else if let Err(HandshakeError::Damaged) = decoded {
+        let refusal = Refusal::Damaged { at: network.address.clone() };
+        send(network, socket, &Err::<Card, _>(refusal), Extension::default());
     }
     let Decoded { message, features, extension } = decoded?;
     let Introduction { cluster, id, address, purpose } = message;
@@ -201,22 +214,32 @@ fn send<T: Serialize>(network: &mut Network, socket: &Socket, message: &T, exten
 fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     let profile = extension.profile.as_ref();
     let progress = profile.and_then(|profile| profile.progress);
-    let start = [MAGIC, &[VERSION]].concat();
-    let frame = postcard::to_extend(&(message, FEATURES, &extension, progress), start)
-        .expect("it is plain data");
+    let last_entry = profile.and_then(|profile| profile.last_entry);
+    let condition = profile.and_then(|profile| profile.condition.as_ref());
 
     // Nodes ignore the bytes after those that they can decode.
-    match profile {
-        Some(Profile { last_entry, condition, .. })
-            if last_entry.is_some() || condition.is_some() =>
-        {
-            postcard::to_extend(&(last_entry, condition), frame).expect("it is plain data")
-        }
-        Some(_) | None => frame,
+    let fields = (message, FEATURES | HAS_CHECKSUM, &extension, progress, last_entry, condition);
+    let start = [MAGIC, &[VERSION]].concat();
+    let mut frame = postcard::to_extend(&fields, start).expect("it is plain data");
+
+    frame.extend(fnv1a(&frame).to_be_bytes());
+    frame.extend(CHECKSUM_MARK);
+    frame
+}
+
+/// Returns the bytes that the checksum covers, or `None` if the frame has no checksum.
+fn verify(frame: &[u8]) -> Result<Option<&[u8]>, HandshakeError> {
+    let Some(rest) = frame.strip_suffix(CHECKSUM_MARK) else { return Ok(None) };
+    match rest.split_last_chunk() {
+        Some((bytes, checksum)) if fnv1a(bytes).to_be_bytes() == *checksum => Ok(Some(bytes)),
+        Some(_) | None => Err(HandshakeError::Damaged),
     }
 }
 
-fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<Decoded<T>, HandshakeError> {
+fn decode<T: for<'a> Deserialize<'a>>(frame: &[u8]) -> Result<Decoded<T>, HandshakeError> {
+    let verified = verify(frame)?;
+    let bytes = verified.unwrap_or(frame);
+
     let (found, body) =
         bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(HandshakeError::NotHamok)?;
     if *found != VERSION {
@@ -225,6 +248,9 @@ fn decode<T: for<'a> Deserialize<'a>>(bytes: &[u8]) -> Result<Decoded<T>, Handsh
 
     let (message, rest) = postcard::take_from_bytes(body).map_err(|_| HandshakeError::NotHamok)?;
     let (features, rest) = postcard::take_from_bytes(rest).unwrap_or((0, &[]));
+    if features & HAS_CHECKSUM != 0 && verified.is_none() {
+        return Err(HandshakeError::Damaged);
+    }
     if rest.is_empty() {
         return Ok(Decoded { message, features, extension: Extension::default() });
     }
@@ -245,7 +271,9 @@ impl HandshakeError {
     pub(super) fn reason(&self) -> Reason {
         match self {
             Self::Io(Cause::Refused(_)) => Reason::Closed,
-            Self::Io(Cause::Unreachable(_)) => Reason::Unreachable,
+            Self::Io(Cause::Unreachable(_))
+            | Self::Damaged
+            | Self::Refused(Refusal::Damaged { .. }) => Reason::Unreachable,
             Self::Refused(Refusal::OtherCluster { .. }) => Reason::OtherCluster,
             Self::Io(Cause::Incompatible(_))
             | Self::NotHamok
@@ -286,6 +314,10 @@ impl fmt::Display for HandshakeError {
         match self {
             Self::Io(error) => error.fmt(f),
             Self::NotHamok => f.write_str("it does not speak this protocol"),
+            Self::Damaged => f.write_str("its handshake was damaged on its way"),
+            Self::Refused(Refusal::Damaged { at }) => {
+                write!(f, "the handshake was damaged on its way to {at}")
+            }
             Self::TooLong => f.write_str("it speaks another protocol, or uses TLS"),
             Self::OtherVersion { found } => {
                 write!(f, "it uses version {found} of the protocol, expected {VERSION}")
@@ -369,9 +401,29 @@ mod tests {
         let card = Card { id, address, has_group: true, members, profile: None };
         let frame =
             encode(&Ok::<_, Refusal>(card), Extension { profile: Some(profile), is_probe: false });
-        let expected = "68616d6f6b 01 00 07 0161 01 01070161 03 01 01 02 01 0103 04 00 01 0105 00 01 \
-            0160 0107 010161 010700 010172 00 010901";
-        assert_eq!(hex(&frame), expected.replace(' ', ""));
+        let expected = "68616d6f6b 01 00 07 0161 01 01070161 07 01 01 02 01 0103 04 00 01 0105 00 01 \
+            0160 0107 010161 010700 010172 00 010901 00 00";
+        let covered = verify(&frame).expect("it is valid").expect("it has a checksum");
+        assert_eq!(hex(covered), expected.replace(' ', ""));
+    }
+
+    #[test]
+    fn every_flipped_bit_and_a_missing_checksum_are_detected() {
+        let card = card("b group=1 members=abc lobby=7");
+        let frame = encode(&card, Extension { profile: card.profile.clone(), is_probe: false });
+        let is_damaged =
+            |frame: &[u8]| matches!(decode::<Card>(frame), Err(HandshakeError::Damaged));
+        assert!(decode::<Card>(&frame).is_ok());
+
+        for bit in 0..8 * frame.len() {
+            let mut flipped = frame.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert!(is_damaged(&flipped), "{bit}");
+        }
+        for missing in 1..20 {
+            assert!(is_damaged(&frame[..frame.len() - missing]), "{missing}");
+        }
+        assert!(!HandshakeError::Damaged.is_refusal(), "the next attempt may succeed");
     }
 
     #[test]
@@ -415,6 +467,7 @@ mod tests {
             (hello("hamok", 256), "it does not speak this protocol", 0),
             (hello("other", 1), "the cluster is \"hamok\", not \"other\"", 1),
             (b"hamok\x02".to_vec(), "it uses version 2 of the protocol, expected 1", 1),
+            (CHECKSUM_MARK.to_vec(), "its handshake was damaged on its way", 1),
             (b"hamok\x01".to_vec(), "it does not speak this protocol", 0),
         ] {
             let network = &mut network("a");

@@ -5,8 +5,8 @@ use hamok_server::{Connection, Level};
 
 use super::stage::Stage;
 use super::terminal::{
-    ALL_FEATURES, LAST_PIECE, NO_FEATURES, PIECE, RECEIVED, START, TERMINAL_ID, Terminal, WHOLE,
-    Welcome, frame, hello, numbers, with_length,
+    ALL_FEATURES, HAS_CHECKSUM, LAST_PIECE, NO_FEATURES, PIECE, RECEIVED, START, TERMINAL_ID,
+    Terminal, WHOLE, Welcome, frame, hello, numbers, with_length,
 };
 use crate::deployments::journal::Act;
 
@@ -151,7 +151,7 @@ impl Stage {
         self.same(
             "the features of a server",
             body.ok().and_then(|(_, rest)| rest.first()),
-            Some(&ALL_FEATURES),
+            Some(&(ALL_FEATURES | HAS_CHECKSUM)),
         );
         connection
     }

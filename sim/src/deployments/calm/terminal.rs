@@ -203,4 +203,6 @@ pub(super) const RECEIVED: u8 = 4;
 
 /// Streams and bundles.
 pub(super) const ALL_FEATURES: u8 = 3;
+/// A terminal sends no checksum, like release 0.1.2.
+pub(super) const HAS_CHECKSUM: u8 = 4;
 pub(super) const NO_FEATURES: u8 = 0;

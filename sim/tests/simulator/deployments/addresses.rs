@@ -47,7 +47,7 @@ fn addresses_that_do_not_answer_are_passed_over() {
     }
 }
 
-/// A handshake has no checksum. The leader kept the wrong address for as long as the connection lasted.
+/// Without a checksum, the leader kept the wrong address for as long as the connection lasted.
 #[test]
 fn a_server_joins_although_a_bit_of_its_address_has_flipped_in_a_handshake() {
     // The address begins after the length, the header, the name of the cluster and the id.

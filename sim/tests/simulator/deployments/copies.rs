@@ -1,7 +1,7 @@
 //! Servers that start from copies of one data folder.
 
 use hamok::{Lock, ProblemKind};
-use hamok_sim::deployments::{Cut, Spec, World};
+use hamok_sim::deployments::{Cut, Dialect, Spec, World};
 
 use super::{MS, SECOND, newcomer, three_with_disks};
 
@@ -103,14 +103,14 @@ fn a_copy_is_refused_although_its_second_survey_reaches_nobody() {
     assert!(world.now() - begun > 4 * SECOND, "two surveys had ended before the outage");
 }
 
-/// A handshake has no checksum. One bit turned a reply into that of a rival, and the server stopped.
+/// The handshake of an older server has no checksum. One bit turned a reply into that of a rival, and the server stopped.
 #[test]
 fn a_flipped_bit_in_a_reply_does_not_look_like_a_copy() {
     let finds_conflict = |bit: &usize| {
         let world = &mut World::new(1);
         // The first and the last address differ in one bit.
         let [first, _, last] = world.addresses();
-        let member = world.start_ready(Spec::new(&first, &[]));
+        let member = world.start_ready(Spec::new(&first, &[]).dialect(Dialect::WithoutStreams));
         world.host(&last).damage.flips[0] = Some(*bit);
         let begun = world.now();
         let joiner = world.start(Spec::new(&last, &[first]));
