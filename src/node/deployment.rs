@@ -1,6 +1,9 @@
 //! What an embedder detects about other nodes while this one runs.
 
+use alloc::vec::Vec;
+
 use super::Node;
+use crate::interface::{NodeRequest, Request, RequestKind};
 use crate::types::{NodeId, Peer, Ticks};
 
 impl Node {
@@ -29,10 +32,14 @@ impl Node {
         self.engine().raft.forbid_founding();
     }
 
-    /// Closes the collections that are closed on the node that this one replaces. Only for `hamok-server`.
+    /// Returns the requests that close on another node what is closed on this one. Only for `hamok-server`.
     #[doc(hidden)]
-    pub fn keep_closed_as(&mut self, former: &mut Self) {
-        self.engine().requests.keep_closed_as(&former.engine().requests);
+    pub fn closing_requests(&mut self) -> Vec<Request> {
+        let requests = match self.engine().requests.closed() {
+            Some(names) => names.iter().cloned().map(NodeRequest::Close).collect(),
+            None => Vec::from([NodeRequest::Stop]),
+        };
+        requests.into_iter().map(RequestKind::NodeRequest).map(Request::new).collect()
     }
 
     /// Sets the members that are not expected to return once they stop responding, for example

@@ -24,11 +24,6 @@ impl Requests {
         (!self.is_stopped).then_some(&self.closed)
     }
 
-    pub(crate) fn keep_closed_as(&mut self, former: &Self) {
-        self.closed = Arc::clone(&former.closed);
-        self.is_stopped = former.is_stopped;
-    }
-
     /// Returns why a request is not executed, if its collection is closed or the node was stopped.
     pub(super) fn closed_reason(&self, request: &RequestKind) -> Option<NotExecuted> {
         if self.is_stopped && !matches!(request, RequestKind::NodeRequest(NodeRequest::Stop)) {

@@ -462,6 +462,7 @@ impl<S: Slot> Lifecycle<S> {
 
         let unsent = running.stepper().unsent.take().expect("the node has had no leader");
         let requests = unsent.into_requests(slot.node().uptime());
+        let closings = slot.node_mut().closing_requests();
         running.stop(&mut endpoint.network.context);
         endpoint.close();
 
@@ -476,7 +477,6 @@ impl<S: Slot> Lifecycle<S> {
         let contents = Contents { id: Some(network.own.id), ..Contents::default() };
         let mut claim = Claim::new(network, storage, settings, contents)?;
         claim.has_begun_to_join = true;
-        claim.node.keep_closed_as(&mut slot.node_mut());
         // This process already has the seat and the address.
         network.own.profile.is_running = true;
 
@@ -484,9 +484,7 @@ impl<S: Slot> Lifecycle<S> {
         let exchange = |slot: &mut S, node, _: &_, _: &_| *slot.node_mut() = node;
         *running = Running::start(claim, &survey, slot, exchange, endpoint, settings);
         running.probes = probes;
-        for (id, request) in requests {
-            running.stepper().request(id, request);
-        }
+        running.stepper().take_over(closings, requests);
         Ok(())
     }
 

@@ -40,6 +40,8 @@ pub(crate) struct Stepper {
 
 /// The default history of a server that serves clients.
 const HISTORY_BYTES: u64 = 64 << 20;
+/// The ids of the requests that the server makes itself. The gateway counts from 2⁶³, and never reaches them.
+const FIRST_OWN_ID: u64 = u64::MAX << 32;
 
 impl Stepper {
     /// Prepares a node for its first step.
@@ -79,6 +81,16 @@ impl Stepper {
         self.requests.push((id, request));
     }
 
+    /// Repeats what the program has closed on the former node, and its pending requests.
+    pub(crate) fn take_over(&mut self, closings: Vec<Request>, pending: Vec<(RequestId, Request)>) {
+        for (id, request) in (FIRST_OWN_ID..).zip(closings) {
+            self.push(hamok::Input::Request(RequestId::new(id), request));
+        }
+        for (id, request) in pending {
+            self.request(id, request);
+        }
+    }
+
     pub(crate) fn accept(&mut self, input: GatewayInput, context: &mut Context) {
         match &mut self.gateway {
             Some(gateway) => gateway.accept(context.now, input),
@@ -110,6 +122,8 @@ impl Stepper {
         self.departure.on_outputs(&self.of_node);
         if let Some(unsent) = &mut self.unsent {
             unsent.on_step(copies, &self.of_node, slot.node().uptime());
+            // A node answers those in its first step.
+            self.of_node.retain(|output| !is_own_reply(output));
             if self.of_node.iter().any(names_leader) {
                 self.unsent = None;
             }
@@ -180,6 +194,10 @@ impl Stepper {
             context.outputs.extend(self.of_gateway.drain(..).map(Output::Client));
         }
     }
+}
+
+fn is_own_reply(output: &hamok::Output) -> bool {
+    matches!(output, hamok::Output::Reply(reply) if reply.id().get() >= FIRST_OWN_ID)
 }
 
 fn names_leader(output: &hamok::Output) -> bool {
