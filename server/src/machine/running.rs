@@ -174,13 +174,11 @@ impl Running {
         endpoint: &mut Endpoint,
         storage: &mut Storage,
     ) -> Result<(), Error> {
-        let mut node = slot.node_mut();
         // Before the reply to a heartbeat that has overtaken them.
         for (to, since) in endpoint.backlogs() {
-            node.report_backlog(to, since);
+            slot.node_mut().report_backlog(to, since);
         }
-        let uptime = node.uptime();
-        drop(node);
+        let uptime = self.stepper().uptime;
 
         let mut outputs = mem::take(&mut self.outputs);
         self.stepper().step(slot, &mut endpoint.network.context, &mut outputs);

@@ -10,7 +10,7 @@ use std::mem;
 use std::time::Duration;
 
 use hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewayStatus, Goodbye};
-use hamok::{Config, Event, Node, Request, RequestId, Ticker};
+use hamok::{Config, Event, Node, Request, RequestId, Ticker, Ticks};
 
 use super::context::Context;
 use super::departure::Departure;
@@ -31,6 +31,8 @@ pub(crate) struct Stepper {
     pub(crate) departure: Departure,
     /// `None` once the node has had a leader.
     pub(crate) unsent: Option<Unsent>,
+    /// That of the node. It is a copy, since each access to the node competes with its readers.
+    pub(crate) uptime: Ticks,
     /// The time of the clock at which the node has work.
     due: Duration,
     /// Buffers that are empty between two calls.
@@ -59,6 +61,7 @@ impl Stepper {
             requests: Vec::new(),
             departure: Departure::default(),
             unsent: Some(Unsent::new(config)),
+            uptime: node.uptime(),
             due: Duration::ZERO,
             of_node: Vec::new(),
             of_gateway: Vec::new(),
@@ -106,6 +109,7 @@ impl Stepper {
         outputs: &mut Vec<hamok::Output>,
     ) {
         debug_assert!(outputs.is_empty(), "the outputs of the last step were carried out");
+        let has_tick = self.inputs.iter().any(|input| matches!(input, hamok::Input::Tick(_)));
         if let Some(gateway) = &mut self.gateway {
             gateway.requests(&mut slot.node_mut(), &mut |request| self.inputs.push(request));
         }
@@ -119,9 +123,14 @@ impl Stepper {
         } else {
             self.due = slot.step(&mut self.ticker, &mut self.inputs, &mut self.of_node);
         }
+        if has_tick {
+            self.uptime = slot.node().uptime();
+        }
+        debug_assert_eq!(self.uptime, slot.node().uptime(), "only ticks change the uptime");
+
         self.departure.on_outputs(&self.of_node);
         if let Some(unsent) = &mut self.unsent {
-            unsent.on_step(copies, &self.of_node, slot.node().uptime());
+            unsent.on_step(copies, &self.of_node, self.uptime);
             // A node answers those in its first step.
             self.of_node.retain(|output| !is_own_reply(output));
             if self.of_node.iter().any(names_leader) {

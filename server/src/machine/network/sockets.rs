@@ -19,8 +19,6 @@ pub(crate) struct Sockets {
     last_id: u64,
     connections: BTreeMap<Connection, SocketState>,
     lookups: BTreeMap<Lookup, QueryState>,
-    /// The memory for the bytes of outputs. It is empty between two calls.
-    buffer: BytesMut,
 }
 
 /// A connection. It is closed at the end of the step in which its last clone is dropped.
@@ -53,6 +51,8 @@ struct SocketState {
     access: Option<Access>,
     /// The bytes that were received and not used yet.
     input: BytesMut,
+    /// The memory for the bytes of outputs. It is used again once the adapter has dropped them.
+    output: BytesMut,
     /// The number of bytes that the adapter has, and the system has not taken.
     unsent: usize,
     /// When the system last took bytes, or had none to take.
@@ -257,14 +257,13 @@ impl Sockets {
         socket: &Socket,
         write: impl FnOnce(&mut BytesMut),
     ) {
-        debug_assert!(self.buffer.is_empty(), "no bytes of another connection remain");
-        write(&mut self.buffer);
-        let bytes = self.buffer.split().freeze();
+        let state = self.state(socket);
+        write(&mut state.output);
+        let bytes = state.output.split().freeze();
         if bytes.len() > KEPT_BYTES {
-            self.buffer = BytesMut::new();
+            state.output = BytesMut::new();
         }
 
-        let state = self.state(socket);
         if state.failure.is_some() || bytes.is_empty() {
             return;
         }
