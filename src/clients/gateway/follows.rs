@@ -101,7 +101,10 @@ impl Gateway {
             own_routes.add(follow, id);
         }
         let max_waiting = connection.max_waiting_bytes(self.settings.max_waiting_bytes);
-        let max_bytes = max_waiting.min(MAX_MISSED_BYTES) / 2;
+        // Above either limit, the connection would end at each attempt to resume. The limit for all clients also
+        // counts the overhead of each message.
+        let max_share = self.settings.max_total_waiting_bytes / 2;
+        let max_bytes = max_waiting.min(max_share).min(MAX_MISSED_BYTES) / 2;
 
         let mut missed = Vec::new();
         let mut bytes = 0;

@@ -121,6 +121,22 @@ fn a_client_that_stops_reading_is_disconnected_and_delays_nobody() {
 }
 
 #[test]
+fn a_client_that_has_missed_more_than_may_wait_for_all_gets_the_contents() {
+    let mut world = World::with(|_, settings| settings.max_total_waiting_bytes = 25_000);
+    let client = world.client(1);
+    world.call(client, BLOBS.follow()).unwrap();
+    world.held_updates.insert(world.link(client));
+    for key in 0..60 {
+        world.on_member(1, BLOBS.set(key, "x".repeat(5_000))).unwrap();
+    }
+
+    world.events(client);
+    assert_eq!(world.view(client).map(&BLOBS).len(), 60);
+    assert_eq!(world.goodbyes, [Goodbye::TooSlow]);
+    assert_eq!(world.members[1].gateway.status().reloads, 1);
+}
+
+#[test]
 fn a_client_gets_the_reason_also_while_another_frame_is_being_written() {
     let mut world = World::new();
     let client = world.client(1);
