@@ -139,21 +139,36 @@ impl AppNode {
         self.shared().request(request, Persistence::Retry).await
     }
 
-    async fn measured<R>(&self, call: Call<R>, persistence: Persistence) -> Result<R, Failure> {
-        let (shared, begun) = (self.shared(), self.shared().host.now());
+    /// Submits the call at once. As an `async fn`, it would keep further copies of the call in its future.
+    fn measured<R>(
+        &self,
+        call: Call<R>,
+        persistence: Persistence,
+    ) -> impl Future<Output = Result<R, Failure>> {
+        let shared: &Shared = self.shared();
+        let begun = shared.host.now();
         shared.keep_alive();
 
         let observed = Observed::begin(|| Activity::Call(UntypedCall::of(&call)));
-        let result = async {
-            let (request, ticket) = call.into_parts()?;
-            let reply = shared.request(request, persistence).await?;
-            observed.report(|| Progress::Replied(reply.outcome().clone()));
-            ticket.redeem(reply)
-        };
-        let result = result.await.inspect_err(|failure| observed.fail(failure));
+        let submitted = call
+            .into_parts()
+            .map(|(request, ticket)| (shared.request(request, persistence), ticket));
 
-        shared.host.on_call(result.as_ref().err(), shared.host.now().saturating_sub(begun));
-        result
+        async move {
+            let result = match submitted {
+                Ok((reply, ticket)) => reply.await.and_then(|reply| {
+                    observed.report(|| Progress::Replied(reply.outcome().clone()));
+                    ticket.redeem(reply)
+                }),
+                Err(error) => Err(error.into()),
+            };
+            if let Err(failure) = &result {
+                observed.fail(failure);
+            }
+
+            shared.host.on_call(result.as_ref().err(), shared.host.now().saturating_sub(begun));
+            result
+        }
     }
 
     /// Reads the state that this node has applied, which may lag behind the group.

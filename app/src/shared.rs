@@ -105,17 +105,23 @@ impl Shared {
         ticket.redeem(self.request(request, persistence).await?)
     }
 
-    pub(crate) async fn request(
+    /// Submits a request at once, and returns the future of its reply.
+    pub(crate) fn request(
         &self,
         request: Request,
         persistence: Persistence,
-    ) -> Result<Reply, Failure> {
+    ) -> impl Future<Output = Result<Reply, Failure>> + use<> {
         let (caller, reply) = oneshot::channel();
-        if !self.post(|inbox| inbox.calls.push(Submitted { request, persistence, caller })) {
-            yield_now().await;
-            return Err(Failure::NotExecuted(NotExecuted::Stopped));
+        let is_posted =
+            self.post(|inbox| inbox.calls.push(Submitted { request, persistence, caller }));
+
+        async move {
+            if !is_posted {
+                yield_now().await;
+                return Err(Failure::NotExecuted(NotExecuted::Stopped));
+            }
+            reply.await.unwrap_or(Err(Failure::Unknown(Unknown::Stopped)))
         }
-        reply.await.unwrap_or(Err(Failure::Unknown(Unknown::Stopped)))
     }
 
     /// Runs a task in the backend, until it completes or the node stops.
