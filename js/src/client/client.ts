@@ -14,17 +14,18 @@ import {
 import { HamokSchedule, type HamokScheduleConfig } from '../collections/schedule.js';
 import { MapRange } from '../collections/range.js';
 import { asyncDispose } from '../disposal.js';
-import { HamokError, invalid } from '../error.js';
+import { type HamokError, invalid } from '../error.js';
 import { EventEmitter, type EventMap } from '../events.js';
 import type { HamokCollection } from '../registry.js';
 import { run } from '../run.js';
 import { traceMethods } from '../traces.js';
 import { Call, type Transaction, type TransactionResult, callOf } from '../transaction.js';
-import type { ClientSocket } from './connection.js';
 import { ClientDriver } from './driver.js';
-import type { Store, Subject } from './follows.js';
-import { OPEN } from './link.js';
-import { keyOf } from './wire.js';
+import type { Subject } from './follows.js';
+import { ALL_KEYS, keyOf } from './protocol/keys.js';
+import type { ClientSocket } from './socket.js';
+import { type Store, createStore } from './store.js';
+import type { Endpoints } from './transport.js';
 
 /** The options of a {@link HamokClient}. */
 export interface HamokClientConfig {
@@ -65,11 +66,6 @@ export type SnapshotOf<T> = T extends { instance: infer Fields }
       ? readonly Item[]
       : never;
 
-const OPTIONS = ['urls', 'token', 'WebSocket', 'requestTimeoutInMs'];
-/** Without TLS, others could read the token. */
-const SAFE_URL = /^(wss:\/\/.|ws:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?(\/|$))/;
-const CONNECT_TIME = 30_000;
-
 /**
  * Uses a group through one of its servers, without being a member. It gets only the data that it follows.
  *
@@ -92,22 +88,17 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   constructor(config: HamokClientConfig) {
     super();
     optionsOf('config', requireObject('config', config), OPTIONS);
-    const { token, WebSocket = globalThis.WebSocket, requestTimeoutInMs = 5000 } = config;
-    const urls = itemsOf('urls', config.urls);
-    for (const url of urls.length > 0 ? urls : [undefined]) {
-      if (!SAFE_URL.test(url!)) throw invalid('each URL', 'wss://, or ws:// on loopback', url);
-    }
-    if (typeof token !== 'string') requireFunction('a token that is no string', token);
-    const endpoints = { urls, token, Socket: requireFunction('the option WebSocket', WebSocket) };
-    this.#driver = new ClientDriver(endpoints, requestTimeoutInMs, (error) =>
-      error ? this.emit('disconnected', error) : this.emit('connected'),
-    );
+
+    const { requestTimeoutInMs = DEFAULT_TIMEOUT } = config;
+    this.#driver = new ClientDriver(endpointsOf(config), requestTimeoutInMs, {
+      connected: () => this.emit('connected'),
+      disconnected: (reason) => this.emit('disconnected', reason),
+    });
   }
 
   /** Whether the client has a connection, and has caught up. Otherwise local reads may be outdated. */
   get connected(): boolean {
-    const { isClosed, machine } = this.#driver.connection;
-    return !isClosed && machine.link.stage === OPEN;
+    return this.#driver.connection.isReady;
   }
 
   /** Whether {@link close} was called. */
@@ -120,13 +111,13 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
    * that. It waits for a connection without a time limit, and returns its argument.
    */
   async follow<T extends Followable>(target: T): Promise<T> {
-    await this.#driver.follows.add(subjectOf(target));
+    await this.#driver.follows.add(subjectOf(target), 'Program');
     return target;
   }
 
   /** Ends a {@link follow}. The client drops the data, unless another follow or a store needs it. */
   async unfollow(target: Followable): Promise<void> {
-    await this.#driver.follows.delete(subjectOf(target));
+    await this.#driver.follows.delete(subjectOf(target), 'Program');
   }
 
   /**
@@ -141,11 +132,9 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /** Returns a new store, whose snapshot is the result of `read`. That may only read the target. */
   store<T extends Followable, R>(target: T, read: (target: T) => R): Store<R | undefined>;
   store(target: Followable, read?: (target: never) => unknown): Store<unknown> {
-    const onError = (error: unknown) => this.closed || this.emit('error', error as HamokError);
-    const create = (read: (target: never) => unknown) =>
-      this.#driver.follows.store(subjectOf(target), () => read(target as never), onError);
-    if (read) return create(requireFunction('read', read));
-    const store = this.#stores.get(target) ?? create(snapshotOf);
+    if (read) return this.#createStore(target, requireFunction('read', read));
+
+    const store = this.#stores.get(target) ?? this.#createStore(target, snapshotOf);
     this.#stores.set(target, store);
     return store;
   }
@@ -164,11 +153,7 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
 
   /** Opens a new connection at once, for example to present a token with other rights. Calls and follows continue. */
   reconnect(): void {
-    const { connection } = this.#driver;
-    connection.machine.disconnect(connection.now(), ['Transport', 'reconnect() was called']);
-    connection.machine.link.deadline = 0;
-    connection.forgetToken();
-    connection.soon();
+    this.#driver.connection.reconnect();
   }
 
   /**
@@ -178,10 +163,8 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
    * the group to release its locks and owned entries.
    */
   close(): Promise<void> {
-    return (this.#closing ??= this.#driver.close().then(() => {
-      for (const collection of [...this.#driver.receivers.values()]) collection.close();
-      this.emit('close');
-    }));
+    this.#closing ??= this.#close();
+    return this.#closing;
   }
 
   /** Calls {@link close}, for `await using`. */
@@ -231,38 +214,67 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     return this.#create(HamokSchedule<K>, config);
   }
 
-  #create<T>(kind: new (driver: ClientDriver, config: never) => T, config: object): T {
+  #create<T, Config>(Kind: new (driver: ClientDriver, config: Config) => T, config: Config): T {
     this.#driver.requireOpen();
-    return new kind(this.#driver, config as never);
+    return new Kind(this.#driver, config);
+  }
+
+  #createStore(target: Followable, read: (target: never) => unknown): Store<unknown> {
+    return createStore({
+      connection: this.#driver.connection,
+      follows: this.#driver.follows,
+      subject: subjectOf(target),
+      read: () => read(target as never),
+      onError: (error) => {
+        if (!this.closed) this.emit('error', error as HamokError);
+      },
+    });
+  }
+
+  async #close(): Promise<void> {
+    await this.#driver.close();
+
+    for (const collection of [...this.#driver.receivers.values()]) collection.close();
+    this.emit('close');
   }
 }
 
-/**
- * Returns a client once it is connected. It fails if a server refuses the token, and after 30 seconds. A page that
- * should keep trying uses `new HamokClient` instead.
- */
-export function connect(config: HamokClientConfig): Promise<HamokClient> {
-  return new Promise((resolve, reject) => {
-    const client = new HamokClient(config);
-    let last = new HamokError('TimedOut', 'no server has responded');
-    const fail = () => (end(), reject(last), void client.close());
-    const timer = setTimeout(fail, CONNECT_TIME);
-    const onEnded = (reason: HamokError) => {
-      last = reason;
-      if (/^(Unauthorized|Incompatible)$/.test(reason.code)) fail();
-    };
-    const end = () => (clearTimeout(timer), client.off('disconnected', onEnded));
-    client.on('disconnected', onEnded).once('connected', () => resolve(end()));
-  });
+function endpointsOf(config: HamokClientConfig): Endpoints {
+  const { token, WebSocket = globalThis.WebSocket } = config;
+
+  const urls = itemsOf('urls', config.urls);
+  if (urls.length === 0) throw invalidUrl(undefined);
+  for (const url of urls) {
+    // Without TLS, others could read the token.
+    if (!URL_WITH_TLS.test(url) && !LOOPBACK_URL.test(url)) throw invalidUrl(url);
+  }
+
+  if (typeof token !== 'string') requireFunction('a token that is no string', token);
+  return { urls, token, Socket: requireFunction('the option WebSocket', WebSocket) };
+}
+
+function invalidUrl(url: string | undefined): HamokError {
+  return invalid('each URL', 'wss://, or ws:// on loopback', url);
 }
 
 function subjectOf(target: Followable): Subject {
-  if (target instanceof MapRange) return ['map', target.id, keyOf(target.start)];
-  if (target instanceof Collection) return [target.kind, target.id, ''];
+  if (target instanceof MapRange) {
+    return { kind: 'map', name: target.id, prefix: keyOf(target.start) };
+  }
+  if (target instanceof Collection) {
+    return { kind: target.kind, name: target.id, prefix: ALL_KEYS };
+  }
   throw invalid('the target', 'a collection or a prefix', target);
 }
 
 function snapshotOf(target: Iterable<unknown>): unknown {
   if (target instanceof HamokRecord) return target.instance;
-  return target instanceof HamokLock ? target.holders : [...target];
+  if (target instanceof HamokLock) return target.holders;
+  return [...target];
 }
+
+const OPTIONS = ['urls', 'token', 'WebSocket', 'requestTimeoutInMs'];
+const DEFAULT_TIMEOUT = 5000;
+
+const URL_WITH_TLS = /^wss:\/\/./;
+const LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?(\/|$)/;

@@ -1,213 +1,216 @@
-// Runs the state machine of a client with a WebSocket and a clock.
+// Runs the state machine of a client with a transport and a clock.
 //
 // Browsers delay the timers of a hidden tab, but not its messages. The gateway sends updates regularly, and each
 // one causes a step. So pings, and everything else that is due, do not depend on the timer.
 
-import { utf8 } from '../bytes.js';
 import { Clock } from '../engine/time.js';
 import type { Value } from '../engine/values.js';
-import { HamokError, messageOf, requireText } from '../error.js';
-import { isTemporary } from './calls.js';
-import { Machine } from './machine.js';
-import type { Output } from './outbox.js';
-import type { Converted, Time } from './requests.js';
-import { type Outcome, failureOf } from './wire.js';
+import { closed, errorOf } from './errors.js';
+import type { ClientEvent, ClientInput, ClientOutput } from './machine/io.js';
+import { Machine } from './machine/machine.js';
+import type { Goodbye } from './protocol/messages.js';
+import { type Outcome, done, isTemporary, isTooFast, unknown } from './protocol/outcome.js';
+import { deferred } from './protocol/wire.js';
+import type { ToTicks, TypedRequest } from './requests/typed.js';
+import { type Endpoints, Transport } from './transport.js';
 
-/** What a client needs of a `WebSocket`. */
-export interface ClientSocket {
-  binaryType: string;
-  addEventListener(
-    type: 'open' | 'message' | 'error' | 'close',
-    listener: (event: object) => void,
-  ): void;
-  send(frame: Uint8Array): void;
-  close(): void;
-}
+/** What the application learns of a connection, apart from replies. */
+export type Report =
+  { type: 'Connected' } | { type: 'Disconnected'; reason: Goodbye } | ClientEvent;
 
-/** @internal */
-export interface Endpoints {
-  urls: string[];
-  token: string | (() => string | Promise<string>);
-  Socket: new (url: string) => ClientSocket;
-}
+/** Is called after each step, once its reports are delivered. */
+export type Watcher = () => void;
 
-/** The pause before a call is repeated. It doubles up to the longest one. */
-const PAUSE = 100;
-const LONGEST_PAUSE = 800;
-const MAX_WAIT = 60_000;
-
-/** @internal */
 export class Connection {
   readonly machine: Machine;
-  /** Are called after each step, once its events are emitted. */
-  readonly watchers = new Map<() => void, number>();
-  isClosed = false;
-  readonly #endpoints: Endpoints;
-  readonly #onOutput: (output: Output) => void;
-  readonly #clock = new Clock(() => {
-    this.machine.certainty.reset();
-    this.soon();
-  });
-  #socket: ClientSocket | undefined;
-  /** A token that has arrived too late for its attempt. Otherwise a slow function would never succeed. */
-  #late: { token?: string | undefined } = {};
+  readonly #transport: Transport;
+  readonly #onReport: (report: Report) => void;
+  readonly #clock = new Clock((now) => this.#accept({ type: 'Resumed' }, now));
+  /** Each with the time by which it needs a step. */
+  readonly #watchers = new Map<Watcher, number>();
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #isQueued = false;
+  #isStepQueued = false;
+  #isClosed = false;
 
-  constructor(endpoints: Endpoints, onOutput: (output: Output) => void) {
-    this.#endpoints = endpoints;
-    this.#onOutput = onOutput;
-    this.machine = new Machine(endpoints.urls.length, (bound) => Math.floor(Math.random() * bound));
-    this.soon();
+  constructor(endpoints: Endpoints, onReport: (report: Report) => void) {
+    this.machine = new Machine(endpoints.urls.length, drawBelow);
+    this.#transport = new Transport(endpoints, (input) => this.#accept(input));
+    this.#onReport = onReport;
+    this.stepSoon();
+  }
+
+  /** Whether the client is connected, and has caught up. */
+  get isReady(): boolean {
+    return !this.#isClosed && this.machine.isReady;
   }
 
   /** The length of a tick is only known once the client is connected. */
-  readonly time: Time = (milliseconds) => ({
-    toJSON: () =>
-      Math.min(Math.ceil(milliseconds / this.machine.terms!.tickInMs), Number.MAX_SAFE_INTEGER),
-  });
+  readonly toTicks: ToTicks = (milliseconds) =>
+    deferred(() => {
+      const ticks = Math.ceil(milliseconds / this.machine.terms.tickInMs);
+      return Math.min(ticks, Number.MAX_SAFE_INTEGER);
+    });
 
+  /** Returns the monotonic time. If it detects that the machine has slept, it ends the certainty. */
   now(): number {
     return this.#clock.now();
   }
 
   requireOpen(): void {
-    if (this.isClosed) throw closed();
+    if (this.#isClosed) throw closed();
   }
 
   /** Without a timeout, it repeats the call until its outcome is known. */
-  async call(request: Converted, timeout = Infinity): Promise<Value> {
+  async call(request: TypedRequest, timeout = Infinity): Promise<Value> {
     this.requireOpen();
-    let outcome: Outcome = ['Done', '', []];
-    for (let pause = PAUSE; !request.isEmpty; pause = Math.min(2 * pause, LONGEST_PAUSE)) {
-      outcome = await new Promise<Outcome>((reply) => {
-        this.machine.calls.add(request, this.now() + timeout, reply);
-        this.soon();
-      });
-      const isTooFast =
-        request.waitsForRate && outcome[1] === 'Denied' && `${outcome[2]}` === 'TooFast';
-      const mayRepeat = isTooFast || (outcome[0] !== 'Unknown' && isTemporary(outcome));
-      if (timeout < Infinity || !mayRepeat) break;
-      await this.until(() => false, pause);
+    if (request.isEmpty) return resultOf(request, done('Values', []));
+
+    let outcome = await this.#attempt(request, timeout);
+    let pause = FIRST_PAUSE;
+    while (timeout === Infinity && mayRepeat(request, outcome)) {
+      await this.sleep(pause);
+      pause = Math.min(2 * pause, LONGEST_PAUSE);
+      outcome = await this.#attempt(request, timeout);
     }
-    if (outcome[0] !== 'Done') throw failureOf(outcome);
-    try {
-      return request.decode(...outcome.slice(2)) as Value;
-    } catch {
-      throw failureOf(['Unknown', 'ResultUnavailable']);
-    }
+    return resultOf(request, outcome);
   }
 
   /** Waits for a step after which the condition holds, or for the time. It fails once the client is closed. */
-  until(holds: () => unknown, milliseconds = Infinity): Promise<void> {
+  until(holds: () => boolean, milliseconds = Infinity): Promise<void> {
+    if (this.#isClosed) return Promise.reject(closed());
+
     const deadline = this.now() + milliseconds;
     return new Promise((resolve, reject) => {
-      const watcher = () => {
-        if (this.isClosed) reject(closed());
-        else if (holds() || this.now() >= deadline) resolve();
-        else return;
-        this.watchers.delete(watcher);
+      const watcher: Watcher = () => {
+        if (this.#isClosed) {
+          this.unwatch(watcher);
+          reject(closed());
+        } else if (holds() || this.now() >= deadline) {
+          this.unwatch(watcher);
+          resolve();
+        }
       };
-      this.watchers.set(watcher, deadline);
-      if (this.isClosed) watcher();
-      this.soon();
+
+      this.watch(watcher, deadline);
+      this.stepSoon();
     });
   }
 
-  /** A later connection must not present a token that was requested before this call. */
-  forgetToken(): void {
-    this.#late = {};
+  /** Waits for the first step after this time. It fails once the client is closed. */
+  sleep(milliseconds: number): Promise<void> {
+    return this.until(() => false, milliseconds);
   }
 
-  soon(): void {
-    if (this.#isQueued) return;
-    this.#isQueued = true;
+  watch(watcher: Watcher, deadline = Infinity): void {
+    this.#watchers.set(watcher, deadline);
+  }
+
+  unwatch(watcher: Watcher): void {
+    this.#watchers.delete(watcher);
+  }
+
+  /** Queues a step. Call it after a change that a watcher may be waiting for. */
+  stepSoon(): void {
+    if (this.#isStepQueued) return;
+
+    this.#isStepQueued = true;
     queueMicrotask(() => {
-      this.#isQueued = false;
+      this.#isStepQueued = false;
       this.#step();
     });
   }
 
+  /** Opens a new connection at once, with a new token. */
+  reconnect(): void {
+    this.#transport.tokens.forget();
+    this.#accept({ type: 'Reconnect' });
+  }
+
   close(): void {
-    const { calls, certainty } = this.machine;
-    this.isClosed = true;
-    for (const call of calls.pending.values()) calls.giveUp(call, 'Closed');
-    certainty.reset();
-    this.#closeSocket();
+    this.#isClosed = true;
+    this.machine.close();
+    this.#transport.close();
     this.#step();
+  }
+
+  #attempt(request: TypedRequest, timeout: number): Promise<Outcome> {
+    return new Promise((onReply) => this.#accept({ type: 'Request', request, timeout, onReply }));
+  }
+
+  #accept(input: ClientInput, now = this.now()): void {
+    this.machine.accept(now, input);
+    this.stepSoon();
   }
 
   #step(): void {
     const now = this.now();
-    let next = this.isClosed ? Infinity : this.machine.step(now);
-    for (const output of this.machine.outbox.outputs.splice(0)) {
-      if (output[0] === 'reply') output[1](output[2]);
-      else if (this.isClosed) continue;
-      else if (output[0] === 'connect') this.#connect(this.#endpoints.urls[output[1]]!);
-      else if (output[0] === 'send') this.#socket?.send(output[1]);
-      else {
-        if (output[0] === 'close') this.#closeSocket();
-        if (output[0] === 'ready') this.forgetToken();
-        this.#onOutput(output);
-      }
+    let nextStep = this.#isClosed ? Infinity : this.machine.advance(now);
+
+    for (const output of this.machine.outbox.take()) {
+      if (!this.#isClosed || output.type === 'Reply') this.#carryOut(output);
     }
-    for (const watcher of [...this.watchers.keys()]) watcher();
-    for (const deadline of this.watchers.values()) next = Math.min(next, deadline);
+
+    // A watcher may add and remove others.
+    for (const watcher of [...this.#watchers.keys()]) {
+      if (this.#watchers.has(watcher)) watcher();
+    }
+
     clearTimeout(this.#timer);
-    if (this.isClosed) return;
-    this.#timer = setTimeout(() => this.#step(), Math.min(Math.ceil(next - now), MAX_WAIT));
+    if (this.#isClosed) return;
+
+    for (const deadline of this.#watchers.values()) nextStep = Math.min(nextStep, deadline);
+    const wait = Math.min(Math.ceil(nextStep - now), LONGEST_TIMER);
+    this.#timer = setTimeout(() => this.#step(), wait);
   }
 
-  #connect(url: string): void {
-    const { machine } = this;
-    const { token, Socket } = this.#endpoints;
-    let socket: ClientSocket | undefined;
-    // Events of a former connection are ignored.
-    const input = (pass: (now: number) => void) => {
-      if (socket !== this.#socket) return;
-      pass(this.now());
-      this.soon();
-    };
-    const fail = (reason: string) => input((now) => machine.disconnect(now, ['Transport', reason]));
-    try {
-      socket = this.#socket = new Socket(url);
-    } catch (error) {
-      return fail(messageOf(error));
+  #carryOut(output: ClientOutput): void {
+    switch (output.type) {
+      case 'Connect':
+        this.#transport.connect(output.address);
+        break;
+      case 'Send':
+        this.#transport.send(output.frame);
+        break;
+      case 'Close':
+        this.#transport.close();
+        this.#onReport({ type: 'Disconnected', reason: output.reason });
+        break;
+      case 'Ready':
+        this.#transport.tokens.forget();
+        this.#onReport({ type: 'Connected' });
+        break;
+      case 'Reply':
+        output.onReply(output.outcome);
+        break;
+      case 'Event':
+        this.#onReport(output.event);
+        break;
     }
-    socket.binaryType = 'arraybuffer';
-    socket.addEventListener('error', () => fail(`the connection to ${url} has failed`));
-    socket.addEventListener('close', () => fail(`${url} has closed the connection`));
-    socket.addEventListener('message', (event) => {
-      const { data } = event as { data: ArrayBuffer | string };
-      // A text is no frame. This one is malformed, too.
-      input((now) =>
-        machine.receive(now, new Uint8Array(typeof data === 'string' ? [0] : (data as never))),
-      );
-    });
-    socket.addEventListener('open', async () => {
-      try {
-        const late = this.#late;
-        const { token: known } = late;
-        late.token = undefined;
-        const text = requireText(
-          'token',
-          known ?? (typeof token === 'string' ? token : await token()),
-        );
-        utf8(text);
-        if (socket !== this.#socket) late.token = text;
-        input((now) => machine.onOpened(now, text));
-      } catch (error) {
-        fail(`the token function has failed: ${messageOf(error)}`);
-      }
-    });
-  }
-
-  #closeSocket(): void {
-    const socket = this.#socket;
-    this.#socket = undefined;
-    socket?.close();
   }
 }
 
-/** @internal */
-export const closed = (): HamokError => new HamokError('Closed', 'the client is closed');
+/** Returns whether a call has had no effect, and may succeed later. */
+function mayRepeat(request: TypedRequest, outcome: Outcome): boolean {
+  if (request.waitsForRate && isTooFast(outcome)) return true;
+  return outcome.type === 'NotExecuted' && isTemporary(outcome);
+}
+
+function resultOf(request: TypedRequest, outcome: Outcome): Value {
+  if (outcome.type !== 'Done') throw errorOf(outcome);
+
+  try {
+    return request.decode(...outcome.answer.fields) as Value;
+  } catch {
+    throw errorOf(unknown('ResultUnavailable'));
+  }
+}
+
+function drawBelow(bound: number): number {
+  return Math.floor(Math.random() * bound);
+}
+
+/** The pause before a call is repeated. It doubles up to the longest one. */
+const FIRST_PAUSE = 100;
+const LONGEST_PAUSE = 800;
+
+const LONGEST_TIMER = 60_000;

@@ -5,54 +5,49 @@ import { nothing } from '../collections/collection.js';
 import type { Host, Receiver } from '../engine/driver.js';
 import type { Task } from '../engine/task.js';
 import type { Value } from '../engine/values.js';
-import { HamokError, requireTime } from '../error.js';
-import { Connection, type Endpoints } from './connection.js';
+import { type HamokError, requireTime } from '../error.js';
+import { Connection } from './connection.js';
+import { notForClients } from './errors.js';
 import { Follows, type Subject } from './follows.js';
-import { Holdings } from './holdings.js';
-import { OPEN } from './link.js';
+import { Holding, type JobResult } from './holdings/holding.js';
+import { Keeper } from './holdings/keeper.js';
+import { type LockOptions, runLock } from './holdings/lock.js';
+import { runWorker } from './holdings/worker.js';
+import { keyOf } from './protocol/keys.js';
+import type { WireVariant } from './protocol/wire.js';
 import { read } from './reads.js';
-import { requestOf } from './requests.js';
-import { describe, keyOf } from './wire.js';
+import { type ClientListener, type Recipients, deliver } from './reports.js';
+import { Arguments, type CollectionCall, collectionCall } from './requests/call.js';
+import { requestOf } from './requests/requests.js';
+import type { Endpoints } from './transport.js';
 
-/** How long `close` waits for calls, and for jobs and locks that are in use. */
-const PATIENCE = 5000;
-/** How long it waits for the group to end the lease, and to close the session. */
-const RELEASE_TIME = 2000;
+/** Makes a call that was checked before. */
+type Start = () => Promise<Value | void>;
 
-export class ClientDriver implements Host {
+export class ClientDriver implements Host, Recipients {
   readonly tickInMs = 1;
   /** The server checks the size of a call. */
   readonly maxEntryBytes = Infinity;
+  readonly listener: ClientListener;
   readonly receivers = new Map<string, Receiver>();
   readonly connection: Connection;
   readonly follows: Follows;
   nextTask = 1;
-  readonly #holdings: Holdings;
+  readonly #keeper: Keeper;
   readonly #timeout: number;
   /** The last call that waits for the initial contents of a collection. Later ones wait, too. */
-  #waiting: Promise<void> | undefined;
+  #lastWaiting: Promise<void> | undefined;
 
-  /** `onChange` gets an error when a connection or an attempt has ended, and nothing when one is ready. */
-  constructor(endpoints: Endpoints, timeout: number, onChange: (error?: HamokError) => void) {
+  constructor(endpoints: Endpoints, timeout: number, listener: ClientListener) {
     this.#timeout = requireTime('requestTimeoutInMs', timeout);
-    this.connection = new Connection(endpoints, (output) => {
-      if (output[0] === 'ready') onChange();
-      else if (output[0] === 'close') {
-        onChange(new HamokError(output[1][0], `disconnected: ${describe(output[1])}`));
-      } else if (output[0] === 'event') {
-        if (output[2] === 'error' && this.isWindingDown) return;
-        this.receivers.get(output[1])?.event(output[2], output[3]);
-      } else if (output[0] === 'unfollowed' && this.follows.onUnfollowed(output[1], output[2])) {
-        const error = ['NotFollowed', 'the server no longer lets this client follow it'];
-        this.receivers.get(output[1])?.event('error', [error]);
-      }
-    });
+    this.listener = listener;
+    this.connection = new Connection(endpoints, (report) => deliver(report, this));
     this.follows = new Follows(this.connection);
-    this.#holdings = new Holdings(this.connection);
+    this.#keeper = new Keeper(this.connection);
   }
 
   get isWindingDown(): boolean {
-    return this.#holdings.isWindingDown;
+    return this.#keeper.isWindingDown;
   }
 
   get isRunning(): boolean {
@@ -73,91 +68,155 @@ export class ClientDriver implements Host {
   }
 
   ask(question: Value, ...args: Value[]): Value {
-    if (question === 'read') return read(this.connection.machine.mirror, args);
-    if (question === 'fence') return this.#holdings.all.get(args[0] as number)?.fence?.();
-    // A client has no field of the status of a node.
-    return [];
+    switch (question) {
+      case 'read':
+        return read(this.connection.machine.mirror, collectionCall(args));
+      case 'fence': {
+        const [taskId] = args as [number];
+        return this.#keeper.holdings.get(taskId)?.currentFence?.();
+      }
+      default:
+        // A client has no field of the status of a node.
+        return [];
+    }
   }
 
   command(command: Value): void {
-    const [name, id, result] = command as Value[];
-    const holding = this.#holdings.all.get(id as number);
+    const args = new Arguments(command as Value[]);
+    const name = args.text();
+    // The other commands select the changes that an engine reports. The follows of a client do that.
+    if (name !== 'end' && name !== 'jobEnded') return;
+
+    const holding = this.#keeper.holdings.get(args.number());
     if (!holding) return;
+
     if (name === 'end') holding.isEnded = true;
-    else holding.result = result;
-    this.connection.soon();
+    else holding.jobResult = args.next<JobResult>();
+    this.connection.stepSoon();
   }
 
-  begin(kind: string, args: Value[], task: Task): number {
-    const { connection } = this;
-    connection.requireOpen();
-    if (kind === 'ready') {
-      connection
-        .until(() => connection.machine.mirror.updates)
-        .then(() => task.done(0), task.failed);
-    } else if (kind === 'call') {
-      const start = this.#prepare(args[1] as Value[], args[0] as number | undefined);
-      const run = () => void start().then(task.done, task.failed);
-      this.afterWaiting(run, task.after, task.failed);
-    } else this.#holdings.begin(this.nextTask, kind === 'lock', args, task);
-    return this.nextTask++;
+  begin(kind: string, values: Value[], task: Task): number {
+    this.requireOpen();
+    const args = new Arguments(values);
+    const taskId = this.nextTask;
+    this.nextTask += 1;
+
+    if (kind === 'call') this.#beginCall(args, task);
+    else if (kind === 'ready') this.#beginReady(task);
+    else if (kind === 'lock') this.#beginLock(taskId, args, task);
+    else if (kind === 'work') this.#beginWork(taskId, args, task);
+    else throw notForClients();
+
+    return taskId;
   }
 
   perform(kind: string, args: Value[]): Promise<Value> {
-    return new Promise((done, failed) => void this.begin(kind, args, { done, failed }));
+    return new Promise((done, failed) => {
+      this.begin(kind, args, { done, failed });
+    });
   }
 
-  cancel(id: number, error: HamokError): void {
-    const holding = this.#holdings.all.get(id);
-    if (holding) this.#holdings.cancel(holding, error);
+  cancel(taskId: number, error: HamokError): void {
+    this.#keeper.holdings.get(taskId)?.cancel(error);
   }
 
   afterWaiting(action: () => void, after?: Promise<void>, failed?: Task['failed']): void {
-    if (!after && !this.#waiting) return action();
-    const waiting = (this.#waiting = Promise.resolve(this.#waiting)
+    if (!after && !this.#lastWaiting) {
+      action();
+      return;
+    }
+
+    const earlier = this.#lastWaiting ?? Promise.resolve();
+    const waiting: Promise<void> = earlier
       .then(() => after)
       .then(action, failed)
-      .then(() => void (this.#waiting === waiting && (this.#waiting = undefined))));
+      .then(() => {
+        if (this.#lastWaiting === waiting) this.#lastWaiting = undefined;
+      });
+    this.#lastWaiting = waiting;
   }
 
   /** Lets the calls and jobs end, gives up what the client owns, and closes the connection. */
   async close(): Promise<void> {
-    const { connection } = this;
-    const { calls, mirror } = connection.machine;
-    const holdings = this.#holdings.all;
-    this.#holdings.windDown();
-    const hasCalls = () => [...calls.pending.values()].some((it) => it.method[0] !== 'Follow');
-    await connection.until(() => !this.#waiting && !hasCalls() && holdings.size === 0, PATIENCE);
-    // A lock or a job that is still in use is left to the time of the lease.
-    const command = [holdings.size > 0 ? 'RemoveEntries' : 'End'];
-    if (mirror.holdings.size > 0) {
-      await connection
-        .call({ method: ['Process', command], decode: nothing }, RELEASE_TIME)
-        .catch(nothing);
+    const { calls, mirror } = this.connection.machine;
+    const { holdings } = this.#keeper;
+
+    this.#keeper.windDown();
+    const isIdle = (): boolean => !this.#lastWaiting && calls.isIdle() && holdings.size === 0;
+    await this.connection.until(isIdle, PATIENCE);
+
+    if (mirror.ownsSomething()) {
+      // A lock or a job that is still in use is left to the time of the lease.
+      const command = holdings.size > 0 ? 'RemoveEntries' : 'End';
+      await this.#tryCall(['Process', [command]]);
     }
 
     // Without a working connection, it does not wait. The group limits what open sessions keep.
-    if (connection.machine.link.stage === OPEN && !hasCalls()) {
-      await connection
-        .call({ method: ['CloseOwnSession'], decode: nothing }, RELEASE_TIME)
-        .catch(nothing);
-    }
-    connection.close();
+    if (this.connection.isReady && calls.isIdle()) await this.#tryCall(['CloseOwnSession']);
+
+    this.connection.close();
   }
 
-  /** Checks a call, and returns the function that makes it. */
-  #prepare(call: Value[], timeout: number | undefined): () => Promise<Value> {
-    const { connection, follows } = this;
-    const [kind, name, method, event] = call as [string, string, string, string];
-    if (kind !== 'emitter' || !/^((un)?subscribe|clear)$/.test(method)) {
-      const request = requestOf(call, connection.time);
-      return () => connection.call(request, timeout);
+  #beginCall(args: Arguments, task: Task): void {
+    const timeout = args.optional<number>();
+    const start = this.#prepare(collectionCall(args.list()), timeout);
+
+    const run = (): void => {
+      start().then((result) => task.done(result as Value), task.failed);
+    };
+    this.afterWaiting(run, task.after, task.failed);
+  }
+
+  #beginReady(task: Task): void {
+    const { mirror } = this.connection.machine;
+    const firstUpdate = this.connection.until(() => mirror.updates > 0);
+    firstUpdate.then(() => task.done(undefined), task.failed);
+  }
+
+  #beginLock(taskId: number, args: Arguments, task: Task): void {
+    const holding = new Holding(this.connection, 'Lock', args.text(), task);
+    const options: LockOptions = {
+      permits: args.number(),
+      value: args.bytes(),
+      waits: args.flag(),
+      timeout: args.optional<number>(),
+    };
+    void this.#keeper.keep(taskId, holding, () => runLock(this.#keeper, holding, options));
+  }
+
+  #beginWork(taskId: number, args: Arguments, task: Task): void {
+    const holding = new Holding(this.connection, 'Jobs', args.text(), task);
+    void this.#keeper.keep(taskId, holding, () => runWorker(this.#keeper, holding));
+  }
+
+  /** Throws at once if the call is invalid, even if it has to wait for earlier ones. */
+  #prepare(call: CollectionCall, timeout: number | undefined): Start {
+    if (call.kind === 'emitter' && SUBSCRIPTION_METHODS.includes(call.method)) {
+      return this.#prepareSubscription(call);
     }
-    // A client has no subscriptions in the group. It follows the events that its member receives.
-    const subject: Subject = [kind, name, keyOf(utf8(event ?? ''))];
-    return () =>
-      (method === 'clear'
-        ? follows.deleteAll(name)
-        : follows[method === 'subscribe' ? 'add' : 'delete'](subject)) as Promise<Value>;
+
+    const request = requestOf(call, this.connection.toTicks);
+    return () => this.connection.call(request, timeout);
+  }
+
+  /** A client has no subscriptions in the group. It follows the events that its member receives. */
+  #prepareSubscription({ kind, name, method, args }: CollectionCall): Start {
+    if (method === 'clear') return () => this.follows.deleteAll(name, 'Program');
+
+    const subject: Subject = { kind, name, prefix: keyOf(utf8(args.text())) };
+    if (method === 'subscribe') return () => this.follows.add(subject, 'Program');
+    return () => this.follows.delete(subject, 'Program');
+  }
+
+  /** Ignores a failure, since the group ends an unused lease or session by itself. */
+  #tryCall(method: WireVariant): Promise<unknown> {
+    return this.connection.call({ method, decode: nothing }, RELEASE_TIME).catch(nothing);
   }
 }
+
+const SUBSCRIPTION_METHODS = ['subscribe', 'unsubscribe', 'clear'];
+
+/** How long `close` waits for calls, and for jobs and locks that are in use. */
+const PATIENCE = 5000;
+/** How long it waits for the group to end the lease, and to close the session. */
+const RELEASE_TIME = 2000;

@@ -1,125 +1,103 @@
-// What the application follows. A follow lasts while it has a user: a call of `follow`, or a store.
+// What the application follows. A follow lasts while it has a user.
 
 import { nothing } from '../collections/collection.js';
-import { callListener } from '../events.js';
-import type { Connection } from './connection.js';
-import { kindOf } from './requests.js';
-import { bytesOf } from './wire.js';
+import type { Connection, Watcher } from './connection.js';
+import { bytesOf } from './protocol/keys.js';
+import type { Follow } from './protocol/messages.js';
+import { deferred } from './protocol/wire.js';
+import { kindOf } from './requests/typed.js';
 
-/** A value that changes, in the form of React's `useSyncExternalStore`. Both functions work unbound. */
-export interface Store<T> {
-  /** Calls the listener at once, and after each update that changes the value. Returns a function that ends it. */
-  readonly subscribe: (listener: (snapshot: T) => void) => () => void;
-  /** Returns the same object until the data changes. */
-  readonly getSnapshot: () => T;
+/** A follow, with the kind of its collection. */
+export interface Subject extends Follow {
+  readonly kind: string;
 }
 
-/** @internal */
-export type Subject = [kind: string, name: string, prefix: string];
+/** All calls of `follow` and `subscribe` are one user. Each listener of a store is another one. */
+export type User = 'Program' | Watcher;
 
-interface Follow {
+interface WantedFollow {
   readonly subject: Subject;
-  readonly users: Set<unknown>;
-  readonly started: Promise<unknown>;
-  isActive?: boolean;
+  readonly users: Set<User>;
+  /** Resolves once the contents have arrived. */
+  readonly started: Promise<void>;
+  isActive: boolean;
 }
 
-/** @internal */
 export class Follows {
   readonly #connection: Connection;
-  readonly #all = new Map<string, Follow>();
+  /** By the result of `idOf`. */
+  readonly #wanted = new Map<string, WantedFollow>();
 
   constructor(connection: Connection) {
     this.#connection = connection;
   }
 
   /** Resolves once the contents have arrived. */
-  add(subject: Subject, user?: unknown): Promise<unknown> {
-    const key = keyOf(subject);
-    const follow: Follow = this.#all.get(key) ?? {
-      subject,
-      users: new Set(),
-      started: this.#send(subject).then(
-        () => (follow.isActive = true),
-        (error: unknown) => {
-          if (this.#all.get(key) === follow) this.#all.delete(key);
-          throw error;
-        },
-      ),
-    };
-    this.#all.set(key, follow);
+  add(subject: Subject, user: User): Promise<void> {
+    const follow = this.#wanted.get(idOf(subject)) ?? this.#start(subject);
     follow.users.add(user);
     return follow.started;
   }
 
-  async delete(subject: Subject, user?: unknown): Promise<void> {
-    const users = this.#all.get(keyOf(subject))?.users;
-    if (!users?.delete(user) || users.size > 0) return;
-    this.#all.delete(keyOf(subject));
+  async delete(subject: Subject, user: User): Promise<void> {
+    const follow = this.#wanted.get(idOf(subject));
+    if (!follow) return;
+
+    follow.users.delete(user);
+    if (follow.users.size > 0) return;
+
+    this.#wanted.delete(idOf(subject));
     await this.#send(subject);
   }
 
-  /** Ends the follows of a collection, except for those of stores. */
-  deleteAll(name: string): Promise<unknown> {
-    const subjects = Array.from(this.#all.values(), (it) => it.subject);
-    return Promise.all(subjects.filter((it) => it[1] === name).map((it) => this.delete(it)));
+  /** Removes a user from all follows of a collection. */
+  async deleteAll(name: string, user: User): Promise<void> {
+    const deletions: Promise<void>[] = [];
+    for (const { subject } of this.#wanted.values()) {
+      if (subject.name === name) deletions.push(this.delete(subject, user));
+    }
+    await Promise.all(deletions);
   }
 
   /** Returns whether the server has ended a follow that is in use. */
-  onUnfollowed(name: string, prefix: string): boolean {
-    const key = keyOf(['', name, prefix]);
-    return !!this.#all.get(key)?.isActive && this.#all.delete(key);
+  onUnfollowed(follow: Follow): boolean {
+    const id = idOf(follow);
+    if (!this.#wanted.get(id)?.isActive) return false;
+
+    this.#wanted.delete(id);
+    return true;
   }
 
-  /** Returns a store that follows its subject while it has a listener. */
-  store<T>(
-    subject: Subject,
-    read: () => T,
-    onError: (error: unknown) => void,
-  ): Store<T | undefined> {
-    const { machine, watchers } = this.#connection;
-    const [, name, prefix] = subject;
-    const versionOf = () => machine.mirror.tables.get(name)?.versionOf(prefix);
-    let [version, snapshot]: [number?, T?] = [];
-    const getSnapshot = () => {
-      const current = versionOf();
-      if (current !== version) snapshot = current === undefined ? undefined : read();
-      version = current;
-      return snapshot;
+  #start(subject: Subject): WantedFollow {
+    const id = idOf(subject);
+    const onStarted = (): void => {
+      follow.isActive = true;
     };
-    const subscribe = (listener: (snapshot: T | undefined) => void) => {
-      let seen: number | undefined = -1;
-      const watcher = () => {
-        if (seen === (seen = versionOf()) || !watchers.has(watcher)) return;
-        try {
-          callListener(listener, undefined, [getSnapshot()]);
-        } catch (error) {
-          onError(error);
-        }
-      };
-      this.add(subject, watcher).catch(onError);
-      watchers.set(watcher, Infinity);
-      watcher();
-      return () => {
-        watchers.delete(watcher);
-        // React may subscribe again at once. The data then need not be loaded again.
-        queueMicrotask(() => void this.delete(subject, watcher).catch(nothing));
-      };
+    const onFailed = (error: unknown): never => {
+      // The program may have ended this follow, and begun another one.
+      if (this.#wanted.get(id) === follow) this.#wanted.delete(id);
+      throw error;
     };
-    return { subscribe, getSnapshot };
+
+    const started = this.#send(subject).then(onStarted, onFailed);
+    const follow: WantedFollow = { subject, users: new Set(), started, isActive: false };
+    this.#wanted.set(id, follow);
+    return follow;
   }
 
   /** It asks for the state that is wanted when it is sent. So a repeated call cannot undo a later one. */
   #send(subject: Subject): Promise<unknown> {
-    const [kind, name, prefix] = subject;
-    const isWanted = { toJSON: () => this.#all.has(keyOf(subject)) };
-    const follow = [name, bytesOf(prefix)];
+    const { kind, name, prefix } = subject;
+    const isWanted = deferred(() => this.#wanted.has(idOf(subject)));
     return this.#connection.call({
-      method: ['Follow', follow, kindOf(kind), isWanted],
+      method: ['Follow', [name, bytesOf(prefix)], kindOf(kind), isWanted],
       waitsForRate: true,
       decode: nothing,
     });
   }
 }
 
-const keyOf = ([, name, prefix]: Subject): string => `${name.length} ${name}${prefix}`;
+/** The length shows where the name ends and the prefix begins. */
+function idOf({ name, prefix }: Follow): string {
+  return `${name.length} ${name}${prefix}`;
+}

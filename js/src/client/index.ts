@@ -1,4 +1,12 @@
 // The entry `hamok/client`. It must not import the engine.
+//
+// A client has the same classes of collections as a member. `driver.ts` serves them in place of an engine:
+//
+// - `requests/` converts their calls, `reads.ts` answers their local reads, and `holdings/` runs locks and workers.
+// - `connection.ts` runs the state machine with a clock, `transport.ts` and `tokens.ts`.
+// - `machine/` is that state machine. Each rule that the Rust client has, too, belongs there.
+// - `protocol/` reads the messages of a gateway.
+// - `reports.ts` and `store.ts` inform the application.
 
 export * as cbor from '../cbor/types.js';
 export {
@@ -23,5 +31,6 @@ export { type ErrorCode, HamokError, type Outcome, isHamokError } from '../error
 export { type Fence, checkFence } from '../fence.js';
 export type { Call, Condition, Transaction, TransactionResult } from '../transaction.js';
 export * from './client.js';
-export type { ClientSocket } from './connection.js';
-export type { Store } from './follows.js';
+export { connect } from './connect.js';
+export type { ClientSocket } from './socket.js';
+export type { Store } from './store.js';

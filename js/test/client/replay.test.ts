@@ -8,11 +8,13 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { any } from '../../src/cbor/any.js';
 import { Reader, TEXT } from '../../src/cbor/format.js';
-import { Machine } from '../../src/client/machine.js';
-import type { Output } from '../../src/client/outbox.js';
+import type { ClientEvent, ClientOutput } from '../../src/client/machine/io.js';
+import { Machine } from '../../src/client/machine/machine.js';
+import { type Outcome, done } from '../../src/client/protocol/outcome.js';
 import { read } from '../../src/client/reads.js';
-import { type Converted, requestOf } from '../../src/client/requests.js';
-import { type Outcome, wordsOf } from '../../src/client/wire.js';
+import { collectionCall } from '../../src/client/requests/call.js';
+import { requestOf } from '../../src/client/requests/requests.js';
+import type { TypedRequest } from '../../src/client/requests/typed.js';
 import type { Value } from '../../src/engine/values.js';
 import { nativeProgram, runs } from '../support/native.js';
 
@@ -59,49 +61,77 @@ class Replay {
   step([now, inputs, expected, next, until, view]: Step): void {
     const { machine } = this;
     for (const input of inputs) this.#accept(now, input);
-    const due = machine.step(now);
-    const outputs = machine.outbox.outputs.splice(0);
+    const due = machine.advance(now);
+    const outputs = machine.outbox.take();
     const actual = outputs.flatMap((it) => this.#describe(it));
     const isReload = expected.some(([name]) => name === 'restored');
     if (isReload && expected.some(([name]) => name === 'ready')) this.seen.add('a reload');
     // After a reload, TypeScript emits the differences. The copies check those.
     const isCompared = ([name]: Item) => name !== 'restored' && !(isReload && name === 'changed');
     assert.deepEqual(actual.filter(isCompared), expected.flatMap(eventOf).filter(isCompared));
-    assert.deepEqual([due, machine.certainty.certainUntil, this.#view(now)], [next, until, view]);
+    assert.deepEqual([due, machine.certainty.until, this.#view(now)], [next, until, view]);
     this.#checkCopies(outputs);
   }
 
   #accept(now: number, [name, first, ticks, call]: Item): void {
     const { machine } = this;
-    if (name === 'opened') machine.onOpened(now, first as string);
-    else if (name === 'received') machine.receive(now, this.#note(first as Uint8Array));
-    else if (name === 'closed') machine.disconnect(now, ['Transport']);
-    else if (name === 'resumed') machine.certainty.reset();
-    else {
-      const [kind, needsLease, method] = call as Item;
-      const request =
-        kind === 'method'
-          ? ({ method, needsLease, decode: () => {} } as unknown as Converted)
-          : requestOf(call as Item, (time) => time);
-      const reply = ([kind, reason, ...fields]: Outcome) => {
-        if (kind === 'Done') request.decode(...fields);
-        this.seen.add(`${kind} ${reason}`);
-        this.#replies.push(['reply', first, kind, kind === 'Done' ? '' : reason]);
-      };
-      if (request.isEmpty) machine.outbox.add('reply', reply, ['Done', '', []]);
-      else machine.calls.add(request, now + (ticks as number) * TICK, reply);
+    switch (name) {
+      case 'opened':
+        return machine.accept(now, { type: 'Opened', token: first as string });
+      case 'received':
+        return machine.accept(now, { type: 'Received', frame: this.#note(first as Uint8Array) });
+      case 'closed':
+        return machine.accept(now, { type: 'Closed', reason: '' });
+      case 'resumed':
+        return machine.accept(now, { type: 'Resumed' });
+      default:
+        return this.#request(now, first, (ticks as number) * TICK, call as Item);
     }
   }
 
-  #describe(output: Output): Item[] {
-    if (output[0] === 'reply') return (output[1](output[2]), this.#replies.splice(0));
-    if (output[0] === 'close')
-      return (this.seen.add(`close ${output[1][0]}`), [['close', output[1][0]]]);
-    if (output[0] === 'send') return [['send', this.#note(output[1])]];
-    if (output[0] !== 'event') return output[0] === 'unfollowed' ? [] : [output];
-    const [, name, type, args] = output;
-    if (type === 'error') return (this.seen.add((args[0] as string[])[0]!), []);
-    return [type === 'emitted' ? [type, name] : [type, name, (args[1] as Item)[0]]];
+  #request(now: number, id: Value, timeout: number, call: Item): void {
+    const [kind, needsLease, method] = call;
+    const request =
+      kind === 'method'
+        ? ({ method, needsLease, decode: () => {} } as unknown as TypedRequest)
+        : requestOf(collectionCall(call), (time) => time);
+
+    const onReply = (outcome: Outcome): void => {
+      if (outcome.type === 'Done') request.decode(...outcome.answer.fields);
+      const reason = outcome.type === 'Done' ? '' : outcome.reason.name;
+      this.seen.add(`${outcome.type} ${reason}`);
+      this.#replies.push(['reply', id, outcome.type, reason]);
+    };
+
+    if (request.isEmpty) this.machine.outbox.reply(onReply, done('Values', []));
+    else this.machine.accept(now, { type: 'Request', request, timeout, onReply });
+  }
+
+  #describe(output: ClientOutput): Item[] {
+    switch (output.type) {
+      case 'Connect':
+        return [['connect', output.address]];
+      case 'Send':
+        return [['send', this.#note(output.frame)]];
+      case 'Close':
+        this.seen.add(`close ${output.reason.name}`);
+        return [['close', output.reason.name]];
+      case 'Ready':
+        return [['ready']];
+      case 'Reply':
+        output.onReply(output.outcome);
+        return this.#replies.splice(0);
+      case 'Event':
+        return this.#describeEvent(output.event);
+    }
+  }
+
+  #describeEvent(event: ClientEvent): Item[] {
+    if (event.type === 'Changed') return [['changed', event.name, event.change.name]];
+    if (event.type === 'Emitted') return [['emitted', event.name]];
+
+    this.seen.add(event.type);
+    return [];
   }
 
   #read<T>(...question: Value[]): T[] | undefined {
@@ -109,7 +139,7 @@ class Replay {
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     try {
-      return read(this.machine.mirror, question) as T[];
+      return read(this.machine.mirror, collectionCall(question)) as T[];
     } catch (error) {
       assert.equal((error as { code: string }).code, 'NotFollowed');
     } finally {
@@ -133,11 +163,12 @@ class Replay {
   }
 
   #view(now: number): Value {
-    const { mirror, certainty, moment, terms } = this.machine;
+    const { mirror, certainty, moment } = this.machine;
     const entry = ([key, value]: Entry) => [key[1], key[2], lengthOf(value)];
-    const own = (name: string) => [...mirror.own.values()].filter((it) => it[0] === name);
+    const own = (name: string) =>
+      [...mirror.ownRequests.values()].filter((request) => request.name === name);
     // The view of Rust counts whole ticks.
-    const isCertain = certainty.certainUntil - now >= TICK;
+    const isCertain = certainty.until - now >= TICK;
     const time = certainty.groupTime(now, moment, TICK);
     return [
       this.#read<Entry>('map', 'm', 'entries')?.map(entry),
@@ -146,27 +177,27 @@ class Replay {
       this.#read<Value>('queue', 'q', 'values')?.map(lengthOf),
       this.#read<Item>('lock', 'lock', 'holders')?.map(([id]) => id),
       this.#read<Item>('leases', 'l', 'entries')?.map(([id]) => id),
-      own('lock').map(([, [index, at]]) => [
+      own('lock').map(({ index, grantedAt }) => [
         index,
-        at && isCertain ? [terms!.group, at, 0] : undefined,
+        grantedAt && isCertain ? [this.machine.terms.group, grantedAt, 0] : undefined,
       ]),
-      own('j').map(([, [index, , job], ping]) => [
-        index,
-        job && ping! <= certainty.renewed
-          ? [job[0], job[2], Math.max(job[3] - time, 0)]
-          : undefined,
-      ]),
+      own('j').map(({ index }) => {
+        const job = mirror.shownJob(index, certainty);
+        return [index, job && [job.id, job.attempts, Math.max(job.deadline - time, 0)]];
+      }),
     ];
   }
 
-  #checkCopies(outputs: Output[]): void {
-    for (const output of outputs) {
-      if (output[0] !== 'event' || output[2] !== 'changed') continue;
-      const [type, first, ...values] = output[3][1] as Item;
-      if (output[1] === 'q') {
+  #checkCopies(outputs: ClientOutput[]): void {
+    const events = outputs.flatMap((output) => (output.type === 'Event' ? [output.event] : []));
+    for (const event of events) {
+      if (event.type !== 'Changed') continue;
+      const type = event.change.name;
+      const [first, ...values] = event.change.args;
+      if (event.name === 'q') {
         if (type === 'add') this.queue.push(lengthOf(first));
         else this.queue.splice(0, { remove: 1, clear: Infinity }[type] ?? 0);
-      } else if (output[1] !== 'm') continue;
+      } else if (event.name !== 'm') continue;
       else if (type === 'clear') this.map.clear();
       else if (type === 'insert' || type === 'update')
         this.map.set(`${first}`, lengthOf(values.at(-1)));
@@ -176,7 +207,10 @@ class Replay {
     const map = new Map(entries.map(([key, value]) => [`${key}`, lengthOf(value)]));
     const queue = this.#read<Value>('queue', 'q', 'values')?.map(lengthOf) ?? [];
     // The end of a follow has no events.
-    if (outputs.some(([name]) => name === 'unfollowed')) [this.map, this.queue] = [map, queue];
+    if (events.some((event) => event.type === 'Unfollowed')) {
+      this.map = map;
+      this.queue = queue;
+    }
     assert.deepEqual([this.map, this.queue], [map, queue]);
   }
 
@@ -195,14 +229,14 @@ class Replay {
 /** Returns the length of a string in CBOR. To decode the long ones in each step is slow. */
 const lengthOf = (value: Value): number => Number(new Reader(value as Uint8Array).head(TEXT));
 
+const withHyphens = (name: string): string => name.replace(/\B[A-Z]/g, '-$&').toLowerCase();
+
 /** Names a change of Rust as the package does. */
 function eventOf(output: Item): Item[] {
   const [name, collection, kind, type] = output as string[];
   if (name !== 'changed') return [output];
   if (kind === 'Jobs' && /Claimed|Released|Retried|Removed/.test(type!)) return [];
-  return [
-    [name, collection, { Dropped: 'clear', Expired: 'expire' }[kind!] ?? wordsOf(type!, '-')],
-  ];
+  return [[name, collection, { Dropped: 'clear', Expired: 'expire' }[kind!] ?? withHyphens(type!)]];
 }
 
 /** Returns the variants of each enum of the protocol. */

@@ -1,0 +1,143 @@
+// Claims one job, and extends its attempt while the application executes it.
+
+import type { HamokError } from '../../error.js';
+import type { HeldJob } from '../protocol/held.js';
+import type { Index, Wire, WireVariant } from '../protocol/wire.js';
+import type { FenceValue, Holding } from './holding.js';
+import type { Keeper } from './keeper.js';
+
+/** Executes one job, unless the worker is stopped first. */
+export async function runWorker(keeper: Keeper, holding: Holding): Promise<void> {
+  const { connection } = holding;
+  const limit = 1;
+  const waits = true;
+  const time = connection.toTicks(ATTEMPT_TIME);
+
+  while (!holding.isEnded) {
+    const claim = await keeper.request(holding, ['Claim', limit, time, waits]);
+    if (claim === undefined) return;
+
+    const hasJob = (): boolean => usableJob(holding, claim) !== undefined;
+    await connection.until(() => holding.isEnded || hasJob() || holding.isRemoved());
+
+    const job = holding.isEnded ? undefined : usableJob(holding, claim);
+    let lastCommand: WireVariant | undefined;
+    if (job) lastCommand = await new Attempt(holding, claim, job).run(keeper);
+    await holding.remove(lastCommand);
+  }
+}
+
+function usableJob(holding: Holding, claim: Index): HeldJob | undefined {
+  const { mirror, certainty } = holding.connection.machine;
+  return holding.isCertain() ? mirror.shownJob(claim, certainty) : undefined;
+}
+
+class Attempt {
+  readonly #holding: Holding;
+  readonly #claim: Index;
+  readonly #job: HeldJob;
+  #validUntil = 0;
+  #extendAt = 0;
+  #isExtending = false;
+
+  constructor(holding: Holding, claim: Index, job: HeldJob) {
+    this.#holding = holding;
+    this.#claim = claim;
+    this.#job = job;
+
+    const now = holding.connection.now();
+    const { certainty, moment, terms } = holding.connection.machine;
+    const ticksLeft = job.deadline - certainty.groupTime(now, moment, terms.tickInMs);
+    this.#setDeadlines(now, ticksLeft * terms.tickInMs);
+  }
+
+  /** Returns the command that ends the attempt, or nothing if the attempt does not count. */
+  async run(keeper: Keeper): Promise<WireVariant | undefined> {
+    const holding = this.#holding;
+    const fence = this.#fence();
+    if (!fence) return undefined;
+
+    this.#handOut(fence);
+    while (!this.#isOver()) {
+      const { connection } = holding;
+      await connection.until(() => this.#isOver(), this.#extendAt - connection.now());
+      if (this.#isOver()) break;
+
+      // The attempt may end before the group has answered.
+      const sentAt = connection.now();
+      void this.#extend(sentAt);
+      await connection.until(() => !this.#isExtending || this.#isOver(), this.#validUntil - sentAt);
+    }
+
+    const result = holding.jobResult;
+    const isLost = result === undefined;
+    holding.isRevoked = true;
+    holding.task.progress?.(['over', isLost]);
+
+    if (result === true) return ['Complete', this.#receipt()];
+    // The closing may be the cause of a failure, since it takes the locks of the job.
+    if (isLost || keeper.isWindingDown) return undefined;
+    return this.#retry(result);
+  }
+
+  #handOut(fence: FenceValue): void {
+    const holding = this.#holding;
+    holding.isEnded = true;
+    holding.currentFence = () => (holding.isRemoved() ? undefined : this.#fence());
+
+    const { id, value, attempts } = this.#job;
+    holding.task.progress?.(['job', id, value, attempts, fence, `${this.#claim}-${id}`]);
+  }
+
+  async #extend(sentAt: number): Promise<void> {
+    const holding = this.#holding;
+    const time = holding.connection.toTicks(ATTEMPT_TIME);
+
+    this.#isExtending = true;
+    try {
+      const isExtended = await holding.call(['Extend', this.#receipt(), time]);
+      if (isExtended) this.#setDeadlines(sentAt, ATTEMPT_TIME);
+      else holding.isRevoked = true;
+    } catch (error) {
+      // After an unknown outcome, the extension is still due, so it is repeated.
+      if ((error as HamokError).outcome !== 'unknown') holding.isRevoked = true;
+    }
+
+    this.#isExtending = false;
+    holding.connection.stepSoon();
+  }
+
+  /** Uses only half of the time, since the clocks of the group may be faster than this one. */
+  #setDeadlines(start: number, timeLeft: number): void {
+    this.#validUntil = start + timeLeft / 2;
+    this.#extendAt = start + timeLeft / 4;
+  }
+
+  #isOver(): boolean {
+    return this.#holding.jobResult !== undefined || this.#fence() === undefined;
+  }
+
+  #fence(): FenceValue | undefined {
+    const now = this.#holding.connection.now();
+    return now < this.#validUntil ? this.#holding.fenceAt(this.#claim) : undefined;
+  }
+
+  #retry(reason: string): WireVariant {
+    const delay = Math.min(FIRST_DELAY * 2 ** (this.#job.attempts - 1), LONGEST_DELAY);
+    // Counting characters keeps the pairs of surrogates together.
+    const shortReason = [...reason].slice(0, MAX_REASON_CHARACTERS).join('');
+    return ['Retry', this.#receipt(), this.#holding.connection.toTicks(delay), shortReason];
+  }
+
+  #receipt(): Wire {
+    return [this.#claim, BigInt(this.#job.id)];
+  }
+}
+
+const ATTEMPT_TIME = 30_000;
+
+/** The delay before a failed job runs again. It doubles up to the longest one. */
+const FIRST_DELAY = 1000;
+const LONGEST_DELAY = 60_000;
+
+const MAX_REASON_CHARACTERS = 1000;

@@ -1,0 +1,351 @@
+// The pending calls of a client. Each gets exactly one reply, and each command runs at most once.
+//
+// The client numbers its commands in one ordered session. After a temporary failure or a lost connection, a
+// command is *held*: it keeps its number, but no copy of it is under way. No new command is sent meanwhile.
+// `src/clients/client/calls.rs` has the same rules, and explains them.
+
+import { assert } from '../assert.js';
+import type { CallId, Moment, Terms } from '../protocol/messages.js';
+import { type Outcome, done, isTemporary, notExecuted, unknown } from '../protocol/outcome.js';
+import { type Index, asInteger } from '../protocol/wire.js';
+import type { OnReply } from './io.js';
+import type { Outbox } from './outbox.js';
+import { Pending } from './pending.js';
+import type { Request } from './request.js';
+
+interface Session {
+  readonly id: Index;
+  /** The number of the next command. */
+  next: number;
+}
+
+/** Whether the next command without a number may follow in this step. */
+type Sending = 'Continues' | 'Stops';
+
+export class Calls {
+  readonly #outbox: Outbox;
+  readonly #pending = new Map<CallId, Pending>();
+  #lastId: CallId = 0;
+  /** The commands without a number, in their order. */
+  #unnumbered = new Set<Pending>();
+  /** In the order of their numbers. */
+  readonly #numbered = new Set<Pending>();
+  /** The numbered commands of which no copy is under way. */
+  readonly #held = new Set<Pending>();
+  /** The other calls that are not sent, in their order. They wait for all earlier commands. */
+  #others = new Set<Pending>();
+  /** Those that do not wait. */
+  readonly #urgent = new Set<Pending>();
+  /** How many calls other than commands are under way. */
+  #sentOthers = 0;
+  #session: Session | undefined;
+  /** Whether the group has dropped the session. */
+  #isSessionLost = false;
+  /** The call that waits for the session or the lease that is being opened. */
+  #openingFor: Pending | undefined;
+  /** The end of the pause after a failed attempt. */
+  #pausedUntil = 0;
+  #nextDeadline = Infinity;
+
+  constructor(outbox: Outbox) {
+    this.#outbox = outbox;
+  }
+
+  /** Returns whether no call is pending, apart from follows. */
+  isIdle(): boolean {
+    for (const call of this.#pending.values()) {
+      if (call.class !== 'Follow') return false;
+    }
+    return true;
+  }
+
+  nextTimer(now: number): number {
+    if (this.#pausedUntil > now) return Math.min(this.#nextDeadline, this.#pausedUntil);
+    return this.#nextDeadline;
+  }
+
+  add(request: Request, deadline: number, onReply?: OnReply): void {
+    this.#lastId += 1;
+    const call = new Pending(this.#lastId, request, deadline, onReply);
+
+    this.#nextDeadline = Math.min(this.#nextDeadline, deadline);
+    this.#pending.set(call.id, call);
+    this.#enqueue(call);
+  }
+
+  /** Sends everything that may be sent. */
+  send(now: number, terms: Terms, moment: Moment): void {
+    assert(this.#held.size <= this.#numbered.size, 'held commands are numbered');
+    const isPaused = now < this.#pausedUntil;
+
+    // The reply to a copy that is under way may still be a result.
+    if (this.#isSessionLost && this.#held.size === this.#numbered.size) this.#leaveSession();
+
+    if (!isPaused && !this.#isSessionLost) {
+      this.#sendHeld(moment);
+      if (this.#held.size === 0) this.#sendUnnumbered(terms, moment);
+    }
+
+    this.#sendOthers(now, terms);
+
+    if (!isPaused) {
+      for (const call of this.#urgent) this.#sendOther(call, now, terms);
+    }
+  }
+
+  onReply(now: number, id: CallId, outcome: Outcome): void {
+    const call = this.#pending.get(id);
+    if (!call?.isSent) return;
+
+    const isExpired = outcome.type === 'Unknown' && outcome.reason.name === 'SessionExpired';
+    if (call.closesSession() && (isExpired || outcome.type === 'Done')) {
+      this.#session = undefined;
+      this.#finish(call, done('Nothing'));
+      return;
+    }
+
+    if (call.class === 'Command' && (isExpired || isTemporary(outcome))) {
+      // Without the session, this copy has not run. One that had would have got its result.
+      if (isExpired) this.#isSessionLost = true;
+      else if (outcome.type === 'Unknown') call.mayHaveRun = true;
+
+      call.isSent = false;
+      this.#held.add(call);
+      this.#pausedUntil = now + PAUSE;
+      return;
+    }
+
+    this.#finish(call, outcome);
+    if (call.class === 'Opening') this.#onOpened(now, outcome);
+  }
+
+  /** Prepares the calls that were under way for the next connection. */
+  onDisconnected(): void {
+    this.#sentOthers = 0;
+
+    for (const call of this.#pending.values()) {
+      if (!call.isSent) continue;
+
+      call.isSent = false;
+      call.mayHaveRun = call.hasEffect();
+      this.#nextDeadline = Math.min(this.#nextDeadline, call.deadline);
+
+      if (call.class === 'Command') this.#held.add(call);
+      else if (call.class === 'Publish') this.#finish(call, unknown('TimedOut'));
+      else this.#enqueue(call);
+    }
+
+    const inOrder = [...this.#others].sort((left, right) => left.id - right.id);
+    this.#others = new Set(inOrder);
+  }
+
+  /** Ends the calls whose deadlines have passed. */
+  endLate(now: number): void {
+    if (now < this.#nextDeadline) return;
+
+    this.#nextDeadline = Infinity;
+    for (const call of this.#pending.values()) {
+      if (call.outlastsDeadline()) continue;
+
+      if (call.deadline <= now) this.#giveUp(call, 'TimedOut');
+      else this.#nextDeadline = Math.min(this.#nextDeadline, call.deadline);
+    }
+  }
+
+  endAll(reason: string): void {
+    for (const call of this.#pending.values()) this.#giveUp(call, reason);
+  }
+
+  #enqueue(call: Pending): void {
+    if (call.class === 'Command') this.#unnumbered.add(call);
+    else if (call.class === 'Renewal' || call.class === 'Opening') this.#urgent.add(call);
+    else this.#others.add(call);
+  }
+
+  /** Sends the held commands up to the first gap in their numbers. The group would skip the later ones. */
+  #sendHeld(moment: Moment): void {
+    const first = firstOf(this.#numbered)?.sequence;
+    if (first === undefined) return;
+
+    let next = first;
+    for (const call of this.#numbered) {
+      if (!this.#held.has(call) || call.sequence !== next) return;
+      if (lacksLease(call, moment)) {
+        this.#open('OpenOwnLease', call);
+        return;
+      }
+
+      this.#held.delete(call);
+      this.#sendCommand(call, next, first);
+      next += 1;
+    }
+  }
+
+  #sendUnnumbered(terms: Terms, moment: Moment): void {
+    for (const call of this.#unnumbered) {
+      const sending = this.#sendNextCommand(call, terms, moment);
+      if (sending === 'Stops') break;
+    }
+  }
+
+  /** Numbers and sends the first command without a number, or ends it. */
+  #sendNextCommand(call: Pending, terms: Terms, moment: Moment): Sending {
+    // A frame that no gateway accepts would end each connection.
+    if (call.bytes > terms.maxEntryBytes) {
+      this.#finish(call, notExecuted('TooLarge', call.bytes, terms.maxEntryBytes));
+      return 'Continues';
+    }
+
+    const session = this.#session;
+    const oldest = firstOf(this.#numbered);
+    // Later commands wait for the next session.
+    if (oldest?.closesSession()) return 'Stops';
+
+    if (call.closesSession()) {
+      if (!session || moment.version < RESULT_LIMITS_FROM_VERSION) {
+        this.#finish(call, done('Nothing'));
+        return 'Continues';
+      }
+      // An earlier command may still need its kept result.
+      if (oldest) return 'Stops';
+    }
+
+    if (!session) {
+      this.#open('OpenOwnSession', call);
+      return 'Stops';
+    }
+
+    const sequence = session.next;
+    const first = oldest?.sequence ?? sequence;
+    if (sequence - first >= Math.min(terms.window, MAX_PENDING_CALLS)) return 'Stops';
+    if (lacksLease(call, moment)) {
+      this.#open('OpenOwnLease', call);
+      return 'Stops';
+    }
+
+    session.next += 1;
+    this.#unnumbered.delete(call);
+    this.#numbered.add(call);
+    this.#sendCommand(call, sequence, first);
+    return 'Continues';
+  }
+
+  #sendCommand(call: Pending, sequence: number, answeredBelow: number): void {
+    assert(this.#session !== undefined, 'a numbered command has a session');
+    assert(!call.isSent, 'one copy of a command is under way at a time');
+
+    call.sequence = sequence;
+    call.isSent = true;
+    const command = { session: this.#session.id, sequence, answeredBelow };
+    this.#outbox.send(call.message({ command }));
+  }
+
+  /** Sends the other calls that no pending command precedes. */
+  #sendOthers(now: number, terms: Terms): void {
+    const firstCommand = firstOf(this.#numbered) ?? firstOf(this.#unnumbered);
+
+    for (const call of this.#others) {
+      if (this.#sentOthers >= MAX_PENDING_CALLS) break;
+      if (firstCommand && firstCommand.id < call.id) break;
+      this.#sendOther(call, now, terms);
+    }
+  }
+
+  #sendOther(call: Pending, now: number, terms: Terms): void {
+    assert(!call.isSent, 'a waiting call is not under way');
+    if (call.bytes > terms.maxReadBytes) {
+      this.#finish(call, notExecuted('TooLarge', call.bytes, terms.maxReadBytes));
+      return;
+    }
+
+    this.#others.delete(call);
+    this.#urgent.delete(call);
+    this.#sentOthers += 1;
+    call.isSent = true;
+
+    // A call without a deadline gets the default timeout of the group.
+    const timeout = Math.floor(Math.max(call.deadline - now, 0) / terms.tickInMs);
+    this.#outbox.send(call.message(Number.isSafeInteger(timeout) ? { timeout } : {}));
+  }
+
+  /** Opens the session or the lease that a call needs, unless an opening is pending. */
+  #open(method: 'OpenOwnSession' | 'OpenOwnLease', forCall: Pending): void {
+    if (this.#openingFor) return;
+
+    this.#openingFor = forCall;
+    this.add({ method: [method] }, Infinity);
+  }
+
+  #onOpened(now: number, outcome: Outcome): void {
+    const waiting = this.#openingFor;
+    assert(waiting !== undefined, 'an opening is made for a call');
+    this.#openingFor = undefined;
+
+    if (outcome.type === 'Done') {
+      // The update names a new lease, so only a session is taken from the answer.
+      const { name, fields } = outcome.answer;
+      if (name === 'Session') this.#session ??= { id: asInteger(fields[0]), next: 1 };
+    } else if (outcome.type === 'Unknown' || isTemporary(outcome)) {
+      this.#pausedUntil = now + PAUSE;
+    } else {
+      // The call that has waited for the opening fails with it.
+      this.#finish(waiting, waiting.mayHaveRun ? unknown('TimedOut') : outcome);
+    }
+  }
+
+  /** Continues in a new session with the commands of which no copy may have run. */
+  #leaveSession(): void {
+    for (const call of this.#numbered) {
+      call.sequence = undefined;
+      if (call.mayHaveRun) this.#finish(call, unknown('SessionExpired'));
+    }
+
+    this.#unnumbered = new Set([...this.#numbered, ...this.#unnumbered]);
+    this.#numbered.clear();
+    this.#held.clear();
+    this.#session = undefined;
+    this.#isSessionLost = false;
+  }
+
+  /** Ends a call without a reply of the gateway. */
+  #giveUp(call: Pending, reason: string): void {
+    this.#finish(call, call.mayTakeEffect() ? unknown(reason) : notExecuted(reason));
+  }
+
+  /** Removes a call, and replies to its request. */
+  #finish(call: Pending, outcome: Outcome): void {
+    // A call may have ended while it waited for an opening.
+    if (!this.#pending.has(call.id)) return;
+
+    this.#pending.delete(call.id);
+    if (call.class === 'Command') {
+      this.#unnumbered.delete(call);
+      this.#numbered.delete(call);
+      this.#held.delete(call);
+    } else if (call.isSent) {
+      assert(this.#sentOthers > 0, 'sent calls are counted');
+      this.#sentOthers -= 1;
+    } else {
+      this.#others.delete(call);
+      this.#urgent.delete(call);
+    }
+
+    // That the last copy has not run proves nothing about an earlier one.
+    const isUnknown = call.mayHaveRun && outcome.type === 'NotExecuted';
+    if (call.onReply) this.#outbox.reply(call.onReply, isUnknown ? unknown('TimedOut') : outcome);
+  }
+}
+
+function lacksLease(call: Pending, moment: Moment): boolean {
+  return call.request.needsLease === true && moment.lease === undefined;
+}
+
+function firstOf(calls: Set<Pending>): Pending | undefined {
+  const [first] = calls;
+  return first;
+}
+
+const PAUSE = 20;
+const MAX_PENDING_CALLS = 1024;
+/** The first format version in which a client can close its session. */
+const RESULT_LIMITS_FROM_VERSION = 5;

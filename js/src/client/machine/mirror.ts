@@ -1,0 +1,177 @@
+// The data that a client follows, and what it owns.
+
+import { type Change, eventOf } from '../protocol/changes.js';
+import type { Held, HeldJob } from '../protocol/held.js';
+import { ALL_KEYS, keyOf, nameOf } from '../protocol/keys.js';
+import type { DataMessage, Emission, Follow, PingId } from '../protocol/messages.js';
+import type { Index } from '../protocol/wire.js';
+import type { Certainty } from './lease.js';
+import { type Loading, differences } from './loading.js';
+import type { Outbox } from './outbox.js';
+import { Table, type Version } from './table.js';
+
+/** A lock request or a claim of this client. */
+export interface OwnRequest extends Held {
+  /** The name of its lock or job queue. */
+  readonly name: string;
+  /**
+   * A claim shows its job once this ping has renewed the lease. Without that wait, a delayed update would start
+   * an attempt that has expired.
+   */
+  readonly afterPong: PingId | undefined;
+}
+
+export class Mirror {
+  /** By the names of their collections. */
+  readonly tables = new Map<string, Table>();
+  /** As of the last complete update. */
+  ownRequests: ReadonlyMap<Index, OwnRequest> = new Map();
+  /** The number of updates. A listener gets the events of those that were applied after it was added. */
+  updates = 0;
+  readonly #outbox: Outbox;
+  /** By the names of their collections. An empty list stands for owned entries. */
+  readonly #holdings = new Map<string, Held[]>();
+  #loading: Loading | undefined;
+  #lastVersion: Version = 0;
+
+  constructor(outbox: Outbox) {
+    this.#outbox = outbox;
+  }
+
+  /** Returns the follows in the order of their names. */
+  follows(): Follow[] {
+    const tables = [...this.tables].sort(([left], [right]) => (left < right ? -1 : 1));
+
+    const follows: Follow[] = [];
+    for (const [name, table] of tables) {
+      for (const prefix of table.follows.keys()) follows.push({ name, prefix });
+    }
+    return follows;
+  }
+
+  ownsSomething(): boolean {
+    return this.#holdings.size > 0;
+  }
+
+  /** Returns the job of a claim, once the program may see it. */
+  shownJob(claim: Index, certainty: Certainty): HeldJob | undefined {
+    const own = this.ownRequests.get(claim);
+    if (own?.afterPong === undefined || own.afterPong > certainty.renewed) return undefined;
+    return own.job;
+  }
+
+  /** Reports that the owned entries have ended with the lease. Locks and jobs have their signals for that. */
+  reportLostEntries(): void {
+    for (const [name, held] of this.#holdings) {
+      if (held.length === 0) this.#outbox.event({ type: 'OwnershipLost', name });
+    }
+  }
+
+  forgetHoldings(): void {
+    this.#holdings.clear();
+  }
+
+  apply(message: DataMessage): void {
+    if (message.type !== 'Item') this.#endContents();
+
+    switch (message.type) {
+      case 'Contents':
+        this.#beginContents(message.follow, message.isForeign);
+        break;
+      case 'Item':
+        this.#loading?.additions.push(message.change);
+        break;
+      case 'Change':
+        this.#change(message.name, message.change, message.isForeign);
+        break;
+      case 'Unfollowed':
+        this.#unfollow(message.follow);
+        break;
+      case 'Emitted':
+        this.#deliver(message.emission);
+        break;
+      case 'Holdings':
+        if (message.held) this.#holdings.set(message.name, message.held);
+        else this.#holdings.delete(message.name);
+        break;
+      case 'Renewed':
+        break;
+    }
+  }
+
+  /** Ends an update. */
+  complete(certainty: Certainty): void {
+    this.#endContents();
+
+    const ownRequests = new Map<Index, OwnRequest>();
+    for (const [name, requests] of this.#holdings) {
+      for (const held of requests) {
+        let afterPong = this.ownRequests.get(held.index)?.afterPong;
+        if (!held.job) afterPong = undefined;
+        else if (afterPong === undefined) afterPong = certainty.pingAtOnce();
+
+        ownRequests.set(held.index, { ...held, name, afterPong });
+      }
+    }
+
+    this.ownRequests = ownRequests;
+    this.updates += 1;
+  }
+
+  #beginContents({ name, prefix }: Follow, isForeign: boolean): void {
+    const table = this.tables.get(name) ?? new Table(() => this.#newVersion());
+    this.tables.set(name, table);
+    table.isForeign = isForeign;
+
+    const former = table.follow(prefix);
+    this.#loading = { name, table, former, additions: [] };
+  }
+
+  #endContents(): void {
+    const loading = this.#loading;
+    if (!loading) return;
+    this.#loading = undefined;
+
+    for (const addition of loading.additions) loading.table.change(addition);
+    for (const change of differences(loading)) this.#emit(loading.name, change);
+  }
+
+  #change(name: string, change: Change, isForeign: boolean): void {
+    const table = this.tables.get(name);
+    if (table) {
+      table.isForeign = isForeign;
+      table.change(change);
+    }
+    this.#emit(name, change);
+  }
+
+  #unfollow(follow: Follow): void {
+    const table = this.tables.get(follow.name);
+    const isLast = table?.follows.size === 1 && table.follows.has(follow.prefix);
+    if (isLast) this.tables.delete(follow.name);
+    else table?.unfollow(follow.prefix);
+
+    this.#outbox.event({ type: 'Unfollowed', follow });
+  }
+
+  #deliver({ emitter, event, payload }: Emission): void {
+    // The gateway compares only the beginning of the name.
+    const follows = this.tables.get(emitter)?.follows;
+    if (follows?.has(ALL_KEYS) || follows?.has(keyOf(event))) {
+      this.#outbox.event({ type: 'Emitted', name: emitter, eventName: nameOf(event), payload });
+    }
+  }
+
+  #emit(name: string, change: Change): void {
+    const event = eventOf(change);
+    if (!event) return;
+
+    if (this.tables.get(name)?.isForeign) this.#outbox.event({ type: 'OtherShape', name });
+    else this.#outbox.event({ type: 'Changed', name, update: this.updates + 1, change: event });
+  }
+
+  #newVersion(): Version {
+    this.#lastVersion += 1;
+    return this.#lastVersion;
+  }
+}

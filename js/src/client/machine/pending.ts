@@ -1,0 +1,68 @@
+// One call of a client that has no outcome yet.
+
+import type { CallId } from '../protocol/messages.js';
+import type { Index, Ticks, WireVariant } from '../protocol/wire.js';
+import type { OnReply } from './io.js';
+import { type Class, type Request, classOf, sizeOf } from './request.js';
+
+/** The place of a command in its session. */
+export interface CommandId {
+  readonly session: Index;
+  readonly sequence: number;
+  /** The lowest number that has not ended. */
+  readonly answeredBelow: number;
+}
+
+export class Pending {
+  /** Its position among all calls, and its id in frames. */
+  readonly id: CallId;
+  readonly request: Request;
+  readonly class: Class;
+  readonly bytes: number;
+  readonly deadline: number;
+  /** Is missing for an opening. */
+  readonly onReply: OnReply | undefined;
+  /** Its number in the session of the client, if it has one. */
+  sequence: number | undefined;
+  /** Whether a copy is under way on this connection. */
+  isSent = false;
+  /** Whether an earlier copy has an unknown outcome. */
+  mayHaveRun = false;
+
+  constructor(id: CallId, request: Request, deadline: number, onReply: OnReply | undefined) {
+    this.id = id;
+    this.request = request;
+    this.class = classOf(request);
+    this.bytes = sizeOf(request);
+    this.deadline = deadline;
+    this.onReply = onReply;
+  }
+
+  closesSession(): boolean {
+    const [method] = this.request.method;
+    return method === 'CloseOwnSession';
+  }
+
+  hasEffect(): boolean {
+    return this.class === 'Command' || this.class === 'Publish';
+  }
+
+  /** Returns whether a copy may have taken effect, or may still do so. */
+  mayTakeEffect(): boolean {
+    return this.mayHaveRun || (this.isSent && this.hasEffect());
+  }
+
+  /** Returns whether it waits for its reply even after its deadline. */
+  outlastsDeadline(): boolean {
+    // The gateway reports who has received an event in time. Contents take as long as they take.
+    return this.isSent && (this.class === 'Publish' || this.class === 'Follow');
+  }
+
+  /** Returns the message for one copy. Without a timeout, the gateway uses that of the group. */
+  message({ command, timeout }: { command?: CommandId; timeout?: Ticks }): WireVariant {
+    const { method, shapes = [] } = this.request;
+    const session = command ? [command.session, command.sequence, command.answeredBelow] : null;
+    const namedShapes = shapes.map(({ name, shape }) => [name, shape]);
+    return ['Call', [this.id, session, timeout ?? null, namedShapes, method]];
+  }
+}

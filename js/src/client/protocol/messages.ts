@@ -1,0 +1,178 @@
+// Reads the messages of a gateway, as in `src/protocol/frames.rs`. Each is checked completely before it is
+// applied, so a malformed one cannot leave half of an update.
+
+import { any } from '../../cbor/any.js';
+import { Reader } from '../../cbor/format.js';
+import { type Change, asChange } from './changes.js';
+import { type Held, asHeldList } from './held.js';
+import { type Key, keyOf } from './keys.js';
+import { type Outcome, asOutcome } from './outcome.js';
+import { isForeignShape } from './shapes.js';
+import { type Index, type Ticks, type Variant, malformed } from './wire.js';
+import { asBytes, asId, asInteger, asList, asOptional, asText, asVariant } from './wire.js';
+
+/** The version of the protocol. */
+export const VERSION = 1;
+
+export type ToClient =
+  | { type: 'Welcome'; terms: Terms }
+  | UpdateMessage
+  | { type: 'End'; moment: Moment }
+  | { type: 'Bye'; reason: Goodbye };
+
+/** A message that waits for the end of its update. */
+export type UpdateMessage =
+  | DataMessage
+  | { type: 'Reply'; id: CallId; outcome: Outcome }
+  | { type: 'Pong'; id: PingId; renewed: Renewal | undefined };
+
+/** What a mirror applies. `isForeign` marks a collection whose codec is not `Cbor`. */
+export type DataMessage =
+  | { type: 'Change'; name: string; change: Change; isForeign: boolean }
+  | { type: 'Contents'; follow: Follow; isForeign: boolean }
+  | { type: 'Item'; change: Change }
+  | { type: 'Unfollowed'; follow: Follow }
+  | { type: 'Emitted'; emission: Emission }
+  | { type: 'Holdings'; name: string; held: Held[] | undefined }
+  /** No method of this package uses the versions of keys. */
+  | { type: 'Renewed' };
+
+export type CallId = number;
+export type PingId = number;
+
+/** Why a connection ends. */
+export type Goodbye = Variant;
+
+/** The settings of a gateway. */
+export interface Terms {
+  readonly version: number;
+  readonly group: string;
+  readonly tickInMs: number;
+  readonly leaseTime: Ticks;
+  /** The most commands from the first unanswered one on. */
+  readonly window: number;
+  readonly maxEntryBytes: number;
+  readonly maxReadBytes: number;
+}
+
+/** The state of the group at the end of an update. */
+export interface Moment {
+  readonly index: Index;
+  readonly time: Ticks;
+  /** The lease of this client, while it is open. */
+  readonly lease: Index | undefined;
+  /** The format version of the group. */
+  readonly version: number;
+}
+
+/** The lease that a ping has renewed, and the time of that lease. */
+export interface Renewal {
+  readonly lease: Index;
+  readonly time: Ticks;
+}
+
+export interface Follow {
+  readonly name: string;
+  readonly prefix: Key;
+}
+
+export interface Emission {
+  readonly emitter: string;
+  readonly event: Uint8Array;
+  readonly payload: Uint8Array;
+}
+
+/** Throws at the first malformed message. The reader limits the depth, and reserves no memory for a length. */
+export function* messagesOf(frame: Uint8Array): Generator<ToClient> {
+  const reader = new Reader(frame);
+  while (reader.at < frame.length) {
+    yield asMessage(any.read(reader));
+  }
+}
+
+function asMessage(message: unknown): ToClient {
+  const { name: type, fields } = asVariant(message);
+  const [first, second] = fields;
+  switch (type) {
+    case 'Welcome':
+      return { type, terms: asTerms(first) };
+    case 'Change':
+      return asChangeMessage(first);
+    case 'Contents':
+      return { type, follow: asFollow(first), isForeign: isForeignShape(second) };
+    case 'Item':
+      return { type, change: asChange(second) };
+    case 'Unfollowed':
+      return { type, follow: asFollow(first) };
+    case 'Emitted':
+      return { type, emission: asEmission(first) };
+    case 'Holdings':
+      return { type, name: asText(first), held: asOptional(second, asHeldList) };
+    case 'Renewed':
+      return { type };
+    case 'Reply':
+      return { type, id: asInteger(first), outcome: asOutcome(second) };
+    case 'Pong':
+      return { type, id: asInteger(first), renewed: asOptional(second, asRenewal) };
+    case 'End':
+      return { type, moment: asMoment(first) };
+    case 'Bye':
+      return { type, reason: asVariant(first) };
+    default:
+      throw malformed();
+  }
+}
+
+function asTerms(terms: unknown): Terms {
+  const [version, group, tickNanos, , leaseTime, window, maxEntryBytes, maxReadBytes] =
+    asList(terms);
+  if (asInteger(tickNanos) === 0) throw malformed();
+
+  return {
+    version: asInteger(version),
+    group: asId(group),
+    tickInMs: asInteger(tickNanos) / NANOS_PER_MS,
+    leaseTime: asInteger(leaseTime),
+    window: asInteger(window),
+    maxEntryBytes: asInteger(maxEntryBytes),
+    maxReadBytes: maxReadBytes === undefined ? DEFAULT_MAX_READ_BYTES : asInteger(maxReadBytes),
+  };
+}
+
+function asChangeMessage(change: unknown): DataMessage {
+  const [, name, kind, shape] = asList(change);
+  return {
+    type: 'Change',
+    name: asText(name),
+    change: asChange(kind),
+    isForeign: isForeignShape(shape),
+  };
+}
+
+function asFollow(follow: unknown): Follow {
+  const [name, prefix] = asList(follow);
+  return { name: asText(name), prefix: keyOf(asBytes(prefix)) };
+}
+
+function asEmission(emission: unknown): Emission {
+  const [emitter, event, payload] = asList(emission);
+  return { emitter: asText(emitter), event: asBytes(event), payload: asBytes(payload) };
+}
+
+function asRenewal(renewal: unknown): Renewal {
+  const [lease, time] = asList(renewal);
+  return { lease: asInteger(lease), time: asInteger(time) };
+}
+
+function asMoment(moment: unknown): Moment {
+  const [index, time, lease, , version] = asList(moment);
+  return {
+    index: asInteger(index),
+    time: asInteger(time),
+    lease: asOptional(lease, asInteger),
+    version: asInteger(version ?? 0),
+  };
+}
+
+const NANOS_PER_MS = 1_000_000;
+const DEFAULT_MAX_READ_BYTES = 16 * 1024 * 1024;

@@ -1,0 +1,82 @@
+// Finds a page of a range among sorted keys.
+//
+// A *position* counts among all keys. A *rank* counts within the range, in the direction of reading.
+
+import { type Key, keyOf } from './protocol/keys.js';
+import type { Boundary, RangeQuery, Window } from './requests/ranges.js';
+
+export interface Page {
+  readonly keys: Key[];
+  readonly firstRank: number;
+  /** The number of keys in the range. */
+  readonly total: number;
+}
+
+interface Range {
+  readonly allKeys: readonly Key[];
+  /** The position of its lowest key. */
+  readonly offset: number;
+  readonly total: number;
+  readonly isReversed: boolean;
+}
+
+/** The ranks from `start` up to, but without, `end`. */
+interface Ranks {
+  readonly start: number;
+  readonly end: number;
+}
+
+export function selectPage(allKeys: readonly Key[], query: RangeQuery): Page {
+  const low = positionOf(allKeys, query.start);
+  const high = positionOf(allKeys, query.end);
+  const total = Math.max(high - low, 0);
+  const range: Range = { allKeys, offset: low, total, isReversed: query.isReversed };
+
+  const wanted = ranksOfWindow(range, query.window);
+  const start = clamp(wanted.start, total);
+  const end = clamp(wanted.end, total);
+
+  const keys = query.isReversed
+    ? allKeys.slice(high - end, high - start).reverse()
+    : allKeys.slice(low + start, low + end);
+  return { keys, firstRank: start, total };
+}
+
+/** The result may exceed the range. */
+function ranksOfWindow(range: Range, window: Window): Ranks {
+  if (window.type === 'From') return { start: window.rank, end: window.rank + window.limit };
+
+  const ofKey = ranksOfKey(range, keyOf(window.key));
+  if (window.type === 'After') return { start: ofKey.end, end: ofKey.end + window.limit };
+  return { start: ofKey.start - window.distance, end: ofKey.end + window.distance };
+}
+
+/** If the range lacks the key, the result is empty, and lies where the key would be. */
+function ranksOfKey({ allKeys, offset, total, isReversed }: Range, key: Key): Ranks {
+  const start = clamp(countBelow(allKeys, key) - offset, total);
+  const end = clamp(countBelow(allKeys, key + LOWEST_BYTE) - offset, total);
+  return isReversed ? { start: total - end, end: total - start } : { start, end };
+}
+
+function positionOf(allKeys: readonly Key[], boundary: Boundary): number {
+  const prefix = keyOf(boundary.prefix);
+  return countBelow(allKeys, boundary.side === 'After' ? prefix + ABOVE_ALL_BYTES : prefix);
+}
+
+function countBelow(allKeys: readonly Key[], key: Key): number {
+  let low = 0;
+  let high = allKeys.length;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (allKeys[middle]! < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function clamp(rank: number, total: number): number {
+  return Math.max(Math.min(rank, total), 0);
+}
+
+const LOWEST_BYTE = '\u0000';
+const ABOVE_ALL_BYTES = '\u0100';

@@ -1,0 +1,126 @@
+// The calls of queues, records, emitters, job queues and leases.
+
+import { utf8 } from '../../bytes.js';
+import { nothing } from '../../collections/collection.js';
+import { notForClients } from '../errors.js';
+import { asFlag, asId, asInteger } from '../protocol/wire.js';
+import * as answers from './answers.js';
+import type { CollectionCall } from './call.js';
+import type { ToTicks, TypedRequest } from './typed.js';
+import { command, entriesOf, forItems, jobOf, leaseOf, query, receiptOf } from './typed.js';
+
+export function queueRequest({ name, method, args }: CollectionCall): TypedRequest {
+  switch (method) {
+    case 'push': {
+      const values = args.list<Uint8Array>();
+      return forItems(values.length, command(name, ['Queue', ['Push', values]], nothing));
+    }
+    case 'pop':
+      return command(name, ['Queue', ['Pop', 1]], answers.firstValue);
+    case 'popMany': {
+      const count = args.number();
+      return forItems(count, command(name, ['Queue', ['Pop', count]], answers.values));
+    }
+    case 'clear':
+      return command(name, ['Queue', ['Clear']], asInteger);
+    case 'readFront':
+      return query(['Queue', name, ['Front']], answers.firstValue);
+    case 'readSize':
+      return query(['Queue', name, ['Len']], asInteger);
+    default:
+      throw notForClients();
+  }
+}
+
+export function recordRequest({ name, method, args }: CollectionCall): TypedRequest {
+  switch (method) {
+    case 'set': {
+      const field = utf8(args.text());
+      return command(name, ['Record', ['Set', [field, args.bytes()]]], answers.entryValue);
+    }
+    case 'insert': {
+      const field = utf8(args.text());
+      return command(name, ['Record', ['Insert', [[field, args.bytes()]]]], answers.entryValue);
+    }
+    case 'updateIf': {
+      const field = utf8(args.text());
+      const written = [field, args.bytes()];
+      const expected = [field, args.bytes()];
+      return command(name, ['Record', ['UpdateIf', [written], [expected]]], asFlag);
+    }
+    case 'delete':
+      return command(name, ['Record', ['Delete', utf8(args.text())]], asFlag);
+    case 'clear':
+      return command(name, ['Record', ['Clear']], asInteger);
+    case 'create':
+      return command(name, ['Create', ['Record', entriesOf(args.list())]], asFlag);
+    case 'read':
+      return query(['Record', name, ['Get', [utf8(args.text())]]], answers.entryValue);
+    default:
+      throw notForClients();
+  }
+}
+
+export function emitterRequest({ name, method, args }: CollectionCall): TypedRequest {
+  switch (method) {
+    case 'publish':
+    case 'notify': {
+      const event = utf8(args.text());
+      const payload = args.bytes();
+      const isAnswered = method === 'publish';
+      const decode = isAnswered ? answers.delivery : asInteger;
+      return { method: ['Publish', [name, event, payload, isAnswered]], decode };
+    }
+    case 'hasSubscribers':
+      return query(['Emitter', name, ['HasSubscribers', utf8(args.text())]], asFlag);
+    default:
+      throw notForClients();
+  }
+}
+
+export function jobsRequest(
+  { name, method, args }: CollectionCall,
+  toTicks: ToTicks,
+): TypedRequest {
+  switch (method) {
+    case 'push': {
+      const value = args.bytes();
+      const delay = toTicks(args.optional<number>() ?? 0);
+      const priority = args.optional<number>() ?? 0;
+      const maxAttempts = args.optional<number>() ?? DEFAULT_ATTEMPTS;
+      const orderingKey = args.optional<string>() ?? null;
+
+      const options = [delay, priority, maxAttempts, orderingKey];
+      return command(name, ['Jobs', ['Push', value, options]], asId);
+    }
+    case 'complete':
+      return command(name, ['Jobs', ['Complete', receiptOf(args.text())]], asFlag);
+    case 'remove':
+      return command(name, ['Jobs', ['Remove', jobOf(args.text())]], asFlag);
+    case 'retryFailed':
+      return command(name, ['Jobs', ['RetryFailed', jobOf(args.text())]], asFlag);
+    default:
+      throw notForClients();
+  }
+}
+
+export function leasesRequest(
+  { name, method, args }: CollectionCall,
+  toTicks: ToTicks,
+): TypedRequest {
+  switch (method) {
+    case 'open': {
+      const value = args.bytes();
+      const time = toTicks(args.number());
+      return command(name, ['Lease', ['Open', value, time]], answers.lease);
+    }
+    case 'renew':
+      return query(['Lease', name, leaseOf(args.text())], asFlag);
+    case 'end':
+      return command(name, ['Lease', ['End', leaseOf(args.text())]], asFlag);
+    default:
+      throw notForClients();
+  }
+}
+
+const DEFAULT_ATTEMPTS = 5;

@@ -1,0 +1,78 @@
+// Converts the calls of collections to those of the protocol. `js/engine/src/calls.rs` does that for a member.
+
+import { nothing } from '../../collections/collection.js';
+import { notForClients } from '../errors.js';
+import { MAP_SHAPE, QUEUE_SHAPE } from '../protocol/shapes.js';
+import { asFlag } from '../protocol/wire.js';
+import type { CollectionCall } from './call.js';
+import {
+  emitterRequest,
+  jobsRequest,
+  leasesRequest,
+  queueRequest,
+  recordRequest,
+} from './collections.js';
+import { mapRequest } from './maps.js';
+import { rangeRequest } from './ranges.js';
+import { type Convert, scheduleRequest, transactionRequest } from './transactions.js';
+import { type ToTicks, type TypedRequest, command, kindOf, query } from './typed.js';
+
+/** After its reply, the mirror includes all commands that have completed before it. */
+export const SYNC: TypedRequest = query(['Nothing'], nothing);
+
+/** Throws if only a member can make the call, or if an id in it is invalid. */
+export function requestOf(call: CollectionCall, toTicks: ToTicks): TypedRequest {
+  const request = convertByKind(call, toTicks);
+  const shape = shapeOf(call);
+  return shape === undefined ? request : { ...request, shapes: [{ name: call.name, shape }] };
+}
+
+function convertByKind(call: CollectionCall, toTicks: ToTicks): TypedRequest {
+  const convert: Convert = (part) => requestOf(part, toTicks);
+
+  if (call.method === 'sync') return SYNC;
+  if (call.method === 'transaction') return transactionRequest(call.args, convert);
+  if (call.method === 'drop') return command(call.name, ['Drop', kindOf(call.kind)], asFlag);
+
+  switch (call.kind) {
+    case 'map':
+    case 'counters':
+      return mapRequest(call, toTicks);
+    case 'range':
+      return rangeRequest(call);
+    case 'queue':
+      return queueRequest(call);
+    case 'record':
+      return recordRequest(call);
+    case 'emitter':
+      return emitterRequest(call);
+    case 'jobs':
+      return jobsRequest(call, toTicks);
+    case 'leases':
+      return leasesRequest(call, toTicks);
+    case 'schedule':
+      return scheduleRequest(call, toTicks, convert);
+    default:
+      throw notForClients();
+  }
+}
+
+/** Returns the shape that a call expects of its own collection. */
+function shapeOf({ kind, method }: CollectionCall): string | undefined {
+  if (METHODS_FOR_ANY_TYPES.includes(method)) return undefined;
+
+  switch (kind) {
+    case 'map':
+    case 'counters':
+    case 'range':
+      return MAP_SHAPE;
+    case 'queue':
+      return QUEUE_SHAPE;
+    case 'jobs':
+      return method === 'push' ? QUEUE_SHAPE : undefined;
+    default:
+      return undefined;
+  }
+}
+
+const METHODS_FOR_ANY_TYPES = ['clear', 'readSize', 'drop'];
