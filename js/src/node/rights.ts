@@ -1,4 +1,4 @@
-// Describes rights for `engine/src/server/clients.rs`, and checks bytes against the declared types.
+// Describes rights for `engine/src/server/clients.rs`, and keeps their declared types.
 
 import { check } from '../browser/protocol.js';
 import type { Type } from '../cbor/type.js';
@@ -7,6 +7,7 @@ import type { Value } from '../engine/values.js';
 import type { HamokCollection, HamokEmitter, HamokJobs, HamokLock, HamokMap } from '../index.js';
 import type { HamokQueue, JobOptions, MapPrefix } from '../index.js';
 import { cbor } from '../index.js';
+import { type UnknownFields, isOwnForm, isValue } from './value-check.js';
 
 /** The most entries, values, jobs, claims or lock requests that a right lets a client create. */
 export interface Quota {
@@ -41,7 +42,8 @@ const ENDING = ['owned', 'expiresInMs'];
 const JOB_OPTIONS = ['delayInMs', 'priority', 'maxAttempts', 'orderingKey'];
 const MAX_U32 = 2 ** 32 - 1;
 /** Only the value `undefined`: that of a lock without a codec. */
-const NOTHING = {
+const NOTHING: Type<unknown> = {
+  ...cbor.any,
   decode: (bytes: Uint8Array) => check(cbor.any.decode(bytes) === undefined, 'it', 'undefined'),
 };
 
@@ -54,7 +56,7 @@ interface Grant {
   prefix: Uint8Array;
   atMost?: number;
   key?: Type<unknown>;
-  value?: Pick<Type<unknown>, 'decode'>;
+  value?: Type<unknown>;
   options?: (ticks: Ticks) => Value[];
 }
 
@@ -63,6 +65,7 @@ interface State {
   isTrusted: boolean;
   validity: number;
   limits: UserLimits;
+  unknownFields: UnknownFields;
   grants: Grant[];
 }
 
@@ -92,7 +95,14 @@ export class Rights {
    */
   static user(name: string): Rights {
     const user = requireText(name);
-    return new Rights({ user, isTrusted: false, validity: Infinity, limits: {}, grants: [] });
+    return new Rights({
+      user,
+      isTrusted: false,
+      validity: Infinity,
+      limits: {},
+      unknownFields: 'WithoutValues',
+      grants: [],
+    });
   }
 
   /** Returns the rights of a client that can read and change all data. It cannot change the group. */
@@ -122,7 +132,7 @@ export class Rights {
   /** Permits to read counters and to add to them. A client can reach any sum, so declare `cbor.bigI64`. */
   add<K, V>(keys: HamokMap<K, V> | MapPrefix<K, V>, options: Quota & Ending): Rights {
     const grant = { ...onKeys('add', keys, options), ...quotaOf(options, ENDING) };
-    const fits = (sum: bigint) => accepts(grant, false, cbor.bigI64.encode(sum));
+    const fits = (sum: bigint) => isOwnForm(grant.value!, cbor.bigI64.encode(sum));
     const name = `for the right to add, valueCodec of "${grant.of.id}"`;
     check(fits(-(2n ** 63n)) && fits(2n ** 63n - 1n), name, 'cbor.bigI64');
     return this.#grant(grant);
@@ -170,6 +180,14 @@ export class Rights {
     return this.#grant({ ...grantOf('work', jobs, ['jobs']), ...quotaOf(options, []) });
   }
 
+  /**
+   * Accepts values with fields that the structs of this server lack, as a server in Rust does. A page of another
+   * release may write those. They are stored with any type. By default, such a field must be `null`.
+   */
+  allowUnknownFields(): Rights {
+    return this.#with({ unknownFields: 'WithValues' });
+  }
+
   /** Lets the server close the connection after this time. The client then presents a new token. */
   validFor(timeInMs: number): Rights {
     return this.#with({ validity: requireNumber('timeInMs', timeInMs, 0, Infinity) });
@@ -195,7 +213,11 @@ export class Rights {
 
   /** @internal Returns whether a key or a value has the type of the right at this position. */
   accepts(position: number, isKey: boolean, bytes: Uint8Array): boolean {
-    return accepts(this.#state.grants[position]!, isKey, bytes);
+    const { key, value } = this.#state.grants[position]!;
+
+    // Another encoding of a key would be a second entry, which no program can remove by its key.
+    if (isKey) return key !== undefined && isOwnForm(key, bytes);
+    return value !== undefined && isValue(value, bytes, this.#state.unknownFields);
   }
 
   #grant(grant: Grant): Rights {
@@ -204,19 +226,6 @@ export class Rights {
 
   #with(change: Partial<State>): Rights {
     return new Rights({ ...this.#state, ...change });
-  }
-}
-
-function accepts({ key, value }: Grant, isKey: boolean, bytes: Uint8Array): boolean {
-  try {
-    // Another encoding of a key would be a second entry, which no program can remove by its key.
-    // Rust could not read another encoding of a value, such as an integer in place of a float.
-    const codec = isKey ? key! : value!;
-    const decoded = codec.decode(bytes);
-    if (!isKey && (codec === cbor.any || codec === NOTHING)) return true;
-    return Buffer.compare((codec as Type<unknown>).encode(decoded), bytes) === 0;
-  } catch {
-    return false;
   }
 }
 
