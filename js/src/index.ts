@@ -6,7 +6,12 @@ export {
   type SomeCodec,
   createHamokJsonBinaryCodec,
 } from './codec.js';
-export type { BulkConfig, CollectionConfig, CollectionEvents } from './collections/collection.js';
+export type {
+  BulkConfig,
+  CollectionConfig,
+  CollectionEvents,
+  ReadConfig,
+} from './collections/collection.js';
 export type { Amount, Limits } from './collections/counters.js';
 export * from './collections/emitter.js';
 export * from './collections/jobs.js';

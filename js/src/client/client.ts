@@ -48,7 +48,7 @@ export interface HamokClientEvents {
   connected: [];
   /** A connection has ended, or an attempt has failed. The client connects again by itself. */
   disconnected: [reason: HamokError];
-  /** A store cannot follow or read its data. */
+  /** A store cannot follow or read its data, or has left out an item that it cannot decode. */
   error: [error: HamokError];
   close: [];
 }

@@ -15,7 +15,7 @@ export {
   type SomeCodec,
   createHamokJsonBinaryCodec,
 } from '../codec.js';
-export type { CollectionConfig, CollectionEvents } from '../collections/collection.js';
+export type { CollectionConfig, CollectionEvents, ReadConfig } from '../collections/collection.js';
 export type { Amount, Limits } from '../collections/counters.js';
 export type * from '../collections/emitter.js';
 export type * from '../collections/jobs.js';

@@ -1,6 +1,8 @@
 // Followed data as a value for React and its like.
 
 import { nothing } from '../collections/collection.js';
+import { skippingUndecodable } from '../collections/undecodable.js';
+import type { HamokError } from '../error.js';
 import { callListener } from '../events.js';
 import type { Connection, Watcher } from './connection.js';
 import type { Follows, Subject } from './follows.js';
@@ -48,7 +50,7 @@ class StoreState<T> {
   snapshot(): T | undefined {
     const version = this.#version();
     if (version !== this.#snapshotVersion) {
-      this.#snapshot = version === undefined ? undefined : this.#source.read();
+      this.#snapshot = version === undefined ? undefined : this.#read();
       this.#snapshotVersion = version;
     }
     return this.#snapshot;
@@ -77,6 +79,18 @@ class StoreState<T> {
         follows.delete(subject, watcher).catch(nothing);
       });
     };
+  }
+
+  /** Leaves out the items that cannot be decoded, and reports the first one. */
+  #read(): T {
+    let firstError: HamokError | undefined;
+    const snapshot = skippingUndecodable(this.#source.read, (error) => {
+      firstError ??= error;
+    });
+
+    // React asks for a snapshot while it renders, and a listener must not change its state then.
+    if (firstError) queueMicrotask(() => this.#source.onError(firstError));
+    return snapshot;
   }
 
   #notify(listener: Listener<T>): void {

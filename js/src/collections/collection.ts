@@ -9,6 +9,7 @@ import { traceMethods } from '../traces.js';
 import { Call, Condition } from '../transaction.js';
 import { warnOnce } from './arguments.js';
 import { KINDS, type Kind, checkConfig } from './kinds.js';
+import { type OnUndecodable, decodeItems } from './undecodable.js';
 
 /** The options of all collections. */
 export interface CollectionConfig {
@@ -25,6 +26,15 @@ export interface BulkConfig {
   maxOutboundMessageKeys?: number | undefined;
   /** The same for values. */
   maxOutboundMessageValues?: number | undefined;
+}
+
+/** The option of maps, queues, records, locks and leases for reads of several items. */
+export interface ReadConfig {
+  /**
+   * Lets such a read leave out the items that it cannot decode, and is called for each of them. By default,
+   * the read fails with `Undecodable`. Reads of one item, and the results of changes, always fail.
+   */
+  onUndecodable?: ((error: HamokError) => void) | undefined;
 }
 
 /** The events of all collections. */
@@ -70,6 +80,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   /** @internal In ticks. */
   protected readonly timeout: number | undefined;
   readonly #declared: Declared;
+  readonly #onUndecodable: OnUndecodable | undefined;
   #isClosed = false;
   #isWatched = false;
   #needsChanges = false;
@@ -80,7 +91,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   #creating: Promise<void> | undefined;
 
   /** @internal */
-  constructor(driver: Host, kind: Kind, config: CollectionConfig) {
+  constructor(driver: Host, kind: Kind, config: CollectionConfig & ReadConfig) {
     super();
     const id = checkConfig(kind, config);
     if (driver.receivers.has(id)) {
@@ -91,6 +102,7 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     this.driver = driver;
     this.kind = kind;
     this.timeout = driver.timeout(config.requestTimeoutInMs);
+    if (KINDS[kind].options.includes('onUndecodable')) this.#onUndecodable = config.onUndecodable;
     const { keyCodec, codec, valueCodec, permits } = config as Partial<Declared> & { codec?: 0 };
     this.#declared = {
       id,
@@ -248,6 +260,11 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
   protected local<T extends Value>(method: string, ...args: Value[]): T {
     this.requireOpen();
     return this.driver.ask('read', this.kind, this.id, method, ...args) as T;
+  }
+
+  /** @internal Decodes the result of a read of several items. See {@link ReadConfig}. */
+  protected decodeItems<Item, T>(items: readonly Item[], decode: (item: Item) => T): T[] {
+    return decodeItems(this.id, items, decode, this.#onUndecodable);
   }
 
   /** @internal Returns the value of a key on this node, or nothing on a client that does not follow it. */

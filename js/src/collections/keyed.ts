@@ -170,7 +170,8 @@ export abstract class Keyed<
   protected async onKeys(method: string, keys: Several<K>): Promise<ReadonlyMap<K, V>> {
     const all = itemsOf('keys', keys);
     const items = all.map((key) => [this.key.encode(key)]);
-    return new Map(await this.#onParts(method, all, items, this.#limits.keys, this.#entries));
+    const decode = method === 'readAll' ? this.#readEntries : this.#entries;
+    return new Map(await this.#onParts(method, all, items, this.#limits.keys, decode));
   }
 
   /** @internal */
@@ -196,6 +197,9 @@ export abstract class Keyed<
     found.flatMap(([encoded, value]) =>
       keysOf(encoded).map((key): [K, V] => [key, this.value.decode(value)]),
     );
+
+  readonly #readEntries = (found: Pair[], keysOf: KeysOf<K>): [K, V][] =>
+    this.decodeItems(found, (pair) => this.#entries([pair], keysOf)).flat();
 
   async #writeAll(method: string, entries: Iterable<readonly [K, V]>, options?: Options) {
     const limit = Math.min(this.#limits.keys, this.#limits.values);

@@ -4,6 +4,8 @@ import { invalid } from '../error.js';
 import { optionalCodec, optionsOf, requireFunction, requireObject } from './arguments.js';
 
 const BULK = ['maxOutboundMessageKeys', 'maxOutboundMessageValues'];
+const READS = ['onUndecodable'];
+const FUNCTIONS = ['equalValues', 'onUndecodable'];
 const KEYED = ['mapId', 'keyCodec', 'valueCodec', 'equalValues', ...BULK];
 const CHANGES = ['insert', 'update', 'remove', 'clear'];
 
@@ -16,7 +18,11 @@ export const SUBSCRIPTION_EVENTS: Readonly<Record<string, string[]>> = {
 
 /** The first option is the id. */
 export const KINDS = {
-  map: { noun: 'map', options: [...KEYED, 'baseMap'], events: [...CHANGES, 'expire', 'change'] },
+  map: {
+    noun: 'map',
+    options: [...KEYED, 'baseMap', ...READS],
+    events: [...CHANGES, 'expire', 'change'],
+  },
   remoteMap: {
     noun: 'remote map',
     options: [...KEYED, 'remoteMap', 'noEvents'],
@@ -24,12 +30,20 @@ export const KINDS = {
   },
   queue: {
     noun: 'queue',
-    options: ['queueId', 'codec', 'lengthOfBytesQueueKeys', ...BULK],
+    options: ['queueId', 'codec', 'lengthOfBytesQueueKeys', ...BULK, ...READS],
     events: ['add', 'remove', 'empty', 'not-empty', 'clear'],
   },
   record: {
     noun: 'record',
-    options: ['recordId', 'payloadsCodec', 'initialObject', 'baseMap', 'equalValues', ...BULK],
+    options: [
+      'recordId',
+      'payloadsCodec',
+      'initialObject',
+      'baseMap',
+      'equalValues',
+      ...BULK,
+      ...READS,
+    ],
     events: CHANGES,
   },
   emitter: {
@@ -37,13 +51,17 @@ export const KINDS = {
     options: ['emitterId', 'payloadsCodec', 'metadataCodec', 'autoClean', ...BULK],
     events: Object.entries(SUBSCRIPTION_EVENTS).flat(2),
   },
-  lock: { noun: 'lock', options: ['lockId', 'permits', 'codec'], events: ['acquired', 'released'] },
+  lock: {
+    noun: 'lock',
+    options: ['lockId', 'permits', 'codec', ...READS],
+    events: ['acquired', 'released'],
+  },
   jobs: {
     noun: 'job queue',
     options: ['jobsId', 'codec'],
     events: ['pushed', 'completed', 'returned', 'failed'],
   },
-  leases: { noun: 'leases', options: ['leasesId', 'codec'], events: ['opened', 'ended'] },
+  leases: { noun: 'leases', options: ['leasesId', 'codec', ...READS], events: ['opened', 'ended'] },
   schedule: {
     noun: 'schedule',
     options: ['scheduleId', 'keyCodec'],
@@ -64,7 +82,7 @@ export function checkConfig(kind: Kind, given: object): string {
   optionsOf(`the options of the ${noun} "${id}"`, config, [...options, 'requestTimeoutInMs']);
   for (const name of options.filter((name) => config[name] != null)) {
     const subject = `${name} of "${id}"`;
-    if (name === 'equalValues') requireFunction(subject, config[name]);
+    if (FUNCTIONS.includes(name)) requireFunction(subject, config[name]);
     else if (/^(codec|(key|value|metadata)Codec)$/.test(name)) optionalCodec(subject, config[name]);
   }
   return id;

@@ -3,10 +3,10 @@ import type { Host } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { traceMethods } from '../traces.js';
 import { requireFunction, requireToken } from './arguments.js';
-import { Collection, type CollectionConfig, same } from './collection.js';
+import { Collection, type CollectionConfig, type ReadConfig, same } from './collection.js';
 
 /** The options of {@link Hamok.createLeases}. */
-export interface HamokLeasesConfig<T> extends CollectionConfig {
+export interface HamokLeasesConfig<T> extends CollectionConfig, ReadConfig {
   /** The name of the collection in the group. */
   leasesId: string;
   /** By default {@link cbor.any}. */
@@ -67,7 +67,7 @@ export class HamokLeases<T> extends Collection<HamokLeasesEvents<T>> {
       lease,
       this.#value.decode(value),
     ];
-    return this.local<[string, Value][]>('entries').map(decode).values();
+    return this.decodeItems(this.local<[string, Value][]>('entries'), decode).values();
   }
 
   /** Calls the function for each lease that is open on this node. O(n). */

@@ -8,11 +8,11 @@ import { type Fence, fenceOf } from '../fence.js';
 import { traceMethods, traced } from '../traces.js';
 import type { Condition } from '../transaction.js';
 import { optionalSignal, optionsOf, requireFunction } from './arguments.js';
-import { Collection, type CollectionConfig } from './collection.js';
+import { Collection, type CollectionConfig, type ReadConfig } from './collection.js';
 import { checkBeforeReading } from './signal.js';
 
 /** The options of {@link Hamok.createLock}. */
-export interface HamokLockConfig<T> extends CollectionConfig {
+export interface HamokLockConfig<T> extends CollectionConfig, ReadConfig {
   /** The name of the lock in the group. */
   lockId: string;
   /** How many may hold it at a time. Default 1. All nodes must use the same number. */
@@ -82,7 +82,10 @@ export class HamokLock<T = void> extends Collection<HamokLockEvents<T>> {
   /** The holders, as this node knows them. Only a guard shows whether it is safe to act. */
   get holders(): { peerId: string; value: T }[] {
     const holders = this.local<[string, Uint8Array][]>('holders');
-    return holders.map(([peerId, value]) => ({ peerId, value: this.#value.decode(value) }));
+    return this.decodeItems(holders, ([peerId, value]) => ({
+      peerId,
+      value: this.#value.decode(value),
+    }));
   }
 
   /** The number of requests that wait, as this node knows them. */

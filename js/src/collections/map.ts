@@ -5,13 +5,13 @@ import { traceAll, traceMethods } from '../traces.js';
 import type { Call, Condition } from '../transaction.js';
 import { type Several, entriesOf, importOf, itemsOf, optionalFlag } from './arguments.js';
 import { optionsOf, requireFunction, requireObject, requireToken } from './arguments.js';
-import { nothing, same } from './collection.js';
+import { type ReadConfig, nothing, same } from './collection.js';
 import { type Amount, type Limits, additionOf, sumOf } from './counters.js';
 import { Keyed, type KeyedConfig, type KeyedEvents } from './keyed.js';
 import { type Bounds, MapPrefix, type MapRange, type RangeSource, rangeOf } from './range.js';
 
 /** The options of {@link Hamok.createMap}. */
-export interface HamokMapConfig<K, V> extends KeyedConfig<K, V> {
+export interface HamokMapConfig<K, V> extends KeyedConfig<K, V>, ReadConfig {
   /**
    * The initial entries, which apply only if the group does not have the map yet. They are copied, so
    * later changes of either map do not reach the other. `ready` resolves once they can be read.
@@ -154,12 +154,12 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /** Returns the entries of these keys on this node. */
   getAll(keys: Several<K>): ReadonlyMap<K, V> {
-    const found = new Map<K, V>();
+    const found: { key: K; stored: Value }[] = [];
     for (const key of itemsOf('keys', keys)) {
       const stored = this.local('get', this.key.encode(key));
-      if (stored !== undefined) found.set(key, this.value.decode(stored));
+      if (stored !== undefined) found.push({ key, stored });
     }
-    return found;
+    return new Map(this.decodeItems(found, ({ key, stored }) => [key, this.value.decode(stored)]));
   }
 
   /** Returns whether the key has a value on this node. */
@@ -169,7 +169,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /** Returns the keys that this node has now. O(n). */
   keys(): IterableIterator<K> {
-    return this.local<Value[]>('keys').map(this.key.decode).values();
+    return this.decodeItems(this.local<Value[]>('keys'), this.key.decode).values();
   }
 
   /** Returns the values that this node has now. O(n). */
@@ -179,7 +179,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
 
   /** Returns the entries that this node has now. O(n). */
   entries(): IterableIterator<[K, V]> {
-    return this.local<[Uint8Array, Uint8Array][]>('entries').map(this.entry).values();
+    return this.decodeItems(this.local<[Uint8Array, Uint8Array][]>('entries'), this.entry).values();
   }
 
   [Symbol.iterator](): IterableIterator<[K, V]> {
@@ -340,7 +340,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
       description,
       declared,
       key,
-      entry,
+      entries: (encoded) => this.decodeItems(encoded, entry),
       local: (method, args) => {
         this.requireOpen();
         return this.driver.ask('read', 'range', id, method, ...args);

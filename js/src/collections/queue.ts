@@ -6,10 +6,10 @@ import { traceAll, traceMethods } from '../traces.js';
 import type { Call } from '../transaction.js';
 import { importOf, requireFunction } from './arguments.js';
 import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
-import { limitsOf, nothing, same } from './collection.js';
+import { type ReadConfig, limitsOf, nothing, same } from './collection.js';
 
 /** The options of {@link Hamok.createQueue}. */
-export interface HamokQueueConfig<T> extends CollectionConfig, BulkConfig {
+export interface HamokQueueConfig<T> extends CollectionConfig, BulkConfig, ReadConfig {
   /** The name of the queue in the group. */
   queueId: string;
   /** By default {@link cbor.any}. */
@@ -122,7 +122,7 @@ export class HamokQueue<T> extends Collection<HamokQueueEvents<T>> {
 
   /** Returns the values that this node has now. O(n). */
   [Symbol.iterator](): IterableIterator<T> {
-    return this.local<Value[]>('values').map(this.#value.decode).values();
+    return this.decodeItems(this.local<Value[]>('values'), this.#value.decode).values();
   }
 
   /** Calls the function for each value that this node has now, as `Array` does. O(n). */

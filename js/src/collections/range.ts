@@ -40,7 +40,7 @@ export interface RangeSource<K, V> {
   readonly description: string;
   readonly declared: Declared;
   readonly key: Coder<K>;
-  entry(encoded: [Uint8Array, Uint8Array]): [K, V];
+  entries(encoded: [Uint8Array, Uint8Array][]): [K, V][];
   local(method: string, args: Value[]): Value;
   call<R>(method: string, args: Value[], decode: (result: never) => R): Call<R>;
   run<R>(make: () => Call<R>): Promise<R>;
@@ -180,8 +180,8 @@ export class MapRange<K, V> {
   }
 
   readonly #page = ([encoded, firstRank, total]: Page): RangePage<K, V> => {
-    const entries = encoded.map(this.#source.entry);
-    return { entries, firstRank, total, hasMore: firstRank + entries.length < total };
+    const entries = this.#source.entries(encoded);
+    return { entries, firstRank, total, hasMore: firstRank + encoded.length < total };
   };
 }
 

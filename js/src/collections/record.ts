@@ -7,7 +7,7 @@ import { traceAll, traceMethods } from '../traces.js';
 import { Call, type Condition, callOf } from '../transaction.js';
 import { codecsOf, entriesOf, fieldsOf, importOf } from './arguments.js';
 import { type BulkConfig, Collection, type CollectionConfig } from './collection.js';
-import { changeIf, nothing, same } from './collection.js';
+import { type ReadConfig, changeIf, nothing, same } from './collection.js';
 
 /** What the type of a record must be. */
 export type HamokRecordObject = object;
@@ -18,7 +18,7 @@ export type HamokRecordSnapshot = Uint8Array;
 type Key<T> = keyof T & string;
 
 /** The options of {@link Hamok.createRecord}. Its calls have one key, so no limit splits them. */
-export interface HamokRecordConfig<T> extends CollectionConfig, BulkConfig {
+export interface HamokRecordConfig<T> extends CollectionConfig, BulkConfig, ReadConfig {
   /** The name of the record in the group. */
   recordId: string;
   /** The codecs of fields. Other fields have {@link cbor.any}. The compiler only checks an object. */
@@ -122,7 +122,8 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
 
   /** A copy of the fields that have a value on this node. */
   get instance(): Partial<T> {
-    return this.#instance(this.local<[Key<T>, Uint8Array][]>('entries'));
+    const fields = this.local<[Key<T>, Uint8Array][]>('entries');
+    return this.#instance(this.decodeItems(fields, this.#decodeField));
   }
 
   /** Returns a copy of the value on this node. {@link read} asks the group. */
@@ -157,7 +158,7 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
       const decode = (results: Value[]) => {
         const found = fields.map(([key], i): [Key<T>, Value] => [key, results[i]]);
         const existing = found.filter((field) => field[1] !== undefined);
-        return existing.length > 0 ? this.#instance(existing) : undefined;
+        return existing.length > 0 ? this.#instance(existing.map(this.#decodeField)) : undefined;
       };
       return new Call(request, decode, prepare);
     });
@@ -239,9 +240,14 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
     return [name === 'update' ? { key, oldValue: value, newValue } : { key, value }];
   }
 
-  #instance(fields: [Key<T>, Value][]): Partial<T> {
+  readonly #decodeField = ([key, value]: [Key<T>, Value]): [Key<T>, unknown] => [
+    key,
+    this.#coder(key).decode(value),
+  ];
+
+  #instance(fields: [Key<T>, unknown][]): Partial<T> {
     const instance = {};
-    for (const [key, value] of fields) define(instance, key, this.#coder(key).decode(value));
+    for (const [key, value] of fields) define(instance, key, value);
     return instance;
   }
 
