@@ -15,7 +15,7 @@ pub(crate) const APPLICATION_FAULTS: [(Fault, u32); 12] = [
     (Fault::Crash, 15_000),
     (Fault::CrashMidway, 50_000),
     (Fault::CrashLeader, 15_000),
-    (Fault::CrashAll, 5_000),
+    (Fault::CrashAll, 15_000),
     (Fault::Stop, 15_000),
     (Fault::Pause, 25_000),
     (Fault::Partition, 25_000),

@@ -38,12 +38,16 @@ impl Focus {
         }
 
         let named = named_words(message);
+        let is_only_hint = task.is_some() && collections.is_empty();
         let of_key = |key: &Key| {
             let is_used =
                 collections.contains(key.collection.as_str()) || is_named(&key.collection, &named);
             let is_named = !key.is_prefix && is_named(&key.text, &named);
+            // Many collections have the key 1. If the failed task has used none, there is no better hint.
+            let is_meant = is_used || is_only_hint || key.text.len() > 1;
+            let of_name = if is_meant { NAMED_KEY } else { 1 };
             USED_COLLECTION * u32::from(is_used)
-                + NAMED_KEY * u32::from(is_named)
+                + of_name * u32::from(is_named)
                 + recent.get(key).unwrap_or(&0)
         };
         let of_line = |line: &Line| {

@@ -70,7 +70,10 @@ pub(super) enum Suspicion {
     StaleRead,
     Missed,
     HalfDone,
+    LostEntry,
     LostLock,
+    /// It reads what another release of the application has written.
+    OtherRelease,
     /// An error that a retry does not cure, such as a missing right.
     Rejected,
     Repeated,
@@ -131,8 +134,12 @@ impl Suspicion {
     pub(super) fn weight(self) -> u32 {
         match self {
             Self::Warning => 1,
-            Self::NotExecuted | Self::Interrupted => 3,
-            Self::Unknown | Self::FailedJob | Self::SecondAttempt | Self::StaleRead => 4,
+            Self::NotExecuted | Self::Interrupted | Self::OtherRelease => 3,
+            Self::Unknown
+            | Self::LostEntry
+            | Self::FailedJob
+            | Self::SecondAttempt
+            | Self::StaleRead => 4,
             Self::Missed | Self::HalfDone | Self::LostLock => 5,
             Self::Rejected | Self::Repeated | Self::Interleaved => 7,
             Self::WithoutLock | Self::Deadlock => 8,

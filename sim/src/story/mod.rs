@@ -27,4 +27,4 @@ mod waits;
 pub(crate) use self::capture::Capture;
 pub(crate) use self::commits::Commits;
 pub(crate) use self::output::add_story;
-pub(crate) use self::trail::{Actor, FINAL_CHECK, Mention, TaskId};
+pub(crate) use self::trail::{Actor, FINAL_CHECK, Mention, SECOND_RELEASE, TaskId};

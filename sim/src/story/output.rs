@@ -19,7 +19,7 @@ pub(crate) fn add_story(
 ) {
     let mut narrator = Narrator::new(trail, commits);
     narrator.narrate();
-    let lines = Lines::new(narrator.lines);
+    let lines = Lines::new(narrator.lines, trail);
     let selection = Selection::of(&lines, &Focus::of(trail, &lines, failure.unwrap_or_default()));
 
     let table = |positions: &[usize]| {

@@ -9,7 +9,7 @@ use hamok::Index;
 use hamok::describe::Key;
 
 use super::line::{Kind, Line, Suspicion, overlap, seconds};
-use super::trail::{Mention, TaskId};
+use super::trail::{FINAL_CHECK, Mention, SECOND_RELEASE, TaskId, Trail};
 
 /// The lines of a run, and tables of their positions.
 pub(super) struct Lines {
@@ -21,7 +21,7 @@ pub(super) struct Lines {
 }
 
 impl Lines {
-    pub(super) fn new(all: Vec<Line>) -> Self {
+    pub(super) fn new(all: Vec<Line>, trail: &Trail) -> Self {
         let mut works = BTreeMap::<_, Vec<_>>::new();
         let mut effects = BTreeMap::<_, Vec<_>>::new();
         for (position, line) in all.iter().enumerate() {
@@ -40,7 +40,9 @@ impl Lines {
             lines.find_interleaving(position);
             lines.find_repetition(position);
             lines.find_half_done(position);
+            lines.find_lost_entry(position, trail);
         }
+        lines.find_other_release(trail);
         lines.find_skipped_writes();
         lines.follow_locks();
         lines.follow_jobs();
@@ -151,6 +153,74 @@ impl Lines {
             self.all[position].suspect(Suspicion::HalfDone);
             self.all[position].evidence.extend(write);
         }
+    }
+
+    /// Finds an owned entry that stays away although its process still runs.
+    fn find_lost_entry(&mut self, position: usize, trail: &Trail) -> Option<()> {
+        let expiry = &self.all[position];
+        if expiry.kind != Kind::Change {
+            return None;
+        }
+
+        let changes_it = |line: &Line| overlap(&line.changed, &expiry.changed);
+        let write = self.all[..position].iter().rposition(changes_it)?;
+        let owner = &trail.tasks[self.all[write].stamp.task?.0];
+        let is_owned = self.all[write].text.contains(".owned().");
+        if !is_owned || owner.killed.is_some() || self.all[position + 1..].iter().any(changes_it) {
+            return None;
+        }
+
+        let remark =
+            format!("its owner, {}, still runs, but does not set it again", owner.actor.name);
+        self.mark(position, Suspicion::LostEntry, remark, &[write]);
+        Some(())
+    }
+
+    /// Finds the value of another release in the last line of the last task, which has often failed to decode it.
+    fn find_other_release(&mut self, trail: &Trail) -> Option<()> {
+        // The final check always runs after the upgrade.
+        let task = trail.last_polled.filter(|task| trail.tasks[task.0].name != FINAL_CHECK)?;
+        let position = self.all.iter().rposition(|line| line.stamp.task == Some(task))?;
+        let read = &self.all[position];
+        let own_upgrade = self.upgrade_before(position);
+
+        let mut replaced = Vec::new();
+        for (write, line) in self.all[..position].iter().enumerate().rev() {
+            let mut keys = line.changed.clone();
+            keys.retain(|key| {
+                !replaced.contains(key) && read.keys.iter().any(|read| read.overlaps(key))
+            });
+            if keys.is_empty() || read.index.is_some_and(|seen| line.index > Some(seen)) {
+                continue;
+            }
+
+            let upgrade = self.upgrade_before(write);
+            if line.actor.is_some() && upgrade.is_some() != own_upgrade.is_some() {
+                let [own, other] =
+                    if upgrade.is_some() { ["first", "second"] } else { ["second", "first"] };
+                let remark = format!(
+                    "the {own} release reads what the {other} has written at {}",
+                    seconds(line.at)
+                );
+                self.mark(
+                    position,
+                    Suspicion::OtherRelease,
+                    remark,
+                    &[write, upgrade.or(own_upgrade)?],
+                );
+                return Some(());
+            }
+            replaced.extend(keys);
+        }
+        None
+    }
+
+    /// Returns the position of the line in which the machine of a line has started with the second release.
+    fn upgrade_before(&self, position: usize) -> Option<usize> {
+        let actor = &self.all[position].actor;
+        self.all[..position]
+            .iter()
+            .position(|line| line.text == SECOND_RELEASE && line.actor == *actor)
     }
 
     /// Finds writes that a failure has separated from the write that usually follows them.

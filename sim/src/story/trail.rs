@@ -44,6 +44,7 @@ pub(super) struct Task {
     pub(super) work: u64,
     /// The streams that had no item in its last poll.
     pub(super) awaited_streams: Vec<u64>,
+    empty_sleeps: u32,
     /// The end of its process.
     pub(super) killed: Option<Stamp>,
 }
@@ -96,6 +97,10 @@ pub(crate) enum Mention {
 
 /// The name of the task for each attempt at the final check.
 pub(crate) const FINAL_CHECK: &str = "final check";
+/// The note with which an upgraded process starts.
+pub(crate) const SECOND_RELEASE: &str = "starts with the second release";
+/// A shorter sleep takes less time than a step of the node.
+const SHORTEST_WAIT: Duration = Duration::from_micros(10);
 /// Limits the memory of a program that reads or logs in a busy loop.
 pub(super) const MOST_EVENTS: usize = 100_000;
 
@@ -103,7 +108,14 @@ impl Trail {
     pub(crate) fn add_task(&mut self, actor: Actor, name: &str) -> TaskId {
         let work = self.stamp().order;
         let name = name.to_owned();
-        self.tasks.push(Task { actor, name, work, awaited_streams: Vec::new(), killed: None });
+        self.tasks.push(Task {
+            actor,
+            name,
+            work,
+            awaited_streams: Vec::new(),
+            empty_sleeps: 0,
+            killed: None,
+        });
         TaskId(self.tasks.len() - 1)
     }
 
@@ -134,7 +146,21 @@ impl Trail {
         }
     }
 
+    /// Returns how often a task has slept for no time since it last waited for anything else.
+    pub(crate) fn empty_sleeps(&self, task: TaskId) -> u32 {
+        self.tasks[task.0].empty_sleeps
+    }
+
     pub(super) fn begin(&mut self, activity: Activity) -> u64 {
+        if let Some(task) = self.now.task {
+            let task = &mut self.tasks[task.0];
+            if matches!(activity, Activity::Sleep(time) if time < SHORTEST_WAIT) {
+                task.empty_sleeps += 1;
+            } else if !matches!(activity, Activity::Read(_)) {
+                task.empty_sleeps = 0;
+            }
+        }
+
         let begun = self.stamp();
         self.acts.insert(begun.order, Act { activity, begun, steps: Vec::new(), ended: None });
         begun.order

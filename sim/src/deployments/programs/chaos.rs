@@ -10,6 +10,7 @@ use std::time::Duration;
 use hamok::Membership;
 use hamok::clients::GatewaySettings;
 
+use super::absence::Absence;
 use super::machine::Machine;
 use super::stage::{Stage, TICK};
 use crate::recording::PeriodKind;
@@ -20,6 +21,7 @@ pub(super) struct Chaos<'a> {
     /// The first tick whose faults were not drawn yet.
     next_tick: u64,
     pending: Vec<Strike>,
+    absences: Vec<Absence>,
     /// When all faults so far have ended.
     pub(super) calm_at: Duration,
 }
@@ -37,7 +39,13 @@ struct Strike {
 
 impl<'a> Chaos<'a> {
     pub(super) fn new(plan: &'a Plan) -> Self {
-        Self { plan, next_tick: 0, pending: Vec::new(), calm_at: Duration::ZERO }
+        Self {
+            plan,
+            next_tick: 0,
+            pending: Vec::new(),
+            absences: Vec::new(),
+            calm_at: Duration::ZERO,
+        }
     }
 
     /// Makes one step of the stage, and injects the faults that are due after it.
@@ -55,18 +63,24 @@ impl<'a> Chaos<'a> {
             strike.aim(stage);
         }
         for mut strike in self.pending.extract_if(.., |strike| strike.due <= now) {
-            if let Some(machine) = strike.target(stage) {
+            let Some(machine) = strike.target(stage) else { continue };
+            if strike.fault == Fault::CrashAll && strike.rng.chance(700_000) {
+                self.absences.push(Absence::begin(stage, machine));
+                self.calm_at = self.calm_at.max(now + Absence::TIME);
+            } else {
                 let time = strike.duration(stage, machine);
                 strike.inject(stage, machine, time);
                 self.calm_at = self.calm_at.max(now + time);
-                *stage
-                    .world
-                    .counts
-                    .server_faults
-                    .entry(format!("{:?}", strike.fault))
-                    .or_default() += 1;
             }
+
+            let counts = &mut stage.world.counts.server_faults;
+            *counts.entry(format!("{:?}", strike.fault)).or_default() += 1;
         }
+
+        for absence in &mut self.absences {
+            absence.advance(stage);
+        }
+        self.absences.retain(|absence| !absence.is_over());
     }
 
     fn draw(&mut self, stage: &Stage) {
@@ -215,10 +229,6 @@ impl Stage {
             !is_target && voters.iter().any(|status| status.identity.peer == peer)
         };
         !voters.is_empty() && voters.iter().all(|status| status.configuration.is_quorum(survives))
-    }
-
-    fn has_disk(&self, machine: Machine) -> bool {
-        self.machines[&machine].pid.is_some_and(|pid| self.world.processes[pid.0].folder.is_some())
     }
 }
 

@@ -50,6 +50,8 @@ pub(super) enum Incident {
     },
     /// The task with this name has not waited for [`LONGEST_WORK`].
     NeverWaits(String),
+    /// The task with this name has reached [`MOST_EMPTY_SLEEPS`].
+    SleepsForNoTime(String),
 }
 
 impl Executor {
@@ -157,10 +159,13 @@ impl Executor {
         self.context.clock.set_task(None);
         task.rng = self.context.rng.replace(of_process);
 
+        let empty_sleeps = self.context.run.journal.capture.trail().empty_sleeps(task.in_story);
         let mut result = Ok(());
         if !messages.is_empty() {
             let ends_process = poll.is_none() && task.id == 0;
             result = Err(Incident::Panics { task: task.name.clone(), messages, ends_process });
+        } else if empty_sleeps >= MOST_EMPTY_SLEEPS {
+            result = Err(Incident::SleepsForNoTime(task.name.clone()));
         }
         if poll != Some(Poll::Pending) {
             self.tasks.remove(position);
@@ -195,3 +200,5 @@ const PASSES_PER_SLICE: usize = 200;
 const SLICE: Duration = Duration::from_millis(10);
 /// It is longer than a shutdown, during which all calls fail at once.
 pub(super) const LONGEST_WORK: Duration = Duration::from_secs(10);
+/// Each such sleep causes a step of the node, so a loop of them would need millions of steps.
+pub(super) const MOST_EMPTY_SLEEPS: u32 = 20_000;

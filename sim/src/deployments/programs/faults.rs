@@ -25,7 +25,8 @@ impl Stage {
 
     /// Begins the shutdown of a process. Another one follows it.
     pub(super) fn shut_down(&mut self, machine: Machine) {
-        let Some(running) = &mut self.slot(machine).running else { return };
+        let slot = self.slot(machine);
+        let Some(running) = &mut slot.running else { return };
         let Some(process) = &running.process else {
             return self.crash(machine, Some(RESTART_DELAY));
         };
@@ -33,7 +34,11 @@ impl Stage {
         if !running.is_stopping {
             running.is_stopping = true;
             process.spawn("shutdown", async |process| process.shutdown().await);
-            self.log(Some(machine), Kind::Fault, "begins to shut down");
+            if slot.is_upgraded && !running.is_upgraded {
+                self.log(Some(machine), Kind::Start, "begins to shut down for its upgrade");
+            } else {
+                self.log(Some(machine), Kind::Fault, "begins to shut down");
+            }
         }
     }
 
@@ -107,6 +112,10 @@ impl Stage {
 
         self.world.set_disk_hung(folder, true);
         self.log(Some(machine), Kind::Fault, format!("has a disk that hangs for {time:.1?}"));
+    }
+
+    pub(super) fn has_disk(&self, machine: Machine) -> bool {
+        self.machines[&machine].pid.is_some_and(|pid| self.world.processes[pid.0].folder.is_some())
     }
 
     /// Ends all partitions and pauses.

@@ -10,6 +10,7 @@
 //! | `faults.rs`, `chaos.rs`, `rollout.rs` | faults, when they occur by chance, and the upgrade |
 //! | `run.rs`, `ending.rs` | the phases of a run, and its final check |
 
+mod absence;
 mod application;
 mod chaos;
 mod client;

@@ -20,6 +20,7 @@ use crate::deployments::checks::STOPS;
 use crate::deployments::port::Port;
 use crate::deployments::spec::Spec;
 use crate::setup::Stream;
+use crate::story::SECOND_RELEASE;
 
 /// The time after which a process is started again that has ended by itself.
 pub(super) const RESTART_DELAY: Duration = Duration::from_millis(500);
@@ -96,7 +97,7 @@ impl Stage {
         let function = if machine.is_server() { release.server } else { release.client };
         let function = function.expect("each machine has a function");
         let text = match (running.is_upgraded, slot.starts) {
-            (true, _) => "starts with the second release",
+            (true, _) => SECOND_RELEASE,
             (false, 1) => "starts",
             (false, _) => "starts again",
         };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hamok::clients::{GatewayInput, Rights};
 use hamok_server::Input;
 
-use super::executor::{Incident, LONGEST_WORK};
+use super::executor::{Incident, LONGEST_WORK, MOST_EMPTY_SLEEPS};
 use super::machine::Machine;
 use super::rounds::Round;
 use super::stage::{Running, Stage, TICK};
@@ -110,6 +110,13 @@ impl Stage {
                 if ends_process {
                     self.crash(machine, Some(RESTART_DELAY));
                 }
+            }
+            Incident::SleepsForNoTime(task) => {
+                let text = format!(
+                    "the application never lets time pass: task {task:?} of {machine} has slept for no time \
+                     {MOST_EMPTY_SLEEPS} times in a row; let it sleep for a millisecond or more"
+                );
+                self.fail(Invariant::APPLICATION, text);
             }
             Incident::NeverWaits(task) => {
                 let text = format!(

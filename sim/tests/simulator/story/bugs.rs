@@ -1,11 +1,12 @@
-//! Ten services with one ordinary bug each. All make other calls, too, which a report must leave out.
+//! Services with one ordinary bug each. All make other calls, too, which a report must leave out.
 
 use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use hamok::clients::Rights;
-use hamok::{Failure, Jobs, Lock, Map, MapEvent};
-use hamok_sim::{Application, Process, ensure};
+use hamok::{Cbor, Collection, Failure, Jobs, Lock, Map, MapEvent};
+use hamok_sim::{Application, Machine, Process, ensure};
 use serde::{Deserialize, Serialize};
 
 const POINTS: Map<u64, i64> = Map::new("points");
@@ -139,6 +140,66 @@ pub(super) fn incompatible_upgrade() -> Application {
             Ok(())
         },
     )
+}
+
+pub(super) fn new_form_too_early() -> Application {
+    #[derive(Serialize, Deserialize)]
+    enum Payment {
+        Cash,
+    }
+    #[derive(Serialize, Deserialize)]
+    enum NewPayment {
+        Cash,
+        Card,
+    }
+    const PAYMENTS: Map<u64, Payment, Cbor> = Map::new("payments");
+    const NEW_PAYMENTS: Map<u64, NewPayment, Cbor> = Map::new("payments");
+
+    let first = service(async |node, _| {
+        assert!(
+            node.read(|view| view.map(&PAYMENTS).iter().all(|entry| entry.is_ok())),
+            "unreadable"
+        );
+        Ok(())
+    });
+    first.upgrade(async |node| _ = node.retry(NEW_PAYMENTS.set(0, NewPayment::Card)).await)
+}
+
+pub(super) fn presence_set_once() -> Application {
+    const ONLINE: Map<u64, bool> = Map::new("online").owned();
+    Application::new(async |node| {
+        _ = node.retry(ONLINE.set(node.number() as u64, true)).await;
+        serve(&node, &order).await;
+    })
+    .finally(async |node| {
+        ensure!(node.read(|view| view.map(&ONLINE).len()) == 3, "somebody is offline");
+        Ok(())
+    })
+}
+
+/// The machine that has the bug caches the number of orders.
+pub(super) fn ignored_gap(reader: Machine) -> Application {
+    let cached = Rc::new(Cell::new(0));
+    let count = Rc::clone(&cached);
+    let run = async move |node: Process| {
+        if node.machine() != reader {
+            return serve(&node, &order).await;
+        }
+
+        _ = node.retry(ORDERS.follow()).await;
+        let mut changes = node.changes(&ORDERS);
+        count.set(changes.catch_up(|view| view.map(&ORDERS).len()));
+        while let Some(change) = changes.next().await {
+            if let Ok(MapEvent::Insert { .. }) = change {
+                count.update(|count| count + 1);
+            }
+        }
+    };
+
+    Application::new(run.clone()).clients(1, run).finally(async move |node| {
+        ensure!(node.read(|view| view.map(&ORDERS).len()) == cached.get(), "the cache is outdated");
+        Ok(())
+    })
 }
 
 fn service(work: impl AsyncFn(&Process, u64) -> Result<(), Failure> + 'static) -> Application {

@@ -6,7 +6,7 @@ mod values;
 use std::time::Duration;
 
 use hamok_sim::reports::Picture;
-use hamok_sim::{Application, Report, Simulation};
+use hamok_sim::{Application, Machine, Report, Simulation};
 
 fn transcript(report: &Report) -> String {
     Picture { report, command: "" }.to_string()
@@ -103,6 +103,24 @@ fn a_deadlock_shows_who_holds_each_lock() {
         "holds the lock till, and waits for the lock stock (held by server",
     ];
     assert_explains(bugs::opposite_locks, "waits until the end", &waits);
+}
+
+#[test]
+fn an_unreadable_value_shows_which_release_has_written_it() {
+    let others =
+        ["the first release reads what the second has written", "starts with the second release"];
+    assert_explains(bugs::new_form_too_early, "reads payments locally", &others);
+}
+
+#[test]
+fn an_owned_entry_that_stays_away_shows_its_owner_and_the_fault() {
+    assert_explains(bugs::presence_set_once, "expires", &["does not set it again", "FAULT"]);
+}
+
+#[test]
+fn default_seeds_cause_gaps_in_the_streams_of_servers_and_clients() {
+    assert_explains(|| bugs::ignored_gap(Machine::Server(0)), "misses items of orders", &[]);
+    assert_explains(|| bugs::ignored_gap(Machine::Client(0)), "misses items of orders", &[]);
 }
 
 #[test]
