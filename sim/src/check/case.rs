@@ -9,7 +9,7 @@ use super::watchdog::guard;
 use crate::reports::labelled;
 use crate::reports::shell_word;
 use crate::simulation::{Report, RunVerdict, Simulation};
-use crate::world::catch_panic;
+use crate::world::{catch_panic, report_abort};
 
 /// What all runs of a test share.
 pub(super) struct Harness<'a> {
@@ -61,7 +61,8 @@ impl Case<'_> {
 
     fn execute(&self, simulation: Simulation, first: Option<&Report>) -> Report {
         let stuck = |cause: &str| self.describe_abort("STUCK", cause, first);
-        let run = || catch_panic(|| (self.harness.run)(simulation));
+        let abort = self.describe_abort("ABORT", ABORT_CAUSE, first);
+        let run = || report_abort(abort, || catch_panic(|| (self.harness.run)(simulation)));
 
         match guard(self.harness.limits.stuck_after, &stuck, run) {
             Ok(report) => report,
@@ -109,3 +110,6 @@ pub(super) fn outcome(report: &Report) -> String {
         RunVerdict::Unknown(reason) => format!("unknown: {end}\n{reason}"),
     }
 }
+
+const ABORT_CAUSE: &str =
+    "the panics below end the process, as when a destructor panics during a panic";

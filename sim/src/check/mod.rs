@@ -8,6 +8,7 @@ mod selection;
 mod situations;
 mod watchdog;
 
+use std::io::{self, Write};
 use std::ops::Range;
 
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
@@ -122,7 +123,16 @@ fn run_selected(
         Selection::Seeds(seeds) => run_seeds(seeds, &case_of),
         Selection::Schedule(path, schedule) => {
             let simulation = schedule.simulation();
-            run_alone(&Case { harness, origin: Origin::File(&path), simulation }).map(drop)
+            run_alone(&Case { harness, origin: Origin::File(&path), simulation })?;
+            if schedule.result.is_some_and(|saved| saved.violated.is_some()) {
+                // The test harness would hide `eprintln!`, since the test passes.
+                _ = writeln!(
+                    io::stderr(),
+                    "\nThe saved run has failed, but this one differs and passes. A change of the code also moves the \
+                     faults, so run all seeds to confirm a fix."
+                );
+            }
+            Ok(())
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Catches panics of nodes and workloads, which are violations and must not abort the simulator.
 
 use std::cell::{Cell, RefCell};
+use std::io::{self, Write};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
@@ -9,6 +10,8 @@ thread_local! {
     static ACTIVE: Cell<bool> = const { Cell::new(false) };
     /// Those of the panics that nobody has reported yet.
     static MESSAGES: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    /// Names the run on this thread.
+    static ABORT_REPORT: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
 /// Runs `action`. If it panics, returns the message and location, and prints nothing.
@@ -46,18 +49,39 @@ pub(crate) fn take_caught_panics() -> Vec<String> {
     MESSAGES.take()
 }
 
+/// Runs `action`, which must catch its panics. If one of them aborts the process, `report` is printed before that.
+pub(crate) fn report_abort<T>(report: String, action: impl FnOnce() -> T) -> T {
+    let outer = ABORT_REPORT.replace(report);
+    let result = action();
+    ABORT_REPORT.set(outer);
+    result
+}
+
 /// Installs a panic hook that stores the messages of caught panics and leaves all others unchanged.
 fn install_hook() {
     let default = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if ACTIVE.get() {
             let message = info.to_string().replace('\n', " ");
+            if ABORTS.iter().any(|text| message.ends_with(text)) {
+                // The test harness would capture `eprintln!`, and lose its text at the abort.
+                _ = writeln!(
+                    io::stderr(),
+                    "\n{}\n{}",
+                    ABORT_REPORT.take(),
+                    MESSAGES.take().join("\n")
+                );
+            }
             MESSAGES.with_borrow_mut(|messages| messages.push(message));
         } else {
             default(info);
         }
     }));
 }
+
+/// The messages with which the standard library aborts. `PanicHookInfo::can_unwind` is not stable.
+const ABORTS: [&str; 2] =
+    ["panic in a destructor during cleanup", "panic in a function that cannot unwind"];
 
 static HOOK: Once = Once::new();
 

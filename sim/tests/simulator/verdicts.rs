@@ -30,7 +30,7 @@ fn message_of(test: impl FnOnce()) -> String {
     *panic.downcast().expect("the message has arguments")
 }
 
-/// Runs the current test in another process, where it must fail. The variables are the first words of `command`.
+/// Runs the current test in another process. The variables are the first words of `command`.
 fn output_of_child(program: &str, command: &str) -> String {
     let variables = command.split_whitespace().map_while(|word| word.split_once('='));
     let mut child = Command::new(env::current_exe().expect("the program has a path"));
@@ -38,7 +38,11 @@ fn output_of_child(program: &str, command: &str) -> String {
     let output = child.env(CHILD, program).envs(variables).output().expect("it starts");
 
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert_eq!(output.status.code(), Some(101), "{text}");
+    match program {
+        "aborts" => assert!(!output.status.success(), "{text}"),
+        "is fixed" => assert!(output.status.success(), "{text}"),
+        _ => assert_eq!(output.status.code(), Some(101), "{text}"),
+    }
     text
 }
 
@@ -84,6 +88,57 @@ fn a_poll_without_an_end_names_its_test_its_seed_and_its_cause() {
             "{output}"
         );
     }
+}
+
+#[test]
+fn a_panic_during_a_panic_names_its_seed_and_both_messages() {
+    struct Unfinished;
+
+    impl Drop for Unfinished {
+        fn drop(&mut self) {
+            panic!("the second panic");
+        }
+    }
+
+    if env::var(CHILD).is_ok() {
+        return check_with(5..9, calm, || {
+            Application::new(async |_| {
+                let _unfinished = Unfinished;
+                panic!("the first panic");
+            })
+        });
+    }
+
+    let output = output_of_child("aborts", "");
+    for part in ["HAMOK_SIM_SEED=5", "the first panic", "the second panic"] {
+        assert!(output.contains(part), "{output}");
+    }
+}
+
+#[test]
+fn a_replay_that_no_longer_fails_says_that_it_proves_no_fix() {
+    if let Ok(program) = env::var(CHILD) {
+        let is_fixed = program == "is fixed";
+        return check_with(0..1, calm, || Application::new(async move |_| assert!(is_fixed)));
+    }
+
+    let failed = output_of_child("", "");
+    let replayed = output_of_child("is fixed", after(&failed, "\nreplay"));
+    assert!(replayed.contains("run all seeds to confirm a fix"), "{replayed}");
+}
+
+#[test]
+fn a_task_may_sleep_for_no_time_but_not_for_ever() {
+    let run = |times: u64| {
+        calm(Simulation::new(0)).test(Application::new(async move |node| {
+            for _ in 0..times {
+                node.sleep(Duration::ZERO).await;
+            }
+        }))
+    };
+
+    assert!(run(1_000).passed());
+    assert!(run(u64::MAX).to_string().contains("has slept for no time"));
 }
 
 #[test]
