@@ -84,6 +84,7 @@ impl Driver {
     /// Runs the node, and returns when it has stopped and its last handle is dropped.
     pub(crate) async fn run(mut self) {
         let mut outputs = Vec::new();
+        let mut has_deferred = false;
         loop {
             self.sockets.poll(&mut self.work.inputs);
             self.inbox.move_inputs(&mut self.work.inputs);
@@ -93,6 +94,15 @@ impl Driver {
                 Err(panic) => return drop(self.start.map(|start| start.started.send(Err(panic)))),
             };
             outputs.drain(..).for_each(|output| self.carry_out(output));
+
+            // The replies of a step often cause the next calls at once. The messages of both steps then share one
+            // system call for each connection, and wake their receiver only once.
+            has_deferred = !has_deferred && self.inbox.clear_wakeup();
+            if has_deferred {
+                continue;
+            }
+            self.sockets.flush(&mut self.work.inputs);
+
             if self.server.is_finished() {
                 return;
             }
@@ -141,7 +151,7 @@ impl Driver {
 
     fn carry_out(&mut self, output: Output) {
         match output {
-            Output::Send(id, bytes) => self.sockets.send(id, bytes, &mut self.work.inputs),
+            Output::Send(id, bytes) => self.sockets.send(id, bytes),
             Output::Disk(job) => self.disk.as_ref().expect("the settings name a disk").submit(job),
             Output::Event(event) => {
                 if let Some((report, _)) = &mut self.work.observers {
@@ -200,6 +210,7 @@ impl Driver {
     }
 
     fn on_stopped(&mut self, result: Result<(), Error>) {
+        self.sockets.flush(&mut self.work.inputs);
         self.sockets.close_all();
         #[cfg(feature = "clients")]
         drop(self.clients.take());

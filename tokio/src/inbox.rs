@@ -75,6 +75,11 @@ impl Inbox {
     /// Returns whether the driver was woken since the last call. Otherwise it wakes `task` next.
     pub(crate) fn take_wakeup(&self, task: &Waker) -> bool {
         self.task.register(task);
+        self.clear_wakeup()
+    }
+
+    /// Returns whether the driver was woken. It must then make a step.
+    pub(crate) fn clear_wakeup(&self) -> bool {
         self.is_woken.swap(false, Ordering::AcqRel)
     }
 

@@ -68,6 +68,8 @@ struct Flag(AtomicBool, Arc<Inbox>);
 /// The most bytes that are read from one connection for one step, and the least free memory for a read.
 const MAX_READ_BYTES: usize = 256 << 10;
 const READ_BYTES: usize = 32 << 10;
+/// Outputs for one connection are joined up to this size. To copy them costs less than another system call.
+const JOINED_BYTES: usize = 16 << 10;
 /// The time before the next attempt if a connection cannot be accepted, for example because there
 /// are too many open files.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -128,17 +130,35 @@ impl Sockets {
         self.driver.wake_driver();
     }
 
-    pub(crate) fn send(&mut self, id: Connection, bytes: Bytes, inputs: &mut Vec<Input>) {
+    /// Queues bytes for the next [`flush`](Self::flush).
+    pub(crate) fn send(&mut self, id: Connection, bytes: Bytes) {
         let Some(socket) = self.sockets.get_mut(&id) else { return };
-        socket.unsent.push_back(bytes);
-        if let Poll::Ready(Err(_)) = socket.write(id, inputs) {
-            // The last bytes of the other side may explain it. The next write fails again.
-            socket.waker.wake_by_ref();
+        match socket.unsent.back_mut() {
+            Some(last) if last.len() + bytes.len() <= JOINED_BYTES => {
+                *last = [&last[..], &bytes[..]].concat().into();
+            }
+            Some(_) | None => socket.unsent.push_back(bytes),
         }
     }
 
+    /// Writes what the system takes of the queued bytes.
+    pub(crate) fn flush(&mut self, inputs: &mut Vec<Input>) {
+        for (id, socket) in &mut self.sockets {
+            if socket.unsent.is_empty() {
+                continue;
+            }
+            if let Poll::Ready(Err(_)) = socket.write(*id, inputs) {
+                // The last bytes of the other side may explain it. The next write fails again.
+                socket.waker.wake_by_ref();
+            }
+        }
+    }
+
+    /// Writes what the system takes without waiting, and ends the connection.
     pub(crate) fn close(&mut self, id: Connection) {
-        self.sockets.remove(&id);
+        if let Some(mut socket) = self.sockets.remove(&id) {
+            drop(socket.write(id, &mut Vec::new()));
+        }
     }
 
     pub(crate) fn take_operator(
