@@ -172,7 +172,6 @@ impl<'a> Search<'a> {
 
         if self.best.plan.servers.is_none() {
             self.remove_frequent_faults();
-            self.thin_out_events(false);
         }
     }
 
