@@ -182,8 +182,11 @@ impl Lines {
         let task = trail.last_polled.filter(|task| trail.tasks[task.0].name != FINAL_CHECK)?;
         let position = self.all.iter().rposition(|line| line.stamp.task == Some(task))?;
         let read = &self.all[position];
-        let own_upgrade = self.upgrade_before(position);
+        if read.suspicion.is_some_and(|other| other != Suspicion::Rejected) {
+            return None;
+        }
 
+        let own_upgrade = self.upgrade_before(position);
         let mut replaced = Vec::new();
         for (write, line) in self.all[..position].iter().enumerate().rev() {
             let mut keys = line.changed.clone();
