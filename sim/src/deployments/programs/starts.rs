@@ -1,6 +1,7 @@
 //! Starts the processes of an application, and removes those that have stopped.
 
 use std::cell::RefCell;
+use std::io::ErrorKind;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use hamok::Membership;
 use hamok::clients::GatewaySettings;
 use hamok_server::Error;
+use hamok_server::disk::DiskError;
 
 use super::client::ClientProgram;
 use super::context::Context;
@@ -15,7 +17,7 @@ use super::executor::Executor;
 use super::journal::Kind;
 use super::machine::Machine;
 use super::process::Process;
-use super::stage::{Running, Stage};
+use super::stage::{Running, Stage, TICK};
 use crate::deployments::checks::STOPS;
 use crate::deployments::port::Port;
 use crate::deployments::spec::Spec;
@@ -120,10 +122,12 @@ impl Stage {
         if !process.has_ended() && !running.executor.context.has_exited.get() {
             return;
         }
-        // A shutdown fails if the disk hangs.
+
+        // A shutdown times out if the disk hangs, or if a pause has stopped the thread for the disk until now.
+        let has_resumed = self.now() <= process.paused_until + TICK;
+        let is_disk_late = has_resumed || self.machines[&machine].disk_hangs_until.is_some();
         if let Some(Err(error)) = process.stopped.clone()
-            && !(matches!(error, Error::Disk(_))
-                && self.machines[&machine].disk_hangs_until.is_some())
+            && !(is_disk_late && is_disk_timeout(&error))
         {
             self.fail(STOPS, format!("{machine} has stopped: {error}"));
         }
@@ -181,4 +185,8 @@ impl Stage {
     fn server_addresses(&self) -> Vec<String> {
         self.servers().iter().map(|machine| self.machines[machine].address.clone()).collect()
     }
+}
+
+fn is_disk_timeout(error: &Error) -> bool {
+    matches!(error, Error::Disk(DiskError::File { error, .. }) if error.kind() == ErrorKind::TimedOut)
 }

@@ -48,3 +48,13 @@ fn random_programs_pass_on_whole_servers() {
     });
     assert!(SUCCEEDED.load(Ordering::Relaxed) > 0);
 }
+
+#[test]
+fn a_pause_can_make_a_shutdown_time_out() {
+    static SUCCEEDED: AtomicU64 = AtomicU64::new(0);
+    let seed = 1432;
+    let report = Simulation::new(seed)
+        .time(SimTime::from_secs(20))
+        .test(application::draw(seed, &SUCCEEDED));
+    assert!(report.passed(), "{report}");
+}
