@@ -7,7 +7,7 @@
 //! | `journal.rs` | what happened to the application |
 //! | `client.rs` | a client on a host of the network |
 //! | `stage.rs`, `starts.rs`, `steps.rs` | the machines of a run, their processes, and the passing of time |
-//! | `faults.rs`, `chaos.rs`, `rollout.rs` | faults, when they occur by chance, and the upgrade |
+//! | `faults.rs`, `chaos.rs`, `absence.rs`, `rollout.rs` | faults, when they occur by chance, and the upgrade |
 //! | `run.rs`, `ending.rs` | the phases of a run, and its final check |
 
 mod absence;
