@@ -40,7 +40,7 @@ impl FleetPlan {
             is_mild,
             has_whole_history,
             has_small_buffers: !has_whole_history && rng.chance(600_000),
-            has_large_values: setup.scenario == Scenario::Clients && rng.chance(100_000),
+            has_large_values: setup.scenario == Some(Scenario::Clients) && rng.chance(100_000),
             changes_members,
             has_short_sessions: rng.chance(250_000),
             has_skew: !is_mild && rng.chance(400_000),

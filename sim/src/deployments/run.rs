@@ -56,14 +56,15 @@ pub fn run(scenario: Scenario, seed: u64, is_verbose: bool) -> Run {
 pub fn simulate(simulation: Simulation, is_verbose: bool) -> Simulated {
     let plan = simulation.complete_plan();
     let setup = plan.servers.expect("the run has whole servers");
+    let scenario = setup.scenario.expect("only its test can run an application");
 
     let mut world = World::of(&simulation, &plan);
     world.is_verbose = is_verbose;
 
-    let result = catch_panic(|| run_script(&mut world, setup));
+    let result = catch_panic(|| run_script(&mut world, scenario, setup));
     let verdict = world.verdict(result);
 
-    let report = world.take_report(simulation, plan, verdict, invariants(setup.scenario));
+    let report = world.take_report(simulation, plan, verdict, invariants(scenario));
     Simulated {
         report,
         history: world.calls.first_history(),
@@ -90,18 +91,17 @@ pub fn invariants(scenario: Scenario) -> Vec<Invariant> {
     invariants
 }
 
-fn run_script(world: &mut World, setup: ServerSetup) {
+fn run_script(world: &mut World, scenario: Scenario, setup: ServerSetup) {
     // The script continues with the generator that has drawn the plan, even if the plan was simplified since.
     let mut rng = world.draws.rng(Stream::Plan, 0, 0);
     Plan::draw(&mut rng);
 
     let recovery_time = Duration::from_micros(setup.recovery_time);
-    match setup.scenario {
+    match scenario {
         Scenario::Deployments => {
             Deployment::new(world, rng, setup.deployment, recovery_time).run();
             calm::perform_drills(world);
         }
         Scenario::Clients | Scenario::Rights => clients::run(world, rng, setup),
-        Scenario::Application => panic!("only its test can run an application"),
     }
 }

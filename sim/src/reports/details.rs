@@ -23,8 +23,9 @@ pub(super) fn run(lines: &mut Lines, report: &Report) {
     for (position, invariant) in invariants.iter().enumerate() {
         lines.add(if position == 0 { "checked" } else { "" }, rule(invariant));
     }
-    if let Some(scenario) = plan.scenario() {
-        omitted_checkers(lines, scenario);
+    if let Some(servers) = plan.servers {
+        // An application may have clients.
+        omitted_checkers(lines, servers.scenario.unwrap_or(Scenario::Clients));
     }
 }
 

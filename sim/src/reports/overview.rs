@@ -66,10 +66,10 @@ fn cluster(plan: &Plan) -> String {
     let size = counted(servers.deployment.size as u64, "whole server");
     let disks = if servers.deployment.has_disks { "with disks" } else { "in memory" };
     let others = match servers.scenario {
-        Scenario::Deployments => "an operator",
-        Scenario::Clients => "clients",
-        Scenario::Rights => "limited clients",
-        Scenario::Application => "an application",
+        Some(Scenario::Deployments) => "an operator",
+        Some(Scenario::Clients) => "clients",
+        Some(Scenario::Rights) => "limited clients",
+        None => "an application",
     };
     format!("{size} {disks}, and {others}")
 }

@@ -7,7 +7,7 @@ use super::fault::Fault;
 use super::plan::Plan;
 use super::profile::Profile;
 use super::random::{Draws, Rng, Stream};
-use super::servers::{self, Dialect, Link, Scenario, Seeds, ServerSetup};
+use super::servers::{self, Dialect, Link, Seeds, ServerSetup};
 use super::settings::Settings;
 
 /// The faults of an application, and how often each occurs in a million seconds of the profile `storm`.
@@ -48,7 +48,7 @@ impl Plan {
         };
 
         // The application has its own time limit.
-        let setup = ServerSetup { scenario: Scenario::Application, deployment, recovery_time: 0 };
+        let setup = ServerSetup { scenario: None, deployment, recovery_time: 0 };
         let mut plan = Self::of_servers(setup, settings, seed);
         plan.time = settings.time;
         plan.faults = rates(settings, &mut rng);

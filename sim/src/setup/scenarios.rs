@@ -15,9 +15,12 @@ impl Scenario {
         let (deployment, recovery_time) = match self {
             Self::Deployments => (drawn, RECOVERY_OF_SERVERS),
             Self::Clients | Self::Rights => (drawn.for_clients(), RECOVERY_OF_CLIENTS),
-            Self::Application => return Plan::of_application(settings, seed),
         };
-        Plan::of_servers(ServerSetup { scenario: self, deployment, recovery_time }, settings, seed)
+        Plan::of_servers(
+            ServerSetup { scenario: Some(self), deployment, recovery_time },
+            settings,
+            seed,
+        )
     }
 }
 
@@ -41,7 +44,14 @@ impl Plan {
     #[doc(hidden)]
     #[must_use]
     pub fn scenario(&self) -> Option<Scenario> {
-        self.servers.map(|servers| servers.scenario)
+        self.servers?.scenario
+    }
+
+    /// Returns whether the run needs the functions of an `Application`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needs_application(&self) -> bool {
+        self.servers.is_some_and(|servers| servers.scenario.is_none())
     }
 
     pub(crate) fn set_servers(&mut self, servers: ServerSetup) {

@@ -11,7 +11,8 @@ use super::settings::Settings;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServerSetup {
-    pub scenario: Scenario,
+    /// `None` if the servers and clients run the functions of a test.
+    pub scenario: Option<Scenario>,
     pub deployment: Plan,
     /// The microseconds after the faults in which the servers, or their clients, must recover.
     pub recovery_time: u64,
@@ -27,8 +28,6 @@ pub enum Scenario {
     Clients,
     /// The servers have limited clients, which make any call and send any frame.
     Rights,
-    /// The servers and clients run the functions of a test. The command has no such profile.
-    Application,
 }
 
 /// The servers of a deployment, and how they find each other.
@@ -98,7 +97,6 @@ impl Scenario {
             Self::Deployments => "deployments",
             Self::Clients => "clients",
             Self::Rights => "rights",
-            Self::Application => "application",
         }
     }
 

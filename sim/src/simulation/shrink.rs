@@ -230,7 +230,7 @@ impl<'a> Search<'a> {
 
     fn shrink(&mut self) {
         self.limit_steps();
-        if self.best.plan.scenario() == Some(servers::Scenario::Application) {
+        if self.best.plan.needs_application() {
             return self.shrink_application();
         }
 

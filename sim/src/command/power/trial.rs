@@ -63,9 +63,7 @@ impl Trials<'_> {
             Some(Scenario::Deployments) => vec!["--profile deployments"],
             Some(Scenario::Clients) => vec!["--profile clients"],
             Some(Scenario::Rights) => vec!["--profile rights"],
-            Some(Scenario::Application) | None => {
-                self.settings.iter().map(String::as_str).collect()
-            }
+            None => self.settings.iter().map(String::as_str).collect(),
         }
     }
 

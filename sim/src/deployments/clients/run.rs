@@ -21,7 +21,7 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     let verdict = drills::make_some(&mut rng.fork());
     world.judge(verdict.map_err(|text| DRILLS.violated(None, text)));
 
-    let has_users = setup.scenario == Scenario::Rights;
+    let has_users = setup.scenario == Some(Scenario::Rights);
     let plan = FleetPlan::draw(&mut rng, setup);
     world.note(format_args!("{plan:?}"));
     let mut fleet = Fleet::new(plan, rng.fork());

@@ -15,7 +15,7 @@ use crate::deployments::script::PATIENCE;
 use crate::deployments::world::World;
 use crate::observation::Invariant;
 use crate::setup::Plan;
-use crate::setup::servers::{Scenario, Seeds};
+use crate::setup::servers::Seeds;
 use crate::simulation::{Report, Simulation, Test};
 use crate::story::add_story;
 use crate::world::catch_panic;
@@ -24,7 +24,7 @@ impl Test for Application {
     fn run_in(self, simulation: Simulation) -> Report {
         let Self { description, script } = self;
         let mut plan = simulation.plan_or(Plan::of_application);
-        let setup = plan.servers.as_mut().filter(|setup| setup.scenario == Scenario::Application);
+        let setup = plan.servers.as_mut().filter(|setup| setup.scenario.is_none());
         let setup = setup
             .expect("the schedule is not that of an `Application`; replay it with its own test");
         setup.deployment.seeds = if description.is_lobby { Seeds::Invitation } else { Seeds::All };
