@@ -378,6 +378,7 @@ impl Node {
         Self(Source::Engine(Box::new(Engine::new(config, raft))))
     }
 
+    #[inline]
     fn engine(&mut self) -> &mut Engine {
         match &mut self.0 {
             Source::Engine(engine) => engine,

@@ -187,6 +187,7 @@ impl StateMachine {
     }
 
     /// Frees some of the memory that cleared or replaced state occupied.
+    #[inline]
     pub(crate) fn free_discarded(&mut self) {
         self.has_discarded = self.state.free_discarded(FREED_PER_STEP);
     }
