@@ -152,7 +152,7 @@ fn run(driver: Driver, thread: Option<NodeThread>, caller: Option<&Handle>) {
         platform.follow_test();
         inbox.wake_driver();
     };
-    // The driver yields after each step. Within one, a write must not wait for tokio's budget.
+    // The driver yields after at most two steps. Until then, a write must not wait for tokio's budget.
     let task = unconstrained(driver.run());
     if let Some(thread) = thread {
         thread.run(task, caller, follow_test);

@@ -454,7 +454,7 @@ impl<S: Slot> Lifecycle<S> {
     fn give_up_abandoned_group(&mut self) -> Result<(), Error> {
         let Self { running, slot, endpoint, storage, settings, .. } = self;
         let running = running.as_mut().expect("a node runs in this phase");
-        // The next node would take the confirmation of a write for that of its own.
+        // A late confirmation from the disk would wrongly confirm a write of the next node.
         if !running.must_give_up_group() || storage.is_busy() {
             return Ok(());
         }
