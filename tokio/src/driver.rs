@@ -97,10 +97,13 @@ impl Driver {
 
             // The replies of a step often cause the next calls at once. The messages of both steps then share one
             // system call for each connection, and wake their receiver only once.
-            has_deferred = !has_deferred && self.inbox.clear_wakeup();
-            if has_deferred {
-                continue;
+            if !has_deferred {
+                has_deferred = self.inbox.clear_wakeup();
+                if has_deferred {
+                    continue;
+                }
             }
+            has_deferred = false;
             self.sockets.flush(&mut self.work.inputs);
 
             if self.server.is_finished() {
