@@ -6,7 +6,7 @@ use std::task::Waker;
 use std::time::Duration;
 
 use hamok::clients::{Client, ClientInput, ClientOutput};
-use hamok::{Bootstrap, Config, Failure, Incarnation, Node, NodeId, NodeView, Status};
+use hamok::{Bootstrap, Config, Event, Failure, Incarnation, Node, NodeId, NodeView, Status};
 
 use crate::backend::Backend;
 use crate::host::{Host, Settings};
@@ -69,6 +69,8 @@ impl ClientRunner {
                 backend.on_reply(reply.id(), Some(reply));
             } else if let ClientOutput::Event(event) = &output {
                 backend.on_event(event);
+            } else if let ClientOutput::Report(event) = output {
+                backend.on_event(&Event::Client(event));
             } else if let ClientOutput::Granted(index) = output {
                 backend.on_granted(index);
             } else {

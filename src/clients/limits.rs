@@ -7,8 +7,11 @@ use crate::types::Ticks;
 /// The largest frame that either side must accept.
 pub const MAX_FRAME_BYTES: usize = 64 << 20;
 
-/// The largest frame that a gateway accepts before it has sent one. It limits the length of a token.
-pub const MAX_HELLO_BYTES: usize = 4 << 10;
+/// The largest frame that a gateway accepts before it has sent one.
+pub const MAX_HELLO_BYTES: usize = 12 << 10;
+
+/// The most addresses that a client learns. A group has fewer members.
+pub(super) const MAX_ADDRESSES: usize = 64;
 
 /// A frame gets no further message once it has this size.
 pub(super) const FRAME_BYTES: usize = 64 << 10;

@@ -11,11 +11,14 @@ mod client;
 mod gateway;
 mod ids;
 mod limits;
+mod pieces;
 mod rights;
 
 pub use self::client::{Client, ClientInput, ClientOutput};
-pub use self::gateway::{Gateway, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus};
+pub use self::gateway::{
+    Gateway, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus, Notice, ReadLimit,
+};
 pub use self::limits::{MAX_FRAME_BYTES, MAX_HELLO_BYTES};
 pub use self::rights::{AtMost, Keys, Pushable, Rights, UserLimits};
 pub use crate::collections::close_session;
-pub use crate::protocol::Goodbye;
+pub use crate::interface::{ClientEvent, Goodbye, MAX_TOKEN_BYTES};

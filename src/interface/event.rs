@@ -3,6 +3,7 @@
 use alloc::string::String;
 use alloc::sync::Arc;
 
+use super::client_event::ClientEvent;
 use super::reasons::{DropReason, VoteRefusal};
 use crate::commands::{Change, RemoteRefusal};
 use crate::types::{
@@ -344,6 +345,8 @@ pub enum Event {
         /// The names under which the struct stores its fields.
         fields: &'static [&'static str],
     },
+    /// Something has happened to the connection, the lease or the rights of a client. A member never emits it.
+    Client(ClientEvent),
 }
 
 /// An event that a member published with an [`Emitter`](crate::Emitter).

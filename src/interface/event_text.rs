@@ -53,6 +53,7 @@ impl fmt::Display for Event {
             Self::Closed { collection } => write!(f, "{collection:?} closed"),
             Self::LocksUncertain => f.write_str("locks uncertain"),
             Self::LocksConfirmed => f.write_str("locks confirmed"),
+            Self::Client(event) => write!(f, "{event}"),
             Self::Stopped => f.write_str("stopped"),
             Self::RemoteRefused { collection, operation, reason } => {
                 fmt_refused(f, collection, *operation, *reason)

@@ -1,6 +1,7 @@
 //! The types that the application and a node exchange: inputs and outputs, requests and their
 //! outcomes, events, and the status of a node. Begin with `io.rs`.
 
+mod client_event;
 mod demand;
 mod entry_content;
 mod event;
@@ -18,6 +19,7 @@ pub(crate) use self::request::{
     RemoteRead, RequestKind, UsedTypes,
 };
 
+pub use self::client_event::{ClientEvent, Goodbye, MAX_TOKEN_BYTES};
 pub use self::demand::{Demand, WaitsFor};
 pub use self::entry_content::EntryContent;
 pub use self::event::{Emission, Event, Role};

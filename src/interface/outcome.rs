@@ -129,6 +129,10 @@ pub enum NotExecuted {
     NotForClients,
     /// The [rights or the limits](crate::manual::rights) of a client do not permit the call.
     Denied(Denial),
+    /// The servers have only [refused](crate::clients::ClientEvent::Refused) this client for 10 s.
+    ClientRefused,
+    /// The client has got the token of another user while the call waited.
+    UserChanged,
 }
 
 /// Why a member has denied a call or a connection of a [limited client](crate::manual::rights).
@@ -175,6 +179,10 @@ pub enum Unknown {
     Stopped,
     /// The request was [cancelled](crate::cancel) after it was sent.
     Cancelled,
+    /// The servers have only [refused](crate::clients::ClientEvent::Refused) this client for 10 s since it was sent.
+    ClientRefused,
+    /// The client has got the token of another user. The request may have run with the rights of the former one.
+    UserChanged,
 }
 
 impl Reply {
@@ -237,6 +245,10 @@ impl fmt::Display for NotExecuted {
             Self::Stopped => f.write_str("this node was stopped"),
             Self::Cancelled => f.write_str("cancelled"),
             Self::NotForClients => f.write_str("the group does not offer this call to clients"),
+            Self::ClientRefused => f.write_str(
+                "the servers refuse this client; check its token, or restart it after a restore",
+            ),
+            Self::UserChanged => f.write_str("the user of this client has changed"),
             Self::Denied(reason) => write!(f, "denied: {reason}"),
             Self::TooManyItems { count, limit } => {
                 write!(f, "{count} items exceed the limit of {limit} per command")
@@ -271,6 +283,8 @@ impl fmt::Display for Unknown {
             Self::Closed => "the collection was closed after it was sent",
             Self::Stopped => "this node was stopped after it was sent",
             Self::Cancelled => "cancelled after it was sent",
+            Self::ClientRefused => "the servers have refused this client since it was sent",
+            Self::UserChanged => "the user of this client has changed after it was sent",
         })
     }
 }

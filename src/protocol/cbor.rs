@@ -188,6 +188,10 @@ macro_rules! take_field {
     }};
 }
 
+pub(super) fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    put_string(BYTES, bytes, out);
+}
+
 /// Implements [`Wire`] for structs.
 macro_rules! structs {
     ($($type:ident { $($field:ident),* })*) => {$(

@@ -148,10 +148,13 @@ enums! {
         NoGroup, NoLeader, TimedOut, Busy, Halted, Closed, Stopped, TooManyItems { count, limit },
         StoreUnavailable, TooLarge { bytes, limit }, DiskStalled, Removed, GroupTooOld { version, needed },
         CodecPanicked, Cancelled, NotForClients, Denied(reason);
-        except Self::Declined(_)
+        except Self::Declined(_) | Self::ClientRefused | Self::UserChanged
     }
     Denial { NoRight, WrongType, Full { limit }, NoIndex, TooFast, TooMany }
-    Unknown { TimedOut, SessionExpired, ResultUnavailable, Closed, Stopped, Cancelled }
+    Unknown {
+        TimedOut, SessionExpired, ResultUnavailable, Closed, Stopped, Cancelled;
+        except Self::ClientRefused | Self::UserChanged
+    }
 }
 
 // Changes.

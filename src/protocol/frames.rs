@@ -2,19 +2,23 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
 
-use super::cbor::{Items, Lenient, Via, Wire, begin_array, begin_variant};
+use super::cbor::{Items, Lenient, Via, Wire, begin_array, begin_variant, put_bytes};
 use crate::collections::jobs::held::HeldClaim;
 use crate::collections::lock::state::HeldRequest;
 use crate::commands::{
     Change, ChangeKind, CollectionCommand, CollectionKind, ProcessCommand, Query,
     TransactionCommand,
 };
-use crate::interface::{CommandId, Denial, Emission, Follow, Outcome, Publish, RemoteRead};
+use crate::interface::{
+    CommandId, Denial, Emission, Follow, Goodbye, Outcome, Publish, RemoteRead,
+};
 use crate::types::{Bytes, GroupId, Index, List, Malformed, Name, NodeId, Shape, Ticks};
 
-pub(crate) const VERSION: u64 = 1;
+/// The latest version. It only adds messages to the first one, so each client offers that, too.
+pub(crate) const VERSION: u64 = 2;
+pub(crate) const FIRST_VERSION: u64 = 1;
+pub(crate) const VERSIONS: [u64; 2] = [FIRST_VERSION, VERSION];
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum ToGateway {
@@ -22,6 +26,10 @@ pub(crate) enum ToGateway {
     Resume { index: Index, follows: Vec<Follow>, lease: Option<Index> },
     Call(Call),
     Ping(u64),
+    // From version 2 on.
+    Piece(Bytes, bool),
+    Ack(u64),
+    Renew(String),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -63,6 +71,13 @@ pub(crate) enum ToClient {
     Pong(u64, Option<(Index, Ticks)>),
     End(Moment),
     Bye(Goodbye),
+    // From version 2 on.
+    Piece(Bytes, bool),
+    Ack(u64),
+    EarlyPong(u64, Option<(Index, Ticks)>),
+    Admitted(Bytes, Option<Ticks>),
+    Addresses(Vec<String>),
+    Explanation { id: u64, collection: Option<Name>, reason: Lenient<Denial>, advice: String },
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -94,34 +109,6 @@ pub(crate) enum Held {
     Claims(Option<Shape>, Vec<HeldClaim>),
 }
 
-/// Why the connection of a client has ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Goodbye {
-    /// The server does not accept the token.
-    Unauthorized,
-    /// The client and the server have no common version of the protocol.
-    Incompatible,
-    /// One side has sent a frame that violates the protocol.
-    Malformed,
-    /// The server belongs to another group than the one that the client has first connected to.
-    WrongGroup,
-    /// The server cannot serve clients now. It may have no group, have halted, or have fallen far behind.
-    Unavailable,
-    /// The server has too many clients, or this one has too many pending calls.
-    Overloaded,
-    /// The client has read its updates too slowly.
-    TooSlow,
-    /// The other side has not responded in time.
-    TimedOut,
-    /// The connection has failed or was closed, for this reason.
-    Transport(String),
-    /// The rights of the client have expired, or the server has revoked them. The client needs a new token.
-    Expired,
-    /// The user of a limited client has exceeded a limit.
-    Denied(Denial),
-}
-
 structs! {
     Call { id, session, timeout, shapes, method }
     Terms { version, group, tick_nanos, request_timeout, lease_time, window, max_entry_bytes, max_read_bytes }
@@ -129,7 +116,10 @@ structs! {
 }
 
 enums! {
-    ToGateway { Hello { versions, token }, Resume { index, follows, lease }, Call(call), Ping(number) }
+    ToGateway {
+        Hello { versions, token }, Resume { index, follows, lease }, Call(call), Ping(number),
+        Piece(bytes, is_last), Ack(pieces), Renew(token)
+    }
     Method {
         Command(name, command), Transaction(transaction), Submit(payload), Process(command), OpenSession,
         Read(query), RemoteRead(read), Publish(event), Follow { follow, kind, is_wanted }, OpenOwnSession,
@@ -138,12 +128,13 @@ enums! {
     ToClient {
         Welcome(terms), Change(change), Renewed(index, name, key), Contents(follow, shape), Item(version, change),
         Unfollowed(follow), Emitted(emission), Holdings(name, held), Reply(id, outcome), Pong(number, lease),
-        End(moment), Bye(reason)
+        End(moment), Bye(reason), Piece(bytes, is_last), Ack(pieces), EarlyPong(number, lease),
+        Admitted(user, valid_for), Addresses(addresses), Explanation { id, collection, reason, advice }
     }
     Held { Entries(kind), Requests(requests), Claims(shape, claims) }
     Goodbye {
         Unauthorized, Incompatible, Malformed, WrongGroup, Unavailable, Overloaded, TooSlow, TimedOut, Transport(text),
-        Expired, Denied(reason)
+        Expired, Denied(reason), TokenTooLong
     }
 }
 
@@ -163,22 +154,11 @@ impl Change {
     }
 }
 
-impl fmt::Display for Goodbye {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unauthorized => "the server does not accept the token",
-            Self::Incompatible => "the client and the server have no common protocol version",
-            Self::Malformed => "a frame violates the protocol",
-            Self::WrongGroup => "the server belongs to another group; restart the client to use it",
-            Self::Unavailable => "the server cannot serve clients now",
-            Self::Overloaded => "the server has too many clients or calls",
-            Self::TooSlow => "the client reads its updates too slowly",
-            Self::TimedOut => "no response in time",
-            Self::Transport(text) => text,
-            Self::Expired => "the rights of the client have expired",
-            Self::Denied(reason) => return reason.fmt(f),
-        })
-    }
+/// Returns a frame with the message `Piece`, which is the same in both directions.
+pub(crate) fn encode_piece(bytes: &[u8], is_last: bool) -> Bytes {
+    let mut frame = Vec::with_capacity(bytes.len() + 16);
+    begin_variant("Piece", 2, &mut frame);
+    put_bytes(bytes, &mut frame);
+    is_last.put(&mut frame);
+    frame.into()
 }
-
-impl core::error::Error for Goodbye {}

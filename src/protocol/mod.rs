@@ -10,5 +10,8 @@ mod data;
 mod frames;
 
 pub(crate) use self::cbor::{Items, Lenient, Wire};
-pub use self::frames::Goodbye;
-pub(crate) use self::frames::{Call, Held, Method, Moment, Terms, ToClient, ToGateway, VERSION};
+pub(crate) use self::frames::{
+    Call, FIRST_VERSION, Held, Method, Moment, Terms, ToClient, ToGateway, VERSION, VERSIONS,
+    encode_piece,
+};
+pub(crate) use crate::interface::Goodbye;

@@ -18,7 +18,7 @@ use super::request::{Class, Shapes, needs_lease};
 use crate::clients::ids::CallId;
 use crate::clients::limits::{MAX_PENDING_CALLS, ticks};
 use crate::commands::{Answer, AnswerData, RESULT_LIMITS_FROM_VERSION};
-use crate::interface::{CommandId, NotExecuted, Outcome, Request, Unknown};
+use crate::interface::{CommandId, Follow, NotExecuted, Outcome, Request, Unknown};
 use crate::protocol::{Method, Moment, Terms};
 use crate::requests::answer_if_empty;
 use crate::types::{Index, RecentMap, RequestId, Sequence, SessionId, SortedSet};
@@ -48,6 +48,8 @@ pub(super) struct Calls {
     /// The end of the pause after a failed attempt.
     paused_until: Duration,
     next_deadline: Duration,
+    /// No default timeout ends earlier, since a transfer may have delayed its call.
+    earliest_default: Duration,
     shapes: Shapes,
 }
 
@@ -82,12 +84,32 @@ impl Calls {
             opening_for: None,
             paused_until: Duration::ZERO,
             next_deadline: Duration::MAX,
+            earliest_default: Duration::ZERO,
             shapes: Shapes::default(),
         }
     }
 
     pub(super) fn len(&self) -> u64 {
         self.pending.len() as u64
+    }
+
+    /// Returns whether the program waits for a call.
+    pub(super) fn has_requests(&self) -> bool {
+        self.pending.len() > usize::from(self.opening_for.is_some())
+    }
+
+    /// Returns whether a pending call may have ended the lease.
+    pub(super) fn ends_lease(&self) -> bool {
+        self.pending.iter().any(|(_, call)| call.ends_lease() && call.may_take_effect())
+    }
+
+    /// Returns whether a pending call may have ended this follow.
+    pub(super) fn unfollows(&self, follow: &Follow) -> bool {
+        self.pending.iter().any(|(_, call)| call.unfollows(follow))
+    }
+
+    pub(super) fn extend_default_timeouts(&mut self, earliest: Duration) {
+        self.earliest_default = earliest;
     }
 
     pub(super) fn next_timer(&self, now: Duration) -> Duration {
@@ -118,6 +140,7 @@ impl Calls {
         }
 
         let bytes = request.demand().bytes;
+        let has_default_timeout = request.timeout().is_none();
         let needs_lease = needs_lease(&request);
         let Some((call, class)) = self.shapes.convert(self.last_id.next(), request) else {
             outbox.reply(request_id, Outcome::NotExecuted(NotExecuted::NotForClients));
@@ -131,6 +154,7 @@ impl Calls {
             class,
             bytes,
             deadline,
+            has_default_timeout,
             needs_lease,
             is_sent: false,
             may_have_run: false,
@@ -155,7 +179,7 @@ impl Calls {
 
         if !is_paused && !self.is_session_lost {
             self.send_held(moment, outbox);
-            while self.held.is_empty() {
+            while self.held.is_empty() && !outbox.sender.is_full() {
                 if self.send_next_command(terms, moment, outbox) == Sending::Stops {
                     break;
                 }
@@ -256,16 +280,35 @@ impl Calls {
             if pending.outlasts_deadline() {
                 continue;
             }
-            if pending.deadline <= now {
+            let deadline = pending.ends_at(self.earliest_default);
+            if deadline <= now {
                 late.push(id);
             } else {
-                self.next_deadline = self.next_deadline.min(pending.deadline);
+                self.next_deadline = self.next_deadline.min(deadline);
             }
         }
 
         for id in late {
             self.give_up(id, NotExecuted::TimedOut, Unknown::TimedOut, outbox);
         }
+    }
+
+    /// Ends all calls, in their order.
+    pub(super) fn end_all(
+        &mut self,
+        without_effect: NotExecuted,
+        unknown: Unknown,
+        outbox: &mut Outbox,
+    ) {
+        let mut all: Vec<CallId> = self.pending.iter().map(|(id, _)| *id).collect();
+        all.sort_unstable();
+        for id in all {
+            self.give_up(id, without_effect, unknown, outbox);
+        }
+
+        self.opening_for = None;
+        self.unnumbered.clear();
+        self.urgent.clear();
     }
 
     /// Checks that each counter and each list matches the pending calls, unless there are many.
@@ -410,6 +453,7 @@ impl Calls {
         };
 
         while self.sent_others < MAX_PENDING_CALLS
+            && !outbox.sender.is_full()
             && let Some(&id) = self.others.first()
             && first_command.is_none_or(|command| id < command)
         {
@@ -432,7 +476,7 @@ impl Calls {
 
         // An opening has no deadline, and gets the default timeout of the group.
         if pending.request.is_some() {
-            let time_left = pending.deadline.saturating_sub(now);
+            let time_left = pending.ends_at(self.earliest_default).saturating_sub(now);
             pending.call.timeout = Some(ticks(time_left, Duration::from_nanos(terms.tick_nanos)));
         }
         pending.is_sent = true;

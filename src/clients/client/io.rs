@@ -1,8 +1,9 @@
 //! The inputs and outputs of a client.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 
-use crate::interface::{Event, Reply, Request};
+use crate::interface::{ClientEvent, Event, Reply, Request};
 use crate::protocol::Goodbye;
 use crate::types::{Bytes, Index, RequestId};
 
@@ -20,6 +21,8 @@ pub enum ClientInput {
     Request(RequestId, Request),
     /// The process was suspended for a time that its clock has not counted.
     Resumed,
+    /// The program has a [further token](ClientOutput::TokenNeeded) for the connection with this number.
+    Token(u64, String),
 }
 
 /// An output of a [`Client`](super::Client).
@@ -30,7 +33,7 @@ pub enum ClientOutput {
     Connect {
         /// The number of the connection.
         connection: u64,
-        /// The position of the address in the list of the program.
+        /// The position of the address in the list of the program, or in the [latest one](ClientOutput::Addresses).
         address: usize,
     },
     /// Send this frame on the connection.
@@ -45,4 +48,13 @@ pub enum ClientOutput {
     Event(Event),
     /// The lock request or the claim with this index can be used now.
     Granted(Index),
+    /// Something has happened to the connection, the lease or the rights. Pass it on to the program.
+    Report(ClientEvent),
+    /// The rights on the connection with this number expire soon. Return [`Token`](ClientInput::Token) if the program
+    /// has one. Otherwise the client reconnects when they have expired.
+    TokenNeeded(u64),
+    /// Replace the list of addresses. It has the configured ones, and then those that the servers advertise.
+    ///
+    /// An address receives the token, so verify each server as you do for the configured addresses.
+    Addresses(Vec<String>),
 }

@@ -8,6 +8,9 @@
 //! of the leader's time after *s*. Clocks deviate by at most 30 %, so that is after *s* + *T*/1.3. The client's
 //! certainty ends by *s* + 7*T*/(13 × 0.7), which is the same moment. Otherwise only the client's own calls
 //! remove its requests.
+//!
+//! The proof needs no update, so it also holds for an *early* pong, which overtakes one. But an attempt of a job can
+//! end while its lease continues. Only the ordinary pong proves that the holdings are as recent as its ping.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -23,10 +26,13 @@ pub(super) struct Certainty {
     pub(super) until: Duration,
     /// As the last pong has reported it.
     pub(super) lease_time: Option<Ticks>,
-    /// The last ping that has renewed the lease.
+    /// The last ping whose ordinary pong has renewed the lease.
     pub(super) renewed: PingId,
     clock: Option<ClockReading>,
+    /// The pings without an ordinary pong.
     unanswered: VecDeque<SentPing>,
+    /// The last ping that has got an early pong.
+    answered_early: PingId,
     last_ping: PingId,
     next_ping_at: Duration,
 }
@@ -58,7 +64,7 @@ impl Certainty {
             self.last_ping = self.last_ping.next();
             self.next_ping_at = now + interval;
             self.unanswered.push_back(SentPing { id: self.last_ping, sent_at: now });
-            outbox.send(&ToGateway::Ping(self.last_ping.0));
+            outbox.overtake(&ToGateway::Ping(self.last_ping.0));
         }
         self.next_ping_at
     }
@@ -70,7 +76,26 @@ impl Certainty {
     }
 
     pub(super) fn unanswered_since(&self) -> Option<Duration> {
-        self.unanswered.front().map(|ping| ping.sent_at)
+        let oldest = self.unanswered.iter().find(|ping| ping.id > self.answered_early)?;
+        Some(oldest.sent_at)
+    }
+
+    /// Handles a pong that has overtaken its update. `moment` is that of an earlier one.
+    pub(super) fn on_early_pong(
+        &mut self,
+        id: PingId,
+        renewed: Option<(Index, Ticks)>,
+        moment: &Moment,
+        tick: Duration,
+    ) {
+        let Some(&ping) = self.unanswered.iter().find(|ping| ping.id == id) else { return };
+        self.answered_early = self.answered_early.max(id);
+
+        if let Some((lease, time)) = renewed
+            && moment.lease == Some(lease)
+        {
+            self.extend(ping.sent_at, time, tick);
+        }
     }
 
     /// Handles a pong. `renewed` has the lease that its ping has renewed, and the time of that lease.
@@ -90,12 +115,17 @@ impl Certainty {
             && moment.lease == Some(lease)
         {
             debug_assert!(id > self.renewed, "unanswered pings are later than answered ones");
-            let certain = Ticks::new(time.get().saturating_mul(7) / 13);
-            self.until = sent_at + duration(certain, tick);
-            self.lease_time = Some(time);
+            self.extend(sent_at, time, tick);
             self.renewed = id;
             self.clock = Some(ClockReading { sent_at, group_time: moment.time });
         }
+    }
+
+    /// The early pong of a later ping may have arrived first.
+    fn extend(&mut self, sent_at: Duration, time: Ticks, tick: Duration) {
+        let certain = Ticks::new(time.get().saturating_mul(7) / 13);
+        self.until = self.until.max(sent_at + duration(certain, tick));
+        self.lease_time = Some(time);
     }
 
     /// Returns the time of the group, for the deadlines of jobs. An update may have been delayed, so it also

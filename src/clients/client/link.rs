@@ -1,33 +1,38 @@
-//! When and where a client connects.
+//! When a client connects, and how long an attempt may take.
 //!
-//! It begins at a random address, and tries the others in turn. Before each further attempt it waits for a
-//! random time, so that the clients of a failed member do not arrive together.
+//! Before each further attempt it waits for a random time, so that the clients of a failed member do not arrive
+//! together. The longest wait depends on its [`Need`].
+//!
+//! Behind a load balancer, any attempt may reach the same frozen server again. So a client whose lease is running out
+//! is in a *hurry* once a server was silent: most attempts get little more time than the successful ones have needed.
 
 use core::time::Duration;
 
+use super::addresses::Addresses;
 use super::io::ClientOutput;
+use super::random::Random;
 use crate::clients::ids::ConnectionId;
 use crate::protocol::Goodbye;
-use crate::types::{Digest, Element};
 
 #[derive(Debug)]
 pub(super) struct Link {
     pub(super) stage: Stage,
     /// When the next attempt begins, or when this one is given up.
     pub(super) deadline: Duration,
-    /// When the stage began, or a part of a long update arrived.
+    /// When the stage began, or its time was restarted.
     pub(super) progress: Duration,
     /// Whether a server of another group was found since the client was last ready.
     pub(super) has_found_other_group: bool,
+    pub(super) addresses: Addresses,
     /// That of the latest attempt.
-    connection: ConnectionId,
-    address: usize,
-    addresses: usize,
-    /// The attempts since the client was last ready.
-    failures: usize,
-    /// Those of them whose first update did not arrive in time.
-    late_updates: u32,
-    random: Digest,
+    pub(super) connection: ConnectionId,
+    outage: Outage,
+    wait: Wait,
+    /// How long it took to open the last connection.
+    last_opening: Duration,
+    /// The longest time from `Hello` to `Welcome` so far.
+    longest_greeting: Duration,
+    random: Random,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,97 +44,180 @@ pub(super) enum Stage {
     Open,
 }
 
+/// The most urgent thing for which a client needs a connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Need {
+    Lease,
+    Calls,
+    Follows,
+    Nothing,
+}
+
+/// What has happened since the client was last ready.
+#[derive(Debug, Default)]
+struct Outage {
+    /// The lost connection, and the failed attempts.
+    failures: usize,
+    /// Those of them in which the server was silent.
+    silences: u32,
+    /// Those of them whose first update did not arrive in time.
+    late_updates: u32,
+    /// The latest time at which the lease may still be open.
+    lease_until: Duration,
+}
+
+/// The pause before the next attempt: a random part of a limit.
+#[derive(Debug, Default)]
+struct Wait {
+    limit: Duration,
+    thousandths: u32,
+}
+
 impl Link {
-    pub(super) fn new(addresses: usize, seed: u64) -> Self {
-        let mut link = Self {
+    pub(super) fn new(addresses: Addresses, seed: u64) -> Self {
+        Self {
             stage: Stage::Waiting,
             deadline: Duration::ZERO,
             progress: Duration::ZERO,
             has_found_other_group: false,
+            addresses,
             connection: ConnectionId::default(),
-            address: 0,
-            addresses: addresses.max(1),
-            failures: 0,
-            late_updates: 0,
-            random: Digest::of(Element::State).number(seed),
-        };
-        link.address = link.draw_below(link.addresses);
-        link
+            outage: Outage::default(),
+            wait: Wait::default(),
+            last_opening: Duration::ZERO,
+            longest_greeting: Duration::ZERO,
+            random: Random::new(seed),
+        }
     }
 
     pub(super) fn is_current(&self, connection: ConnectionId) -> bool {
         connection == self.connection && self.stage != Stage::Waiting
     }
 
-    pub(super) fn connect_if_due(&mut self, now: Duration) -> Option<ClientOutput> {
-        if self.stage != Stage::Waiting || now < self.deadline {
+    /// Ends the stage `Waiting` if its pause has passed. A new call shortens a pause that has begun.
+    pub(super) fn connect_if_due(&mut self, now: Duration, need: Need) -> Option<ClientOutput> {
+        debug_assert_eq!(self.stage, Stage::Waiting, "one attempt runs at a time");
+        let limit = self.wait.limit.min(need.longest_wait());
+        self.deadline = self.progress + limit / 1000 * self.wait.thousandths;
+        if now < self.deadline {
             return None;
         }
 
+        let address = self.addresses.next(&mut self.random);
         self.connection = self.connection.next();
         self.enter(Stage::Connecting, now);
-        Some(ClientOutput::Connect { connection: self.connection.0, address: self.address })
+        Some(ClientOutput::Connect { connection: self.connection.0, address })
     }
 
-    /// Begins a stage of an attempt, or restarts the time for the present one.
+    /// Begins the next stage of an attempt, or restarts the time for an update.
     pub(super) fn enter(&mut self, stage: Stage, now: Duration) {
-        if stage == Stage::Open {
-            self.failures = 0;
-            self.late_updates = 0;
-            self.has_found_other_group = false;
+        let taken = now.saturating_sub(self.progress);
+        if self.stage == Stage::Connecting {
+            self.last_opening = taken;
+        } else if self.stage == Stage::Greeting {
+            self.longest_greeting = self.longest_greeting.max(taken);
         }
 
-        // If all members are overloaded, short attempts would only add to that.
-        let for_overload = 1 + self.rounds().min(3);
-        // On a slow link, one large value may take longer.
-        let for_update = if stage == Stage::Resuming { 1 << self.late_updates.min(3) } else { 1 };
+        if stage == Stage::Open {
+            self.outage = Outage::default();
+            self.has_found_other_group = false;
+            self.addresses.forget_order();
+        }
 
         self.stage = stage;
         self.progress = now;
-        self.deadline = now + PATIENCE * for_overload.max(for_update);
+        self.deadline = now + self.patience(now);
     }
 
-    /// Chooses the address and the time of the next attempt.
-    pub(super) fn on_closed(&mut self, now: Duration, reason: Goodbye, has_lease: bool) {
+    /// Draws the pause before the next attempt. `lease_time` is zero for a client without a lease.
+    pub(super) fn on_closed(&mut self, now: Duration, reason: &Goodbye, lease_time: Duration) {
         debug_assert_ne!(self.stage, Stage::Waiting, "only an attempt or a connection can end");
 
-        // The clients of a failed member spread over all others.
-        let choices = if self.stage == Stage::Open { self.addresses - 1 } else { 1 };
-        let skipped = self.draw_below(choices);
-        self.address = (self.address + 1 + skipped) % self.addresses;
-
-        if self.stage == Stage::Resuming && reason == Goodbye::TimedOut {
-            self.late_updates = self.late_updates.saturating_add(1);
+        let outage = &mut self.outage;
+        if self.stage == Stage::Open {
+            outage.lease_until = now + lease_time;
         }
-        self.has_found_other_group |= reason == Goodbye::WrongGroup;
+        let was_silent = *reason == Goodbye::TimedOut;
+        if was_silent {
+            outage.silences = outage.silences.saturating_add(1);
+        }
+        if was_silent && self.stage == Stage::Resuming {
+            outage.late_updates = outage.late_updates.saturating_add(1);
+        }
+        self.has_found_other_group |= *reason == Goodbye::WrongGroup;
 
-        let longest = if has_lease { LONGEST_WAIT_WITH_LEASE } else { LONGEST_WAIT };
+        // A silent server has already made the client wait.
+        let doublings = if was_silent && self.is_in_hurry(now) { 0 } else { self.rounds().min(7) };
+        self.wait = Wait {
+            limit: FIRST_WAIT * (1 << doublings),
+            thousandths: u32::try_from(1 + self.random.below(1000)).expect("it is small"),
+        };
         self.stage = Stage::Waiting;
-        self.deadline = now + self.draw_wait(longest);
-        self.failures = self.failures.saturating_add(1);
+        self.progress = now;
+        self.outage.failures = self.outage.failures.saturating_add(1);
     }
 
-    /// Returns a random wait, whose limit doubles with each round.
-    fn draw_wait(&mut self, longest: Duration) -> Duration {
-        let limit = (FIRST_WAIT * (1 << self.rounds().min(7))).min(longest);
-        let thousandths = u32::try_from(1 + self.draw_below(1000)).expect("it is small");
-        limit / 1000 * thousandths
+    /// Returns the time for the present stage.
+    fn patience(&self, now: Duration) -> Duration {
+        if !self.is_in_hurry(now) {
+            // If all members are overloaded, short attempts would only add to that.
+            return self.usual_patience().max(PATIENCE * (1 + self.rounds().min(3)));
+        }
+
+        // The client may have moved to a slower network, so one early attempt gets the usual time.
+        if self.outage.silences % HURRIED_ATTEMPTS == PATIENT_ATTEMPT {
+            return self.usual_patience();
+        }
+
+        let short = match self.stage {
+            Stage::Connecting => SHORTEST_OPENING.max(2 * self.last_opening),
+            Stage::Greeting => PATIENCE + self.longest_greeting,
+            Stage::Waiting | Stage::Resuming | Stage::Open => PATIENCE,
+        };
+        short.min(self.usual_patience())
+    }
+
+    fn usual_patience(&self) -> Duration {
+        match self.stage {
+            Stage::Connecting => OPENING_PATIENCE,
+            Stage::Greeting => GREETING_PATIENCE,
+            // Version 1 of the protocol has no pieces, so one large value may take longer on a slow link.
+            Stage::Resuming => PATIENCE * (1 << self.outage.late_updates.min(3)),
+            Stage::Waiting | Stage::Open => PATIENCE,
+        }
+    }
+
+    fn is_in_hurry(&self, now: Duration) -> bool {
+        self.outage.silences > 0 && now < self.outage.lease_until
     }
 
     /// Returns how often all addresses have failed.
     fn rounds(&self) -> u32 {
-        u32::try_from(self.failures / self.addresses).unwrap_or(u32::MAX)
-    }
-
-    fn draw_below(&mut self, bound: usize) -> usize {
-        self.random = self.random.number(1);
-        usize::try_from(self.random.get() % bound.max(1) as u64).expect("it is below the bound")
+        u32::try_from(self.outage.failures / self.addresses.len()).unwrap_or(u32::MAX)
     }
 }
 
-/// How long each stage of an attempt may take at first.
+impl Need {
+    fn longest_wait(self) -> Duration {
+        Duration::from_secs(match self {
+            Self::Lease => 1,
+            Self::Calls => 2,
+            Self::Follows => 5,
+            Self::Nothing => 30,
+        })
+    }
+}
+
+/// How long the next frame of an update may take at first.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// TCP, TLS and WebSocket take three round trips, and transfer the certificates.
+const OPENING_PATIENCE: Duration = Duration::from_secs(3);
+/// The longest token on a slow link, and the longest check.
+const GREETING_PATIENCE: Duration = Duration::from_secs(9);
+
+const SHORTEST_OPENING: Duration = Duration::from_millis(500);
+/// In a hurry, the third of each ten attempts gets the usual time.
+const HURRIED_ATTEMPTS: u32 = 10;
+const PATIENT_ATTEMPT: u32 = 3;
 
 const FIRST_WAIT: Duration = Duration::from_millis(250);
-const LONGEST_WAIT: Duration = Duration::from_secs(30);
-const LONGEST_WAIT_WITH_LEASE: Duration = Duration::from_secs(1);

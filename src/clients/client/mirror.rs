@@ -95,6 +95,10 @@ impl Mirror {
         follows
     }
 
+    pub(super) fn follows_something(&self) -> bool {
+        !self.followed.prefixes.is_empty()
+    }
+
     pub(super) fn owns_something(&self) -> bool {
         !self.holdings.is_empty()
     }
@@ -153,7 +157,13 @@ impl Mirror {
             | ToClient::Reply(..)
             | ToClient::Pong(..)
             | ToClient::End(_)
-            | ToClient::Bye(_) => {}
+            | ToClient::Bye(_)
+            | ToClient::Piece(..)
+            | ToClient::Ack(_)
+            | ToClient::EarlyPong(..)
+            | ToClient::Admitted(..)
+            | ToClient::Addresses(_)
+            | ToClient::Explanation { .. } => {}
         }
     }
 

@@ -1,8 +1,11 @@
 //! The state machine of a client.
 //!
-//! `link.rs` decides when and where to connect, `calls.rs` orders and repeats the calls, `mirror.rs` has the
-//! followed data, and `lease.rs` decides whether the client can use its locks and jobs.
+//! - `link.rs` and `addresses.rs` decide when and where to connect, and `receive.rs` handles the frames.
+//! - `renewal.rs` and `refusals.rs` handle tokens that expire or fail.
+//! - `calls.rs` orders and repeats the calls, and `mirror.rs` has the followed data.
+//! - `lease.rs` decides whether the client can use its locks and jobs.
 
+mod addresses;
 mod calls;
 mod io;
 mod lease;
@@ -10,6 +13,10 @@ mod link;
 mod mirror;
 mod outbox;
 mod pending;
+mod random;
+mod receive;
+mod refusals;
+mod renewal;
 mod request;
 mod view;
 
@@ -17,17 +24,21 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use self::addresses::Addresses;
 use self::calls::Calls;
 pub use self::io::{ClientInput, ClientOutput};
 use self::lease::Certainty;
-use self::link::{Link, Stage};
+use self::link::{Link, Need, Stage};
 use self::mirror::Mirror;
 use self::outbox::Outbox;
-use super::ids::{CallId, ConnectionId, PingId};
+use self::refusals::Refusals;
+use self::renewal::Renewal;
+use super::ids::ConnectionId;
 use super::limits::{PINGS, duration};
-use crate::interface::{Event, Outcome, Request, Unknown};
-use crate::protocol::{Goodbye, Items, Moment, Terms, ToClient, ToGateway, VERSION};
-use crate::types::{RequestId, Ticks};
+use super::pieces::Receiver;
+use crate::interface::{ClientEvent, Event, MAX_TOKEN_BYTES, NotExecuted, Request, Unknown};
+use crate::protocol::{Goodbye, Moment, Terms, ToClient, ToGateway, VERSIONS};
+use crate::types::{Bytes, RequestId, Ticks};
 
 /// Uses a group through the [`Gateway`](super::Gateway) of one member at a time.
 ///
@@ -46,7 +57,15 @@ pub struct Client {
     moment: Moment,
     /// The update that is arriving.
     update: Vec<ToClient>,
+    receiver: Receiver,
+    /// When a long transfer last made progress, in either direction.
+    transferred_at: Duration,
+    /// The last user that a gateway has named.
+    user: Option<Bytes>,
+    renewal: Renewal,
+    refusals: Refusals,
     outbox: Outbox,
+    was_ready: bool,
     /// Whether the program was last informed that it can use its locks.
     is_confirmed: bool,
 }
@@ -56,6 +75,15 @@ impl Client {
     ///
     /// `seed` must be random, so that clients choose different members and moments.
     pub fn new(addresses: usize, seed: u64) -> Self {
+        Self::create(Addresses::new(addresses, Vec::new()), seed)
+    }
+
+    /// Like [`new`](Client::new), for a client that also [learns](ClientOutput::Addresses) the addresses of new servers.
+    pub fn with_addresses(addresses: Vec<String>, seed: u64) -> Self {
+        Self::create(Addresses::new(addresses.len(), addresses), seed)
+    }
+
+    fn create(addresses: Addresses, seed: u64) -> Self {
         Self {
             link: Link::new(addresses, seed),
             calls: Calls::new(),
@@ -64,7 +92,13 @@ impl Client {
             terms: None,
             moment: Moment::default(),
             update: Vec::new(),
+            receiver: Receiver::default(),
+            transferred_at: Duration::ZERO,
+            user: None,
+            renewal: Renewal::default(),
+            refusals: Refusals::default(),
             outbox: Outbox::default(),
+            was_ready: false,
             is_confirmed: false,
         }
     }
@@ -100,11 +134,19 @@ impl Client {
         self.terms.as_ref().map_or(DEFAULT_TICK, |terms| Duration::from_nanos(terms.tick_nanos))
     }
 
-    fn ping_interval(&self) -> Duration {
+    fn default_timeout(&self) -> Ticks {
+        self.terms.as_ref().map_or(DEFAULT_TIMEOUT, |terms| terms.request_timeout)
+    }
+
+    fn lease_time(&self) -> Duration {
         let offered = self.terms.as_ref().map_or(Ticks::FOREVER, |terms| terms.lease_time);
         // Another gateway may have opened the lease, with a shorter time.
         let time = self.certainty.lease_time.map_or(offered, |own| own.min(offered));
-        (duration(time, self.tick()) / PINGS).max(SHORTEST_INTERVAL)
+        duration(time, self.tick())
+    }
+
+    fn ping_interval(&self) -> Duration {
+        (self.lease_time() / PINGS).max(SHORTEST_INTERVAL)
     }
 
     fn accept(&mut self, now: Duration, input: ClientInput) {
@@ -114,28 +156,27 @@ impl Client {
             ClientInput::Closed(id, text) => self.on_closed(now, ConnectionId(id), text),
             ClientInput::Request(id, request) => self.on_request(now, id, request),
             ClientInput::Resumed => self.certainty.reset(),
+            ClientInput::Token(id, token) => self.on_token(ConnectionId(id), token),
         }
     }
 
     /// Does what is due after the inputs of a step. Returns the time of the next step.
     fn advance(&mut self, now: Duration, outputs: &mut Vec<ClientOutput>) -> Duration {
-        // While an update is arriving, each of its frames sets the deadline instead.
-        if self.link.stage == Stage::Open && self.update.is_empty() {
+        if self.waits_for_pongs() {
             self.link.deadline = self.pong_deadline();
         }
         if self.link.deadline <= now && self.link.stage != Stage::Waiting {
             self.disconnect(now, Goodbye::TimedOut);
         }
-        if let Some(connect) = self.link.connect_if_due(now) {
-            self.outbox.outputs.push(connect);
-        }
         self.calls.end_late(now, &mut self.outbox);
+        if self.link.stage == Stage::Waiting {
+            let connect = self.link.connect_if_due(now, self.need());
+            self.outbox.outputs.extend(connect);
+        }
 
         let mut next_step = self.link.deadline;
-        if matches!(self.link.stage, Stage::Resuming | Stage::Open) {
-            let interval = self.ping_interval();
-            let next_ping = self.certainty.ping_if_due(now, interval, &mut self.outbox);
-            next_step = next_step.min(next_ping);
+        if self.may_overtake() {
+            next_step = next_step.min(self.send_overtaking(now));
         }
         if self.link.stage == Stage::Open {
             let terms = self.terms.as_ref().expect("an open connection has terms");
@@ -143,7 +184,7 @@ impl Client {
         }
 
         self.report_locks(now);
-        self.outbox.end_frame();
+        self.outbox.flush(now);
         outputs.append(&mut self.outbox.outputs);
         #[cfg(debug_assertions)]
         self.calls.assert_sums();
@@ -154,17 +195,83 @@ impl Client {
         next_step.min(self.calls.next_timer(now))
     }
 
+    /// Returns whether no ping can arrive before `Resume`.
+    fn may_overtake(&self) -> bool {
+        match self.link.stage {
+            Stage::Waiting | Stage::Connecting | Stage::Greeting => false,
+            Stage::Resuming => !self.outbox.sender.has_waiting(),
+            Stage::Open => true,
+        }
+    }
+
+    /// Acknowledges, pings, and asks for a token. Returns when the next of those is due.
+    fn send_overtaking(&mut self, now: Duration) -> Duration {
+        if let Some(pieces) = self.receiver.take_ack() {
+            self.outbox.overtake(&ToGateway::Ack(pieces));
+        }
+
+        let needs_token = self.renewal.ask_if_due(now);
+        if needs_token {
+            self.outbox.outputs.push(ClientOutput::TokenNeeded(self.link.connection.0));
+        }
+
+        let next_ping = self.certainty.ping_if_due(now, self.ping_interval(), &mut self.outbox);
+        next_ping.min(self.renewal.ask_at.unwrap_or(Duration::MAX))
+    }
+
+    /// Returns whether pongs are the sign of life. Otherwise the link has a time for each stage or frame.
+    fn waits_for_pongs(&self) -> bool {
+        let is_open = self.link.stage == Stage::Open;
+        if self.outbox.sender.uses_pieces {
+            is_open || self.is_receiving()
+        } else {
+            is_open && !self.is_receiving()
+        }
+    }
+
+    /// A transfer excuses only a short delay, since a server without a majority can still send and acknowledge.
     fn pong_deadline(&self) -> Duration {
-        match self.certainty.unanswered_since() {
-            Some(sent_at) => sent_at.max(self.link.progress) + self.ping_interval(),
-            None => Duration::MAX,
+        let Some(sent_at) = self.certainty.unanswered_since() else { return Duration::MAX };
+        let since = sent_at.max(self.link.progress);
+        self.transferred_at.clamp(since, since + LONGEST_QUEUEING) + self.ping_interval()
+    }
+
+    fn need(&self) -> Need {
+        if self.moment.lease.is_some() {
+            Need::Lease
+        } else if self.calls.has_requests() || self.refusals.is_undecided() || !self.was_ready {
+            Need::Calls
+        } else if self.mirror.follows_something() {
+            Need::Follows
+        } else {
+            Need::Nothing
         }
     }
 
     fn on_opened(&mut self, now: Duration, id: ConnectionId, token: String) {
-        if self.link.is_current(id) && self.link.stage == Stage::Connecting {
-            self.link.enter(Stage::Greeting, now);
-            self.outbox.send(&ToGateway::Hello { versions: [VERSION].into(), token });
+        if !self.link.is_current(id) || self.link.stage != Stage::Connecting {
+            return;
+        }
+        if token.len() > MAX_TOKEN_BYTES {
+            self.disconnect(now, Goodbye::TokenTooLong);
+            return;
+        }
+
+        self.link.enter(Stage::Greeting, now);
+        self.outbox.send(&ToGateway::Hello { versions: VERSIONS.into(), token });
+    }
+
+    /// A token that is too long is reported by the next connection. Until then, the old rights hold.
+    fn on_token(&mut self, id: ConnectionId, token: String) {
+        let can_renew =
+            self.link.is_current(id) && self.outbox.sender.uses_pieces && self.may_overtake();
+        if !can_renew || token.len() > MAX_TOKEN_BYTES {
+            return;
+        }
+
+        let is_useful = self.renewal.on_token(&token);
+        if is_useful {
+            self.outbox.overtake(&ToGateway::Renew(token));
         }
     }
 
@@ -184,101 +291,35 @@ impl Client {
     }
 
     fn on_request(&mut self, now: Duration, id: RequestId, request: Request) {
-        let default = self.terms.as_ref().map_or(DEFAULT_TIMEOUT, |terms| terms.request_timeout);
-        let deadline = now + duration(request.timeout().unwrap_or(default), self.tick());
+        let timeout = request.timeout().unwrap_or(self.default_timeout());
+        let deadline = now + duration(timeout, self.tick());
         self.calls.add(id, request, deadline, self.moment.index, &mut self.outbox);
-    }
-
-    fn receive(&mut self, now: Duration, frame: &[u8]) -> Result<(), Goodbye> {
-        let continues_update = !self.update.is_empty();
-
-        let mut items = Items::new(frame);
-        while let Some(message) = items.message().map_err(|_| Goodbye::Malformed)? {
-            match (self.link.stage, message) {
-                (_, ToClient::Bye(reason)) => return Err(reason),
-                (Stage::Greeting, ToClient::Welcome(terms)) => self.resume(now, terms)?,
-                (Stage::Resuming | Stage::Open, ToClient::End(moment)) => {
-                    self.apply(now, moment)?
-                }
-                (Stage::Resuming | Stage::Open, message) => self.update.push(message),
-                (Stage::Waiting | Stage::Connecting | Stage::Greeting, _) => {
-                    return Err(Goodbye::Malformed);
-                }
-            }
-        }
-
-        // A long update may delay a pong. An update that fits into one frame is no excuse.
-        if continues_update || !self.update.is_empty() {
-            self.link.enter(self.link.stage, now);
-        }
-        Ok(())
-    }
-
-    fn resume(&mut self, now: Duration, terms: Terms) -> Result<(), Goodbye> {
-        // The ids of sessions and leases are log indexes. In another group, they belong to somebody else.
-        if self.terms.as_ref().is_some_and(|first| first.group != terms.group) {
-            return Err(Goodbye::WrongGroup);
-        }
-        if terms.version != VERSION {
-            return Err(Goodbye::Incompatible);
-        }
-
-        self.terms = Some(terms);
-        self.link.enter(Stage::Resuming, now);
-        let Moment { index, lease, .. } = self.moment;
-        self.outbox.send(&ToGateway::Resume { index, follows: self.mirror.follows(), lease });
-        Ok(())
-    }
-
-    /// Applies the update that has arrived. Emits its events, and then its replies.
-    fn apply(&mut self, now: Duration, moment: Moment) -> Result<(), Goodbye> {
-        if moment.index < self.moment.index {
-            return Err(Goodbye::Malformed);
-        }
-
-        let is_first = self.link.stage == Stage::Resuming;
-        let has_other_lease = moment.lease != self.moment.lease;
-        if has_other_lease {
-            self.certainty.reset();
-        }
-        // In both cases, the gateway sends all holdings again.
-        if is_first || has_other_lease {
-            self.mirror.forget_holdings();
-        }
-        self.moment = moment;
-
-        let tick = self.tick();
-        let mut replies = Vec::with_capacity(self.update.len().min(MOST_SPARE_MESSAGES));
-        for message in self.update.drain(..) {
-            if let ToClient::Reply(id, outcome) = message {
-                // A later release may send an outcome that this one cannot decode.
-                let outcome = outcome.0.unwrap_or(Outcome::Unknown(Unknown::ResultUnavailable));
-                replies.push((CallId(id), outcome));
-            } else if let ToClient::Pong(id, renewed) = message {
-                self.certainty.on_pong(PingId(id), renewed, &self.moment, tick);
-            } else {
-                self.mirror.apply(message, self.moment.index, &mut self.outbox);
-            }
-        }
-        self.update.shrink_to(MOST_SPARE_MESSAGES);
-        self.mirror.complete(self.moment.lease, &mut self.certainty, &mut self.outbox);
-
-        if is_first {
-            self.link.enter(Stage::Open, now);
-            self.outbox.outputs.push(ClientOutput::Ready);
-        }
-        for (id, outcome) in replies {
-            self.calls.on_reply(now, self.moment.index, id, outcome, &mut self.outbox);
-        }
-        Ok(())
     }
 
     fn disconnect(&mut self, now: Duration, reason: Goodbye) {
         self.update = Vec::new();
+        self.receiver = Receiver::default();
+        self.renewal = Renewal::default();
         self.outbox.close(reason.clone());
-        self.link.on_closed(now, reason, self.moment.lease.is_some());
+        if self.link.stage == Stage::Open {
+            self.outbox.report(ClientEvent::Disconnected(reason.clone()));
+        }
+
+        let lease_time =
+            if self.moment.lease.is_some() { self.lease_time() } else { Duration::ZERO };
+        self.link.on_closed(now, &reason, lease_time);
         self.certainty.forget_pings();
         self.calls.on_disconnected(&mut self.outbox);
+
+        let is_refused = self.refusals.on_closed(now, &reason);
+        if is_refused {
+            self.outbox.report(ClientEvent::Refused(reason));
+            self.calls.end_all(
+                NotExecuted::ClientRefused,
+                Unknown::ClientRefused,
+                &mut self.outbox,
+            );
+        }
     }
 
     /// Emits an event if the program can use its locks again, or must stop using them.
@@ -304,4 +345,5 @@ const DEFAULT_TICK: Duration = Duration::from_millis(50);
 const DEFAULT_TIMEOUT: Ticks = Ticks::new(50);
 
 const SHORTEST_INTERVAL: Duration = Duration::from_millis(1);
-const MOST_SPARE_MESSAGES: usize = 1024;
+/// How long a ping and its pong may wait behind the windows of both directions.
+const LONGEST_QUEUEING: Duration = Duration::from_secs(3);

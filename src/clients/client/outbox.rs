@@ -1,22 +1,38 @@
-//! The outputs of a step, and the frame that is being filled.
+//! The outputs of a step, and the frames that wait for the connection.
 
 use alloc::vec::Vec;
+use core::mem::take;
+use core::time::Duration;
 
 use super::io::ClientOutput;
 use crate::clients::limits::FRAME_BYTES;
-use crate::interface::{Event, Outcome, Reply};
+use crate::clients::pieces::Sender;
+use crate::interface::{ClientEvent, Event, Outcome, Reply};
 use crate::protocol::{Call, Goodbye, ToGateway, Wire};
 use crate::types::{Bytes, RequestId};
 
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     pub(super) outputs: Vec<ClientOutput>,
+    pub(super) sender: Sender,
+    /// The frame that is being filled.
     frame: Vec<u8>,
+    /// The messages that do not wait for the window.
+    overtaking: Vec<u8>,
 }
 
 impl Outbox {
     pub(super) fn send(&mut self, message: &ToGateway) {
         message.put(&mut self.frame);
+    }
+
+    /// Sends a message before the frames that wait. It stays behind a `Resume` of the same step.
+    pub(super) fn overtake(&mut self, message: &ToGateway) {
+        if self.sender.uses_pieces && self.frame.is_empty() {
+            message.put(&mut self.overtaking);
+        } else {
+            self.send(message);
+        }
     }
 
     pub(super) fn call(&mut self, call: &Call) {
@@ -26,16 +42,22 @@ impl Outbox {
         }
     }
 
-    pub(super) fn end_frame(&mut self) {
-        if !self.frame.is_empty() {
-            self.outputs.push(ClientOutput::Send(Bytes::copy_from(&self.frame)));
-            self.frame.clear();
-            self.frame.shrink_to(2 * FRAME_BYTES);
+    /// Emits the frames that can be sent now.
+    pub(super) fn flush(&mut self, now: Duration) {
+        if !self.overtaking.is_empty() {
+            self.outputs.push(ClientOutput::Send(take(&mut self.overtaking).into()));
+        }
+
+        self.end_frame();
+        while let Some(frame) = self.sender.next_frame(now) {
+            self.outputs.push(ClientOutput::Send(frame));
         }
     }
 
     pub(super) fn close(&mut self, reason: Goodbye) {
+        self.sender = Sender::default();
         self.frame.clear();
+        self.overtaking.clear();
         self.outputs.push(ClientOutput::Close(reason));
     }
 
@@ -45,5 +67,17 @@ impl Outbox {
 
     pub(super) fn event(&mut self, event: Event) {
         self.outputs.push(ClientOutput::Event(event));
+    }
+
+    pub(super) fn report(&mut self, event: ClientEvent) {
+        self.outputs.push(ClientOutput::Report(event));
+    }
+
+    fn end_frame(&mut self) {
+        if !self.frame.is_empty() {
+            self.sender.push(Bytes::copy_from(&self.frame));
+            self.frame.clear();
+            self.frame.shrink_to(2 * FRAME_BYTES);
+        }
     }
 }

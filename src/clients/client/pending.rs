@@ -4,6 +4,8 @@ use core::time::Duration;
 
 use super::request::Class;
 use crate::clients::ids::CallId;
+use crate::commands::ProcessCommand;
+use crate::interface::Follow;
 use crate::protocol::{Call, Lenient, Method};
 use crate::types::{List, RequestId, Sequence};
 
@@ -15,6 +17,7 @@ pub(super) struct Pending {
     pub(super) class: Class,
     pub(super) bytes: u64,
     pub(super) deadline: Duration,
+    pub(super) has_default_timeout: bool,
     pub(super) needs_lease: bool,
     /// Whether a copy is under way on this connection.
     pub(super) is_sent: bool,
@@ -32,6 +35,7 @@ impl Pending {
             class: Class::Opening,
             bytes: 0,
             deadline: Duration::MAX,
+            has_default_timeout: false,
             needs_lease: false,
             is_sent: false,
             may_have_run: false,
@@ -44,6 +48,19 @@ impl Pending {
             Some(command) if self.class == Class::Command => Some(command.sequence),
             Some(_) | None => None,
         }
+    }
+
+    /// Returns its deadline, if no default timeout ends before `earliest`.
+    pub(super) fn ends_at(&self, earliest: Duration) -> Duration {
+        if self.has_default_timeout { self.deadline.max(earliest) } else { self.deadline }
+    }
+
+    pub(super) fn ends_lease(&self) -> bool {
+        matches!(self.call.method.0, Some(Method::Process(ProcessCommand::End)))
+    }
+
+    pub(super) fn unfollows(&self, ended: &Follow) -> bool {
+        matches!(&self.call.method.0, Some(Method::Follow { follow, is_wanted: false, .. }) if follow == ended)
     }
 
     pub(super) fn closes_session(&self) -> bool {

@@ -1,17 +1,23 @@
 //! Admits a new connection: lets the program check its token, and gives it the rights that the program returns.
+//!
+//! A further token extends the rights of an open connection if it has the same user and the same rights. Other rights
+//! need a new connection, which checks the follows and the lease again.
 
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use super::access::Access;
 use super::connection::{Admission, Connection, Stage, Turn};
-use super::tokens::Token;
+use super::io::ReadLimit;
+use super::tokens::{CHECK_TIME, Check, Token};
+use super::users::DEBT_TO_RESUME;
 use super::{Gateway, GatewayOutput};
 use crate::clients::ids::ConnectionId;
 use crate::clients::rights::{Rights, Trust};
-use crate::interface::Denial;
-use crate::protocol::Goodbye;
+use crate::interface::{Denial, MAX_TOKEN_BYTES};
+use crate::protocol::{FIRST_VERSION, Goodbye, VERSION};
 
 impl Gateway {
     pub(super) fn on_opened(&mut self, number: u64) {
@@ -32,32 +38,140 @@ impl Gateway {
         }
     }
 
+    pub(super) fn on_hello(
+        &mut self,
+        id: ConnectionId,
+        versions: &[u64],
+        token: String,
+    ) -> Result<(), Goodbye> {
+        if !versions.contains(&FIRST_VERSION) {
+            return Err(Goodbye::Incompatible);
+        }
+
+        let is_extended = versions.contains(&VERSION);
+        let limit = if is_extended { MAX_TOKEN_BYTES } else { FIRST_TOKEN_BYTES };
+        if token.len() > limit {
+            self.notice(
+                id,
+                None,
+                format_args!("a token is refused: it has more than {limit} bytes"),
+            );
+            return Err(if is_extended { Goodbye::TokenTooLong } else { Goodbye::Malformed });
+        }
+
+        let connection = self.connections.get_mut(&id).expect("it has sent the token");
+        connection.stage = Stage::Greeted;
+        connection.link.sender.uses_pieces = is_extended;
+        self.tokens.waiting.push_back(Token { connection: id, text: token });
+        Ok(())
+    }
+
+    /// Handles a further token. If it is dropped, the client tries again, or reconnects when its rights expire.
+    pub(super) fn on_renew(&mut self, id: ConnectionId, token: String) -> Result<(), Goodbye> {
+        if token.len() > MAX_TOKEN_BYTES {
+            return Err(Goodbye::TokenTooLong);
+        }
+        let connection = self.connections.get_mut(&id).expect("it has sent the token");
+        if connection.renews_token {
+            return Ok(());
+        }
+
+        if let Some(rights) = connection.access.limited() {
+            let user = self.users.get(&rights.user);
+            let paid = user.check_debt(self.now, DEBT_TO_RESUME).and_then(|()| user.open(self.now));
+            if let Err(denial) = paid {
+                self.status.denied += 1;
+                self.notice(id, None, format_args!("the renewal of a token is denied: {denial}"));
+                return Ok(());
+            }
+        }
+
+        connection.renews_token = true;
+        self.tokens.waiting.push_back(Token { connection: id, text: token });
+        Ok(())
+    }
+
     /// Passes waiting tokens to the program.
     pub(super) fn check_tokens(&mut self) {
         while self.tokens.in_progress.len() < MAX_CHECKS
             && let Some(Token { connection: id, text }) = self.tokens.waiting.pop_front()
         {
-            let Some(connection) = self.connections.get(&id) else { continue };
+            let Some(connection) = self.connections.get_mut(&id) else { continue };
             let number = connection.number;
 
             if self.tokens.in_progress.contains_key(&number) {
                 // The two results could not be distinguished, so it might get the rights of the former connection.
                 self.close(id, Goodbye::Unavailable);
             } else {
-                self.tokens.in_progress.insert(number, id);
+                connection.stage = connection.stage.max(Stage::Authenticating);
+                let check = Check { connection: id, begun_at: self.now, is_cancelled: false };
+                self.tokens.in_progress.insert(number, check);
                 self.outputs.push(GatewayOutput::Authenticate(number, text));
             }
         }
     }
 
-    pub(super) fn on_authenticated(&mut self, number: u64, rights: Option<Rights>) {
-        // The adapter may return a result that was not asked for.
-        let asked = self.tokens.in_progress.remove(&number);
-        let Some(id) = asked.or_else(|| self.ids.get(&number).copied()) else { return };
+    pub(super) fn cancel_late_checks(&mut self) {
+        let mut late = Vec::new();
+        for (&number, check) in self.tokens.in_progress.iter_mut() {
+            if !check.is_cancelled && check.begun_at + CHECK_TIME < self.now {
+                check.is_cancelled = true;
+                late.push(check.connection);
+                self.outputs.push(GatewayOutput::CancelCheck(number));
+            }
+        }
 
-        match self.admit(id, rights) {
-            Ok(()) => self.wake(id, Turn::AtOnce),
-            Err(reason) => self.close(id, reason),
+        for id in late {
+            self.notice(
+                id,
+                None,
+                format_args!("the check of a token has taken over {CHECK_TIME:?}"),
+            );
+            self.on_check_failed(id, Goodbye::Unavailable);
+        }
+    }
+
+    pub(super) fn on_checked(&mut self, number: u64, result: Result<Rights, Goodbye>) {
+        // The adapter may return a result that was not asked for.
+        let check = self.tokens.in_progress.remove(&number);
+        let asked = check.as_ref().map(|check| check.connection);
+        let Some(id) = asked.or_else(|| self.ids.get(&number).copied()) else { return };
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+
+        let is_first = matches!(connection.stage, Stage::Greeted | Stage::Authenticating);
+        let is_renewal = connection.renews_token && check.is_some();
+        if !is_first && !is_renewal {
+            return;
+        }
+        connection.renews_token = false;
+        match check {
+            Some(check) if check.is_cancelled => return,
+            Some(_) => {}
+            None => self.tokens.waiting.retain(|token| token.connection != id),
+        }
+
+        let accepted = match result {
+            Ok(rights) if is_first => self.admit(id, rights),
+            Ok(rights) => self.renew(id, rights),
+            Err(reason) => {
+                if reason == Goodbye::Unauthorized {
+                    self.status.unauthorized += 1;
+                    self.notice(id, None, format_args!("a token is refused"));
+                } else {
+                    self.notice(id, None, format_args!("the check of a token is unavailable"));
+                }
+                return self.on_check_failed(id, reason);
+            }
+        };
+        if let Err(reason) = accepted {
+            self.close(id, reason);
+        }
+    }
+
+    /// After a failed renewal, the old rights hold until they expire.
+    fn on_check_failed(&mut self, id: ConnectionId, reason: Goodbye) {
+        if self.connections.get(&id).is_some_and(|connection| connection.stage < Stage::Admitted) {
+            self.close(id, reason);
         }
     }
 
@@ -67,25 +181,45 @@ impl Gateway {
         self.tokens.revoke(user, self.now);
     }
 
-    fn admit(&mut self, id: ConnectionId, rights: Option<Rights>) -> Result<(), Goodbye> {
-        let Some(connection) = self.connections.get_mut(&id) else { return Ok(()) };
-        if connection.stage != Stage::Authenticating {
-            return Ok(());
+    fn renew(&mut self, id: ConnectionId, rights: Rights) -> Result<(), Goodbye> {
+        let connection = self.connections.get_mut(&id).expect("its token was checked");
+        let admission = connection.admission.as_mut().expect("an admitted connection renews");
+        if admission.expires_at <= self.now || admission.user != rights.user {
+            return Err(Goodbye::Expired);
         }
 
-        let Some(rights) = rights else {
-            self.status.unauthorized += 1;
-            return Err(Goodbye::Unauthorized);
-        };
+        let expires_at = self.now.saturating_add(rights.validity);
+        match (&mut connection.access, rights.trust) {
+            (Access::Trusted, Trust::Trusted) => {}
+            (Access::Limited(old), Trust::Limited(limits)) => {
+                let new = rights.into_limited(limits);
+                if !new.permits_the_same(old) {
+                    return Err(Goodbye::Expired);
+                }
+                // The functions that check keys and values cannot be compared.
+                *old = Arc::new(new);
+            }
+            _ => return Err(Goodbye::Expired),
+        }
+
+        admission.expires_at = expires_at;
+        connection.link.overtake(&admission.message(self.now, self.tick));
+        self.due.push_back(id);
+        Ok(())
+    }
+
+    fn admit(&mut self, id: ConnectionId, rights: Rights) -> Result<(), Goodbye> {
+        let connection = self.connections.get_mut(&id).expect("its token was checked");
         // The check may have begun before the program has revoked the token.
         if self.tokens.was_revoked_since(&rights.user, connection.heard_at) {
             return Err(Goodbye::Expired);
         }
 
-        let admission = Admission {
+        let limit = ReadLimit::of(&rights);
+        connection.admission = Some(Admission {
             user: rights.user.clone(),
             expires_at: self.now.saturating_add(rights.validity),
-        };
+        });
         connection.access = match rights.trust {
             Trust::Limited(limits) => {
                 let reserved = self.settings.max_clients / TRUSTED_PART;
@@ -97,14 +231,19 @@ impl Gateway {
             }
             Trust::Trusted => Access::Trusted,
         };
-        connection.admission = Some(admission);
         connection.stage = Stage::Admitted;
 
         let was_anonymous = self.anonymous.remove(&(connection.heard_at, id));
         debug_assert!(was_anonymous, "a connection is listed as anonymous until it is admitted");
+
+        self.outputs.push(GatewayOutput::Limit(connection.number, limit));
+        self.wake(id, Turn::AtOnce);
         Ok(())
     }
 }
+
+/// Version 1 of the protocol limits the frame with the token to 4 KiB.
+const FIRST_TOKEN_BYTES: usize = 4084;
 
 const MAX_ANONYMOUS: usize = 4096;
 

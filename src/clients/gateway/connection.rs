@@ -6,13 +6,14 @@ use core::time::Duration;
 use super::access::Access;
 use super::gaps::Gaps;
 use super::inbox::Inbox;
+use super::link::Link;
 use super::queue::Queue;
 use super::room::Room;
 use crate::clients::ids::{CallId, PingId};
-use crate::clients::limits::MAX_FRAME_BYTES;
+use crate::clients::limits::{MAX_FRAME_BYTES, MAX_HELLO_BYTES, ticks};
 use crate::commands::CollectionKind;
 use crate::interface::Follow;
-use crate::protocol::Held;
+use crate::protocol::{Held, ToClient};
 use crate::types::{Bytes, Index, Name, SortedMap};
 
 #[derive(Debug, Default)]
@@ -27,8 +28,10 @@ pub(super) struct Connection {
     pub(super) turn: Turn,
     /// When the update that is being sent was sealed.
     pub(super) sealed_at: Duration,
-    /// `None` until it is admitted.
+    /// `None` until the program has accepted its token.
     pub(super) admission: Option<Admission>,
+    /// Whether a further token waits for its check, or is being checked.
+    pub(super) renews_token: bool,
     pub(super) access: Access,
     pub(super) gaps: Gaps,
     /// The index up to which the client had everything when it connected.
@@ -54,6 +57,7 @@ pub(super) struct Connection {
     /// What its next pop reserves at least. At most the limit of a result. Each sweep halves it.
     pub(super) pop_estimate: u64,
     pub(super) queue: Queue,
+    pub(super) link: Link,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,6 +65,8 @@ pub(super) enum Stage {
     /// It waits for `Hello`.
     #[default]
     Anonymous,
+    /// Its token waits for its turn.
+    Greeted,
     Authenticating,
     /// It gets `Welcome` next.
     Admitted,
@@ -97,7 +103,28 @@ pub(super) struct FollowCall {
     pub(super) is_wanted: bool,
 }
 
+impl Admission {
+    pub(super) fn message(&self, now: Duration, tick: Duration) -> ToClient {
+        let valid_for = ticks(self.expires_at.saturating_sub(now), tick);
+        let expires = self.expires_at < Duration::MAX;
+        ToClient::Admitted(self.user.clone(), expires.then_some(valid_for))
+    }
+}
+
 impl Connection {
+    /// Returns whether a part of its latest update is not sent yet.
+    pub(super) fn is_sending(&self) -> bool {
+        self.queue.is_sending() || self.link.sender.has_waiting()
+    }
+
+    pub(super) fn max_frame_bytes(&self) -> usize {
+        match &self.access {
+            Access::Unauthenticated => MAX_HELLO_BYTES,
+            Access::Limited(rights) => rights.limits.max_frame_bytes(),
+            Access::Trusted => MAX_FRAME_BYTES,
+        }
+    }
+
     pub(super) fn belongs_to(&self, user: &str) -> bool {
         self.admission.as_ref().is_some_and(|admission| *admission.user == *user.as_bytes())
     }

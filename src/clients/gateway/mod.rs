@@ -15,12 +15,16 @@ mod contents;
 mod follows;
 mod gaps;
 mod inbox;
+mod io;
 mod limited;
+mod link;
+mod notices;
 mod pings;
 mod pops;
 mod queue;
 mod reads;
 mod receive;
+mod reports;
 mod requests;
 mod results;
 mod room;
@@ -41,13 +45,15 @@ use core::time::Duration;
 
 use self::connection::Connection;
 use self::inbox::UncheckedFrame;
+pub use self::io::{GatewayInput, GatewayOutput, ReadLimit};
+pub use self::notices::Notice;
+use self::notices::NoticeRate;
 use self::requests::Requests;
 use self::routes::Routes;
 use self::tokens::TokenChecks;
 use self::users::Users;
 use super::ids::ConnectionId;
 use super::limits::{duration, ticks};
-use super::rights::Rights;
 use crate::config::Config;
 use crate::interface::{Event, Input, Output};
 use crate::node::Node;
@@ -95,6 +101,9 @@ pub struct Gateway {
     version: u8,
     outputs: Vec<GatewayOutput>,
     status: GatewayStatus,
+    notices: NoticeRate,
+    /// The addresses that clients learn.
+    advertised: Vec<String>,
     /// For encoding messages and frames.
     buffer: Vec<u8>,
     /// The shapes of the last call, whose memory the next one can mostly share.
@@ -121,36 +130,6 @@ pub struct GatewaySettings {
     pub max_waiting_bytes: u64,
     /// The same for all clients together. The one that is furthest behind is disconnected. Default: 256 MiB.
     pub max_total_waiting_bytes: u64,
-}
-
-/// An input of a [`Gateway`]. The adapter gives each connection a new number.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub enum GatewayInput {
-    /// A client has connected.
-    Opened(u64),
-    /// A frame has arrived.
-    Received(u64, Bytes),
-    /// The last frame was written. Until then, the gateway only sends the reason of a [`Close`](GatewayOutput::Close).
-    Sent(u64),
-    /// The connection has ended.
-    Closed(u64),
-    /// The result of [`Authenticate`](GatewayOutput::Authenticate): the rights, or `None` to refuse the token.
-    Authenticated(u64, Option<Rights>),
-    /// Close the connections of this user. Its clients then present their tokens again.
-    Disconnect(String),
-}
-
-/// An output of a [`Gateway`].
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub enum GatewayOutput {
-    /// Send this frame, and return [`Sent`](GatewayInput::Sent).
-    Send(u64, Bytes),
-    /// Close the connection. Give the frames that are not written yet a moment, since the last one has the reason.
-    Close(u64, Goodbye),
-    /// Check this token. Always return [`Authenticated`](GatewayInput::Authenticated), also if the connection ends.
-    Authenticate(u64, String),
 }
 
 /// The load of a [`Gateway`], and counts since its start.
@@ -221,6 +200,8 @@ impl Gateway {
             version: 0,
             outputs: Vec::new(),
             status: GatewayStatus::default(),
+            notices: NoticeRate::default(),
+            advertised: Vec::new(),
             buffer: Vec::new(),
             shapes: Arc::default(),
         }
@@ -242,9 +223,31 @@ impl Gateway {
                 }
             }
             GatewayInput::Closed(number) => self.on_closed(number),
-            GatewayInput::Authenticated(number, rights) => self.on_authenticated(number, rights),
+            GatewayInput::Authenticated(number, rights) => {
+                self.on_checked(number, rights.ok_or(Goodbye::Unauthorized));
+            }
+            GatewayInput::CheckUnavailable(number) => {
+                self.on_checked(number, Err(Goodbye::Unavailable))
+            }
+            GatewayInput::Advertise(addresses) => self.advertise(addresses),
             GatewayInput::Disconnect(user) => self.disconnect_user(user),
         }
+    }
+
+    /// Counts time that `now` omits, such as a pause of the process. It only brings the expiry of rights closer.
+    ///
+    /// Pass [`Duration::MAX`] if that time is unknown.
+    pub fn on_pause(&mut self, missed: Duration) {
+        for (_, connection) in self.connections.iter_mut() {
+            if let Some(admission) = &mut connection.admission
+                && admission.expires_at < Duration::MAX
+            {
+                admission.expires_at = admission.expires_at.saturating_sub(missed);
+            }
+        }
+
+        let now = self.now;
+        self.close_where(Goodbye::Expired, &|connection| connection.has_expired(now));
     }
 
     /// Adds the requests of clients to the inputs of the next step of the node.
@@ -327,6 +330,7 @@ impl Gateway {
 
         let is_idle = self.connections.is_empty()
             && self.users.is_empty()
+            && self.tokens.in_progress.values().all(|check| check.is_cancelled)
             && self.requests.pending.is_empty();
         let next_sweep = if is_idle { Duration::MAX } else { self.next_sweep };
         if self.batch.connections.is_empty() {
@@ -357,6 +361,9 @@ impl Gateway {
     fn close(&mut self, id: ConnectionId, reason: Goodbye) {
         let Some(connection) = self.connections.get(&id) else { return };
         let number = connection.number;
+        if let Goodbye::Denied(denial) = reason {
+            self.notice(id, None, format_args!("a connection is denied: {denial}"));
+        }
         self.remove(id);
 
         if reason == Goodbye::TooSlow {

@@ -7,12 +7,12 @@ use core::mem::take;
 use super::Gateway;
 use super::connection::{Stage, Turn};
 use super::requests::{Purpose, Reader, Renewal};
-use crate::clients::ids::ConnectionId;
+use crate::clients::ids::{ConnectionId, PingId};
 use crate::commands::{Answer, AnswerData, CLIENT_LEASES, Query};
 use crate::interface::{Input, NotExecuted, Outcome, Request};
 use crate::node::Serving;
 use crate::protocol::{Goodbye, ToClient};
-use crate::types::Lease;
+use crate::types::{Index, Lease, Ticks};
 
 impl Gateway {
     pub(super) fn make_renewals(&mut self, node: &Serving<'_>, add: &mut dyn FnMut(Input)) {
@@ -60,7 +60,7 @@ impl Gateway {
         let id = reader.connection;
         let Some(connection) = self.connections.get_mut(&id) else { return };
         match (outcome, reader.ping) {
-            (Outcome::Done { .. }, Some(ping)) => self.pong(id, &ToClient::Pong(ping.0, None)),
+            (Outcome::Done { .. }, Some(ping)) => self.pong(id, ping, None),
             (Outcome::Done { .. }, None) => {
                 connection.stage = Stage::Resuming;
                 self.wake(id, Turn::AtOnce);
@@ -83,14 +83,22 @@ impl Gateway {
         for Renewal { connection, ping, lease } in take(&mut self.requests.renewed) {
             // This gateway's own time may be longer than that of the lease.
             let time = node.state.time_of(Lease::of_client(lease));
-            self.pong(connection, &ToClient::Pong(ping.0, time.map(|time| (lease, time))));
+            self.pong(connection, ping, time.map(|time| (lease, time)));
         }
     }
 
-    fn pong(&mut self, id: ConnectionId, pong: &ToClient) {
+    fn pong(&mut self, id: ConnectionId, ping: PingId, renewed: Option<(Index, Ticks)>) {
+        let early = self.encode(&ToClient::EarlyPong(ping.0, renewed));
         let Some(connection) = self.connections.get_mut(&id) else { return };
         connection.is_renewing = false;
         self.requests.on_ping(id, connection);
-        self.add_reply(id, pong);
+
+        if connection.link.is_extended() {
+            connection.link.early_pong = Some(early);
+            if connection.link.sender.has_waiting() {
+                self.due.push_back(id);
+            }
+        }
+        self.add_reply(id, &ToClient::Pong(ping.0, renewed));
     }
 }

@@ -1,18 +1,18 @@
 //! Handles the frames of clients, and converts their calls to requests.
 
+use alloc::string::ToString;
 use alloc::sync::Arc;
 
 use super::Gateway;
 use super::access::Access;
 use super::connection::{FollowCall, Stage, Turn};
 use super::inbox::{UncheckedFrame, WaitingCall};
-use super::tokens::Token;
 use crate::clients::ids::{CallId, ConnectionId, PingId};
 use crate::clients::limits::{MAX_HELLO_BYTES, MAX_PENDING_CALLS};
 use crate::commands::{CLIENTS_FROM_VERSION, MAX_STEPS, Operation};
 use crate::interface::{CommandId, ExpectedTypes, NotExecuted, Outcome, Request, RequestKind};
 use crate::node::Serving;
-use crate::protocol::{Call, Goodbye, Items, Method, ToGateway, VERSION};
+use crate::protocol::{Call, Goodbye, Items, Method, ToGateway};
 use crate::types::{Bytes, Identity, Index, Name, Shape, Ticks};
 
 /// What the gateway adds to the commands of a client.
@@ -56,18 +56,72 @@ impl Gateway {
             return Err(Goodbye::Expired);
         }
 
-        let access = connection.access.clone();
-        if access.limited().is_some_and(|rights| frame.len() > rights.limits.max_frame_bytes()) {
+        if frame.len() > connection.max_frame_bytes() {
             return Err(Goodbye::Malformed);
         }
-        self.count_messages(&access, 1 + frame.len() as u64 / MESSAGE_BYTES)?;
+        let access = connection.access.clone();
+        let takes_pieces = connection.stage >= Stage::Welcomed && connection.link.is_extended();
+        self.count_messages(&access, frame.len() as u64 / MESSAGE_BYTES)?;
 
+        // An acknowledgement is free, since the gateway has asked for it.
+        let mut has_ack = false;
         let mut items = Items::new(frame);
-        // A reply may close the connection.
-        while self.connections.contains_key(&id) {
-            let Some(message) = items.message().map_err(|_| Goodbye::Malformed)? else { break };
-            let weight = if matches!(message, ToGateway::Ping(_)) { PING_MESSAGES } else { 1 };
-            self.count_messages(&access, weight)?;
+        while let Some(message) = self.next_message(id, &mut items)? {
+            if takes_pieces && let ToGateway::Ack(pieces) = message {
+                has_ack = true;
+                self.on_ack(id, pieces)?;
+            } else if takes_pieces && let ToGateway::Piece(bytes, is_last) = &message {
+                self.on_piece(id, bytes, *is_last, node)?;
+            } else {
+                self.count_messages(&access, weight(&message))?;
+                self.on_message(id, message, node)?;
+            }
+        }
+        self.count_messages(&access, u64::from(!has_ack))
+    }
+
+    /// Returns the next message of a frame, unless a reply has closed the connection.
+    fn next_message(
+        &self,
+        id: ConnectionId,
+        items: &mut Items<'_>,
+    ) -> Result<Option<ToGateway>, Goodbye> {
+        if !self.connections.contains_key(&id) {
+            return Ok(None);
+        }
+        items.message().map_err(|_| Goodbye::Malformed)
+    }
+
+    fn on_ack(&mut self, id: ConnectionId, pieces: u64) -> Result<(), Goodbye> {
+        let sender = &mut self.connections.get_mut(&id).expect("it has sent this").link.sender;
+        sender.on_ack(self.now, pieces)?;
+        if sender.has_waiting() {
+            self.due.push_back(id);
+        }
+        Ok(())
+    }
+
+    fn on_piece(
+        &mut self,
+        id: ConnectionId,
+        bytes: &[u8],
+        is_last: bool,
+        node: Option<&Serving<'_>>,
+    ) -> Result<(), Goodbye> {
+        let connection = self.connections.get_mut(&id).expect("it has sent the piece");
+        let access = connection.access.clone();
+        let max_bytes = connection.max_frame_bytes();
+        if !connection.link.receiver.owes_ack() {
+            self.due.push_back(id);
+        }
+
+        let complete = connection.link.receiver.on_piece(bytes, is_last, max_bytes)?;
+        self.count_messages(&access, 1)?;
+        let Some(frame) = complete else { return Ok(()) };
+
+        let mut items = Items::new(&frame);
+        while let Some(message) = self.next_message(id, &mut items)? {
+            self.count_messages(&access, weight(&message))?;
             self.on_message(id, message, node)?;
         }
         Ok(())
@@ -88,11 +142,7 @@ impl Gateway {
         let connection = self.connections.get_mut(&id).expect("it has sent the message");
         match (connection.stage, message) {
             (Stage::Anonymous, ToGateway::Hello { versions, token }) => {
-                if !versions.contains(&VERSION) {
-                    return Err(Goodbye::Incompatible);
-                }
-                connection.stage = Stage::Authenticating;
-                self.tokens.waiting.push_back(Token { connection: id, text: token });
+                self.on_hello(id, &versions, token)?;
             }
             (Stage::Welcomed, ToGateway::Resume { index, follows, lease }) => {
                 connection.stage = Stage::Confirming;
@@ -110,6 +160,11 @@ impl Gateway {
             (Stage::Confirming | Stage::Resuming | Stage::Open, ToGateway::Ping(number)) => {
                 connection.ping = Some(PingId(number));
                 self.requests.on_ping(id, connection);
+            }
+            (Stage::Confirming | Stage::Resuming | Stage::Open, ToGateway::Renew(token))
+                if connection.link.is_extended() =>
+            {
+                self.on_renew(id, token)?;
             }
             (Stage::Open, ToGateway::Call(call)) => self.on_call(id, call, node)?,
             _ => return Err(Goodbye::Malformed),
@@ -135,6 +190,9 @@ impl Gateway {
             Access::Trusted => None,
         };
         if let Some(outcome) = early_outcome.or_else(|| refuse_if_long(&call)) {
+            if let Outcome::NotExecuted(NotExecuted::Denied(reason)) = outcome {
+                self.explain(id, CallId(call.id), None, reason, reason.to_string());
+            }
             self.reply(id, CallId(call.id), outcome);
             return Ok(());
         }
@@ -184,6 +242,11 @@ impl Gateway {
         self.requests.enqueue(id, connection, call);
         Ok(())
     }
+}
+
+/// Returns as how many messages this one counts against the rate of a user.
+fn weight(message: &ToGateway) -> u64 {
+    if matches!(message, ToGateway::Ping(_)) { PING_MESSAGES } else { 1 }
 }
 
 /// A handle creates no transaction that would block the group for long, but another client may.

@@ -46,9 +46,20 @@ impl Gateway {
             assert!(
                 (connection.turn == Turn::Never && !connection.queue.is_sending())
                     || connection.writing_since.is_some()
+                    || connection.link.sender.has_waiting()
                     || self.due.contains(id)
                     || self.batch.connections.contains(id),
                 "an update waits without a turn"
+            );
+
+            let link = &connection.link;
+            let can_send =
+                link.sender.has_waiting() && link.sender.unacknowledged_since().is_none();
+            assert!(
+                !(can_send || link.has_overtaking())
+                    || connection.writing_since.is_some()
+                    || self.due.contains(id),
+                "a frame waits without a turn"
             );
         }
 
@@ -122,6 +133,7 @@ impl Gateway {
             assert!(
                 connection.room.unwritten() == 0
                     || connection.queue.bytes() > 0
+                    || connection.is_sending()
                     || connection.writing_since.is_some(),
                 "written results take room"
             );

@@ -28,6 +28,7 @@ impl Gateway {
 
         self.close_where(Goodbye::Expired, &|connection| connection.has_expired(now));
         self.users.sweep(now);
+        self.cancel_late_checks();
         self.tokens.waiting.retain(|token| self.connections.contains_key(&token.connection));
 
         let lease_time = self.settings.lease_time;
@@ -66,18 +67,34 @@ impl Gateway {
 }
 
 fn is_slow(connection: &Connection, now: Duration, lease_time: Duration) -> bool {
-    let Some(writing_since) = connection.writing_since else { return false };
-    let since = match connection.access.tier() {
-        Tier::Trusted => writing_since,
-        // The limit is for the whole update, since contents keep an old version of their collection in memory.
-        Tier::Limited => connection.sealed_at,
-    };
-    since + lease_time < now
+    let link = &connection.link;
+    let window_since = link.sender.unacknowledged_since().filter(|_| link.sender.has_waiting());
+    let Some(stalled_since) = window_since.or(connection.writing_since) else { return false };
+    if stalled_since + lease_time < now {
+        return true;
+    }
+
+    match connection.access.tier() {
+        Tier::Trusted => false,
+        // A limit for the whole update, since contents keep an old version of their collection in memory.
+        Tier::Limited => {
+            let earned = Duration::from_secs(link.update_bytes / SLOWEST_BYTES_PER_SECOND);
+            connection.is_sending() && connection.sealed_at + lease_time + earned < now
+        }
+    }
 }
 
 fn is_silent(connection: &Connection, now: Duration, lease_time: Duration) -> bool {
-    let timeout = if connection.stage < Stage::Welcomed { GREETING_TIME } else { lease_time };
+    let timeout = match connection.stage {
+        Stage::Anonymous | Stage::Greeted => GREETING_TIME,
+        // The check has its own time, and `Welcome` follows at once.
+        Stage::Authenticating | Stage::Admitted => return false,
+        Stage::Welcomed | Stage::Confirming | Stage::Resuming | Stage::Open => lease_time,
+    };
     connection.heard_at + timeout < now
 }
+
+/// A quarter of 64 kbit/s, since an upload or other tabs may share the link.
+const SLOWEST_BYTES_PER_SECOND: u64 = 2_000;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! The tokens of new connections, which the program checks a few at a time.
+//! The tokens of new connections and of renewals, which the program checks a few at a time.
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
@@ -11,7 +11,7 @@ use crate::types::SortedMap;
 pub(super) struct TokenChecks {
     pub(super) waiting: VecDeque<Token>,
     /// By the adapter's numbers. A connection stays listed if it ends.
-    pub(super) in_progress: SortedMap<u64, ConnectionId>,
+    pub(super) in_progress: SortedMap<u64, Check>,
     /// The users that were disconnected while a check may have been in progress.
     revocations: VecDeque<Revocation>,
 }
@@ -23,6 +23,14 @@ pub(super) struct Token {
 }
 
 #[derive(Debug)]
+pub(super) struct Check {
+    pub(super) connection: ConnectionId,
+    pub(super) begun_at: Duration,
+    /// Whether the adapter was asked to end it. Its result then counts as unavailable.
+    pub(super) is_cancelled: bool,
+}
+
+#[derive(Debug)]
 struct Revocation {
     user: String,
     at: Duration,
@@ -30,7 +38,10 @@ struct Revocation {
 
 impl TokenChecks {
     pub(super) fn revoke(&mut self, user: String, now: Duration) {
-        self.revocations.retain(|revocation| now < revocation.at + 2 * GREETING_TIME);
+        // A check that begins after a revocation sees its cause.
+        let running = self.in_progress.values().filter(|check| !check.is_cancelled);
+        let oldest = running.map(|check| check.begun_at).min().unwrap_or(now);
+        self.revocations.retain(|revocation| oldest <= revocation.at);
         self.revocations.push_back(Revocation { user, at: now });
     }
 
@@ -41,5 +52,7 @@ impl TokenChecks {
     }
 }
 
-/// The time for a client to present its token, and for the program to check it.
+/// The time from the opening of a connection until the check of its token begins.
 pub(super) const GREETING_TIME: Duration = Duration::from_secs(5);
+/// A longer check is cancelled, so that it does not keep other checks waiting.
+pub(super) const CHECK_TIME: Duration = Duration::from_secs(5);

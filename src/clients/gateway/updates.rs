@@ -21,7 +21,7 @@ use crate::collections::lock::state as lock;
 use crate::commands::CollectionKind;
 use crate::interface::Denial;
 use crate::node::Serving;
-use crate::protocol::{Goodbye, Held, Moment, Terms, ToClient, VERSION};
+use crate::protocol::{FIRST_VERSION, Goodbye, Held, Moment, Terms, ToClient, VERSION};
 use crate::types::{Identity, Lease, MAX_ENTRY_BYTES, Ticks};
 
 impl Gateway {
@@ -61,14 +61,14 @@ impl Gateway {
     pub(super) fn on_sent(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         connection.writing_since = None;
-        if connection.queue.is_sending() {
+        if connection.is_sending() {
             self.due.push_back(id);
             return;
         }
 
         let pool = self.requests.pool_of(connection);
         connection.room.on_written(pool);
-        let turn = connection.turn;
+        let turn = if connection.link.has_overtaking() { Turn::AtOnce } else { connection.turn };
         self.schedule(id, turn);
     }
 
@@ -117,7 +117,12 @@ impl Gateway {
             return 0;
         }
 
-        let needs_update = !connection.queue.is_sending() && connection.turn != Turn::Never;
+        if connection.has_expired(self.now) {
+            self.close(id, Goodbye::Expired);
+            return 0;
+        }
+
+        let needs_update = !connection.is_sending() && connection.turn != Turn::Never;
         let sealing_work = if needs_update { self.begin_update(id, node) } else { 0 };
 
         // That may have closed the connection.
@@ -126,24 +131,44 @@ impl Gateway {
             connection.turn = Turn::Never;
         }
 
-        self.status.waiting_bytes -= connection.queue.share();
-        let NextFrame { frame, work } = connection.queue.next_frame(&mut self.buffer);
-        self.status.waiting_bytes += connection.queue.share();
+        let mut cutting_work = 0;
+        if !connection.link.sender.has_waiting() {
+            self.status.waiting_bytes -= connection.queue.share();
+            let NextFrame { frame, work } = connection.queue.next_frame(&mut self.buffer);
+            self.status.waiting_bytes += connection.queue.share();
+            cutting_work = work;
+            if let Some(frame) = frame {
+                connection.link.sender.push(frame);
+            }
+        }
 
-        if let Some(frame) = frame {
+        let part = connection.link.sender.next_frame(self.now);
+        if needs_update && part.is_some() && !connection.is_sending() {
+            connection.link.early_pong = None;
+        }
+
+        if let Some(frame) = connection.link.complete_frame(part) {
+            if connection.link.is_extended() {
+                // A piece is a copy, even if it is that of a shared change.
+                cutting_work = cutting_work.max(frame.len());
+            }
             connection.writing_since = Some(self.now);
             self.outputs.push(GatewayOutput::Send(connection.number, frame));
-        } else if connection.queue.is_sending() {
+        } else if connection.queue.is_sending() && !connection.link.sender.has_waiting() {
             self.due.push_back(id);
         }
-        sealing_work + work
+        sealing_work + cutting_work
     }
 
     /// Seals what a connection gets at its stage. Returns the work in bytes.
     fn begin_update(&mut self, id: ConnectionId, node: &Serving<'_>) -> usize {
         let connection = self.connections.get(&id).expect("it has its turn");
         match connection.stage {
-            Stage::Anonymous | Stage::Authenticating | Stage::Welcomed | Stage::Confirming => 0,
+            Stage::Anonymous
+            | Stage::Greeted
+            | Stage::Authenticating
+            | Stage::Welcomed
+            | Stage::Confirming => 0,
             Stage::Admitted => {
                 self.welcome(id, node);
                 0
@@ -177,7 +202,7 @@ impl Gateway {
             call_bytes = rights.limits.call_bytes.into();
         }
         let terms = Terms {
-            version: VERSION,
+            version: if connection.link.is_extended() { VERSION } else { FIRST_VERSION },
             group,
             tick_nanos: u64::try_from(self.tick.as_nanos()).unwrap_or(u64::MAX),
             request_timeout: self.request_timeout,
@@ -187,13 +212,16 @@ impl Gateway {
             max_read_bytes: call_bytes,
         };
 
-        let now = self.now;
-        self.add(id, Turn::Never, |connection| {
-            connection.stage = Stage::Welcomed;
-            connection.heard_at = now;
-            connection.sealed_at = now;
-            connection.queue.seal(&ToClient::Welcome(terms));
-        });
+        let connection = self.connections.get_mut(&id).expect("it has its turn");
+        connection.stage = Stage::Welcomed;
+        connection.heard_at = self.now;
+        connection.sealed_at = self.now;
+        connection.link.overtake(&ToClient::Welcome(terms));
+        if connection.link.is_extended() {
+            let admission = connection.admission.as_ref().expect("it is admitted");
+            connection.link.overtake(&admission.message(self.now, self.tick));
+            connection.link.overtake(&ToClient::Addresses(self.advertised.clone()));
+        }
     }
 
     /// Completes the next update. Returns the work in bytes.
@@ -229,6 +257,7 @@ impl Gateway {
         connection.stage = Stage::Open;
         connection.turn = Turn::Never;
         connection.sealed_at = self.now;
+        connection.link.update_bytes = 0;
 
         self.status.waiting_bytes += connection.queue.share();
         self.connections.insert(id, connection);

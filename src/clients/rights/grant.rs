@@ -69,6 +69,15 @@ impl Grant {
         Self { name, kind: of.kind(), prefix: of.followed_keys(), right, types, at_most: at_most.0 }
     }
 
+    /// Returns whether both are equal, apart from their types.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        self.prefix == other.prefix
+            && self.name == other.name
+            && self.kind == other.kind
+            && self.right == other.right
+            && self.at_most == other.at_most
+    }
+
     /// Returns whether it is about this key of a collection, whatever it permits.
     pub(super) fn covers(&self, name: &Name, kind: CollectionKind, key: &[u8]) -> bool {
         self.name == *name && self.kind == kind && key.starts_with(&self.prefix)

@@ -22,6 +22,15 @@ impl LimitedRights {
         Self { user, limits, grants }
     }
 
+    /// Returns whether both have the same limits, and the same grants in any order.
+    pub(crate) fn permits_the_same(&self, other: &Self) -> bool {
+        self.limits == other.limits && self.has_grants_of(other) && other.has_grants_of(self)
+    }
+
+    fn has_grants_of(&self, other: &Self) -> bool {
+        other.grants.iter().all(|wanted| self.grants.iter().any(|grant| grant.is_like(wanted)))
+    }
+
     /// Returns the kinds of collections with this name whose keys with this prefix the user can read.
     pub(crate) fn readable(
         &self,

@@ -151,7 +151,7 @@ impl Rights {
         self.with(Grant::new(jobs, Right::Work, Types::of_queue::<T, C>(), at_most))
     }
 
-    /// Lets the member close the connection after this time. The client then presents a new token, and continues.
+    /// Lets the rights expire after this time. The client presents a new token before that, and continues.
     pub fn valid_for(self, validity: Duration) -> Self {
         Self { validity, ..self }
     }
