@@ -163,7 +163,7 @@ struct Pair {
 impl Pair {
     fn new(is_limited: bool) -> Self {
         let (config, mut settings) = (config(), GatewaySettings::default());
-        (settings.lease_time, settings.max_waiting_bytes) = (20 * TICK, 2_000);
+        (settings.lease_time, settings.max_waiting_bytes) = (20 * TICK, 20_000);
         let gateway = Gateway::new(settings, &config, TICK);
         let mut node = Node::new(config).expect("the configuration is valid");
         node.keep_history(2_000);
@@ -279,6 +279,10 @@ impl Pair {
                 }
             } else if let ClientOutput::Send(frame) = output {
                 self.frames[Side::Gateway as usize].push_back(frame.to_vec());
+            } else if let ClientOutput::TokenNeeded(connection) = output
+                && self.requests.is_multiple_of(2)
+            {
+                self.step_client(Some(ClientInput::Token(connection, String::new())));
             } else if let ClientOutput::Close(_) = output {
                 self.frames = Default::default();
                 self.gateway.accept(self.now, GatewayInput::Closed(self.connection));
@@ -343,6 +347,8 @@ fn request(kind: u8, detail: u8, view: &Node) -> Request {
         4 => of(LOCK.follow()),
         5 => of(LEASES.follow()),
         6 => of(JOBS.follow()),
+        // It takes several pieces.
+        7 if detail == 3 => of(MAP.set((0, kind), vec![detail; 9_000])),
         7 => of(MAP.set(key, vec![detail; 40])),
         8 => of(MAP.owned().set(key, Vec::new())),
         9 => of(MAP.expires_after(ticks).renew((detail, 7))),

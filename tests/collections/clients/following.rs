@@ -132,14 +132,16 @@ fn a_long_update_is_applied_whole_or_not_at_all() {
     world.held_updates.insert(link);
     world.on_member(0, blobs.set_all((0..5).map(|key| (key, "x".repeat(70_000))))).unwrap();
     world.advance(2);
-    for frame in 1..=6 {
-        assert_eq!(world.view(client).map(&blobs).len(), 0, "before frame {frame}");
+    let mut frames = 0;
+    while world.view(client).map(&blobs).is_empty() {
+        frames += 1;
         world.held_updates.clear();
         assert_eq!(world.deliver(), 1);
         world.held_updates.insert(link);
         world.settle();
     }
     assert_eq!(world.view(client).map(&blobs).len(), 5);
+    assert!(frames > 5, "{frames}");
 }
 
 #[test]

@@ -8,15 +8,19 @@ mod large_pops;
 mod large_reads;
 mod limits;
 mod owners;
+mod reconnecting;
 mod rights;
+mod slow_link;
 mod table_of_rights;
+mod tokens;
+mod transfers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use hamok::clients::{
-    Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput, GatewaySettings,
-    Goodbye, Rights,
+    Client, ClientEvent, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
+    GatewaySettings, Goodbye, Notice, Rights,
 };
 use hamok::{
     Bootstrap, Call, Config, Event, Failure, Incarnation, Input, Node, NodeId, NodeView, Output,
@@ -48,6 +52,10 @@ struct World {
     largest_step: u64,
     /// The tokens of limited clients.
     rights: BTreeMap<&'static str, Rights>,
+    /// Whether the checks of tokens get no result.
+    holds_checks: bool,
+    notices: Vec<Notice>,
+    slow_link: Option<slow_link::SlowLink>,
 }
 
 struct Member {
@@ -69,6 +77,10 @@ struct Process {
     inputs: Vec<ClientInput>,
     events: Vec<Event>,
     goodbyes: Vec<Goodbye>,
+    reports: Vec<ClientEvent>,
+    addresses: Vec<String>,
+    /// Whether it presents its token again on an open connection.
+    renews_token: bool,
 }
 
 struct Pending<R>(RequestId, Ticket<R>);
@@ -113,6 +125,9 @@ impl World {
             inputs,
             events,
             goodbyes,
+            reports: Vec::new(),
+            addresses: Vec::new(),
+            renews_token: false,
         });
         self.settle();
         self.clients.len() - 1
@@ -242,6 +257,10 @@ impl World {
     }
 
     fn deliver(&mut self) -> usize {
+        if self.slow_link.is_some() {
+            return self.deliver_slowly();
+        }
+
         let before = self.to_gateways.len() + self.to_clients.len();
         for (id, input) in std::mem::take(&mut self.to_gateways) {
             match self.held_calls.contains(&id) && !matches!(input, GatewayInput::Sent(_)) {
@@ -286,6 +305,11 @@ impl World {
                     assert!(self.replies.insert(reply.id(), reply).is_none())
                 }
                 (ClientOutput::Event(event), _) => process.events.push(event),
+                (ClientOutput::Report(event), _) => process.reports.push(event),
+                (ClientOutput::Addresses(all), _) => process.addresses = all,
+                (ClientOutput::TokenNeeded(connection), _) if process.renews_token => {
+                    process.inputs.push(ClientInput::Token(connection, process.token.into()));
+                }
                 _ => {}
             }
         }
@@ -334,7 +358,11 @@ impl World {
         } else if let GatewayOutput::Close(id, reason) = output {
             self.to_clients.push_back((id, ClientInput::Closed(number(id), "closed".into())));
             self.goodbyes.push(reason);
-        } else if let GatewayOutput::Authenticate(id, token) = output {
+        } else if let GatewayOutput::Notice(_, notice) = output {
+            self.notices.push(notice);
+        } else if let GatewayOutput::Authenticate(id, token) = output
+            && !self.holds_checks
+        {
             let trusted = (token == "token").then(|| Rights::trusted("program"));
             let rights = self.rights.get(&*token).cloned().or(trusted);
             self.to_gateways.push_back((id, GatewayInput::Authenticated(id, rights)));
