@@ -30,6 +30,10 @@ impl Refusals {
         self.is_reported
     }
 
+    pub(super) fn is_reported(&self) -> bool {
+        self.is_reported
+    }
+
     /// Returns whether the program waits for the result of a series. The client then keeps its pauses short.
     pub(super) fn is_undecided(&self) -> bool {
         self.since.is_some() && !self.is_reported

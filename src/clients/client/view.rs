@@ -55,8 +55,13 @@ impl Client {
     }
 
     fn problem(&self) -> Option<Problem> {
-        let text =
-            "a server belongs to another group than this client; restart the client to use it";
-        self.link.has_found_other_group.then(|| Problem::new(ProblemKind::WrongGroup, text))
+        if self.link.has_found_other_group {
+            let text =
+                "a server belongs to another group than this client; restart the client to use it";
+            return Some(Problem::new(ProblemKind::WrongGroup, text));
+        }
+
+        let text = "the servers refuse this client; check its token";
+        self.refusals.is_reported().then(|| Problem::new(ProblemKind::Waiting, text))
     }
 }

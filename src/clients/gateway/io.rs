@@ -68,10 +68,13 @@ pub struct ReadLimit {
 }
 
 impl ReadLimit {
+    /// The longest request that opens a WebSocket, with its headers.
+    pub const HANDSHAKE_BYTES: u64 = 16 << 10;
+
     /// The limit of a new connection. It includes the handshake of WebSocket.
     pub const ANONYMOUS: Self = Self {
         frame_bytes: MAX_HELLO_BYTES,
-        unanswered_bytes: Some(MAX_HELLO_BYTES as u64 + HANDSHAKE_BYTES),
+        unanswered_bytes: Some(MAX_HELLO_BYTES as u64 + Self::HANDSHAKE_BYTES),
         other_messages: Some(OTHER_MESSAGES),
     };
 
@@ -89,6 +92,5 @@ impl ReadLimit {
     }
 }
 
-const HANDSHAKE_BYTES: u64 = 12 << 10;
 const UNANSWERED_FRAMES: u64 = 16;
 const OTHER_MESSAGES: u32 = 200;
