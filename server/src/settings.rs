@@ -62,6 +62,9 @@ pub struct Settings {
     /// The memory for the [history](hamok::Node::keep_history) of the latest changes. By default, a server that
     /// serves clients keeps 64 MiB, and another one keeps none.
     pub history_bytes: Option<u64>,
+    /// Where clients reach this server, as `host:port`. All members advertise it to their clients, which then
+    /// send their tokens there. It is ignored without [`clients`](Settings::clients). By default, there is none.
+    pub client_address: Option<String>,
     pub(crate) lobby: Option<Lobby>,
     pub(crate) configure: Option<Configure>,
 }
@@ -94,6 +97,7 @@ impl Settings {
             serves_operators: false,
             clients: None,
             history_bytes: None,
+            client_address: None,
             lobby: None,
             configure: None,
         }

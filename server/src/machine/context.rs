@@ -19,6 +19,8 @@ pub(crate) struct Context {
     pub(crate) now: Duration,
     /// The time that the adapter has passed to this step. It includes pauses.
     pub(crate) clock: Duration,
+    /// The time since the last step that `now` omits.
+    pub(crate) pause: Duration,
     /// The earliest deadline that was named in this step.
     alarm: Duration,
     /// The time from the last step until the next one. `None` before the first step.
@@ -39,6 +41,7 @@ impl Context {
         Self {
             now: Duration::ZERO,
             clock: Duration::ZERO,
+            pause: Duration::ZERO,
             alarm: Duration::MAX,
             wait: None,
             outputs: Vec::new(),
@@ -53,7 +56,9 @@ impl Context {
         match self.wait {
             Some(wait) => {
                 let elapsed = clock.saturating_sub(self.clock);
-                self.now += elapsed.min(wait.saturating_add(SLICE));
+                let counted = elapsed.min(wait.saturating_add(SLICE));
+                self.now += counted;
+                self.pause = elapsed - counted;
             }
             // The clock of the adapter may begin at any time.
             None => self.wait = Some(Duration::ZERO),

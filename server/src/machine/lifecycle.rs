@@ -109,6 +109,7 @@ impl<S: Slot> Lifecycle<S> {
         let clock = self.endpoint.network.context.clock;
         if let Some(Running { stepper: Some(stepper), .. }) = &mut self.running {
             stepper.tick(clock, &self.slot);
+            stepper.on_pause(self.endpoint.network.context.pause);
         }
 
         for input in inputs {
@@ -190,7 +191,7 @@ impl<S: Slot> Lifecycle<S> {
             Input::Request(id, request) => self.on_request(id, request),
             Input::Disk(done) => self.on_disk(done.0),
             Input::Remote(id, result) => self.push_to_node(hamok::Input::Remote(id, result)),
-            Input::Slept => self.push_to_node(hamok::Input::Resumed),
+            Input::Slept => self.on_slept(),
             Input::Node(input) => self.push_to_node(input),
             Input::Client(input) => {
                 let context = &mut self.endpoint.network.context;
@@ -222,6 +223,13 @@ impl<S: Slot> Lifecycle<S> {
     fn push_to_node(&mut self, input: hamok::Input) {
         if let Some(stepper) = self.stepper() {
             stepper.push(input);
+        }
+    }
+
+    fn on_slept(&mut self) {
+        self.push_to_node(hamok::Input::Resumed);
+        if let Some(stepper) = self.stepper() {
+            stepper.on_pause(Duration::MAX);
         }
     }
 

@@ -19,6 +19,7 @@ pub struct Certificate {
     pub(super) subject: String,
     pub(super) lifetime: i64,
     pub(super) seconds_left: i64,
+    pub(super) is_for_clients: bool,
 }
 
 /// What a certificate is used for.
@@ -57,6 +58,13 @@ impl Certificate {
             subject,
             lifetime: end.saturating_sub(start),
             seconds_left: end.saturating_sub(now),
+            is_for_clients: false,
         }
+    }
+
+    /// Marks it as a certificate of the port for clients. Its problem then names that port.
+    #[must_use]
+    pub fn for_clients(self) -> Self {
+        Self { is_for_clients: true, ..self }
     }
 }

@@ -8,6 +8,7 @@ use std::mem;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use hamok::clients::GatewayInput;
 use hamok::{
     Bootstrap, Config, Envelope, Event, Input, Node, NodeId, RemoteResult, Role, Status, Ticks,
 };
@@ -130,7 +131,12 @@ impl Running {
                 break;
             }
         }
-        self.stepper().flush(slot, &mut endpoint.network.context);
+
+        let Network { addresses, own, context, .. } = &mut endpoint.network;
+        if let Some(for_clients) = addresses.take_for_clients(own) {
+            self.stepper().accept(GatewayInput::Advertise(for_clients), context);
+        }
+        self.stepper().flush(slot, context);
 
         for id in endpoint.flush() {
             self.stepper().push(Input::PeerEnded(id));
@@ -235,7 +241,7 @@ impl Running {
         } else if let Event::LeaderChanged { leader, .. } = event {
             self.on_leader_changed(slot, network, *leader);
         } else if let Event::MembersChanged { configuration } = event {
-            network.addresses.members_changed(configuration);
+            network.on_members_changed(configuration);
             self.update_seats(slot, network);
         }
     }

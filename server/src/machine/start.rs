@@ -66,8 +66,13 @@ const MAX_TICK: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// Checks the addresses of a server, and sorts its seeds.
 pub(crate) fn check(settings: &mut Settings) -> Result<(), Error> {
-    if settings.address.len() > MAX_ADDRESS_BYTES {
-        return Err(Error::AddressTooLong { bytes: settings.address.len() });
+    if settings.clients.is_none() {
+        settings.client_address = None;
+    }
+    for address in [&settings.address].into_iter().chain(&settings.client_address) {
+        if address.len() > MAX_ADDRESS_BYTES {
+            return Err(Error::AddressTooLong { bytes: address.len() });
+        }
     }
 
     // Invitations contain the address, so it needs the port that the system has chosen.
@@ -84,8 +89,8 @@ pub(crate) fn check(settings: &mut Settings) -> Result<(), Error> {
 
     let is_alone = is_alone(settings);
     if settings.listens_at.is_some() {
-        for seed in &settings.seeds {
-            check_address(seed)?;
+        for address in settings.seeds.iter().chain(&settings.client_address) {
+            check_address(address)?;
         }
         if !is_alone || settings.lobby.is_some() {
             check_address(&settings.address)?;
@@ -376,6 +381,7 @@ impl Folder<'_> {
             group: status.group,
             seeds: seeds.iter().map(|seed| fingerprint(seed)).collect(),
             last_entry: settings.lobby.map(|_| last_entry_of(&status)),
+            client_address: settings.client_address.clone(),
             ..Profile::default()
         };
 

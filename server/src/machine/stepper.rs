@@ -101,6 +101,15 @@ impl Stepper {
         }
     }
 
+    /// Lets rights expire in a time that [`Context::now`] omits. [`Duration::MAX`] if its length is unknown.
+    pub(crate) fn on_pause(&mut self, missed: Duration) {
+        if let Some(gateway) = &mut self.gateway
+            && !missed.is_zero()
+        {
+            gateway.on_pause(missed);
+        }
+    }
+
     /// Makes one step of the node. Fills the empty `outputs` with its outputs, except for the replies to clients.
     pub(crate) fn step(
         &mut self,

@@ -117,7 +117,8 @@ fn name(certificate: &Certificate) -> String {
         CertificateRole::Operators => "certificate of the operators' authority",
     };
     let subject: String = certificate.subject.chars().take(100).collect();
-    format!("the {role} {subject:?}")
+    let port = if certificate.is_for_clients { " on the port for clients" } else { "" };
+    format!("the {role} {subject:?}{port}")
 }
 
 fn span(seconds: u64) -> String {

@@ -61,6 +61,9 @@ pub(crate) struct Profile {
     /// In a reply. Follows after the last entry. Releases up to 0.1.1 send none.
     #[serde(skip)]
     pub(crate) condition: Option<Condition>,
+    /// What it advertises to clients. Follows after the condition. Releases up to 0.1.2 send none.
+    #[serde(skip)]
+    pub(crate) client_address: Option<String>,
 }
 
 /// How far a server follows its group.

@@ -1,11 +1,13 @@
 //! Where the other nodes are.
 
 use std::collections::BTreeMap;
+use std::mem;
 
 use hamok::{Configuration, NodeId};
 
 use crate::address::MAX_ADDRESS_BYTES;
 use crate::machine::identity::card::Card;
+use crate::machine::identity::own::Own;
 
 /// The addresses of nodes, from handshakes and from the group's configuration.
 #[derive(Debug, Default)]
@@ -17,6 +19,10 @@ pub(crate) struct Addresses {
     processes: BTreeMap<NodeId, Option<u64>>,
     /// Whether each node has a disk.
     disks: BTreeMap<NodeId, bool>,
+    /// What each node advertises to clients, from its own handshake.
+    for_clients: BTreeMap<NodeId, Option<String>>,
+    /// Whether the list for clients may have changed since it was last taken.
+    has_news_for_clients: bool,
     /// Whether the members or an address may have changed since they were last published.
     pub(crate) has_changed: bool,
 }
@@ -33,6 +39,7 @@ impl Addresses {
     pub(crate) fn learn(&mut self, card: &Card) {
         self.set(card.id, card.address.clone());
         self.processes.insert(card.id, card.process());
+        self.learn_for_clients(card);
         for (id, address) in &card.members {
             self.add(*id, address.clone());
         }
@@ -44,6 +51,34 @@ impl Addresses {
                 self.disks.entry(*id).or_insert(*has_disk);
             }
         }
+    }
+
+    /// Records what a process advertises to clients, or that it advertises nothing.
+    pub(crate) fn learn_for_clients(&mut self, card: &Card) {
+        let address = card.profile.as_ref().and_then(|profile| profile.client_address.clone());
+        self.for_clients.insert(card.id, address);
+        self.has_news_for_clients = true;
+    }
+
+    /// Returns the sorted addresses of the members for clients, if they may have changed since the last call.
+    pub(crate) fn take_for_clients(&mut self, own: &Own) -> Option<Vec<String>> {
+        if !mem::take(&mut self.has_news_for_clients) {
+            return None;
+        }
+
+        let mut addresses = Vec::new();
+        for id in self.members.keys() {
+            if *id == own.id {
+                addresses.extend(own.profile.client_address.clone());
+            } else if let Some(Some(address)) = self.for_clients.get(id) {
+                addresses.push(address.clone());
+            }
+        }
+
+        // Servers behind a load balancer have the same address.
+        addresses.sort_unstable();
+        addresses.dedup();
+        Some(addresses)
     }
 
     /// Takes the address from a later handshake of the process that was accepted in a seat. Up to release 0.1.2,
@@ -88,6 +123,7 @@ impl Addresses {
             self.known.retain(|id, _| is_kept(id));
             self.processes.retain(|id, _| is_kept(id));
             self.disks.retain(|id, _| is_kept(id));
+            self.for_clients.retain(|id, _| is_kept(id));
         }
         debug_assert!(self.known.contains_key(&id), "the latest address is kept");
     }
@@ -116,6 +152,7 @@ impl Addresses {
         }
 
         self.members = members;
+        self.has_news_for_clients = true;
         self.has_changed = true;
     }
 

@@ -1,8 +1,8 @@
 //! The first frame in each direction. It identifies both nodes and their cluster.
 //!
 //! Each frame ends with the features of the transport, an [`Extension`] and the progress of the server.
-//! Its last entry in a lobby, its condition and a checksum follow. Servers of the first release send none of them, and
-//! ignore them. Releases up to 0.1.2 send no checksum, and ignore it.
+//! Its last entry in a lobby, its condition, its address for clients and a checksum follow. Servers of the first release
+//! send none of them, and ignore them. Releases up to 0.1.2 neither send nor read the last two.
 
 use std::fmt;
 
@@ -221,6 +221,9 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     let fields = (message, FEATURES | HAS_CHECKSUM, &extension, progress, last_entry, condition);
     let start = [MAGIC, &[VERSION]].concat();
     let mut frame = postcard::to_extend(&fields, start).expect("it is plain data");
+    if let Some(address) = profile.and_then(|profile| profile.client_address.as_ref()) {
+        frame = postcard::to_extend(&Some(address), frame).expect("it is plain data");
+    }
 
     frame.extend(fnv1a(&frame).to_be_bytes());
     frame.extend(CHECKSUM_MARK);
@@ -260,9 +263,16 @@ fn decode<T: for<'a> Deserialize<'a>>(frame: &[u8]) -> Result<Decoded<T>, Handsh
     if let Some(profile) = &mut extension.profile {
         let (progress, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
         let (last_entry, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
+        let (condition, rest) = postcard::take_from_bytes(rest).unwrap_or((None, &[]));
         profile.progress = progress;
         profile.last_entry = last_entry;
-        profile.condition = postcard::from_bytes(rest).unwrap_or(None);
+        profile.condition = condition;
+
+        // This address receives tokens. Without a checksum, it could be a damaged part of another field.
+        if verified.is_some() {
+            let address: Option<String> = postcard::from_bytes(rest).unwrap_or(None);
+            profile.client_address = address.filter(|address| address.len() <= MAX_ADDRESS_BYTES);
+        }
     }
     Ok(Decoded { message, features, extension })
 }
@@ -373,6 +383,23 @@ mod tests {
             let sent = Profile { last_entry, condition: condition.clone(), ..Profile::default() };
             let frame = encode(&(), Extension { profile: Some(sent.clone()), is_probe: false });
             assert_eq!(decode::<()>(&frame).expect("it is valid").extension.profile, Some(sent));
+        }
+    }
+
+    #[test]
+    fn an_address_for_clients_follows_the_released_fields_and_has_at_most_255_bytes() {
+        let frame_with = |client_address| {
+            let profile = Some(Profile { client_address, ..Profile::default() });
+            encode(&(), Extension { profile, is_probe: false })
+        };
+        let without = frame_with(None);
+        let released = verify(&without).expect("it is valid").expect("it has a checksum");
+
+        for (bytes, arrives) in [(255, true), (256, false)] {
+            let frame = frame_with(Some("a".repeat(bytes)));
+            assert!(frame.starts_with(released));
+            let profile = decode::<()>(&frame).expect("it is valid").extension.profile;
+            assert_eq!(profile.expect("it was sent").client_address.is_some(), arrives);
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hamok::{Envelope, NodeId};
+use hamok::{Configuration, Envelope, NodeId};
 
 use super::addresses::Addresses;
 use super::routes::Routes;
@@ -89,6 +89,21 @@ impl Network {
             profile.condition.clone_from(&self.own.condition);
         }
         card
+    }
+
+    pub(crate) fn on_members_changed(&mut self, members: &Configuration) {
+        self.addresses.members_changed(members);
+
+        // A new member sends messages only to the leader, but it has surveyed this server before it joined.
+        // Clients need its address at once, since their server may be the next to leave.
+        for peer in members.peers() {
+            if let Some(card) = self.own.visitors(self.context.now).find(|card| card.is_of(peer))
+                && card.is_running()
+                && !card.is_foreign_to(&self.card())
+            {
+                self.addresses.learn_for_clients(card);
+            }
+        }
     }
 
     pub(super) fn address_of(&self, id: NodeId) -> String {
