@@ -1,5 +1,6 @@
 //! The side of the application layer that runs beside the node.
 
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
@@ -9,14 +10,17 @@ use std::{fmt, mem};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use hamok::clients::ClientEvent;
 use hamok::{Event, Failure, Index, Reply, Request, RequestId, Unknown};
 
 use crate::caller::Caller;
 use crate::calls::Calls;
+use crate::client_log::ClientLog;
 use crate::ending::{RELEASE_TIME, on_unused, watch_application};
 use crate::holding::End;
 use crate::host::{Host, Settings};
 use crate::inbox::{Inbox, Submitted};
+use crate::interruption::Interruption;
 use crate::node::AppNode;
 use crate::shared::Shared;
 use crate::watch::locked;
@@ -39,6 +43,7 @@ pub struct Backend {
     stops_at: Option<Duration>,
     /// Until when the first events are kept, unless a call comes earlier.
     start_ends_at: Option<Duration>,
+    client_log: ClientLog,
 }
 
 const START: Duration = Duration::from_millis(100);
@@ -51,9 +56,17 @@ impl Backend {
         if let Some(limit) = shared.settings.stuck_after {
             shared.spawn(watch_application(Arc::clone(&shared), limit));
         }
-        let (calls, node) = (Calls::new(Arc::clone(&shared)), AppNode::new(Arc::clone(&shared)));
-        let (tasks, start_ends_at) = (FuturesUnordered::new(), Some(shared.host.now() + START));
-        (Self { shared, calls, tasks, arrived: Vec::new(), stops_at: None, start_ends_at }, node)
+
+        let backend = Self {
+            shared: Arc::clone(&shared),
+            calls: Calls::new(Arc::clone(&shared)),
+            tasks: FuturesUnordered::new(),
+            arrived: Vec::new(),
+            stops_at: None,
+            start_ends_at: Some(shared.host.now() + START),
+            client_log: ClientLog::default(),
+        };
+        (backend, AppNode::new(shared))
     }
 
     /// Does what is due, and returns the requests for the node. Wakes `waker` when there is more to do.
@@ -102,12 +115,30 @@ impl Backend {
 
     /// Passes an event to the streams, and wakes the one task that has got a lock or a job.
     pub fn on_event(&mut self, event: &Event) {
+        // This comes first, since the calls with which the application reacts to the event must not fail.
+        if let Event::Client(event) = event {
+            self.on_client_event(event);
+        }
+
         locked(&self.shared.subscribers).publish(event);
         if let Event::Changed(change) = event
             && let Some(index) = change.granted()
         {
             self.on_granted(index);
         }
+    }
+
+    fn on_client_event(&mut self, event: &ClientEvent) {
+        self.client_log.on_event(self.shared.host.now(), event);
+        let Some(interruption) = Interruption::of_event(event) else { return };
+
+        // What the application begins after its first failure must not fail, too. So take both lists first.
+        let holdings = self.shared.holdings();
+        let new = mem::take(&mut locked(&self.shared.inbox).calls);
+        for holding in holdings {
+            holding.interrupt(interruption);
+        }
+        self.calls.interrupt(interruption, new);
     }
 
     /// Wakes the task that waits for a lock request or a claim.
@@ -124,6 +155,14 @@ impl Backend {
             shared.keep_alive();
             !shared.process.get().is_stopped
         }
+    }
+
+    /// Returns a function that checks whether a lock or a claim is not released yet. Only for `hamok-tokio`.
+    #[doc(hidden)]
+    pub fn holdings_check(&self) -> impl Fn() -> bool + Send + Sync + RefUnwindSafe + use<> {
+        // The host keeps the function, so a strong reference would form a cycle.
+        let shared = Arc::downgrade(&self.shared);
+        move || shared.upgrade().is_some_and(|shared| !shared.holdings().is_empty())
     }
 
     /// Returns a handle for the calls of the program that runs the node.

@@ -14,12 +14,15 @@ use hamok::{
 };
 
 use crate::inbox::Submitted;
+use crate::interruption::Interruption;
 use crate::retry::{Persistence, delay, is_temporary};
 use crate::shared::Shared;
 
 pub(crate) struct Calls {
     shared: Arc<Shared>,
     now: Duration,
+    /// A copy for the current step, which saves a lock for each call.
+    is_client: bool,
     lanes: [Lane; 4],
     /// The requests for the next step of the node.
     pub(crate) outgoing: Vec<(RequestId, Request)>,
@@ -64,6 +67,7 @@ struct Pending {
     acquisition: Option<u64>,
 }
 
+const GROUP_LANE: usize = 0;
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// What a waiting call counts besides its keys and values.
 const CALL_BYTES: u64 = 128;
@@ -80,7 +84,7 @@ impl Pending {
 
     fn lane(&self) -> usize {
         match self.demand.waits_for {
-            Some(WaitsFor::Group) => 0,
+            Some(WaitsFor::Group) => GROUP_LANE,
             Some(WaitsFor::ExternalStore) => 1,
             Some(WaitsFor::Subscribers) => 2,
             None => 3,
@@ -108,6 +112,7 @@ impl Calls {
         let limits = [requests, requests, events, (u64::MAX, u64::MAX)];
         Self {
             now: Duration::ZERO,
+            is_client: false,
             lanes: limits.map(|(max_calls, max_bytes)| Lane {
                 max_calls,
                 max_bytes,
@@ -126,6 +131,7 @@ impl Calls {
     /// Adds new calls, and sends all whose time or turn has come.
     pub(crate) fn advance(&mut self, now: Duration, new: impl Iterator<Item = Submitted>) {
         self.now = now;
+        self.is_client = self.shared.process.get().is_client;
         new.for_each(|call| self.add(call));
         while let Some(due) = self.paused.first_entry().filter(|it| it.key().0 <= now) {
             let pending = due.remove();
@@ -139,6 +145,10 @@ impl Calls {
             self.review();
         }
         let must_check = self.next_check.take_if(|at| *at <= now).is_some();
+        if must_check && self.is_connected_client() {
+            // The group answers its pings, so the earlier calls only wait for a slow link or for their rate.
+            self.lanes[GROUP_LANE].progress = now;
+        }
         for lane in 0..self.lanes.len() {
             if must_check {
                 self.end_late(lane);
@@ -246,6 +256,7 @@ impl Calls {
         let request = if is_command { pending.request.take() } else { pending.request.clone() };
         let request = request.expect("a command is not repeated");
         let id = self.request(match self.time_left(&pending) {
+            Some(left) if self.keeps_default_timeout(&pending, left) => request.while_busy(),
             Some(left) => request.with_timeout(left).while_busy(),
             None => request.until_known(),
         });
@@ -255,6 +266,18 @@ impl Calls {
             self.next_review = Some(self.next_review.map_or(at, |next| next.min(at)));
         }
         self.sent.insert(id, pending);
+    }
+
+    /// Returns whether a request gets no timeout. A client extends only the default one during a slow transfer.
+    fn keeps_default_timeout(&self, pending: &Pending, left: Ticks) -> bool {
+        let has_waited = left < self.shared.settings.config.request_timeout;
+        self.is_client
+            && pending.demand.timeout.is_none()
+            && (!has_waited || self.is_connected_client())
+    }
+
+    fn is_connected_client(&self) -> bool {
+        self.is_client && self.shared.host.status().ready
     }
 
     /// Cancels the commands that have waited for a timeout, if their caller is gone or the node cannot
@@ -345,12 +368,16 @@ impl Calls {
             return self.pause(pending);
         }
         let reason = if is_removed && is_late { NotExecuted::Removed } else { reason };
-        let failure = if pending.may_have_run {
-            Failure::Unknown(Unknown::TimedOut)
-        } else {
-            Failure::NotExecuted(reason)
-        };
-        self.finish(*pending, Err(failure));
+        self.fail(*pending, Failure::NotExecuted(reason));
+    }
+
+    /// Ends a call whose last attempt has not run.
+    fn fail(&mut self, pending: Pending, mut failure: Failure) {
+        if pending.may_have_run {
+            let timed_out = Failure::Unknown(Unknown::TimedOut);
+            failure = Interruption::of_failure(&failure).map_or(timed_out, Interruption::unknown);
+        }
+        self.finish(pending, Err(failure));
     }
 
     fn pause(&mut self, mut pending: Box<Pending>) {
@@ -373,6 +400,23 @@ impl Calls {
         }
         // The caller may have stopped waiting.
         drop(pending.caller.send(result));
+    }
+
+    /// Ends the calls that the client has not got. It replies to the others itself.
+    pub(crate) fn interrupt(&mut self, interruption: Interruption, new: Vec<Submitted>) {
+        for pending in mem::take(&mut self.paused).into_values() {
+            self.fail(*pending, interruption.not_executed());
+        }
+
+        for lane in &mut self.lanes {
+            lane.waiting_bytes = 0;
+            for pending in lane.waiting.drain(..) {
+                drop(pending.caller.send(Err(interruption.not_executed())));
+            }
+        }
+        for call in new {
+            drop(call.caller.send(Err(interruption.not_executed())));
+        }
     }
 
     /// Ends all calls. A caller without a result reports an unknown outcome.

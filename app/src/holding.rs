@@ -10,6 +10,7 @@ use hamok::{
     Call, Collection, Failure, Index, JobClaim, JobReceipt, Jobs, Lock, LockRequest, Node,
 };
 
+use crate::interruption::Interruption;
 use crate::watch::Watch;
 
 #[derive(Debug)]
@@ -78,6 +79,20 @@ impl Holding {
         self.state.update(|state| {
             if !state.is_taken {
                 state.end_with(End::Release);
+            }
+        });
+    }
+
+    /// Fails the worker, or the task that waits for the lock or its release. The keeper removes the request later.
+    ///
+    /// A guard or a job that is in use remains valid for as long as the lease is confirmed.
+    pub(crate) fn interrupt(&self, interruption: Interruption) {
+        self.state.update(|state| {
+            if !state.is_taken {
+                state.failure = Some(interruption.not_executed());
+                state.end_with(End::Release);
+            } else if self.is_claim() || state.end.is_some() {
+                state.failure = Some(interruption.unknown());
             }
         });
     }

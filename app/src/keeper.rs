@@ -12,6 +12,7 @@ use hamok::{
 };
 
 use crate::holding::{End, Holding, Subject};
+use crate::interruption::is_interruption;
 use crate::retry::Persistence::Always;
 use crate::shared::Shared;
 use crate::watch::{Watch, unless, yield_now};
@@ -119,7 +120,11 @@ impl Keeper {
             let applied = self.shared.applied();
             let search = self.shared.acquisitions.get().begin_search(applied);
             let result = self.call(call.clone()).await.map(index);
-            if let Err(Failure::Unknown(_)) = result {
+            if let Err(failure @ Failure::Unknown(_)) = &result {
+                if is_interruption(failure) {
+                    // A copy may still be on its way. It cannot run after a later command of its session.
+                    self.call_when_admitted(self.holding.subject.release(Index::ZERO)).await;
+                }
                 self.remove_lost(search).await;
             }
             self.shared.acquisitions.get().end_search(search);
@@ -130,6 +135,7 @@ impl Keeper {
                 Err(Failure::Refused(Refusal::ProcessEnded)) => {
                     self.shared.sleep(CONFIRMATION_INTERVAL).await
                 }
+                Err(failure) if is_interruption(&failure) => return None,
                 Err(failure) => self.fail(failure),
             }
         }
@@ -138,7 +144,7 @@ impl Keeper {
 
     async fn remove_lost(&self, search: u64) {
         // If this fails, the node has stopped, and the group removes all of its requests.
-        drop(self.call(sync()).await);
+        self.call_when_admitted(sync()).await;
         let own = self.shared.inspect(|node| self.holding.subject.own(node));
         let have_ended = self.shared.acquisitions.get().pending_calls_ended();
         self.shared.acquisitions.wait_for(have_ended).await;
@@ -173,10 +179,11 @@ impl Keeper {
     async fn supervise(&self, jobs: &Jobs<()>, claim: JobClaim) {
         let Self { holding, shared } = self;
         let Some((receipt, time_left)) = self.served(jobs, claim).await else { return };
-        let attempt = shared.settings.attempt;
+        let attempt = shared.attempt_time();
+        let interval = shared.settings.attempt / 4;
         // The clocks of the group may be faster than this one.
         let mut valid_until = shared.host.now() + time_left / 2;
-        let mut pause = time_left / 4;
+        let mut pause = interval.min(time_left / 4);
         loop {
             holding.state.update(|state| state.attempt = Some((receipt, valid_until)));
             shared.sleep(pause).await;
@@ -191,7 +198,7 @@ impl Keeper {
                 }
             }
             valid_until = sent + attempt / 2;
-            pause = (sent + attempt / 4).saturating_sub(shared.host.now());
+            pause = (sent + interval).saturating_sub(shared.host.now());
         }
     }
 
@@ -240,6 +247,9 @@ impl Keeper {
         while self.shared.inspect(|node| self.holding.subject.contains(node, index)) {
             match (self.call(self.last_call(index, &end)).await, &mut end) {
                 (Ok(_) | Err(Failure::Refused(Refusal::ProcessEnded)), _) => return,
+                (Err(failure), _) if is_interruption(&failure) => {
+                    self.shared.sleep(CHECK_INTERVAL).await
+                }
                 (Err(Failure::Unknown(_)), _) => {}
                 (
                     Err(Failure::NotExecuted(NotExecuted::TooLarge { .. })),
@@ -276,8 +286,18 @@ impl Keeper {
                 Err(Failure::NotExecuted(NotExecuted::Denied(Denial::TooFast))) => {}
                 result => return result,
             }
+
             self.shared.sleep(RATE_PAUSE).await;
+            if let Some(failure) = self.holding.state.get().failure.clone().filter(is_interruption)
+            {
+                return Err(failure);
+            }
         }
+    }
+
+    /// Repeats a call without a result for as long as the servers refuse the client.
+    async fn call_when_admitted<R>(&self, call: Call<R>) {
+        while self.call(call.clone()).await.is_err_and(|failure| is_interruption(&failure)) {}
     }
 
     /// Repeats a call until its outcome is known. The application does not wait for a removed node.

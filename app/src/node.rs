@@ -123,6 +123,9 @@ impl AppNode {
     /// the group no longer has the result or the session. A call that the group has refused, for example
     /// because its [state is full](hamok::Refusal::StateFull), is not repeated. Nor is one that finds
     /// [too many bytes](crate::Settings::waiting_bytes) of other calls waiting.
+    ///
+    /// On a client, it also fails with `ClientRefused` or `UserChanged`, as `Unknown` if a copy may have run. So do
+    /// [`ready`](AppNode::ready), locks and workers. See [`ClientEvent`](hamok::clients::ClientEvent).
     pub async fn retry<R>(&self, call: Call<R>) -> Result<R, Failure> {
         self.measured(call, Persistence::Retry).await
     }

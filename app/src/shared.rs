@@ -62,6 +62,10 @@ pub(crate) struct Process {
 #[derive(Debug)]
 pub(crate) struct InUse(pub(crate) Arc<Shared>);
 
+/// A job and its extensions may wait for minutes behind a transfer on a slow link. The jobs of a silent client do
+/// not wait for this time, since they return when its lease ends.
+const CLIENT_ATTEMPT: Duration = Duration::from_secs(20 * 60);
+
 impl Drop for InUse {
     fn drop(&mut self) {
         self.0.is_unused.store(true, Ordering::Release);
@@ -195,6 +199,11 @@ impl Shared {
     /// Whether the node was removed from the group. Its calls then fail, and its data no longer changes.
     pub(crate) fn is_removed(&self) -> bool {
         self.inspect(|node| node.status().membership == Membership::Removed)
+    }
+
+    /// Returns the time for which a worker claims a job, and to which it extends the attempt.
+    pub(crate) fn attempt_time(&self) -> Duration {
+        if self.process.get().is_client { CLIENT_ATTEMPT } else { self.settings.attempt }
     }
 
     pub(crate) fn holdings(&self) -> Vec<Arc<Holding>> {

@@ -77,7 +77,7 @@ where
 async fn next_job(shared: &Arc<Shared>, name: &str) -> Result<(Held, JobReceipt), Failure> {
     let jobs = Jobs::named(name.to_owned()).expect("the name has the right length");
     loop {
-        let claim = jobs.claim(1, shared.settings.ticks(shared.settings.attempt));
+        let claim = jobs.claim(1, shared.settings.ticks(shared.attempt_time()));
         let subject = Subject::Jobs(jobs.clone());
         let held = Held::request(shared, subject, claim, |claim| Some(claim.index())).await?;
         loop {
