@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::{FutureExt, Stream};
+use hamok::clients::Goodbye;
 use hamok::{
     Change, Codec, Collection, Emission, Emitted, Emitter, EmitterEvent, Event, Index, Jobs,
     JobsEvent, LeaseEvent, Leases, Lock, LockEvent, Map, MapEvent, MapPrefix, Queue, QueueEvent,
@@ -25,7 +26,7 @@ use crate::watch::locked;
 ///
 /// Up to 4,096 changes with 64 MiB wait for a reader. If there are more, they are discarded, and the next item
 /// is [`Missed::Lagged`]. The reader then continues from the state with
-/// [`catch_up`](Changes::catch_up).
+/// [`catch_up`](Changes::catch_up). On a client, only the bytes are limited once the stream has been read.
 ///
 /// Waiting changes keep their values in memory. So drop a stream that you no longer read.
 ///
@@ -87,6 +88,14 @@ pub enum Missed {
     /// This is a [client](hamok::manual::clients), and it does not [follow](Collection::follow) the collection.
     /// The stream gets changes once it does.
     NotFollowed,
+    /// This client was disconnected, and may have missed published events. Only [`EmittedEvents`] reports this.
+    Reconnected,
+    /// This client no longer follows the collection, or some keys of the stream. A part of the program has called
+    /// [`unfollow`](Collection::unfollow), or the server has ended the follow. The stream continues after a new follow.
+    FollowEnded,
+    /// The servers [refuse](hamok::clients::ClientEvent::Refused) this client. The stream continues if they accept it
+    /// again.
+    Refused(Goodbye),
 }
 
 /// A collection whose changes can be observed.
@@ -114,8 +123,11 @@ impl<C> Changes<C> {
     where
         C: Observe,
     {
-        let feed =
-            locked(&shared.subscribers).changes(collection.name(), collection.stream_filter());
+        let feed = locked(&shared.subscribers).changes(
+            collection.name(),
+            collection.followed_keys(),
+            collection.stream_filter(),
+        );
         let (index, follows) =
             shared.inspect(|node| (node.status().applied, node.follows(&collection)));
         let (earlier, obstacle) = (VecDeque::new(), (!follows).then_some(Missed::NotFollowed));
@@ -389,6 +401,9 @@ impl From<Gap> for Missed {
         match gap {
             Gap::Lagged { items } => Self::Lagged { items },
             Gap::Restored => Self::Restored,
+            Gap::Reconnected => Self::Reconnected,
+            Gap::FollowEnded => Self::FollowEnded,
+            Gap::Refused(reason) => Self::Refused(reason),
         }
     }
 }
@@ -400,6 +415,11 @@ impl fmt::Display for Missed {
             Self::Restored => f.write_str("the collection was restored from a snapshot"),
             Self::Forgotten => f.write_str("the history does not reach back to the index"),
             Self::NotFollowed => ValueError::NotFollowed.fmt(f),
+            Self::Reconnected => {
+                f.write_str("the client was disconnected, and may have missed events")
+            }
+            Self::FollowEnded => f.write_str("the follow has ended; call `follow` again"),
+            Self::Refused(reason) => write!(f, "the servers refuse this client: {reason}"),
             Self::Undecodable(error) => write!(f, "an item could not be decoded: {error}"),
         }
     }

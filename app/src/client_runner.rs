@@ -1,6 +1,7 @@
 //! Runs a client in real time, together with the application layer.
 
 use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 use std::task::Waker;
 use std::time::Duration;
@@ -37,11 +38,12 @@ impl ClientRunner {
     /// Returns the runner of a client. Calls wake `waker`. `stuck_after` is that of the [`Settings`].
     #[must_use]
     pub fn new(
-        client: Client,
+        mut client: Client,
         stuck_after: Option<Duration>,
         platform: Arc<dyn Platform>,
         waker: Waker,
     ) -> Self {
+        client.guard_codecs(|run| drop(catch_unwind(AssertUnwindSafe(run))));
         let host = Arc::new(ClientHost { client: Mutex::new(client), platform });
         Self { host, backend: None, node: None, waker, stuck_after, outputs: Vec::new() }
     }
@@ -71,6 +73,8 @@ impl ClientRunner {
                 backend.on_event(event);
             } else if let ClientOutput::Report(event) = output {
                 backend.on_event(&Event::Client(event));
+            } else if let ClientOutput::Coverage(coverage) = &output {
+                locked(&backend.shared.subscribers).on_coverage(coverage);
             } else if let ClientOutput::Granted(index) = output {
                 backend.on_granted(index);
             } else {
@@ -102,6 +106,7 @@ impl ClientRunner {
         let settings = Settings { stuck_after: self.stuck_after, ..Settings::new(config, tick) };
         let (backend, node) = Backend::new(self.host.clone(), settings);
         backend.shared.process.get().is_client = true;
+        locked(&backend.shared.subscribers).is_client = true;
         (self.backend, self.node) = (Some(backend), Some(node));
         Duration::ZERO
     }

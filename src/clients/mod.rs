@@ -14,7 +14,7 @@ mod limits;
 mod pieces;
 mod rights;
 
-pub use self::client::{Client, ClientInput, ClientOutput};
+pub use self::client::{Client, ClientInput, ClientOutput, Coverage};
 pub use self::gateway::{
     Gateway, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus, Notice, ReadLimit,
 };

@@ -15,7 +15,7 @@ use super::codec_errors::Unreadable;
 pub(super) use super::codec_errors::{EncodeError, ValueError};
 use super::default_codec;
 use super::trace::trace;
-use crate::types::{HandleTypes, Shape};
+use crate::types::{HandleTypes, Shape, ValueForms};
 
 /// Encodes and decodes values of type `T`.
 ///
@@ -23,6 +23,10 @@ use crate::types::{HandleTypes, Shape};
 /// encoding, on every platform and in every version of the application that is a member of the
 /// group.
 pub trait Codec<T> {
+    /// Whether each value has one encoding. A client then does not read a value before it compares it.
+    #[doc(hidden)]
+    const HAS_ONE_FORM: bool = false;
+
     /// Encodes `value`.
     ///
     /// # Errors
@@ -167,6 +171,8 @@ pub enum Postcard {}
 pub enum Cbor {}
 
 impl<T: Serialize + DeserializeOwned> Codec<T> for Postcard {
+    const HAS_ONE_FORM: bool = true;
+
     fn encode(value: &T) -> Result<Vec<u8>, EncodeError> {
         let mut buffer = Vec::new();
         Self::encode_to(value, &mut buffer)?;
@@ -295,7 +301,11 @@ pub(crate) fn types_of_map<K, V, C: Codec<K> + Codec<V>>() -> HandleTypes {
 
 /// Returns the type of a value that is compared with a stored one. It has no shape.
 pub(super) fn types_of_value<V, C: Codec<V>>() -> HandleTypes {
-    HandleTypes { shape: || None, reencode: |stored| C::encode(&C::decode(stored).ok()?).ok() }
+    let values = &ValueForms {
+        reencode: |stored| C::encode(&C::decode(stored).ok()?).ok(),
+        has_one_form: C::HAS_ONE_FORM,
+    };
+    HandleTypes { shape: || None, values }
 }
 
 /// Returns the types of a queue.

@@ -93,6 +93,8 @@ pub enum ValueError {
     /// This is a [client](crate::manual::clients#following), and it does not
     /// [follow](crate::Collection::follow) the whole collection.
     NotFollowed,
+    /// This is a client without the [details](crate::manual::clients#details) of the collection.
+    NotForClients,
 }
 
 impl fmt::Display for EncodeError {
@@ -153,6 +155,9 @@ impl fmt::Display for ValueError {
             Self::Malformed => f.write_str("the bytes are not the encoding of a value"),
             Self::NotFollowed => {
                 f.write_str("this client does not follow the data; call `follow` first")
+            }
+            Self::NotForClients => {
+                f.write_str("only a member has this data, or a trusted client that follows the whole collection")
             }
             Self::LeftOver { bytes } => write!(f, "{bytes} bytes remain after the value"),
             Self::OtherShape { stored, expected } => {

@@ -25,7 +25,7 @@ pub enum ViewError {
     /// This is a [client](crate::manual::clients#following), and it does not
     /// [follow](crate::Collection::follow) the collection or the key.
     NotFollowed,
-    /// This is a client. Only members have the deadlines and the owners of entries.
+    /// This is a client without the [details](crate::manual::clients#details) of the collection.
     NotForClients,
 }
 
@@ -48,9 +48,7 @@ impl fmt::Display for ViewError {
             Self::Value(error) => error.fmt(f),
             Self::Instance(error) => error.fmt(f),
             Self::NotFollowed => ValueError::NotFollowed.fmt(f),
-            Self::NotForClients => {
-                f.write_str("a client has no deadlines and owners; use a member")
-            }
+            Self::NotForClients => ValueError::NotForClients.fmt(f),
             Self::NoIndex => Refusal::NoIndex.fmt(f),
             Self::WrongKind { actual } => write!(f, "the collection is of another kind: {actual}"),
         }

@@ -11,6 +11,7 @@ use crate::types::Bytes;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Visible<'a> {
     pub(crate) followed: Option<&'a [Bytes]>,
+    pub(crate) lacks_details: bool,
     /// With the number that it has given to the view.
     pub(crate) observer: Option<(&'static ReadObserver, usize)>,
 }
@@ -37,9 +38,8 @@ impl Visible<'_> {
         if self.covers(keys) { Ok(()) } else { Err(ViewError::NotFollowed) }
     }
 
-    /// Fails on a client, which receives neither deadlines nor owners.
-    pub(super) fn check_member(self) -> Result<(), ViewError> {
-        self.followed.map_or(Ok(()), |_| Err(ViewError::NotForClients))
+    pub(super) fn check_details(self) -> Result<(), ViewError> {
+        if self.lacks_details { Err(ViewError::NotForClients) } else { Ok(()) }
     }
 
     /// Returns the items if the whole collection is followed, and otherwise one error.
@@ -47,10 +47,27 @@ impl Visible<'_> {
     where
         I: Iterator<Item = Result<T, ValueError>>,
     {
-        let error = self.check(&[]).is_err().then_some(Err(ValueError::NotFollowed));
-        let items = error.is_none().then_some(items);
-        error.into_iter().chain(items.into_iter().flatten())
+        unless(self.check(&[]).is_err().then_some(ValueError::NotFollowed), items)
     }
+
+    /// Like [`all`](Self::all), for items that are details.
+    pub(super) fn all_details<T, I>(self, items: I) -> Checked<T, I>
+    where
+        I: Iterator<Item = Result<T, ValueError>>,
+    {
+        if self.lacks_details && self.covers(&[]) {
+            return unless(Some(ValueError::NotForClients), items);
+        }
+        self.all(items)
+    }
+}
+
+fn unless<T, I>(error: Option<ValueError>, items: I) -> Checked<T, I>
+where
+    I: Iterator<Item = Result<T, ValueError>>,
+{
+    let items = error.is_none().then_some(items);
+    error.map(Err).into_iter().chain(items.into_iter().flatten())
 }
 
 type Checked<T, I> = Chain<IntoIter<Result<T, ValueError>>, Flatten<IntoIter<I>>>;

@@ -56,6 +56,7 @@ pub(crate) struct UsedTypes {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ComparedValue {
     pub(crate) name: Name,
+    pub(crate) kind: CollectionKind,
     pub(crate) expected: KeyValue,
     pub(crate) types: HandleTypes,
 }

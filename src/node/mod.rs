@@ -32,7 +32,7 @@ use crate::config::{Config, ConfigError};
 use crate::interface::{CollectionStatus, Input, Output, Status};
 use crate::log::{RestoreError, Stored};
 use crate::raft::Raft;
-use crate::tables::CollectionRef;
+use crate::tables::{CollectionRef, Journal};
 use crate::types::{NodeId, Peer, Ticks};
 
 /// A member of a group that replicates collections.
@@ -281,7 +281,7 @@ impl Node {
     /// Returns a view of a map in the state that this node has applied.
     #[must_use]
     pub fn map<K, V, C>(&self, map: &Map<K, V, C>) -> MapView<'_, K, V, C> {
-        MapView::new(self.0.directory().get(map.name()), self.0.time())
+        MapView::new(self.0.directory().get(map.name()), self.0.committed_time())
             .within(self.0.visible(map.name()))
     }
 
@@ -314,6 +314,7 @@ impl Node {
     #[must_use]
     pub fn schedule<K, C>(&self, schedule: &Schedule<K, C>) -> ScheduleView<'_, K, C> {
         ScheduleView::new(self.0.directory().get(schedule.name()))
+            .within(self.0.visible(schedule.name()))
     }
 
     /// Returns a view of leases in the state that this node has applied.
@@ -344,13 +345,17 @@ impl Node {
     #[must_use]
     pub fn emitter<E, M, C>(&self, emitter: &Emitter<E, M, C>) -> EmitterView<'_, E, M, C> {
         EmitterView::new(self.0.directory().get(emitter.name()), self.0.members())
+            .within(self.0.visible(emitter.name()))
     }
 
     /// Returns the progress of the operations on a remote map. The entries are in the external
     /// store.
     #[must_use]
     pub fn remote_map<K, V, C>(&self, map: &RemoteMap<K, V, C>) -> RemoteMapView {
-        RemoteMapView::new(self.0.directory().get(map.name()))
+        match self.0.followed() {
+            Some(followed) => followed.remote_maps.get(map.name()).copied().unwrap_or_default(),
+            None => RemoteMapView::new(self.0.directory().get(map.name())),
+        }
     }
 
     /// Returns whether this process owns something in a collection of this kind: an entry, a request for a
@@ -372,6 +377,17 @@ impl Node {
     #[must_use]
     pub fn view(&self) -> NodeView {
         NodeView::new(self.0.capture())
+    }
+
+    /// Returns whether local reads have the [details](crate::manual::clients#details) of a collection, such as its jobs or
+    /// its waiting lock requests. That is always true on a member.
+    #[must_use]
+    pub fn has_details(&self, collection: &impl Collection) -> bool {
+        self.0.followed().is_none_or(|followed| followed.detailed.contains(collection.name()))
+    }
+
+    pub(crate) fn journal_mut(&mut self) -> &mut Journal {
+        self.engine().machine.journal_mut()
     }
 
     fn with_raft(config: &Config, raft: Raft) -> Self {

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::engine::Engine;
 use crate::collections::Visible;
-use crate::collections::{self, LocalProcess, ReadObserver};
+use crate::collections::{self, LocalProcess, ReadObserver, RemoteMapView};
 use crate::commands::CollectionKind;
 use crate::interface::{CollectionStatus, Status};
 use crate::tables::Directory;
@@ -40,12 +40,20 @@ pub(crate) struct Followed {
     pub(crate) prefixes: SortedMap<Name, Vec<Bytes>>,
     /// The kinds of the collections in which the client owns something.
     pub(crate) owned: Vec<CollectionKind>,
+    /// The collections whose details the client has.
+    pub(crate) detailed: SortedSet<Name>,
+    pub(crate) remote_maps: SortedMap<Name, RemoteMapView>,
+    /// Lists each member that has subscribed to a followed emitter.
+    pub(crate) subscribers: Arc<Configuration>,
+    /// The committed time at the index of the view.
+    pub(crate) time: u64,
 }
 
 impl Followed {
     pub(crate) fn visible(&self, name: &str) -> Visible<'_> {
         Visible {
             followed: Some(self.prefixes.get(name).map_or(&[], Vec::as_slice)),
+            lacks_details: !self.detailed.contains(name),
             observer: None,
         }
     }
@@ -58,11 +66,10 @@ impl Captured {
         uptime: Ticks,
         locks_confirmed_for: Ticks,
     ) -> Self {
-        let (members, closed) = (Arc::clone(&status.configuration), Some(Arc::default()));
         Self {
             directory,
-            members,
-            closed,
+            members: Arc::clone(&followed.subscribers),
+            closed: Some(Arc::default()),
             status,
             uptime,
             locks_confirmed_for,
@@ -90,17 +97,16 @@ impl Source {
         }
     }
 
-    fn followed(&self) -> Option<&Arc<Followed>> {
+    pub(super) fn followed(&self) -> Option<&Arc<Followed>> {
         if let Self::Captured(captured) = self { captured.followed.as_ref() } else { None }
     }
 
     #[inline]
     pub(super) fn visible(&self, name: &str) -> Visible<'_> {
         let Self::Captured(captured) = self else { return Visible::default() };
-        Visible {
-            followed: captured.followed.as_ref().and_then(|all| all.visible(name).followed),
-            observer: captured.observer.map(|observer| (observer, (observer.open)(name))),
-        }
+        let visible = captured.followed.as_ref().map(|followed| followed.visible(name));
+        let observer = captured.observer.map(|observer| (observer, (observer.open)(name)));
+        Visible { observer, ..visible.unwrap_or_default() }
     }
 
     pub(super) fn collections(&self) -> impl Iterator<Item = CollectionStatus<'_>> {
@@ -146,6 +152,11 @@ impl Source {
             Self::Engine(engine) => engine.machine.state().time(),
             Self::Captured(captured) => captured.status.time.get(),
         }
+    }
+
+    /// Like [`time`](Self::time), but a client adds no estimate of what has passed since.
+    pub(super) fn committed_time(&self) -> u64 {
+        self.followed().map_or_else(|| self.time(), |followed| followed.time)
     }
 
     pub(super) fn status(&self) -> Status {

@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::cbor::{Items, Lenient, Via, Wire, begin_array, begin_variant, put_bytes};
+use super::details::Detail;
 use crate::collections::jobs::held::HeldClaim;
 use crate::collections::lock::state::HeldRequest;
 use crate::commands::{
@@ -78,6 +79,7 @@ pub(crate) enum ToClient {
     Admitted(Bytes, Option<Ticks>),
     Addresses(Vec<String>),
     Explanation { id: u64, collection: Option<Name>, reason: Lenient<Denial>, advice: String },
+    Detail(Name, Detail),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -129,7 +131,8 @@ enums! {
         Welcome(terms), Change(change), Renewed(index, name, key), Contents(follow, shape), Item(version, change),
         Unfollowed(follow), Emitted(emission), Holdings(name, held), Reply(id, outcome), Pong(number, lease),
         End(moment), Bye(reason), Piece(bytes, is_last), Ack(pieces), EarlyPong(number, lease),
-        Admitted(user, valid_for), Addresses(addresses), Explanation { id, collection, reason, advice }
+        Admitted(user, valid_for), Addresses(addresses), Explanation { id, collection, reason, advice },
+        Detail(name, detail)
     }
     Held { Entries(kind), Requests(requests), Claims(shape, claims) }
     Goodbye {

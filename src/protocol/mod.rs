@@ -7,9 +7,11 @@
 #[macro_use]
 mod cbor;
 mod data;
+mod details;
 mod frames;
 
 pub(crate) use self::cbor::{Items, Lenient, Wire};
+pub(crate) use self::details::Detail;
 pub(crate) use self::frames::{
     Call, FIRST_VERSION, Held, Method, Moment, Terms, ToClient, ToGateway, VERSION, VERSIONS,
     encode_piece,

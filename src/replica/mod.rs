@@ -34,5 +34,6 @@ pub(crate) use self::difference::Difference;
 pub(crate) use self::duplicates::ORDERED_FROM_VERSION;
 pub(crate) use self::effects::{Applied, Effect};
 pub(crate) use self::marks::Mark;
+pub(crate) use self::older_forms::{Expected, accept_older_form, accept_older_forms};
 pub(crate) use self::state::ReplicatedState;
 pub(crate) use self::state_machine::{SnapshotError, StateMachine};

@@ -3,14 +3,26 @@
 //! A stored value may have the form of another version of its type. The node that receives a request reads
 //! it with the type of the request. If it then equals the expected value, the command gets the stored bytes.
 //! An outdated state on that node can make a comparison fail, but never makes different values equal.
+//!
+//! A gateway does not have the types of its clients, so a client does this itself.
 
 use super::state::ReplicatedState;
 use crate::commands::{
-    CollectionCommand, ConditionKind, MapCommand, NamedCondition, Operation, RecordCommand,
-    ScheduleCommand, TransactionCommand,
+    CollectionCommand, CollectionKind, ConditionKind, MapCommand, NamedCondition, Operation,
+    RecordCommand, ScheduleCommand, TransactionCommand,
 };
 use crate::interface::{ComparedValue, UsedTypes};
 use crate::types::{HandleTypes, KeyValue, Name, SortedMap};
+
+/// A value that a request expects in a map or a record.
+#[derive(Clone, Copy)]
+pub(crate) struct Expected<'a> {
+    pub(crate) name: &'a Name,
+    pub(crate) kind: CollectionKind,
+    pub(crate) key: &'a [u8],
+    pub(crate) value: &'a [u8],
+    pub(crate) types: HandleTypes,
+}
 
 /// The expected entries of a request that are stored in another form.
 struct OlderForms<'a> {
@@ -20,63 +32,76 @@ struct OlderForms<'a> {
     version: u8,
 }
 
-impl ReplicatedState {
-    /// Replaces the value that a command on a map expects by its stored form.
-    #[inline]
-    pub(super) fn accept_older_form(
-        &self,
-        name: &Name,
-        command: &mut CollectionCommand,
-        types: HandleTypes,
-    ) {
-        replace_in_map(command, |key, expected| self.older_form(name, key, expected, types));
+impl Expected<'_> {
+    pub(crate) fn has_other_form_in(self, stored: &KeyValue) -> bool {
+        stored.value() != self.value
+            && (self.types.values.reencode)(stored.value()).is_some_and(|value| value == self.value)
     }
 
-    /// Lets the conditions and commands of an operation accept the stored forms of the values that they
-    /// expect.
-    pub(super) fn accept_older_forms(&self, operation: &mut Operation, types: &UsedTypes) {
-        let stored = types.compared.iter().filter_map(|ComparedValue { name, expected, types }| {
-            let stored = self.older_form(name, expected.key(), expected.value(), *types)?;
-            Some(((name, expected.encoded()), stored))
-        });
-        let forms = OlderForms { stored: stored.collect(), version: self.members.version() };
-        match operation {
-            Operation::Collection { name, command } => forms.add_to_command(name, command, &[]),
-            Operation::Transaction(TransactionCommand { conditions, commands }) => {
-                conditions.iter_mut().for_each(|it| forms.add_to_condition(it, false));
-                for position in 0..commands.len() {
-                    let (earlier, rest) = commands.split_at_mut(position);
-                    let (name, command) = &mut rest[0];
-                    forms.add_to_command(name, command, earlier);
-                    replace_in_map(command, |key, expected| {
-                        let (_, types) = types.handles.iter().find(|(used, _)| used == name)?;
-                        self.older_form(name, key, expected, *types)
-                            .filter(|_| !may_overwrite(earlier, name, key))
-                    });
-                }
-            }
-            Operation::OpenSession
-            | Operation::Submit(_)
-            | Operation::Process { .. }
-            | Operation::SetLimit(_)
-            | Operation::OpenClientSession(_)
-            | Operation::CloseClientSession
-            | Operation::OpenClientLease(..) => {}
+    /// Returns whether a command may write exactly this entry.
+    pub(crate) fn is_written_by(self, name: &Name, command: &CollectionCommand) -> bool {
+        let is_equal = |entry: &KeyValue| entry.key() == self.key && entry.value() == self.value;
+        name == self.name && written(command).iter().any(is_equal)
+    }
+}
+
+impl ReplicatedState {
+    /// Returns the stored entry of a key, if it has the expected value in another form.
+    pub(super) fn older_form(&self, expected: Expected<'_>) -> Option<&KeyValue> {
+        let stored = self.collection(expected.name.as_str())?.entry(expected.key)?;
+        expected.has_other_form_in(stored).then_some(stored)
+    }
+}
+
+/// Replaces the value that a command on a map expects, if `find` returns another form of it.
+#[inline]
+pub(crate) fn accept_older_form<'s>(
+    name: &Name,
+    command: &mut CollectionCommand,
+    types: HandleTypes,
+    find: impl FnOnce(Expected<'_>) -> Option<&'s KeyValue>,
+) {
+    replace_in_map(command, |key, value| {
+        find(Expected { name, kind: CollectionKind::Map, key, value, types })
+    });
+}
+
+/// Lets the conditions and commands of an operation accept the other forms that `find` returns. `version` is the
+/// format version of the group.
+pub(crate) fn accept_older_forms<'s>(
+    operation: &mut Operation,
+    types: &UsedTypes,
+    version: u8,
+    find: &mut dyn FnMut(Expected<'_>) -> Option<&'s KeyValue>,
+) {
+    let mut forms = OlderForms { stored: SortedMap::new(), version };
+    for ComparedValue { name, kind, expected: entry, types } in &types.compared {
+        let expected =
+            Expected { name, kind: *kind, key: entry.key(), value: entry.value(), types: *types };
+        if let Some(stored) = find(expected) {
+            forms.stored.insert((name, entry.encoded()), stored);
         }
     }
 
-    /// Returns the stored entry of a key, if it has the expected value in another form.
-    fn older_form(
-        &self,
-        name: &Name,
-        key: &[u8],
-        expected: &[u8],
-        types: HandleTypes,
-    ) -> Option<&KeyValue> {
-        let stored = self.collection(name.as_str())?.entry(key)?;
-        let is_other_form = stored.value() != expected
-            && (types.reencode)(stored.value()).is_some_and(|value| value == expected);
-        is_other_form.then_some(stored)
+    if let Operation::Collection { name, command } = operation {
+        forms.add_to_command(name, command, &[]);
+    }
+    let Operation::Transaction(TransactionCommand { conditions, commands }) = operation else {
+        return;
+    };
+    for condition in conditions.iter_mut() {
+        forms.add_to_condition(condition, false);
+    }
+
+    for position in 0..commands.len() {
+        let (earlier, rest) = commands.split_at_mut(position);
+        let (name, command) = &mut rest[0];
+        forms.add_to_command(name, command, earlier);
+        replace_in_map(command, |key, value| {
+            let &(_, types) = types.handles.iter().find(|(used, _)| used == name)?;
+            find(Expected { name, kind: CollectionKind::Map, key, value, types })
+                .filter(|_| !may_overwrite(earlier, name, key))
+        });
     }
 }
 

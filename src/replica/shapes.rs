@@ -8,6 +8,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::apply::Executor;
+use super::older_forms::{Expected, accept_older_form, accept_older_forms};
 use super::state::ReplicatedState;
 use crate::commands::{Answer, Operation, Query, Refusal};
 use crate::interface::ExpectedTypes;
@@ -29,7 +30,7 @@ impl ReplicatedState {
                 else {
                     return Vec::new();
                 };
-                self.accept_older_form(name, command, types);
+                accept_older_form(name, command, types, |expected| self.older_form(expected));
                 return self
                     .unknown_shape(name, types)
                     .map_or_else(Vec::new, |it| vec![(name.clone(), it)]);
@@ -38,7 +39,8 @@ impl ReplicatedState {
                 return self.unknown_shapes(operation, &shapes);
             }
             ExpectedTypes::OfCollections(types) => {
-                self.accept_older_forms(operation, &types);
+                let find = &mut |expected: Expected<'_>| self.older_form(expected);
+                accept_older_forms(operation, &types, self.members.version(), find);
                 types.handles
             }
         };

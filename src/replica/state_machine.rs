@@ -16,6 +16,7 @@ use super::state::ReplicatedState;
 use crate::commands::{Command, CommandError};
 use crate::config::Config;
 use crate::log::{ChunkSum, Entry, Payload, Snapshot};
+use crate::tables::Journal;
 use crate::tables::Next;
 use crate::types::{Bytes, EntryId, GroupVersion, Index, Versions};
 
@@ -125,6 +126,10 @@ impl StateMachine {
 
     pub(crate) fn state(&self) -> &ReplicatedState {
         &self.state
+    }
+
+    pub(crate) fn journal_mut(&mut self) -> &mut Journal {
+        &mut self.state.collections.journal
     }
 
     pub(crate) fn into_state(self) -> ReplicatedState {

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use super::contents::{Contents, Cursor, Slot, digest, size_of};
 use super::discarded::Discarded;
 use super::frozen::{FrozenCollection, Moment};
+use super::journal::{Journal, TableEdit};
 use super::keyed_slots::{KeyedSlots, Removed};
 use super::metadata::{Metadata, RemoteProgress};
 use super::owners::Owners;
@@ -52,6 +53,7 @@ pub(crate) struct CollectionMut<'a> {
     pub(super) collection: &'a mut Collection,
     pub(super) discarded: &'a mut Discarded,
     pub(super) owners: &'a mut Owners,
+    pub(super) journal: &'a mut Journal,
     pub(super) name: &'a Name,
     pub(super) edit: Edit<'a>,
 }
@@ -178,6 +180,11 @@ impl<'a> CollectionRef<'a> {
         self.0.keyed().is_some_and(|slots| slots.first_of(owner).is_some())
     }
 
+    /// Returns whether an entry has a deadline or an owner. O(1).
+    pub(crate) fn has_lifetimes(self) -> bool {
+        self.0.keyed().is_some_and(KeyedSlots::has_lifetimes)
+    }
+
     /// Returns the lifetime of an entry.
     pub(crate) fn lifetime(self, key: &[u8]) -> Option<Lifetime> {
         let slots = self.0.keyed()?;
@@ -293,6 +300,7 @@ impl CollectionMut<'_> {
 
     /// Returns the progress of a remote map. Other kinds do not use it.
     pub(crate) fn progress_mut(&mut self) -> &mut RemoteProgress {
+        self.journal.add(self.name, self.collection.metadata.kind, || TableEdit::Progressed);
         &mut self.collection.metadata.progress
     }
 
@@ -330,7 +338,18 @@ impl CollectionMut<'_> {
 
     /// Writes the slot of a key. An existing slot keeps its position, a new one is added at the
     /// end. Returns the previous entry.
-    pub(crate) fn write(&mut self, mut entry: KeyValue, expiry: Expiry) -> Option<KeyValue> {
+    pub(crate) fn write(&mut self, entry: KeyValue, expiry: Expiry) -> Option<KeyValue> {
+        let kind = self.collection.metadata.kind;
+        if self.journal.records(kind) {
+            let before = self.as_ref().lifetime(entry.key()).unwrap_or(Lifetime::Unlimited);
+            let lifetime = expiry.lifetime(self.edit.time, before);
+            self.journal.add(self.name, kind, || TableEdit::Written(entry.clone(), lifetime));
+        }
+        self.write_slot(entry, expiry)
+    }
+
+    /// Like [`write`](Self::write), for the kinds that the journal never records.
+    pub(super) fn write_slot(&mut self, mut entry: KeyValue, expiry: Expiry) -> Option<KeyValue> {
         entry.detach(MOST_WASTE);
         let (version, collection) = (self.edit.index, &mut *self.collection);
         let Contents::Keyed(keyed) = &mut collection.contents else { return None };
@@ -413,6 +432,7 @@ impl CollectionMut<'_> {
             frozen.on_removed(|next| next.after_removal(place, slot.next, moved_from));
         }
         slot.entry.detach(MOST_WASTE);
+        self.journal.add(self.name, metadata.kind, || TableEdit::Removed(slot.entry.clone()));
         Some(slot.entry)
     }
 
@@ -423,6 +443,7 @@ impl CollectionMut<'_> {
         if removed == 0 {
             return 0;
         }
+        self.journal.add(self.name, collection.metadata.kind, || TableEdit::Emptied);
         for owner in collection.contents.owners() {
             self.owners.remove(owner, collection.metadata.kind, self.name);
         }

@@ -9,6 +9,7 @@ use super::deadlines::Deadlines;
 use super::directory::Directory;
 use super::discarded::Discarded;
 use super::frozen::{Moment, Next};
+use super::journal::{Journal, TableEdit};
 use super::metadata::Metadata;
 use super::owners::Owners;
 use super::snapshot_slot::SnapshotSlot;
@@ -28,6 +29,7 @@ pub(crate) struct Collections {
     bytes: u64,
     deadlines: Deadlines,
     owners: Owners,
+    pub(crate) journal: Journal,
     /// Memory of slots that are no longer in use.
     discarded: Discarded,
 }
@@ -63,6 +65,7 @@ impl Collections {
             bytes: 0,
             deadlines: Deadlines::default(),
             owners: Owners::default(),
+            journal: Journal::default(),
             discarded: Discarded::default(),
         }
     }
@@ -118,7 +121,9 @@ impl Collections {
         edit: Edit<'_>,
         execute: impl FnOnce(&mut CollectionMut<'_>) -> R,
     ) -> Result<R, CollectionKind> {
-        let Self { directory, freeze, digest, bytes, deadlines, owners, discarded, .. } = self;
+        let Self {
+            directory, freeze, digest, bytes, deadlines, owners, journal, discarded, ..
+        } = self;
         let collection = match directory.get_mut(name) {
             Some(found) => found,
             None => {
@@ -147,7 +152,8 @@ impl Collections {
         digest.remove(collection.edited.unwrap_or_else(|| collection.digest()));
         let deadline = collection.contents.first_deadline();
         *bytes -= collection.bytes();
-        let result = execute(&mut CollectionMut { collection, discarded, owners, name, edit });
+        let result =
+            execute(&mut CollectionMut { collection, discarded, owners, journal, name, edit });
         *bytes += collection.bytes();
         let edited = collection.digest();
         digest.add(*collection.edited.insert(edited));
@@ -160,6 +166,7 @@ impl Collections {
     /// Removes a collection. O(log n); its slots are freed later.
     pub(crate) fn drop_collection(&mut self, name: &Name) {
         let Some(mut collection) = self.directory.remove(name) else { return };
+        self.journal.add(name, collection.metadata.kind, || TableEdit::Emptied);
         self.digest.remove(collection.digest());
         self.bytes -= collection.bytes();
         let deadline = collection.contents.first_deadline();

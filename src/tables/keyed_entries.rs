@@ -116,7 +116,7 @@ impl CollectionMut<'_> {
     /// It is inlined only for the most frequent command, which sets one entry.
     #[inline(always)]
     fn write_and_report(&mut self, entry: &KeyValue, expiry: Expiry) -> Option<KeyValue> {
-        let old = self.write(entry.clone(), expiry);
+        let old = self.write_slot(entry.clone(), expiry);
         let new = entry.clone();
         self.report_entry(match &old {
             Some(old) => EntryChange::Update { old: old.clone(), new },

@@ -100,6 +100,10 @@ impl KeyedSlots {
         Some(slot.to_snapshot(self.lifetime(slot.position)))
     }
 
+    pub(super) fn has_lifetimes(&self) -> bool {
+        !self.lifetimes.is_empty()
+    }
+
     /// Returns the lifetime of the slot at a position.
     #[inline]
     pub(super) fn lifetime(&self, position: u64) -> Lifetime {

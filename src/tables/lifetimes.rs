@@ -17,6 +17,10 @@ pub(super) struct Lifetimes {
 }
 
 impl Lifetimes {
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_position.is_empty()
+    }
+
     #[inline]
     pub(super) fn get(&self, position: u64) -> Lifetime {
         // Mostly, there are none.

@@ -26,8 +26,15 @@ struct Description {
 pub(crate) struct HandleTypes {
     /// Returns their shape, or `None` if their codec does not check it.
     pub(crate) shape: fn() -> Option<Shape>,
+    pub(crate) values: &'static ValueForms,
+}
+
+/// How a handle compares a value with a stored one.
+pub(crate) struct ValueForms {
     /// Encodes a stored value as the handle does. Returns `None` if it cannot be read.
     pub(crate) reencode: fn(&[u8]) -> Option<Vec<u8>>,
+    /// Whether all programs that may use the collection encode a value alike.
+    pub(crate) has_one_form: bool,
 }
 
 impl Shape {
@@ -47,7 +54,7 @@ impl Shape {
 impl HandleTypes {
     /// Returns types with this shape whose values have one encoding.
     pub(crate) const fn new(shape: fn() -> Option<Shape>) -> Self {
-        Self { shape, reencode: |_| None }
+        Self { shape, values: &ValueForms { reencode: |_| None, has_one_form: true } }
     }
 
     /// Returns the shape if it differs from `stored`.

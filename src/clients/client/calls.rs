@@ -8,10 +8,14 @@
 //!
 //! A command is only reported as not executed if no copy of it may have run.
 
+mod lookups;
+mod openings;
+
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::comparison::Comparison;
 use super::outbox::Outbox;
 use super::pending::Pending;
 use super::request::{Class, Shapes, needs_lease};
@@ -38,6 +42,11 @@ pub(super) struct Calls {
     urgent: Vec<CallId>,
     /// How many calls other than commands are under way.
     sent_others: u64,
+    /// The commands that compare values, until their lookups begin.
+    comparing: SortedSet<CallId>,
+    /// How many lookups are pending.
+    lookups: u64,
+    pub(super) codec_guard: fn(&mut dyn FnMut()),
     session: Option<Session>,
     /// Whether the group has dropped the session.
     is_session_lost: bool,
@@ -78,6 +87,9 @@ impl Calls {
             others: SortedSet::new(),
             urgent: Vec::new(),
             sent_others: 0,
+            comparing: SortedSet::new(),
+            lookups: 0,
+            codec_guard: |run| run(),
             session: None,
             is_session_lost: false,
             closing: None,
@@ -95,7 +107,7 @@ impl Calls {
 
     /// Returns whether the program waits for a call.
     pub(super) fn has_requests(&self) -> bool {
-        self.pending.len() > usize::from(self.opening_for.is_some())
+        self.len() > self.lookups + u64::from(self.opening_for.is_some())
     }
 
     /// Returns whether a pending call may have ended the lease.
@@ -124,7 +136,7 @@ impl Calls {
     pub(super) fn add(
         &mut self,
         request_id: RequestId,
-        request: Request,
+        mut request: Request,
         deadline: Duration,
         index: Index,
         outbox: &mut Outbox,
@@ -142,6 +154,7 @@ impl Calls {
         let bytes = request.demand().bytes;
         let has_default_timeout = request.timeout().is_none();
         let needs_lease = needs_lease(&request);
+        let comparison = Comparison::of(&mut request);
         let Some((call, class)) = self.shapes.convert(self.last_id.next(), request) else {
             outbox.reply(request_id, Outcome::NotExecuted(NotExecuted::NotForClients));
             return;
@@ -156,6 +169,7 @@ impl Calls {
             deadline,
             has_default_timeout,
             needs_lease,
+            comparison,
             is_sent: false,
             may_have_run: false,
         });
@@ -206,6 +220,11 @@ impl Calls {
     ) {
         let Some(pending) = self.pending.get_mut(&id) else { return };
         if !pending.is_sent {
+            return;
+        }
+
+        if let Class::Lookup(command) = pending.class {
+            self.on_lookup_reply(now, id, command, outcome, outbox);
             return;
         }
 
@@ -328,6 +347,7 @@ impl Calls {
             count(|call| call.class != Class::Command && call.is_sent) as u64
         );
         assert_eq!(self.opening_for.iter().len(), count(|call| call.class == Class::Opening));
+        assert_eq!(self.lookups, count(|call| matches!(call.class, Class::Lookup(_))) as u64);
 
         for id in self.others.iter().chain(&self.closing) {
             assert!(self.pending.get(id).is_some(), "an ended call is listed");
@@ -345,13 +365,16 @@ impl Calls {
         self.last_id = self.last_id.next();
         debug_assert_eq!(CallId(pending.call.id), self.last_id, "calls are numbered in order");
         self.enqueue(self.last_id, pending.class);
+        if pending.comparison.is_some() {
+            self.comparing.insert(self.last_id);
+        }
         self.pending.insert(self.last_id, pending);
     }
 
     fn enqueue(&mut self, id: CallId, class: Class) {
         match class {
             Class::Command => self.unnumbered.push_back(id),
-            Class::Renewal | Class::Opening => self.urgent.push(id),
+            Class::Renewal | Class::Opening | Class::Lookup(_) => self.urgent.push(id),
             Class::InSession
             | Class::Read
             | Class::Follow
@@ -393,7 +416,7 @@ impl Calls {
             return Sending::Continues;
         }
 
-        if self.closing.is_some() {
+        if self.closing.is_some() || self.awaits_lookups(id) {
             return Sending::Stops;
         }
         if self.pending.get(&id).is_some_and(Pending::closes_session) {
@@ -456,6 +479,7 @@ impl Calls {
             && !outbox.sender.is_full()
             && let Some(&id) = self.others.first()
             && first_command.is_none_or(|command| id < command)
+            && !self.awaits_lookups(id)
         {
             if self.lacks_lease(id, moment) {
                 self.open(Method::OpenOwnLease, id);
@@ -474,7 +498,7 @@ impl Calls {
         // An urgent call stays listed when it ends.
         let Some(pending) = self.pending.get_mut(&id) else { return };
 
-        // An opening has no deadline, and gets the default timeout of the group.
+        // An opening or a lookup has no deadline, and gets the default timeout of the group.
         if pending.request.is_some() {
             let time_left = pending.ends_at(self.earliest_default).saturating_sub(now);
             pending.call.timeout = Some(ticks(time_left, Duration::from_nanos(terms.tick_nanos)));
@@ -499,40 +523,6 @@ impl Calls {
             self.unnumbered.pop_front();
         }
         None
-    }
-
-    fn lacks_lease(&self, id: CallId, moment: &Moment) -> bool {
-        moment.lease.is_none() && self.pending.get(&id).is_some_and(|pending| pending.needs_lease)
-    }
-
-    /// Opens the session or the lease that a call needs, unless an opening is pending.
-    fn open(&mut self, method: Method, for_call: CallId) {
-        if self.opening_for.is_none() {
-            self.opening_for = Some(for_call);
-            self.insert(Pending::opening(self.last_id.next(), method));
-        }
-    }
-
-    fn on_opened(&mut self, now: Duration, outcome: Outcome, outbox: &mut Outbox) {
-        let waiting = self.opening_for.take();
-        match outcome {
-            Outcome::Done { answer: Answer(AnswerData::Session(id)), .. } => {
-                self.session.get_or_insert(Session { id, next: Sequence::new(1) });
-            }
-            // The update names the lease.
-            Outcome::Done { .. } => {}
-            Outcome::Unknown(_) => self.paused_until = now + PAUSE,
-            _ if is_temporary(&outcome) => self.paused_until = now + PAUSE,
-            // The call that has waited for the opening fails with it.
-            Outcome::Refused { .. } | Outcome::NotExecuted(_) | Outcome::Partial { .. } => {
-                let Some(id) = waiting else { return };
-                let may_have_run =
-                    self.pending.get(&id).is_some_and(|pending| pending.may_have_run);
-                let outcome =
-                    if may_have_run { Outcome::Unknown(Unknown::TimedOut) } else { outcome };
-                self.finish(id, outcome, outbox);
-            }
-        }
     }
 
     /// Continues in a new session with the commands of which no copy may have run.
@@ -588,6 +578,11 @@ impl Calls {
         } else if let Some(sequence) = pending.sequence() {
             self.numbered.remove(&sequence);
             self.held.remove(&sequence);
+        }
+
+        self.comparing.remove(&id);
+        if let Class::Lookup(command) = pending.class {
+            self.on_lookup_ended(&pending, command, &outcome, outbox);
         }
 
         // That the last copy has not run proves nothing about an earlier one.

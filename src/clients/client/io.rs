@@ -3,6 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::coverage::Coverage;
 use crate::interface::{ClientEvent, Event, Reply, Request};
 use crate::protocol::Goodbye;
 use crate::types::{Bytes, Index, RequestId};
@@ -57,4 +58,7 @@ pub enum ClientOutput {
     ///
     /// An address receives the token, so verify each server as you do for the configured addresses.
     Addresses(Vec<String>),
+    /// Only for the streams of `hamok-app`.
+    #[doc(hidden)]
+    Coverage(Coverage),
 }

@@ -1,9 +1,13 @@
 //! The data that a client follows, and what it owns. Both are stored in the tables of a member, so that the same
 //! views read them.
 //!
-//! Maps, records, queues and leases are changed in place. A lock or a job queue is written anew from its known
-//! holders and from the holdings of the client.
+//! Maps, records, queues and leases are changed in place. A lock is written anew from its known requests and from
+//! the holdings of the client, and so are the client's claims in a job queue.
 
+mod details;
+mod follows;
+
+use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::mem::take;
@@ -23,7 +27,7 @@ use crate::interface::{Emission, Event, Follow};
 use crate::node::Followed;
 use crate::protocol::{Held, ToClient};
 use crate::tables::{CollectionMut, CollectionRef, Collections, Directory, Edit};
-use crate::types::{Identity, Index, KeyValue, Name, Shape, SortedMap, SortedSet};
+use crate::types::{Bytes, Identity, Index, KeyValue, Name, Shape, SortedMap, SortedSet};
 
 #[derive(Debug)]
 pub(super) struct Mirror {
@@ -31,6 +35,12 @@ pub(super) struct Mirror {
     followed: Arc<Followed>,
     /// Of the followed locks, by their requests.
     holders: SortedMap<Name, SortedMap<Index, Holder>>,
+    /// Of the locks with details: the owners of all requests.
+    requests: SortedMap<Name, SortedMap<Index, Identity>>,
+    /// During the first update of a connection: the collections that had details on the last one.
+    was_detailed: SortedSet<Name>,
+    /// Those of the latest leases of this client.
+    identities: VecDeque<Identity>,
     holdings: SortedMap<Name, Held>,
     /// The claims that have jobs.
     served: SortedMap<Claim, Visibility>,
@@ -53,11 +63,14 @@ enum Visibility {
     Shown,
 }
 
-/// The collection whose contents are arriving.
-#[derive(Clone, Debug)]
+/// The follow whose contents are arriving.
+#[derive(Debug)]
 struct Loading {
-    name: Name,
+    follow: Follow,
     shape: Option<Shape>,
+    has_items: bool,
+    /// The former keys of a prefix that no item has replaced yet.
+    outdated: SortedSet<Bytes>,
 }
 
 /// The collection that an edit changes or creates.
@@ -74,6 +87,9 @@ impl Mirror {
             collections: Collections::new(hash_seed),
             followed: Arc::default(),
             holders: SortedMap::new(),
+            requests: SortedMap::new(),
+            was_detailed: SortedSet::new(),
+            identities: VecDeque::new(),
             holdings: SortedMap::new(),
             served: SortedMap::new(),
             changed: SortedSet::new(),
@@ -97,6 +113,14 @@ impl Mirror {
 
     pub(super) fn follows_something(&self) -> bool {
         !self.followed.prefixes.is_empty()
+    }
+
+    pub(super) fn covers(&self, name: &Name, key: &[u8]) -> bool {
+        self.followed.visible(name.as_str()).covers(key)
+    }
+
+    pub(super) fn entry(&self, name: &Name, key: &[u8]) -> Option<&KeyValue> {
+        self.collections.get(name)?.entry(key)
     }
 
     pub(super) fn owns_something(&self) -> bool {
@@ -123,6 +147,10 @@ impl Mirror {
 
     /// Applies a part of the update for this index.
     pub(super) fn apply(&mut self, message: ToClient, index: Index, outbox: &mut Outbox) {
+        if !matches!(message, ToClient::Item(..) | ToClient::Unfollowed(_)) {
+            self.end_contents(outbox);
+        }
+
         match message {
             ToClient::Change(change) => {
                 self.change(&change);
@@ -133,12 +161,9 @@ impl Mirror {
                 outbox.event(Event::Restored { index, collection: follow.name.as_str().into() });
                 self.begin_contents(follow, shape);
             }
-            ToClient::Item(version, kind) => {
-                if let Some(Loading { name, shape }) = self.loading.clone() {
-                    self.change(&Change { index: version, name, kind, shape });
-                }
-            }
-            ToClient::Unfollowed(follow) => self.unfollow(follow),
+            ToClient::Item(version, kind) => self.load_item(version, kind),
+            ToClient::Unfollowed(follow) => self.unfollow(follow, outbox),
+            ToClient::Detail(name, detail) => self.apply_detail(&name, detail),
             ToClient::Emitted(emission) => {
                 if self.follows_event(&emission) {
                     outbox.event(Event::Emitted(emission));
@@ -174,6 +199,9 @@ impl Mirror {
         certainty: &mut Certainty,
         outbox: &mut Outbox,
     ) {
+        self.end_contents(outbox);
+        self.was_detailed.clear();
+
         for (claim, visibility) in self.served.iter_mut() {
             if let Visibility::AfterPong(ping) = *visibility
                 && ping <= certainty.renewed
@@ -192,33 +220,16 @@ impl Mirror {
             self.write_anew(&name, me, certainty);
         }
 
-        self.loading = None;
         let mut budget = u64::MAX;
         self.collections.free_discarded(&mut budget);
     }
 
-    /// Gives an entry a new version. Only members count its time.
+    /// Gives an entry a new version. Its lifetime is a detail.
     fn renew(&mut self, name: &Name, key: &[u8], version: Index) {
         let Some(entry) = self.map(name).and_then(|map| map.entry(key)).cloned() else { return };
         self.edit(Target::map(name), version, |map| {
             map.write(entry, Expiry::Never);
         });
-    }
-
-    /// Removes what the client has of a follow, whose items arrive next.
-    fn begin_contents(&mut self, Follow { name, prefix }: Follow, shape: Option<Shape>) {
-        if prefix.is_empty() {
-            self.remove_collection(&name);
-        } else {
-            self.remove_entries(&name, &|key| key.starts_with(&prefix));
-        }
-
-        let followed = Arc::make_mut(&mut self.followed);
-        let prefixes = followed.prefixes.get_or_insert_with(name.clone(), Vec::new);
-        if !prefixes.contains(&prefix) {
-            prefixes.push(prefix);
-        }
-        self.loading = Some(Loading { name, shape });
     }
 
     /// The gateway compares only the beginning of the name of an event.
@@ -230,7 +241,9 @@ impl Mirror {
     /// Replaces a lock or a job queue.
     fn write_anew(&mut self, name: &Name, me: Identity, certainty: &mut Certainty) {
         let kind = self.collections.get(name).map(CollectionRef::kind);
-        if matches!(kind, Some(CollectionKind::Lock | CollectionKind::Jobs)) {
+        if kind == Some(CollectionKind::Jobs) && self.followed.detailed.contains(name) {
+            self.remove_own_claims(name);
+        } else if matches!(kind, Some(CollectionKind::Lock | CollectionKind::Jobs)) {
             self.collections.drop_collection(name);
         }
 
@@ -243,18 +256,22 @@ impl Mirror {
         }
     }
 
-    /// Writes the known holders, and then the waiting requests of this client.
+    /// Writes the known holders, and then the known requests that wait.
     fn write_lock(&mut self, name: &Name, me: Identity, own: &[HeldRequest]) {
         let mut holders = self.holders.get(name).cloned().unwrap_or_default();
+        let mut waiting = self.requests.get(name).cloned().unwrap_or_default();
         for HeldRequest { request, value, granted_at } in own.iter().cloned() {
+            waiting.insert(request, me);
             if let Some(granted_at) = granted_at {
                 holders.insert(request, Holder { request, owner: me, value, granted_at });
             }
         }
+        waiting.retain(|request, _| !holders.contains_key(request));
 
         // With the real number of permits, a waiting request would be among the first, and so hold the lock.
         let permits = u32::try_from(holders.len()).unwrap_or(u32::MAX);
         let target = Target { name, kind: CollectionKind::Lock, shape: None };
+        let no_value = Bytes::default();
         let mut append = |request, owner, value, version| {
             self.edit(target, version, |requests| {
                 lock::append(requests, request, owner, value, permits)
@@ -264,10 +281,8 @@ impl Mirror {
         for holder in holders.values() {
             append(holder.request, holder.owner, &holder.value, holder.granted_at);
         }
-        for waiting in own {
-            if waiting.granted_at.is_none() {
-                append(waiting.request, me, &waiting.value, waiting.request);
-            }
+        for (request, owner) in waiting {
+            append(request, owner, &no_value, request);
         }
     }
 
@@ -321,8 +336,8 @@ impl Mirror {
             }
             ChangeKind::Lock(change) => self.change_holders(name, change.clone(), index),
             ChangeKind::Dropped(_) => self.remove_collection(name),
-            ChangeKind::Emitter(_)
-            | ChangeKind::RemoteMap { .. }
+            ChangeKind::Emitter(change) => self.change_subscriptions(name, (**change).clone()),
+            ChangeKind::RemoteMap { .. }
             | ChangeKind::RemoteFailed { .. }
             | ChangeKind::Jobs(_)
             | ChangeKind::Schedule(_) => {}
@@ -342,37 +357,12 @@ impl Mirror {
         self.changed.insert(name.clone());
     }
 
-    /// Removes what no other follow covers.
-    fn unfollow(&mut self, Follow { name, prefix }: Follow) {
-        let followed = Arc::make_mut(&mut self.followed);
-        let mut others = followed.prefixes.remove(&name).unwrap_or_default();
-        others.retain(|other| *other != prefix);
-
-        if others.is_empty() {
-            self.remove_collection(&name);
-        } else {
-            followed.prefixes.insert(name.clone(), others.clone());
-            self.remove_entries(&name, &|key| !others.iter().any(|other| key.starts_with(other)));
-        }
-    }
-
     fn remove_collection(&mut self, name: &Name) {
+        self.discard_details(name);
         self.collections.drop_collection(name);
         self.holders.remove(name);
         // What the client owns in it is written again.
         self.changed.insert(name.clone());
-    }
-
-    fn remove_entries(&mut self, name: &Name, is_removed: &dyn Fn(&[u8]) -> bool) {
-        let Some(map) = self.map(name) else { return };
-        let removed: Vec<KeyValue> =
-            map.entries().filter(|entry| is_removed(entry.key())).cloned().collect();
-
-        self.edit(Target::map(name), Index::ZERO, |map| {
-            for entry in &removed {
-                map.remove(entry.key());
-            }
-        });
     }
 
     fn map(&self, name: &Name) -> Option<CollectionRef<'_>> {

@@ -7,6 +7,8 @@
 
 mod addresses;
 mod calls;
+mod comparison;
+mod coverage;
 mod io;
 mod lease;
 mod link;
@@ -26,6 +28,7 @@ use core::time::Duration;
 
 use self::addresses::Addresses;
 use self::calls::Calls;
+pub use self::coverage::Coverage;
 pub use self::io::{ClientInput, ClientOutput};
 use self::lease::Certainty;
 use self::link::{Link, Need, Stage};
@@ -130,6 +133,11 @@ impl Client {
         self.certainty.until
     }
 
+    /// Like [`Node::guard_codecs`](crate::Node::guard_codecs). A client decodes the values that its calls compare.
+    pub fn guard_codecs(&mut self, guard: fn(&mut dyn FnMut())) {
+        self.calls.codec_guard = guard;
+    }
+
     fn tick(&self) -> Duration {
         self.terms.as_ref().map_or(DEFAULT_TICK, |terms| Duration::from_nanos(terms.tick_nanos))
     }
@@ -180,6 +188,7 @@ impl Client {
         }
         if self.link.stage == Stage::Open {
             let terms = self.terms.as_ref().expect("an open connection has terms");
+            self.calls.look_up(&self.mirror, terms, &self.moment, &mut self.outbox);
             self.calls.send(now, terms, &self.moment, &mut self.outbox);
         }
 

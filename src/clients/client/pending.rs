@@ -1,17 +1,20 @@
 //! One call of a client that has no outcome yet.
 
+use alloc::boxed::Box;
 use core::time::Duration;
 
+use super::comparison::Comparison;
 use super::request::Class;
 use crate::clients::ids::CallId;
 use crate::commands::ProcessCommand;
 use crate::interface::Follow;
 use crate::protocol::{Call, Lenient, Method};
+use crate::replica::Expected;
 use crate::types::{List, RequestId, Sequence};
 
 #[derive(Debug)]
 pub(super) struct Pending {
-    /// The request of the program. `None` for an opening.
+    /// The request of the program. `None` for an opening or a lookup.
     pub(super) request: Option<RequestId>,
     pub(super) call: Call,
     pub(super) class: Class,
@@ -19,6 +22,8 @@ pub(super) struct Pending {
     pub(super) deadline: Duration,
     pub(super) has_default_timeout: bool,
     pub(super) needs_lease: bool,
+    /// Until the stored forms of the values that it compares are known.
+    pub(super) comparison: Option<Box<Comparison>>,
     /// Whether a copy is under way on this connection.
     pub(super) is_sent: bool,
     /// Whether an earlier copy has an unknown outcome.
@@ -26,17 +31,18 @@ pub(super) struct Pending {
 }
 
 impl Pending {
-    /// Returns the call that opens the session or the lease of the client.
-    pub(super) fn opening(id: CallId, method: Method) -> Self {
+    /// Returns a call that the client makes by itself.
+    pub(super) fn internal(id: CallId, method: Method, class: Class) -> Self {
         let method = Lenient(Some(method));
         Self {
             request: None,
             call: Call { id: id.0, session: None, timeout: None, shapes: List::new(), method },
-            class: Class::Opening,
+            class,
             bytes: 0,
             deadline: Duration::MAX,
             has_default_timeout: false,
             needs_lease: false,
+            comparison: None,
             is_sent: false,
             may_have_run: false,
         }
@@ -65,6 +71,17 @@ impl Pending {
 
     pub(super) fn closes_session(&self) -> bool {
         matches!(self.call.method.0, Some(Method::CloseOwnSession))
+    }
+
+    /// Returns whether it may write exactly this entry.
+    pub(super) fn writes(&self, entry: Expected<'_>) -> bool {
+        if let Some(Method::Transaction(transaction)) = &self.call.method.0 {
+            return transaction
+                .commands
+                .iter()
+                .any(|(name, command)| entry.is_written_by(name, command));
+        }
+        matches!(&self.call.method.0, Some(Method::Command(name, command)) if entry.is_written_by(name, command))
     }
 
     pub(super) fn has_effect(&self) -> bool {

@@ -154,6 +154,7 @@ impl Client {
         if is_first || has_other_lease {
             self.mirror.forget_holdings();
         }
+        self.mirror.begin(&moment, is_first);
         self.moment = moment;
 
         let replies = self.apply_messages();

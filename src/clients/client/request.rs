@@ -31,6 +31,8 @@ pub(super) enum Class {
     Publish,
     /// Opens the session or the lease of the client.
     Opening,
+    /// Reads values that this command compares.
+    Lookup(CallId),
 }
 
 impl Shapes {
@@ -120,7 +122,7 @@ fn collection_of(method: &Method) -> Option<&Name> {
     }
 }
 
-fn command(operation: Operation) -> Option<Method> {
+pub(super) fn command(operation: Operation) -> Option<Method> {
     match operation {
         Operation::Collection { name, command } => Some(Method::Command(name, command)),
         Operation::Transaction(transaction) => Some(Method::Transaction(transaction)),

@@ -16,6 +16,7 @@ impl Gateway {
     /// Routes what the node has applied since the last call.
     pub(super) fn route_changes(&mut self, node: &mut Node) {
         let (has_gap, unread) = node.history_mut().take_unread();
+        let edits = node.journal_mut().take(!self.connections.is_empty());
         if has_gap {
             // The snapshot may also cover commands, whose replies would then claim that they have not run.
             self.close_where(Goodbye::Unavailable, &|connection| connection.stage == Stage::Open);
@@ -24,7 +25,8 @@ impl Gateway {
             return;
         }
 
-        let history = &*node.history_mut();
+        let node = node.serving();
+        let history = node.history;
         for item in history.last(unread) {
             let (key, message) = history.read(item);
             if message.is_empty() {
@@ -33,12 +35,19 @@ impl Gateway {
             } else {
                 self.route(&item.name, item.kind, key, &|out| out.extend_from_slice(message));
             }
+            if let Some(key) = key {
+                self.route_lifetime(&item.name, key, &node);
+            }
 
             if let Some(lease) = item.granted_to
                 && let Some(&owner) = self.owners.get(&lease)
             {
                 self.wake(owner, Turn::AtOnce);
             }
+        }
+
+        for edit in edits {
+            self.route_edit(edit, &node);
         }
     }
 

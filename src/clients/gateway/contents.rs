@@ -1,21 +1,26 @@
-//! Reads the contents of a follow piece by piece, while the node continues.
+//! Reads the contents or the details of a follow piece by piece, while the node continues.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use crate::collections::emitter::state::{Subscription, is_active};
 use crate::collections::lease::state as lease;
 use crate::collections::lock::state::{self as lock, Holder};
 use crate::collections::writing;
 use crate::commands::{ChangeKind, CollectionKind, KeyRange, LockChange};
 use crate::interface::Follow;
-use crate::protocol::{ToClient, Wire};
+use crate::protocol::{Detail, ToClient, Wire};
+use crate::replica::ReplicatedState;
 use crate::tables::{CollectionRef, Cursor, Directory, IndexedRange, Slot};
-use crate::types::Bytes;
+use crate::types::{Bytes, Configuration};
 
 #[derive(Debug)]
 pub(super) struct Contents {
     follow: Follow,
     /// The collection at the moment of the update.
     directory: Directory,
+    /// Only for details: the members at that moment.
+    members: Option<Arc<Configuration>>,
     next: Next,
 }
 
@@ -25,12 +30,19 @@ enum Next {
     Slot(Cursor),
     /// Among the keys with the prefix.
     Rank(usize),
+    StartOfDetails,
+    Detail(Cursor),
     End,
 }
 
 impl Contents {
     pub(super) fn new(follow: Follow, all: &Directory) -> Self {
-        Self { directory: all.only(&follow.name), follow, next: Next::Start }
+        Self { directory: all.only(&follow.name), follow, members: None, next: Next::Start }
+    }
+
+    pub(super) fn details(follow: Follow, state: &ReplicatedState) -> Self {
+        let members = Some(Arc::clone(state.members()));
+        Self { members, next: Next::StartOfDetails, ..Self::new(follow, state.directory()) }
     }
 
     pub(super) fn is_complete(&self) -> bool {
@@ -53,9 +65,57 @@ impl Contents {
             }
             (Next::Slot(cursor), Some(collection)) => write_slot(collection, cursor, prefix, frame),
             (Next::Rank(rank), Some(map)) => write_rank(map, rank, prefix, frame),
+            (Next::StartOfDetails, _) => self.begin_details(found, frame),
+            (Next::Detail(cursor), Some(collection)) => {
+                self.write_detail(collection, cursor, frame)
+            }
             (Next::End, _) | (_, None) => Next::End,
         };
         SLOT_WORK
+    }
+
+    fn begin_details(&self, found: Option<CollectionRef<'_>>, frame: &mut Vec<u8>) -> Next {
+        self.put_detail(Detail::Begin, frame);
+        let Some(collection) = found else { return Next::End };
+
+        match collection.kind() {
+            CollectionKind::Queue | CollectionKind::Record => Next::End,
+            CollectionKind::Map if !collection.has_lifetimes() => Next::End,
+            CollectionKind::RemoteMap => {
+                self.put_detail(Detail::of_progress(collection), frame);
+                Next::End
+            }
+            CollectionKind::Map
+            | CollectionKind::Emitter
+            | CollectionKind::Lock
+            | CollectionKind::Jobs
+            | CollectionKind::Schedule
+            | CollectionKind::Leases => Next::Detail(collection.start()),
+        }
+    }
+
+    /// Writes the detail of the slot at a cursor, if it has one.
+    fn write_detail(
+        &self,
+        collection: CollectionRef<'_>,
+        cursor: Cursor,
+        frame: &mut Vec<u8>,
+    ) -> Next {
+        let Some((_, slot, next)) = collection.slot_at(cursor) else { return Next::End };
+
+        if collection.kind() == CollectionKind::Emitter
+            && self.members.as_ref().is_some_and(|members| is_active(&slot, members))
+            && let Some(Subscription { event, subscriber }) = Subscription::from_slot(&slot)
+        {
+            self.put_detail(Detail::Subscription(event, subscriber, slot.value), frame);
+        } else if let Some(detail) = Detail::of_key(collection, &slot.key) {
+            self.put_detail(detail, frame);
+        }
+        Next::Detail(next)
+    }
+
+    fn put_detail(&self, detail: Detail, frame: &mut Vec<u8>) {
+        ToClient::Detail(self.follow.name.clone(), detail).put(frame);
     }
 }
 

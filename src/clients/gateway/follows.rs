@@ -107,6 +107,7 @@ impl Gateway {
         let max_bytes = max_waiting.min(max_share).min(MAX_MISSED_BYTES) / 2;
 
         let mut missed = Vec::new();
+        let mut keys = Vec::new();
         let mut bytes = 0;
         let mut work = 0;
         for item in items {
@@ -121,6 +122,7 @@ impl Gateway {
             } else if connection.access.sees(&item.name, item.kind) {
                 bytes += message.len();
                 missed.push(message);
+                keys.extend(key.map(|key| (&item.name, key)));
             }
             if bytes as u64 > max_bytes {
                 self.reload_all(connection);
@@ -131,6 +133,7 @@ impl Gateway {
         for message in missed {
             connection.queue.push(Bytes::copy_from(message), 1);
         }
+        connection.resume_details(&keys, node);
         work + bytes
     }
 
@@ -206,6 +209,7 @@ impl Gateway {
         }
 
         connection.queue.push_contents(Contents::new(follow.clone(), node.state.directory()));
+        connection.add_details(follow, node);
         Ok(())
     }
 

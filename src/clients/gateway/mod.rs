@@ -12,6 +12,7 @@ mod calls;
 mod changes;
 mod connection;
 mod contents;
+mod details;
 mod follows;
 mod gaps;
 mod inbox;

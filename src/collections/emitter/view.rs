@@ -9,6 +9,7 @@ use super::handle::{named, text};
 use super::state::{self, Subscription};
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, Postcard, ValueError};
+use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::{CollectionRef, Slot};
 use crate::types::{Configuration, NodeId};
@@ -21,13 +22,18 @@ use crate::types::{Configuration, NodeId};
 pub struct EmitterView<'a, E, M = (), C = Postcard> {
     emitter: Option<CollectionRef<'a>>,
     members: &'a Configuration,
+    visible: Visible<'a>,
     types: Types<E, M, C>,
 }
 
 impl<'a, E, M, C> EmitterView<'a, E, M, C> {
     pub(crate) fn new(found: Option<CollectionRef<'a>>, members: &'a Configuration) -> Self {
         let emitter = found.filter(|found| found.kind() == CollectionKind::Emitter);
-        Self { emitter, members, types: PhantomData }
+        Self { emitter, members, visible: Visible::default(), types: PhantomData }
+    }
+
+    pub(crate) fn within(self, visible: Visible<'a>) -> Self {
+        Self { visible, ..self }
     }
 
     /// Returns the number of subscriptions, to all events together. O(1), plus the subscriptions of
@@ -65,11 +71,11 @@ impl<'a, E, M, C: Codec<M>> EmitterView<'a, E, M, C> {
         &self,
     ) -> impl DoubleEndedIterator<Item = Result<(String, NodeId, M), ValueError>> + use<'a, E, M, C>
     {
-        self.slots().map(|slot| {
+        self.visible.all_details(self.slots().map(|slot| {
             let Subscription { event, subscriber } =
                 Subscription::from_slot(&slot).ok_or(ValueError::Malformed)?;
             Ok((text(&event)?, subscriber.id, C::decode(&slot.value)?))
-        })
+        }))
     }
 }
 

@@ -2,8 +2,9 @@
 
 use alloc::vec::Vec;
 
-use super::slots::{Job, Key, WaitingClaim, decode, read, write};
-use crate::commands::{Expiry, JobClaim, JobId, JobState};
+use super::details::{JobDetail, store_claim, store_job};
+use super::slots::{Job, Key, decode, read};
+use crate::commands::{JobClaim, JobId, JobState};
 use crate::tables::{CollectionMut, CollectionRef};
 use crate::types::{Bytes, Identity, KeyValue};
 
@@ -46,16 +47,11 @@ pub(crate) fn store(
     claim: JobClaim,
     jobs: &[HeldJob],
 ) {
-    let owned = Expiry::WithOwner(Some(owner.into()));
-    if jobs.is_empty() {
-        return write(queue, &Key::Waiting(claim), &WaitingClaim { limit: 1, ticks: 0 }, owned);
-    }
-    write(queue, &Key::Claim(claim), &jobs.iter().map(|it| it.id).collect::<Vec<_>>(), owned);
+    store_claim(queue, claim, Some(owner), jobs.iter().map(|job| job.id).collect());
     for HeldJob { id, value, attempts, deadline } in jobs.iter().cloned() {
         let state = JobState::Claimed(claim);
-        let job =
-            Job { value, priority: 0, attempts, max_attempts: attempts, ordering_key: None, state };
-        write(queue, &Key::Job(id), &job, Expiry::After(deadline));
+        let job = JobDetail { value, shape: None, attempts, state, deadline: Some(deadline) };
+        store_job(queue, id, Some(job));
     }
 }
 

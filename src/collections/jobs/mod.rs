@@ -1,6 +1,7 @@
 //! Job queues: jobs that workers claim, and that return if a worker fails.
 
 pub(crate) mod backup;
+pub(crate) mod details;
 pub(crate) mod handle;
 pub(crate) mod held;
 #[cfg(test)]

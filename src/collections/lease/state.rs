@@ -84,7 +84,7 @@ pub(crate) fn remove(leases: &mut CollectionMut<'_>, lease: Lease) {
 }
 
 /// Returns the lease with this key, or `None` if it is none.
-pub(super) fn lease_of(key: &[u8]) -> Option<Lease> {
+pub(crate) fn lease_of(key: &[u8]) -> Option<Lease> {
     let (opened_at, mark) = key.split_first_chunk::<8>()?;
     let opened_at = Index::try_from(u64::from_be_bytes(*opened_at)).ok()?;
     Some(Lease { opened_at, mark: u64::from_be_bytes(mark.try_into().ok()?) })

@@ -65,7 +65,7 @@ impl<'a, K, V, C> MapView<'a, K, V, C> {
     /// # Errors
     /// If the name belongs to a collection of another kind.
     pub fn export(&self) -> Result<Export, ViewError> {
-        self.visible.check_member()?;
+        self.visible.check_details()?;
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
         }
@@ -163,7 +163,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn time_left(&self, key: impl EncodeAs<K, C>) -> Result<Option<Ticks>, ViewError> {
-        self.visible.check_member()?;
+        self.visible.check_details()?;
         let key = to_find::<K, C>(key)?;
         if let Some(actual) = self.wrong_kind {
             return Err(ViewError::WrongKind { actual });
@@ -177,7 +177,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     /// # Errors
     /// If the key cannot be encoded, or the name belongs to a collection of another kind.
     pub fn owner(&self, key: impl EncodeAs<K, C>) -> Result<Option<Identity>, ViewError> {
-        self.visible.check_member()?;
+        self.visible.check_details()?;
         let key = to_find::<K, C>(key)?;
         Ok(self.slot(&key)?.and_then(|_| self.map?.lifetime(&key)?.process()))
     }

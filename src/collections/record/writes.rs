@@ -15,7 +15,7 @@ use crate::collections::codec::{Codec, EncodeError, types_of_value};
 use crate::collections::collection::Handle;
 use crate::collections::encode_as::{EncodeAs, encode};
 use crate::collections::results::{first_value, flag};
-use crate::commands::{CollectionCommand, Contents, RecordCommand};
+use crate::commands::{CollectionCommand, CollectionKind, Contents, RecordCommand};
 use crate::interface::{ComparedValue, OutsideField, UsedTypes};
 use crate::types::KeyValue;
 
@@ -123,7 +123,12 @@ impl<'a> Writes<'a> {
         let command = self.field(field, value).and_then(|new| {
             let (name, expected) = (self.handle.to_name(), field.to_find(expected)?);
             let types = types_of_value::<V, C>();
-            self.compared.push(ComparedValue { name, expected: expected.clone(), types });
+            self.compared.push(ComparedValue {
+                name,
+                kind: CollectionKind::Record,
+                expected: expected.clone(),
+                types,
+            });
             Ok(RecordCommand::UpdateIf { fields: [new].into(), expected: [expected].into() })
         });
         self.call(command.map(CollectionCommand::Record), flag)

@@ -10,8 +10,8 @@ use crate::types::Index;
 /// The group contains no other data of a remote map; the entries are in the external store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RemoteMapView {
-    executed: Index,
-    queued: u64,
+    pub(crate) executed: Index,
+    pub(crate) queued: u64,
 }
 
 impl RemoteMapView {

@@ -6,6 +6,7 @@ use core::marker::PhantomData;
 use crate::collections::call::Types;
 use crate::collections::codec::{Codec, EncodeError, Postcard, ValueError};
 use crate::collections::encode_as::{EncodeAs, to_find};
+use crate::collections::visible::Visible;
 use crate::commands::CollectionKind;
 use crate::tables::CollectionRef;
 
@@ -15,13 +16,18 @@ use crate::tables::CollectionRef;
 /// empty.
 pub struct ScheduleView<'a, K, C = Postcard> {
     schedule: Option<CollectionRef<'a>>,
+    visible: Visible<'a>,
     types: Types<K, K, C>,
 }
 
 impl<'a, K, C> ScheduleView<'a, K, C> {
     pub(crate) fn new(found: Option<CollectionRef<'a>>) -> Self {
         let schedule = found.filter(|found| found.kind() == CollectionKind::Schedule);
-        Self { schedule, types: PhantomData }
+        Self { schedule, visible: Visible::default(), types: PhantomData }
+    }
+
+    pub(crate) fn within(self, visible: Visible<'a>) -> Self {
+        Self { visible, ..self }
     }
 
     /// Returns the number of transactions that were neither executed nor cancelled. O(1).
@@ -51,7 +57,7 @@ impl<'a, K, C: Codec<K>> ScheduleView<'a, K, C> {
     /// Iterates over the keys, in the order in which they were first scheduled.
     pub fn keys(&self) -> impl Iterator<Item = Result<K, ValueError>> + use<'a, K, C> {
         let entries = self.schedule.into_iter().flat_map(CollectionRef::entries);
-        entries.map(|entry| C::decode(entry.key()))
+        self.visible.all_details(entries.map(|entry| C::decode(entry.key())))
     }
 }
 

@@ -86,7 +86,12 @@ impl Transaction {
                     (&required.condition, condition.types)
                 {
                     let (name, expected) = (required.name.clone(), expected.clone());
-                    self.types.compared.push(ComparedValue { name, expected, types });
+                    self.types.compared.push(ComparedValue {
+                        name,
+                        kind: required.kind,
+                        expected,
+                        types,
+                    });
                 }
                 self.command.conditions.push(required);
             }
