@@ -81,6 +81,8 @@ pub use crate::log::{Entry, SnapshotHead};
 #[doc(hidden)]
 pub use crate::ticker::Ticker;
 #[doc(hidden)]
+pub use crate::types::{RecentMap, Sequential};
+#[doc(hidden)]
 pub use crate::wire::{DurabilityClaim, LogPart};
 
 extern crate alloc;

@@ -69,6 +69,12 @@ impl Backend {
         (backend, AppNode::new(shared))
     }
 
+    pub(crate) fn become_client(&mut self) {
+        self.calls.is_client = true;
+        self.shared.process.get().is_client = true;
+        locked(&self.shared.subscribers).is_client = true;
+    }
+
     /// Does what is due, and returns the requests for the node. Wakes `waker` when there is more to do.
     pub fn advance(
         &mut self,

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use futures_channel::oneshot;
 use hamok::{
-    Demand, Failure, NotExecuted, Outcome, Reply, Request, RequestId, Ticks, Unknown, WaitsFor,
-    cancel,
+    Demand, Failure, NotExecuted, Outcome, RecentMap, Reply, Request, RequestId, Ticks, Unknown,
+    WaitsFor, cancel,
 };
 
 use crate::inbox::Submitted;
@@ -21,14 +21,14 @@ use crate::shared::Shared;
 pub(crate) struct Calls {
     shared: Arc<Shared>,
     now: Duration,
-    /// A copy for the current step, which saves a lock for each call.
-    is_client: bool,
+    /// A copy of that of the process, which saves a lock for each call.
+    pub(crate) is_client: bool,
     lanes: [Lane; 4],
     /// The requests for the next step of the node.
     pub(crate) outgoing: Vec<(RequestId, Request)>,
-    sent: BTreeMap<RequestId, Box<Pending>>,
+    sent: RecentMap<RequestId, Pending>,
     /// By the time of the next attempt.
-    paused: BTreeMap<(Duration, u64), Box<Pending>>,
+    paused: BTreeMap<(Duration, u64), Pending>,
     /// When to look for waiting calls that have timed out.
     next_check: Option<Duration>,
     /// When to look for commands without a timeout that must be cancelled.
@@ -39,7 +39,7 @@ pub(crate) struct Calls {
 /// The calls that wait for the same party. If it does not respond, the other lanes continue.
 #[derive(Default)]
 struct Lane {
-    waiting: VecDeque<Box<Pending>>,
+    waiting: VecDeque<Pending>,
     waiting_bytes: u64,
     /// The number and the size of the calls whose turn it is.
     calls: u64,
@@ -94,7 +94,7 @@ impl Pending {
 
 impl Lane {
     /// Returns the first call if the node has room for it.
-    fn admit(&mut self) -> Option<Box<Pending>> {
+    fn admit(&mut self) -> Option<Pending> {
         let bytes = self.bytes + self.waiting.front()?.demand.bytes;
         if self.calls >= self.max_calls || self.calls > 0 && bytes > self.max_bytes {
             return None;
@@ -119,7 +119,7 @@ impl Calls {
                 ..Lane::default()
             }),
             outgoing: Vec::new(),
-            sent: BTreeMap::new(),
+            sent: RecentMap::new(),
             paused: BTreeMap::new(),
             next_check: None,
             next_review: None,
@@ -131,12 +131,11 @@ impl Calls {
     /// Adds new calls, and sends all whose time or turn has come.
     pub(crate) fn advance(&mut self, now: Duration, new: impl Iterator<Item = Submitted>) {
         self.now = now;
-        self.is_client = self.shared.process.get().is_client;
         new.for_each(|call| self.add(call));
         while let Some(due) = self.paused.first_entry().filter(|it| it.key().0 <= now) {
             let pending = due.remove();
             if pending.caller.is_canceled() {
-                self.finish(*pending, Err(Failure::Unknown(Unknown::TimedOut)));
+                self.finish(pending, Err(Failure::Unknown(Unknown::TimedOut)));
             } else {
                 self.send(pending);
             }
@@ -173,7 +172,7 @@ impl Calls {
         // A check of a long backlog in each step would take quadratic time.
         const MOST_CHECKED: usize = 64;
         let waiting = self.lanes.iter().flat_map(|lane| &lane.waiting);
-        let admitted = || self.sent.values().chain(self.paused.values());
+        let admitted = || self.sent.iter().map(|(_, call)| call).chain(self.paused.values());
         if waiting.chain(admitted()).nth(MOST_CHECKED).is_some() {
             return;
         }
@@ -196,7 +195,7 @@ impl Calls {
     }
 
     fn add(&mut self, Submitted { request, persistence, caller }: Submitted) {
-        let pending = Box::new(Pending {
+        let pending = Pending {
             demand: request.demand(),
             request: Some(request),
             persistence,
@@ -207,7 +206,7 @@ impl Calls {
             pauses: 0,
             may_have_run: false,
             acquisition: None,
-        });
+        };
         let Lane { waiting, waiting_bytes, max_bytes, bytes, .. } = &mut self.lanes[pending.lane()];
         let is_urgent = pending.persistence == Persistence::Always;
         // Those for which the node has room do not wait.
@@ -251,7 +250,7 @@ impl Calls {
         (pending.persistence == Persistence::Once).then_some(left)
     }
 
-    fn send(&mut self, mut pending: Box<Pending>) {
+    fn send(&mut self, mut pending: Pending) {
         let is_command = pending.demand.is_command;
         let request = if is_command { pending.request.take() } else { pending.request.clone() };
         let request = request.expect("a command is not repeated");
@@ -285,7 +284,7 @@ impl Calls {
     fn review(&mut self) {
         let (mut cancelled, mut next) = (Vec::new(), None::<Duration>);
         let mut obstacles = None;
-        for (id, pending) in &mut self.sent {
+        for (id, pending) in self.sent.iter_mut() {
             if pending.review_at.take_if(|at| *at <= self.now).is_some() {
                 let (is_halted, is_removed) = *obstacles.get_or_insert_with(|| {
                     (self.shared.inspect(|node| node.status().halted), self.shared.is_removed())
@@ -297,7 +296,7 @@ impl Calls {
                 } else {
                     pending.caller.is_canceled().then_some(NotExecuted::TimedOut)
                 };
-                cancelled.extend(pending.cancelled_for.map(|_| *id));
+                cancelled.extend(pending.cancelled_for.map(|_| id));
                 pending.review_at = Some(self.now + pending.review_interval(&self.shared));
             }
             next = next.into_iter().chain(pending.review_at).min();
@@ -331,7 +330,7 @@ impl Calls {
         }
     }
 
-    fn on_attempt(&mut self, mut pending: Box<Pending>, reply: Option<Reply>) {
+    fn on_attempt(&mut self, mut pending: Pending, reply: Option<Reply>) {
         let timed_out = Failure::Unknown(Unknown::TimedOut);
         let is_repeated = pending.persistence != Persistence::Once;
         let failure = match reply.as_ref().map(Reply::outcome) {
@@ -347,12 +346,12 @@ impl Calls {
             }
             None if is_repeated => Failure::Unknown(Unknown::ResultUnavailable),
             Some(Outcome::Unknown(Unknown::Cancelled)) => timed_out,
-            None | Some(_) => return self.finish(*pending, reply.ok_or(timed_out)),
+            None | Some(_) => return self.finish(pending, reply.ok_or(timed_out)),
         };
-        self.finish(*pending, Err(failure));
+        self.finish(pending, Err(failure));
     }
 
-    fn on_not_executed(&mut self, pending: Box<Pending>, reason: NotExecuted) {
+    fn on_not_executed(&mut self, pending: Pending, reason: NotExecuted) {
         let is_temporary = is_temporary(reason);
         let is_late = matches!(reason, NotExecuted::NoLeader | NotExecuted::TimedOut);
         let is_removed = is_temporary && reason != NotExecuted::Busy && self.shared.is_removed();
@@ -368,7 +367,7 @@ impl Calls {
             return self.pause(pending);
         }
         let reason = if is_removed && is_late { NotExecuted::Removed } else { reason };
-        self.fail(*pending, Failure::NotExecuted(reason));
+        self.fail(pending, Failure::NotExecuted(reason));
     }
 
     /// Ends a call whose last attempt has not run.
@@ -380,7 +379,7 @@ impl Calls {
         self.finish(pending, Err(failure));
     }
 
-    fn pause(&mut self, mut pending: Box<Pending>) {
+    fn pause(&mut self, mut pending: Pending) {
         let end = self.now + delay(pending.pauses);
         pending.pauses = pending.pauses.saturating_add(1);
         self.last_id += 1;
@@ -405,7 +404,7 @@ impl Calls {
     /// Ends the calls that the client has not got. It replies to the others itself.
     pub(crate) fn interrupt(&mut self, interruption: Interruption, new: Vec<Submitted>) {
         for pending in mem::take(&mut self.paused).into_values() {
-            self.fail(*pending, interruption.not_executed());
+            self.fail(pending, interruption.not_executed());
         }
 
         for lane in &mut self.lanes {

@@ -104,9 +104,8 @@ impl ClientRunner {
         let mut config = Config::new(NodeId::new(0), Incarnation::new(0), Bootstrap::Found);
         config.request_timeout = timeout;
         let settings = Settings { stuck_after: self.stuck_after, ..Settings::new(config, tick) };
-        let (backend, node) = Backend::new(self.host.clone(), settings);
-        backend.shared.process.get().is_client = true;
-        locked(&backend.shared.subscribers).is_client = true;
+        let (mut backend, node) = Backend::new(self.host.clone(), settings);
+        backend.become_client();
         (self.backend, self.node) = (Some(backend), Some(node));
         Duration::ZERO
     }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use super::sorted_map::SortedMap;
 
 /// A key whose successors are mostly close to it.
-pub(crate) trait Sequential: Ord + Copy {
+pub trait Sequential: Ord + Copy {
     /// Returns about how many keys there are between `first` and this one.
     fn distance(self, first: Self) -> usize;
 }
@@ -15,7 +15,7 @@ pub(crate) trait Sequential: Ord + Copy {
 /// An ordered map. Operations take O(1) on average for entries that are inserted in ascending order and
 /// removed in about the same order, and O(log n) for the others.
 #[derive(Debug)]
-pub(crate) struct RecentMap<K, V> {
+pub struct RecentMap<K, V> {
     /// The entries that were inserted in ascending order. Removed ones are `None`.
     ascending: Vec<(K, Option<V>)>,
     /// The place of the first of them that is not removed. If all are, the list is empty.
@@ -25,8 +25,15 @@ pub(crate) struct RecentMap<K, V> {
     others: SortedMap<K, V>,
 }
 
+impl<K: Sequential, V> Default for RecentMap<K, V> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl<K: Sequential, V> RecentMap<K, V> {
-    pub(crate) const fn new() -> Self {
+    /// Returns an empty map.
+    pub const fn new() -> Self {
         Self { ascending: Vec::new(), first: 0, removed: 0, others: SortedMap::new() }
     }
 
@@ -55,8 +62,9 @@ impl<K: Sequential, V> RecentMap<K, V> {
         }
     }
 
+    /// Inserts or replaces the value of a key.
     #[inline(always)]
-    pub(crate) fn insert(&mut self, key: K, value: V) {
+    pub fn insert(&mut self, key: K, value: V) {
         if self.ascending.last().is_none_or(|(last, _)| *last < key) {
             if !self.others.is_empty() {
                 self.others.remove(&key);
@@ -70,8 +78,9 @@ impl<K: Sequential, V> RecentMap<K, V> {
         }
     }
 
+    /// Removes a key, and returns its value.
     #[inline(always)]
-    pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
+    pub fn remove(&mut self, key: &K) -> Option<V> {
         self.remove_with(key, Option::take).flatten()
     }
 
@@ -117,14 +126,14 @@ impl<K: Sequential, V> RecentMap<K, V> {
     }
 
     /// Iterates over the entries, in no particular order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
         let ascending =
             self.ascending.iter().filter_map(|(key, value)| Some((key, value.as_ref()?)));
         ascending.chain(&self.others)
     }
 
     /// Iterates over the entries, in no particular order.
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (K, &mut V)> {
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (K, &mut V)> {
         let ascending =
             self.ascending.iter_mut().filter_map(|(key, value)| Some((*key, value.as_mut()?)));
         ascending.chain(self.others.iter_mut().map(|(key, value)| (*key, value)))
