@@ -7,16 +7,19 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::cbor::{Items, Via, Wire, begin_array, begin_variant};
+use super::details::Detail;
+use crate::collections::jobs::details::JobDetail;
 use crate::collections::jobs::held::{HeldClaim, HeldJob};
 use crate::collections::lock::state::HeldRequest;
 use crate::commands::{
     Answer, AnswerData, Boundary, Change, ChangeKind, CollectionCommand, CollectionKind,
     ConditionKind, Contents, EmitterChange, EmitterQuery, EntryChange, Expiry, JobClaim,
-    JobFailure, JobId, JobOptions, JobReceipt, JobsChange, JobsCommand, KeyRange, LeaseChange,
-    LeaseCommand, LockChange, LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand,
-    ProcessCommand, Query, QueueChange, QueueCommand, QueueQuery, RangeQuery, RecordCommand,
-    RecordQuery, Refusal, RemoteAnswer, RemoteCommand, RemoteOperation, RemoteOutcome, RemoteQuery,
-    ScheduleChange, ScheduleCommand, ScheduleFailure, StoreError, TransactionCommand, Window,
+    JobFailure, JobId, JobOptions, JobReceipt, JobState, JobsChange, JobsCommand, KeyRange,
+    LeaseChange, LeaseCommand, LockChange, LockCommand, MapCommand, MapQuery, NamedCondition,
+    PrefixCommand, ProcessCommand, Query, QueueChange, QueueCommand, QueueQuery, RangeQuery,
+    RecordCommand, RecordQuery, Refusal, RemoteAnswer, RemoteCommand, RemoteOperation,
+    RemoteOutcome, RemoteQuery, ScheduleChange, ScheduleCommand, ScheduleFailure, StoreError,
+    TransactionCommand, Window,
 };
 use crate::interface::{
     CommandId, Denial, Emission, Follow, NotExecuted, Outcome, Publish, RemoteRead, Unknown,
@@ -67,6 +70,7 @@ structs! {
     HeldRequest { request, value, granted_at }
     HeldClaim { claim, jobs }
     HeldJob { id, value, attempts, deadline }
+    JobDetail { value, shape, attempts, state, deadline }
 }
 
 // Commands.
@@ -179,6 +183,16 @@ enums! {
     ScheduleChange { Executed { key }, Failed { key, failure } }
     ScheduleFailure { Condition { position }, Refused(reason) }
     LeaseChange { Opened { lease, value }, Ended { lease, value } }
+}
+
+// Details.
+enums! {
+    Detail {
+        Begin, Continued, Emptied(kind), Job(id, job), Claim(claim, owner, jobs), Request(request, owner),
+        Scheduled(key, exists), LeaseEnded(lease), Subscription(event, subscriber, metadata),
+        Progress(executed, queued), Expires(key, deadline), Owned(key, process)
+    }
+    JobState { Ready, Delayed, Blocked, Claimed(claim), Failed(failure) }
 }
 
 impl Via<Bytes> for Scheduled {

@@ -3,13 +3,12 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use super::cbor::{Items, Via, Wire, begin_array, begin_variant};
 use crate::collections::jobs::details::{self as jobs, JobDetail};
 use crate::collections::lease::state::lease_of;
 use crate::collections::lock::state::request_of;
-use crate::commands::{CollectionKind, JobClaim, JobId, JobState};
+use crate::commands::{CollectionKind, JobClaim, JobId};
 use crate::tables::CollectionRef;
-use crate::types::{Bytes, Identity, Index, KeyValue, Lease, Lifetime, Malformed, Peer};
+use crate::types::{Bytes, Identity, Index, KeyValue, Lease, Lifetime, Peer};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Detail {
@@ -25,19 +24,6 @@ pub(crate) enum Detail {
     Progress(Index, u64),
     Expires(Bytes, u64),
     Owned(Bytes, Option<Identity>),
-}
-
-structs! {
-    JobDetail { value, shape, attempts, state, deadline }
-}
-
-enums! {
-    Detail {
-        Begin, Continued, Emptied(kind), Job(id, job), Claim(claim, owner, jobs), Request(request, owner),
-        Scheduled(key, exists), LeaseEnded(lease), Subscription(event, subscriber, metadata),
-        Progress(executed, queued), Expires(key, deadline), Owned(key, process)
-    }
-    JobState { Ready, Delayed, Blocked, Claimed(claim), Failed(failure) }
 }
 
 impl Detail {

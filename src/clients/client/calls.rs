@@ -416,7 +416,7 @@ impl Calls {
             return Sending::Continues;
         }
 
-        if self.closing.is_some() || self.awaits_lookups(id) {
+        if self.closing.is_some() {
             return Sending::Stops;
         }
         if self.pending.get(&id).is_some_and(Pending::closes_session) {
@@ -442,6 +442,9 @@ impl Calls {
         }
         if self.lacks_lease(id, moment) {
             self.open(Method::OpenOwnLease, id);
+            return Sending::Stops;
+        }
+        if self.awaits_lookups(id) {
             return Sending::Stops;
         }
 
