@@ -70,6 +70,10 @@ impl World {
         }
     }
 
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "checks end at once, and the gateway enforces its limits"
+    )]
     fn pass_to_port(&mut self, pid: Pid, output: GatewayOutput) {
         let port = self.processes[pid.0].port.as_mut().expect("it has one");
         match output {

@@ -189,7 +189,7 @@ impl Replied<'_> {
             Unknown::Closed => is_sent && self.is_closed(),
             Unknown::Stopped => is_sent && self.process.is_stopped,
             Unknown::Cancelled => is_sent && self.is_cancelled(),
-            _ => false,
+            Unknown::ClientRefused | Unknown::UserChanged | _ => false,
         }
     }
 

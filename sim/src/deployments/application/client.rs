@@ -77,6 +77,8 @@ impl AttachedClient {
                 GatewayInput::Sent(connection)
             } else if let GatewayOutput::Authenticate(connection, _) = output {
                 GatewayInput::Authenticated(connection, Some(Rights::trusted("drill")))
+            } else if let GatewayOutput::Limit(..) = output {
+                continue;
             } else {
                 panic!("the gateway emits {output:?}");
             };

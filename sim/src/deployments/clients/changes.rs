@@ -186,7 +186,16 @@ pub(super) async fn listen(actor: Actor) {
     drop(actor.node.retry(NEWS.follow()).await);
 
     let mut seen = BTreeSet::new();
-    while let Some(Ok(event)) = events.next().await {
+    while let Some(event) = events.next().await {
+        let event = match event {
+            Ok(event) => event,
+            Err(missed) => {
+                let is_explained = missed == Missed::Reconnected;
+                actor.require(is_explained, CONTINUES, format_args!("its events have {missed:?}"));
+                continue;
+            }
+        };
+
         // A client that moves may meet an event again that reaches its members at different times.
         let is_new = seen.insert((event.payload, actor.connection()));
         actor.require(is_new, ONCE, format_args!("it has got the event {} twice", event.payload));

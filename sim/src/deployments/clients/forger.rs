@@ -84,6 +84,11 @@ fn with_sessions_in_values(frame: &[u8]) -> Bytes {
         let call = &message[field::CALL];
         if let Some(session) = call[field::CALL_SESSION][field::SESSION_ID].optional() {
             rename_values(&mut bytes[start..end], &format!("s{session:05}"));
+        } else if message.name() == "Piece"
+            && let Item::Bytes(part) = &message[field::PIECE_BYTES]
+        {
+            // Only the flag follows these bytes.
+            bytes[end - 1 - part.len()..end - 1].copy_from_slice(&with_sessions_in_values(part));
         }
         start = end;
     }

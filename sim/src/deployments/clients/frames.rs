@@ -9,7 +9,7 @@ use hamok_server::Input;
 
 use super::actor::Owner;
 use super::fleet::Fleet;
-use super::links::{Delivery, Link, TOKEN};
+use super::links::{Delivery, Line, Link, TOKEN};
 use crate::deployments::pid::Pid;
 use crate::deployments::world::World;
 
@@ -18,6 +18,9 @@ impl Fleet {
         match self.links.take_next().expect("it is due") {
             Delivery::Gateway(pid, input) if world.processes[pid.0].server.is_some() => {
                 self.gateways.entry(pid).or_default().on_input(world.now(), &input);
+                if let GatewayInput::Authenticated(id, Some(_)) = input {
+                    self.renew_rights(id as usize);
+                }
                 world.pass(pid, Input::Client(input));
             }
             Delivery::Gateway(..) => {}
@@ -35,11 +38,23 @@ impl Fleet {
             self.check_closing(world, pid, id as usize, &reason);
             self.links.close(world.now(), id as usize);
         } else if let GatewayOutput::Authenticate(id, token) = output {
-            let checked = world.now() + Duration::from_micros(self.rng.magnitude(10, 30_000));
-            let rights = if token == TOKEN { Some(self.admit(id as usize)) } else { None };
-            let input = GatewayInput::Authenticated(id, rights);
-            self.links.post(checked, Delivery::Gateway(pid, input));
+            self.check_token(world, id, &token);
         }
+    }
+
+    fn check_token(&mut self, world: &World, id: u64, token: &str) {
+        let link = &self.links.all[id as usize];
+        let server = link.server;
+        let checked = world.now() + Duration::from_micros(self.rng.magnitude(10, 30_000));
+
+        let input = if token == TOKEN {
+            GatewayInput::Authenticated(id, Some(self.admit(id as usize)))
+        } else if link.admission.is_some() {
+            GatewayInput::CheckUnavailable(id)
+        } else {
+            GatewayInput::Authenticated(id, None)
+        };
+        self.links.post(checked, Delivery::Gateway(server, input));
     }
 
     /// Carries out an output of a client.
@@ -57,6 +72,8 @@ impl Fleet {
             }
         } else if output == ClientOutput::Ready {
             world.note_client(client, "is ready");
+        } else if let ClientOutput::TokenNeeded(connection) = output {
+            self.clients[client].pass(world.now(), ClientInput::Token(connection, TOKEN.into()));
         }
     }
 
@@ -65,14 +82,11 @@ impl Fleet {
         self.links.all[id].frames += 1;
         self.gateways.entry(pid).or_default().on_frame(world.now(), id, &frame);
         if self.has_users() {
-            self.check_frame(world, id, &frame);
+            let whole = self.links.all[id].pieces_to_client.unwrap(&frame);
+            self.check_frame(world, id, &whole);
         }
 
-        let received = |number| ClientInput::Received(number, frame);
-        let arrival = self.links.pass_to_client(world.now(), id, received);
-        // The buffers of the system take a frame at once, unless the connection is blocked.
-        let written = arrival - self.links.all[id].latency;
-        self.links.post(written, Delivery::Gateway(pid, GatewayInput::Sent(id as u64)));
+        self.links.send_to_client(world.now(), id, frame);
     }
 
     fn send_to_gateway(&mut self, world: &mut World, client: usize, frame: &Bytes) {
@@ -81,7 +95,7 @@ impl Fleet {
         self.links.all[id].frames += 1;
 
         for frame in self.forge(client, frame) {
-            self.links.pass_to_gateway(world.now(), id, GatewayInput::Received(id as u64, frame));
+            self.links.send_to_gateway(world.now(), id, frame);
         }
     }
 
@@ -97,22 +111,12 @@ impl Fleet {
         };
 
         world.note_of(server, format_args!("gets client {client}"));
-        let id = self.links.all.len();
-        self.links.all.push(Link {
-            client,
-            number,
-            server,
-            latency,
+        let link = Link {
+            is_released: self.rng.chance(200_000),
             gateway_blocked_until: cut_until,
             client_blocked_until: cut_until,
-            is_open: true,
-            admission: None,
-            frames: 0,
-        });
-        self.clients[client].link = Some(id);
-
-        self.links.pass_to_gateway(now, id, GatewayInput::Opened(id as u64));
-        let opened = |number| ClientInput::Opened(number, TOKEN.into());
-        self.links.pass_to_client(now + latency, id, opened);
+            ..Link::new(client, number, server, Line { latency, bytes_per_second: None })
+        };
+        self.clients[client].link = Some(self.links.open(now, link, TOKEN));
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use hamok::clients::{GatewayInput, GatewayStatus, Goodbye};
 use hamok::{Denial, Index, Membership, Status};
 
+use super::forger::find;
 use super::links::Link;
 use super::permits::POLITE;
 use super::protocol::{Item, field};
@@ -38,6 +39,9 @@ pub(super) struct Connection {
     /// Known from its `Welcome` on.
     lease_time: Option<Duration>,
     writing_since: Option<Duration>,
+    /// When each piece was sent.
+    pieces: Vec<Duration>,
+    acknowledged: usize,
     /// The users that were revoked while it was open.
     revoked: Vec<usize>,
 }
@@ -52,13 +56,20 @@ impl GatewayModel {
                     heard_at: now,
                     lease_time: None,
                     writing_since: None,
+                    pieces: Vec::new(),
+                    acknowledged: 0,
                     revoked: self.revoked.clone(),
                 };
                 self.connections.insert(id as usize, connection);
             }
-            GatewayInput::Received(id, _) => {
+            GatewayInput::Received(id, ref frame) => {
                 if let Some(connection) = self.connections.get_mut(&(id as usize)) {
                     connection.heard_at = now;
+                    if let Some(mut rest) = find(frame, b"\x82\x63Ack")
+                        && let Some(Item::Number(count)) = Item::decode(&mut rest)
+                    {
+                        connection.acknowledged = count as usize;
+                    }
                 }
             }
             GatewayInput::Sent(id) => {
@@ -81,6 +92,9 @@ impl GatewayModel {
     pub(super) fn on_frame(&mut self, now: Duration, id: usize, mut frame: &[u8]) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         connection.writing_since.get_or_insert(now);
+        if find(frame, b"\x83\x65Piece").is_some() {
+            connection.pieces.push(now);
+        }
 
         if connection.lease_time.is_none()
             && let Some(message) = Item::decode(&mut frame)
@@ -159,9 +173,17 @@ impl Connection {
             (Goodbye::TooSlow, Some(time)) => {
                 plan.has_small_buffers
                     || self.writing_since.is_some_and(|since| has_passed(since, time))
+                    || self
+                        .pieces
+                        .get(self.acknowledged)
+                        .is_some_and(|since| has_passed(*since, time))
             }
             (Goodbye::Expired, _) => link.admission.as_ref().is_some_and(|admission| {
                 self.revoked.contains(&admission.user)
+                    || admission
+                        .next_permit
+                        .as_ref()
+                        .is_some_and(|next| next.0 != admission.permit.0)
                     || has_passed(self.opened_at, admission.validity)
             }),
             (Goodbye::Denied(Denial::TooFast | Denial::TooMany), _) => {

@@ -2,13 +2,14 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `links.rs`, `frames.rs` | their connections, which carry whole frames |
+//! | `links.rs`, `frames.rs` | their connections, with their latency and bandwidth |
 //! | `process.rs`, `steps.rs` | a client, its clock and its tasks |
 //! | `workload.rs`, `changes.rs` | the application, part of which also runs on the members |
 //! | `checks.rs` | the rules that hold after every step |
 //! | `permits.rs`, `attempts.rs`, `forger.rs`, `users.rs` | limited clients: the model of their rights, their calls, their altered frames, and their rules |
 //! | `protocol/`, `gateways.rs` | what a client and a gateway may do with a connection, and when |
 //! | `drills/` | staged situations at each limit |
+//! | `journeys/` | staged minutes of one application, on a slow link |
 //! | `run.rs`, `calm.rs`, `faults.rs` | a random run, the rules that hold at its end, and its faults |
 
 mod actor;
@@ -23,6 +24,7 @@ mod forger;
 mod frames;
 mod gateways;
 mod guests;
+mod journeys;
 mod links;
 mod parcels;
 mod permits;

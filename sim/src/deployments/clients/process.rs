@@ -3,18 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hamok::Index;
-use hamok::clients::{ClientInput, ClientOutput};
-use hamok_app::{AppNode, ClientRunner, Platform};
+use hamok::clients::{Client, ClientInput, ClientOutput};
+use hamok::{Event, Index};
+use hamok_app::{AppNode, ClientRunner, Events, Platform};
 
 use super::permits::POLITE;
 use super::protocol::ClientModel;
+use super::rules::{CAUSES, INFORMED};
 use crate::deployments::process::{Clock, STEP, Tasks, Wakeup};
+use crate::observation::Violation;
 
 pub(super) struct ClientProcess {
     /// `None` once the process has ended.
     pub(super) runner: Option<ClientRunner>,
     pub(super) node: Option<AppNode>,
+    pub(super) events: Option<Events>,
     /// `None` if it is trusted.
     pub(super) user: Option<usize>,
     /// `None` if its frames are altered.
@@ -38,6 +41,30 @@ pub(super) struct ClientProcess {
 }
 
 impl ClientProcess {
+    pub(super) fn new(client: Client, clock: Arc<Clock>) -> Self {
+        let wakeup = Arc::new(Wakeup::default());
+        let runner = ClientRunner::new(client, None, clock.clone(), Arc::clone(&wakeup).into());
+        Self {
+            runner: Some(runner),
+            node: None,
+            events: None,
+            user: None,
+            model: None,
+            link: None,
+            cut_until: Duration::ZERO,
+            paused_until: Duration::ZERO,
+            sleep: None,
+            index: Index::ZERO,
+            tasks: Tasks::default(),
+            inputs: Vec::new(),
+            due: clock.world_time(),
+            clock,
+            wakeup,
+            second: 0,
+            steps: 0,
+        }
+    }
+
     pub(super) fn next_step(&self) -> Option<Duration> {
         self.runner.as_ref().map(|_| self.due.max(self.paused_until))
     }
@@ -52,11 +79,13 @@ impl ClientProcess {
     }
 
     /// Makes one step with the collected inputs. Returns the verdict of the model.
+    ///
+    /// The outputs include the reports that have reached the application.
     pub(super) fn step(
         &mut self,
         now: Duration,
         outputs: &mut Vec<ClientOutput>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Violation> {
         if let Some(sleep) = self.sleep.take() {
             self.clock.miss(sleep);
             self.inputs.insert(0, ClientInput::Resumed);
@@ -77,8 +106,24 @@ impl ClientProcess {
         }
         self.steps += 1;
 
-        of_inputs?;
-        self.model.as_mut().map_or(Ok(()), |model| model.on_outputs(outputs, deadline))
+        while let Some(event) = self.events.as_mut().and_then(Events::try_take) {
+            if let Ok(Event::Client(report)) = event {
+                outputs.push(ClientOutput::Report(report));
+            }
+        }
+
+        let Some(model) = &mut self.model else { return Ok(()) };
+        let conduct = of_inputs.and_then(|()| model.on_outputs(outputs, deadline));
+        conduct.map_err(|text| CAUSES.violated(None, text))?;
+        model.check_reports(outputs).map_err(|text| INFORMED.violated(None, text))
+    }
+
+    /// Returns the handle of the application once, after the client was ready for the first time.
+    pub(super) fn take_node(&mut self) -> Option<AppNode> {
+        let node = self.runner.as_mut().expect("it runs").take_node()?;
+        self.events = Some(node.events());
+        self.node = Some(node.clone());
+        Some(node)
     }
 
     /// Returns whether a clock of this speed has counted the TTL since the last confirmed ping.

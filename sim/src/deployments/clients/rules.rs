@@ -47,6 +47,16 @@ pub(super) const PROMPT: Invariant = Invariant::new(
 pub(super) const DRILLS: Invariant =
     Invariant::new("CD", "in a drill, each limit, timeout and right of clients holds exactly");
 
+pub(super) const SLOW_LINKS: Invariant = Invariant::new(
+    "CK",
+    "on a slow link, each disconnection and each lost lease has a cause, and a client returns within seconds",
+);
+
+pub(super) const INFORMED: Invariant = Invariant::new(
+    "CE",
+    "an application gets a report of each loss and refusal, and its calls run only with the rights of their user",
+);
+
 pub(super) const CONFINED: Invariant =
     Invariant::new("UC", "a limited client calls, changes and takes nothing outside its rights");
 
@@ -62,8 +72,10 @@ pub(super) const SERVED: Invariant =
     Invariant::new("US", "a permitted call within the limits is not denied");
 
 /// The rules of both profiles with clients. All servers have a rule like [`BOUNDED`].
-pub(crate) const RULES_OF_CLIENTS: [Invariant; 10] =
-    [VIEWS, CONTINUES, FRESH, ONCE, POPPED, EXCLUSIVE, KEEPS, CAUSES, PROMPT, DRILLS];
+pub(crate) const RULES_OF_CLIENTS: [Invariant; 12] = [
+    VIEWS, CONTINUES, FRESH, ONCE, POPPED, EXCLUSIVE, KEEPS, CAUSES, PROMPT, DRILLS, SLOW_LINKS,
+    INFORMED,
+];
 
 /// The further rules of the profile `rights`.
 pub(crate) const RULES_OF_RIGHTS: [Invariant; 5] = [CONFINED, HIDDEN, TYPED, LIMITED, SERVED];

@@ -10,7 +10,7 @@ use super::fleet::Fleet;
 use super::permits::{FORGER, POLITE};
 use super::rules::{DRILLS, KEEPS, ONCE, POPPED};
 use super::workload::ONLINE;
-use super::{drills, parcels};
+use super::{drills, journeys, parcels};
 use crate::deployments::deployment::Deployment;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::world::World;
@@ -20,6 +20,9 @@ use crate::setup::servers::{Scenario, ServerSetup};
 pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     let verdict = drills::make_some(&mut rng.fork());
     world.judge(verdict.map_err(|text| DRILLS.violated(None, text)));
+    for verdict in journeys::make_some(&mut rng.fork()) {
+        world.judge(verdict);
+    }
 
     let has_users = setup.scenario == Some(Scenario::Rights);
     let plan = FleetPlan::draw(&mut rng, setup);

@@ -1,50 +1,28 @@
 //! Starts, steps and kills the clients.
 
-use std::sync::Arc;
-use std::time::Duration;
-
-use hamok::Index;
 use hamok::clients::{Client, ClientInput, GatewayInput};
-use hamok_app::{AppNode, ClientRunner};
+use hamok_app::AppNode;
 
 use super::actor::Owner;
 use super::fleet::Fleet;
 use super::permits::FORGER;
 use super::process::ClientProcess;
 use super::protocol::ClientModel;
-use super::rules::{BOUNDED, CAUSES};
+use super::rules::BOUNDED;
 use super::workload;
-use crate::deployments::process::{Clock, Tasks, Wakeup};
+use crate::deployments::process::{Clock, Tasks};
 use crate::deployments::world::{Subject, World};
 
 impl Fleet {
     pub(super) fn start_client(&mut self, world: &mut World, user: Option<usize>) {
         let speed = if self.plan.has_skew { 700 } else { self.rng.between(950, 1_050) as u32 };
         let clock = Clock::new(&world.time, speed);
-        let wakeup = Arc::new(Wakeup::default());
         let client = Client::new(self.addresses.len(), self.rng.raw());
-        let runner = ClientRunner::new(client, None, clock.clone(), Arc::clone(&wakeup).into());
+        let model = (user != Some(FORGER))
+            .then(|| ClientModel::new(self.addresses.len(), self.plan.session_lifetime()));
 
         world.note_client(self.clients.len(), "starts");
-        self.clients.push(ClientProcess {
-            runner: Some(runner),
-            node: None,
-            user,
-            model: (user != Some(FORGER))
-                .then(|| ClientModel::new(self.addresses.len(), self.plan.session_lifetime())),
-            link: None,
-            cut_until: Duration::ZERO,
-            paused_until: Duration::ZERO,
-            sleep: None,
-            index: Index::ZERO,
-            tasks: Tasks::default(),
-            inputs: Vec::new(),
-            due: world.now(),
-            clock,
-            wakeup,
-            second: 0,
-            steps: 0,
-        });
+        self.clients.push(ClientProcess { user, model, ..ClientProcess::new(client, clock) });
     }
 
     /// Ends a client without notice to its group. Its system may close the connection.
@@ -52,6 +30,7 @@ impl Fleet {
         let client = &mut self.clients[number];
         client.runner = None;
         client.node = None;
+        client.events = None;
         client.tasks = Tasks::default();
         self.book.borrow_mut().forget(Owner::Client(number));
 
@@ -70,12 +49,13 @@ impl Fleet {
         let has_frames =
             client.inputs.iter().any(|input| matches!(input, ClientInput::Received(..)));
         let mut outputs = Vec::new();
-        if let Err(text) = client.step(now, &mut outputs) {
+        if let Err(mut violation) = client.step(now, &mut outputs) {
             // If the rule is switched off, the run continues without the model.
             client.model = None;
-            world.judge(Err(CAUSES.violated(None, format!("client {number}: {text}"))));
+            violation.text = format!("client {number}: {}", violation.text);
+            world.judge(Err(violation));
         }
-        if let Some(node) = client.runner.as_mut().expect("it runs").take_node() {
+        if let Some(node) = client.take_node() {
             self.start_application(world, number, node);
         }
 
@@ -105,7 +85,6 @@ impl Fleet {
         for task in tasks {
             client.tasks.spawn(task);
         }
-        client.node = Some(node);
     }
 }
 

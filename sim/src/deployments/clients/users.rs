@@ -43,7 +43,7 @@ impl Fleet {
         !self.book.borrow().users.permits.is_empty()
     }
 
-    /// Returns the rights of a new connection.
+    /// Returns the rights of a new connection, or of a further token.
     pub(super) fn admit(&mut self, id: usize) -> Rights {
         let link = &mut self.links.all[id];
         let client = &self.clients[link.client];
@@ -51,14 +51,22 @@ impl Fleet {
 
         let users = &mut self.book.borrow_mut().users;
         let permit = users.permits[user].clone();
-        let validity = Duration::from_secs(self.rng.magnitude(2, 20));
+        let validity = match &link.admission {
+            Some(admission) => admission.validity,
+            None => Duration::from_secs(self.rng.magnitude(2, 20)),
+        };
         let rights = permit.add_to(Rights::user(&user.to_string()).valid_for(validity), &CALLS);
 
-        // The client may have given up this connection.
-        if client.link == Some(id) {
-            users.admitted.insert(link.client, permit.clone());
+        if let Some(admission) = &mut link.admission {
+            admission.next_permit = Some(permit);
+        } else {
+            // The client may have given up this connection.
+            if client.link == Some(id) {
+                users.admitted.insert(link.client, permit.clone());
+            }
+            link.admission =
+                Some(Admission { user, permit, next_permit: None, validity, end: None });
         }
-        link.admission = Some(Admission { user, permit, validity, end: None });
 
         if user == POLITE {
             return permit_polite_tasks(rights);
@@ -67,6 +75,18 @@ impl Fleet {
             limits.rate = RATE;
             limits.connections = 4;
         })
+    }
+
+    /// Restarts the time of rights that have not ended, if a further token permits all that they do.
+    pub(super) fn renew_rights(&mut self, id: usize) {
+        let link = &mut self.links.all[id];
+        let Some(admission) = &mut link.admission else { return };
+        let Some(next) = &admission.next_permit else { return };
+
+        let now = self.book.borrow().users.server_times[&link.server].counted;
+        if admission.permit.0.iter().all(|right| next.allows(*right)) {
+            admission.end.take_if(|end| now < *end);
+        }
     }
 
     /// Takes some rights from a user. They end when they expire, unless all servers also disconnect the user.

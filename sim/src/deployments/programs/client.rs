@@ -16,6 +16,8 @@ pub(super) struct ClientProgram {
     token: String,
     addresses: Vec<String>,
     link: Option<Link>,
+    /// The inputs of the next step that come from the program.
+    inputs: Vec<ClientInput>,
 }
 
 /// The connection of a client.
@@ -30,7 +32,7 @@ impl ClientProgram {
         let client = Client::new(addresses.len(), seed);
         let clock = Arc::clone(&process.clock);
         let runner = ClientRunner::new(client, None, clock.clone(), process.waker());
-        Self { runner, clock, token, addresses, link: None }
+        Self { runner, clock, token, addresses, link: None, inputs: Vec::new() }
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "a client needs no others")]
@@ -70,6 +72,9 @@ impl ClientProgram {
                     outputs.push(Output::Send(link.id(), with_length(&frame)));
                 }
             }
+            ClientOutput::TokenNeeded(number) => {
+                self.inputs.push(ClientInput::Token(number, self.token.clone()));
+            }
             ClientOutput::Close(reason) => {
                 outputs.push(Output::Notice(Level::Info, format!("is disconnected: {reason:?}")));
                 if let Some(link) = self.link.take() {
@@ -88,7 +93,7 @@ impl Program for ClientProgram {
         inputs: &mut Vec<Input>,
         outputs: &mut Vec<Output>,
     ) -> Duration {
-        let mut client_inputs = Vec::new();
+        let mut client_inputs = std::mem::take(&mut self.inputs);
         for input in inputs.drain(..) {
             self.translate(input, &mut client_inputs);
         }
@@ -97,6 +102,9 @@ impl Program for ClientProgram {
         let deadline = self.runner.step(&mut client_inputs, &mut client_outputs);
         for output in client_outputs {
             self.carry_out(output, outputs);
+        }
+        if !self.inputs.is_empty() {
+            return Duration::ZERO;
         }
         deadline.saturating_sub(self.clock.now()).min(LONGEST_WAIT)
     }

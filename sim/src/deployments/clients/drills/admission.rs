@@ -62,6 +62,9 @@ pub(super) fn greetings(rng: &mut Rng) {
         ("[Ping 1]", Goodbye::Malformed),
         ("[Resume 0 [] null]", Goodbye::Malformed),
         ("[Hello [1] token] [Hello [1] token]", Goodbye::Malformed),
+        ("[Piece 'x' false]", Goodbye::Malformed),
+        ("[Hello [1 2] token] [Piece 'x' false]", Goodbye::Malformed),
+        ("[Hello [1 2] token] [Renew token]", Goodbye::Malformed),
         ("[Other]", Goodbye::Malformed),
     ] {
         let peer = bench.open();
@@ -73,21 +76,33 @@ pub(super) fn greetings(rng: &mut Rng) {
     bench.authorize(refused, None);
     bench.expect_goodbye(refused, Goodbye::Unauthorized);
     let long = bench.open();
-    bench.send_padded(long, "Hello [1] token", 4_097);
+    bench.send_padded(long, "Hello [1] token", 12_289);
     bench.expect_goodbye(long, Goodbye::Malformed);
 
     let welcomed = bench.admit(&trusted());
     let slow = bench.open();
     bench.accept(GatewayInput::Authenticated(slow as u64, Some(trusted())));
+    let silent = bench.open();
     let delay = rng.between(0, 4) as u32;
     bench.pass(delay * SECOND);
-    bench.send_padded(slow, "Hello [2 1] token", 4_096);
-    bench.pass((5 - delay) * SECOND);
-    bench.expect_open(slow);
-    bench.pass(SECOND);
-    bench.expect_goodbye(slow, Goodbye::TimedOut);
+    bench.send_padded(slow, "Hello [2 1] token", 12_288);
 
-    bench.send_padded(welcomed, "Resume 0 [] null", 5_000);
+    // Frames extend neither the time until the check, nor that of the check.
+    for second in delay..=delay + 6 {
+        for (peer, limit, reason) in
+            [(silent, 5, Goodbye::TimedOut), (slow, delay + 5, Goodbye::Unavailable)]
+        {
+            if second <= limit {
+                bench.send(peer, "");
+                bench.expect_open(peer);
+            } else if second == limit + 1 {
+                bench.expect_goodbye(peer, reason);
+            }
+        }
+        bench.pass(SECOND);
+    }
+
+    bench.send_padded(welcomed, "Resume 0 [] null", 13_000);
     bench.answer(welcomed, SYNC);
     bench.finish();
 }

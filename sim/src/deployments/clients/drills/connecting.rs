@@ -18,6 +18,7 @@ const EXPIRED: &str = "[Unknown [SessionExpired]]";
 /// Anything happens at any stage of a connection.
 pub(super) fn bad_gateways(rng: &mut Rng) {
     let mut mock = Mock::new(rng.between(1, 4) as usize, rng);
+    mock.protocol = rng.between(1, 2);
     mock.connect();
     for _ in 0..400 {
         let any = mock.connection - rng.between(0, 1);
@@ -42,7 +43,12 @@ pub(super) fn bad_gateways(rng: &mut Rng) {
                 let lease = *rng.pick(&[mock.lease, None, Some(1)]);
                 mock.pong(mock.last_ping - rng.between(0, 1), lease);
             }
-            17..23 => mock.welcome(rng.between(1, 2), rng.between(42, 43)),
+            26..29 if is_resumed && mock.protocol == 2 => {
+                let lease = *rng.pick(&[mock.lease, None, Some(1)]);
+                mock.early_pong(mock.last_ping - rng.between(0, 1), lease);
+            }
+            29 if is_resumed && mock.protocol == 2 => mock.receive("[Piece 'x' false]"),
+            17..23 => mock.welcome(*rng.pick(&[mock.protocol, 3]), rng.between(42, 43)),
             _ => mock.serve(),
         }
     }
@@ -145,7 +151,7 @@ pub(super) fn sessions(rng: &mut Rng) {
     expect(&mock, &[], &["Unknown(TimedOut)"]);
 }
 
-/// A job is shown after the next pong. Events report when the locks become certain and uncertain.
+/// A job is shown after the next ordinary pong. Events report when the locks become certain and uncertain.
 pub(super) fn certainty(rng: &mut Rng) {
     let granted = |index| ClientOutput::Granted(Index::new(index));
     let confirmed = [ClientOutput::Event(Event::LocksConfirmed), granted(7), granted(9)];
@@ -157,6 +163,7 @@ pub(super) fn certainty(rng: &mut Rng) {
     };
 
     let mut mock = Mock::new(1, rng);
+    mock.protocol = 2;
     mock.lease = Some(1);
     mock.lease_ticks = rng.between(50, 400);
     mock.connect();
@@ -164,6 +171,8 @@ pub(super) fn certainty(rng: &mut Rng) {
     assert_eq!(mock.outputs, []);
     mock.update(&format!("[Holdings lock [Requests [[7 'v' 7] [8 'v' null]]]] {}", claims("")));
     assert!(mock.outputs.contains(&confirmed[0]) && !mock.outputs.contains(&granted(9)));
+    mock.early_pong(mock.last_ping, mock.lease);
+    mock.update("");
     assert_eq!(jobs(&mock), 0);
     mock.serve();
     assert_eq!(mock.outputs, [granted(9)]);

@@ -27,7 +27,10 @@ pub(super) struct Mock {
     pub(super) lease: Option<u64>,
     pub(super) lease_ticks: u64,
     pub(super) window: u64,
+    /// The format version of the group.
     pub(super) version: u8,
+    /// The version of the protocol that the next `Welcome` has.
+    pub(super) protocol: u64,
     pub(super) last_ping: u64,
     last_request: u64,
 }
@@ -65,6 +68,7 @@ impl Mock {
             lease_ticks: 3_000,
             window: 2_000,
             version: 5,
+            protocol: 1,
             last_ping: 0,
             last_request: 0,
         }
@@ -76,6 +80,7 @@ impl Mock {
         self.model.on_inputs(self.now, &inputs).expect("the drill keeps the protocol");
         self.next = self.client.step(self.now, inputs, &mut self.outputs);
         assert_eq!(self.model.on_outputs(&self.outputs, self.next), Ok(()));
+        assert_eq!(self.model.check_reports(&self.outputs), Ok(()));
         assert_eq!(self.model.check_status(&self.client.view(self.now)), Ok(()));
         assert!(self.next > self.now, "the client asks for a needless step");
 
@@ -106,7 +111,7 @@ impl Mock {
             Awaited::Connection => {
                 self.step(vec![ClientInput::Opened(self.connection, "token".into())])
             }
-            Awaited::Welcome => self.welcome(1, 42),
+            Awaited::Welcome => self.welcome(self.protocol, 42),
             Awaited::Update => self.pong(self.last_ping, self.lease),
         }
     }
@@ -132,9 +137,15 @@ impl Mock {
     }
 
     pub(super) fn pong(&mut self, ping: u64, lease: Option<u64>) {
-        let renewed =
-            lease.map_or("null".into(), |lease| format!("[{lease} {}]", self.lease_ticks));
-        self.update(&format!("[Pong {ping} {renewed}]"));
+        self.update(&format!("[Pong {ping} {}]", self.renewed(lease)));
+    }
+
+    pub(super) fn early_pong(&mut self, ping: u64, lease: Option<u64>) {
+        self.receive(&format!("[EarlyPong {ping} {}]", self.renewed(lease)));
+    }
+
+    fn renewed(&self, lease: Option<u64>) -> String {
+        lease.map_or("null".into(), |lease| format!("[{lease} {}]", self.lease_ticks))
     }
 
     pub(super) fn update(&mut self, messages: &str) {
@@ -176,6 +187,7 @@ impl Mock {
                 "Hello" => self.awaited = Awaited::Welcome,
                 "Resume" => self.awaited = Awaited::Update,
                 "Ping" => self.last_ping = message[field::PING_NUMBER].number(),
+                "Ack" => {}
                 _ => {
                     self.sent.push(message[field::CALL].clone());
                     self.unanswered.push(message[field::CALL].clone());

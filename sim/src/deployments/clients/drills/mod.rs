@@ -102,6 +102,7 @@ const DRILLS: &[Drill] = &[
     updates::batches,
     updates::silence,
     updates::slow_readers,
+    updates::slow_acknowledgements,
     updates::waiting_bytes,
     updates::total_waiting_bytes,
     updates::frames,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hamok::Bytes;
 use hamok::clients::Goodbye;
 
-use crate::deployments::clients::protocol::{Item, field};
+use crate::deployments::clients::protocol::{Item, Pieces, field};
 
 #[derive(Default)]
 pub(super) struct Peer {
@@ -16,6 +16,7 @@ pub(super) struct Peer {
     pub(super) is_stalled: bool,
     pub(super) is_writing: bool,
     pub(super) frames: Vec<Bytes>,
+    pub(super) pieces: Pieces,
     /// All but the replies.
     pub(super) messages: Vec<Item>,
     pub(super) outcomes: BTreeMap<u64, Item>,
@@ -41,7 +42,8 @@ impl Peer {
 
     pub(super) fn receive(&mut self, frame: Bytes) {
         assert!(self.is_open, "a closed connection gets a frame");
-        let mut rest = &frame[..];
+        let whole = self.pieces.unwrap(&frame);
+        let mut rest = &whole[..];
         let mut largest = 0;
         while !rest.is_empty() {
             let before = rest.len();
@@ -52,7 +54,7 @@ impl Peer {
         }
 
         assert!(
-            largest > 0 && frame.len() < largest + (128 << 10),
+            !frame.is_empty() && whole.len() < largest + (128 << 10),
             "a frame has {} bytes",
             frame.len()
         );

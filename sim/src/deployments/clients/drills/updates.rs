@@ -58,7 +58,7 @@ pub(super) fn silence(rng: &mut Rng) {
     bench.finish();
 }
 
-/// Within the TTL, a trusted client must read a frame, and a limited one a whole update.
+/// Within the TTL, a client must read a frame.
 pub(super) fn slow_readers(rng: &mut Rng) {
     let seconds = rng.between(3, 5) as u32;
     let mut bench = Bench::with(|_, settings| settings.lease_time = seconds * SECOND);
@@ -81,8 +81,40 @@ pub(super) fn slow_readers(rng: &mut Rng) {
         bench.confirm(slow_user);
         bench.pass(SECOND);
     }
-    bench.expect_goodbye(slow_user, Goodbye::TooSlow);
     bench.expect_goodbye(stuck, Goodbye::TooSlow);
+    bench.finish();
+}
+
+/// Within the TTL, a client must acknowledge a piece. After the TTL, a limited one must average 2,000 bytes a second.
+pub(super) fn slow_acknowledgements(rng: &mut Rng) {
+    let ttl = rng.between(10, 15) as usize;
+    let is_limited = rng.chance(600_000);
+    let is_stuck = rng.chance(300_000);
+    let mut bench = Bench::with(|_, settings| settings.lease_time = ttl as u32 * SECOND);
+    bench.store("key", 100_000);
+
+    let peer = bench.open();
+    bench.send(peer, "[Hello [1 2] token]");
+    bench.authorize(peer, Some(if is_limited { limited("ada", |_| {}) } else { trusted() }));
+    bench.send(peer, "[Resume 0 [] null]");
+    bench.peers[peer].frames.clear();
+    bench.post(peer, &follow(""));
+
+    for second in 1..60 {
+        bench.pass(SECOND);
+        let bytes: usize = bench.peers[peer].frames.iter().map(|frame| frame.len()).sum();
+        if (is_stuck && second > ttl) || (is_limited && second > ttl + bytes / 2_000) {
+            bench.expect_goodbye(peer, Goodbye::TooSlow);
+            break;
+        }
+
+        bench.expect_open(peer);
+        if is_stuck || second % 2 == 1 {
+            bench.send(peer, "");
+        } else {
+            bench.send(peer, &format!("[Ack {}]", second / 2));
+        }
+    }
     bench.finish();
 }
 

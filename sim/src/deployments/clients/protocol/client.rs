@@ -10,8 +10,11 @@ use std::time::Duration;
 use hamok::clients::{ClientInput, ClientOutput};
 use hamok::{Node, ProblemKind};
 
+use super::dialing::{Dialing, Stage};
 use super::field;
 use super::item::Item;
+use super::pieces::Pieces;
+use super::reports::Reports;
 use super::sessions::Sessions;
 
 #[derive(Default)]
@@ -20,40 +23,39 @@ pub(crate) struct ClientModel {
     /// Each back-off so far, as a fraction of its limit.
     pub(crate) back_offs: Vec<f64>,
     now: Duration,
-    stage: Stage,
-    /// When the stage began, or a part of a long update arrived.
-    since: Duration,
+    dialing: Dialing,
     connection: u64,
-    addresses: usize,
-    address: Option<usize>,
-    /// Whether the last connection has got its first update.
-    was_open: bool,
-    /// The longest wait before the next attempt.
-    back_off: Duration,
-    failures: usize,
-    late_updates: u32,
+    transfers: Transfers,
+    reports: Reports,
     has_found_other_group: bool,
     terms: Option<Terms>,
     moment: Moment,
     update: Vec<Item>,
-    /// When each unanswered ping was sent.
+    /// When each ping without an ordinary pong was sent.
     pings: BTreeMap<u64, Duration>,
     next_ping: Duration,
+    /// The last ping with an early pong.
+    answered_early: u64,
     renewal: Option<Renewal>,
+    /// When the last ping was sent whose ordinary pong has confirmed the lease, and the time of that update.
+    group_clock: Option<(Duration, u64)>,
     sessions: Sessions,
     expected: Conduct,
     /// Whether this step has brought claims, whose jobs need a ping.
     has_claims: bool,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Stage {
-    #[default]
-    Waiting,
-    Connecting,
-    Greeting,
-    Resuming,
-    Open,
+/// The pieces of one connection.
+#[derive(Default)]
+struct Transfers {
+    /// Whether the connection has version 2.
+    is_extended: bool,
+    received: Pieces,
+    sent: Pieces,
+    /// When a transfer has last made progress.
+    progress_at: Duration,
+    /// The last `Ack` also was progress if further frames were waiting, which the model cannot see.
+    acknowledged_at: Duration,
 }
 
 #[derive(Clone, Copy)]
@@ -77,7 +79,7 @@ struct Moment {
 struct Renewal {
     sent_at: Duration,
     lease_ticks: u32,
-    group_time: u64,
+    certain_until: Duration,
 }
 
 /// What a client does with its connection in one step.
@@ -87,6 +89,7 @@ struct Conduct {
     resumes: bool,
     becomes_ready: bool,
     pings: bool,
+    acknowledges: Option<u64>,
     /// The names of the reasons.
     closes: Vec<String>,
 }
@@ -94,11 +97,22 @@ struct Conduct {
 impl ClientModel {
     /// `session_lifetime` is the number of log entries for which an unused session must last.
     pub(crate) fn new(addresses: usize, session_lifetime: u64) -> Self {
-        Self { addresses, sessions: Sessions::new(session_lifetime), ..Self::default() }
+        Self {
+            dialing: Dialing::new(addresses),
+            sessions: Sessions::new(session_lifetime),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the model of a client that learns further addresses.
+    pub(crate) fn with_addresses(addresses: &[String], session_lifetime: u64) -> Self {
+        let mut model = Self::new(addresses.len(), session_lifetime);
+        model.dialing.texts = addresses.to_vec();
+        model
     }
 
     pub(crate) fn is_ready(&self) -> bool {
-        self.stage == Stage::Open
+        self.dialing.stage == Stage::Open
     }
 
     /// Returns when the last confirmed ping was sent, and the TTL that it has renewed.
@@ -116,11 +130,6 @@ impl ClientModel {
         for input in inputs {
             self.on_input(input)?;
         }
-
-        if self.stage != Stage::Waiting && self.deadline() <= now {
-            self.close("TimedOut");
-        }
-        self.expected.pings = self.stage >= Stage::Resuming && self.next_ping <= now;
         Ok(())
     }
 
@@ -130,12 +139,26 @@ impl ClientModel {
         outputs: &[ClientOutput],
         next: Duration,
     ) -> Result<(), String> {
+        let closes = outputs.iter().filter(|output| matches!(output, ClientOutput::Close(_)));
+        let gives_up = closes.count() > self.expected.closes.len();
+        let deadline =
+            if gives_up { self.deadline(self.transfers.progress_at) } else { self.last_deadline() };
+        if self.dialing.stage != Stage::Waiting && deadline <= self.now {
+            self.close("TimedOut");
+        }
+        self.expected.pings = self.dialing.stage >= Stage::Resuming && self.next_ping <= self.now;
+
         let mut found = Conduct::default();
         for output in outputs {
             if let ClientOutput::Connect { connection, address } = output {
                 self.on_connect(*connection, *address)?;
             } else if let ClientOutput::Send(frame) = output {
-                let messages = Item::decode_all(frame).filter(|messages| !messages.is_empty());
+                let whole = if self.transfers.is_extended {
+                    self.transfers.sent.unwrap(frame)
+                } else {
+                    frame.to_vec()
+                };
+                let messages = Item::decode_all(&whole).filter(|_| !frame.is_empty());
                 for message in messages.ok_or("it sends an empty or malformed frame")? {
                     self.on_sent(&message, &mut found)?;
                 }
@@ -149,8 +172,8 @@ impl ClientModel {
         expected.pings |= take(&mut self.has_claims) && found.pings;
         same("the step", found, expected)?;
 
-        let mut due = self.deadline();
-        if self.stage >= Stage::Resuming {
+        let mut due = self.last_deadline();
+        if self.dialing.stage >= Stage::Resuming {
             due = due.min(self.next_ping);
         }
         if due <= self.now || due < next {
@@ -160,6 +183,11 @@ impl ClientModel {
             ));
         }
         Ok(())
+    }
+
+    /// Checks the reports of the step that has just ended.
+    pub(crate) fn check_reports(&mut self, outputs: &[ClientOutput]) -> Result<(), String> {
+        self.reports.check_step(outputs)
     }
 
     /// Checks a view that was taken at the time of the last step.
@@ -175,13 +203,12 @@ impl ClientModel {
 
         let mut expected = self.moment;
         expected.leader = expected.leader.filter(|_| self.is_ready());
-        let mut certain = 0;
-        if let Some(Renewal { sent_at, lease_ticks, group_time }) = self.renewal {
-            let ticks = |time: Duration| (time.as_nanos() / self.tick().as_nanos()) as u64;
-            let passed = self.now - sent_at;
-            expected.time = expected.time.max(group_time + ticks(passed));
-            certain = ticks((self.tick() * (lease_ticks * 7 / 13)).saturating_sub(passed));
+        let ticks = |time: Duration| (time.as_nanos() / self.tick().as_nanos()) as u64;
+        if let Some((sent_at, group_time)) = self.group_clock {
+            expected.time = expected.time.max(group_time + ticks(self.now - sent_at));
         }
+        let certain =
+            self.renewal.map_or(0, |renewal| ticks(renewal.certain_until.saturating_sub(self.now)));
 
         same("its status", found, expected)?;
         same("its readiness", status.ready, self.is_ready())?;
@@ -192,13 +219,17 @@ impl ClientModel {
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "the others do not concern the connection")]
     fn on_input(&mut self, input: &ClientInput) -> Result<(), String> {
-        let current = (self.stage != Stage::Waiting).then_some(self.connection);
+        let current = (self.dialing.stage != Stage::Waiting).then_some(self.connection);
         match input {
-            ClientInput::Opened(id, _)
-                if current == Some(*id) && self.stage == Stage::Connecting =>
+            ClientInput::Opened(id, token)
+                if current == Some(*id) && self.dialing.stage == Stage::Connecting =>
             {
-                self.enter(Stage::Greeting);
-                self.expected.greets = true;
+                if token.len() > 12_000 {
+                    self.close("TokenTooLong");
+                } else {
+                    self.enter(Stage::Greeting);
+                    self.expected.greets = true;
+                }
             }
             ClientInput::Received(id, frame) if current == Some(*id) => self.on_frame(frame)?,
             ClientInput::Closed(id, _) if current == Some(*id) => self.close("Transport"),
@@ -209,27 +240,78 @@ impl ClientModel {
     }
 
     fn on_frame(&mut self, frame: &[u8]) -> Result<(), String> {
-        let Some(messages) = Item::decode_all(frame) else {
+        let was_receiving = self.is_receiving();
+        let pieces = self.transfers.received.count;
+        let Some(messages) = Item::decode_all(&self.transfers.received.unwrap(frame)) else {
             self.close("Malformed");
             return Ok(());
         };
 
-        let continues_update = !self.update.is_empty();
+        if self.transfers.received.count > pieces {
+            self.require_version_2("Piece")?;
+            self.expected.acknowledges = Some(self.transfers.received.count);
+        }
         for message in messages {
-            match (self.stage, message.name()) {
+            match (self.dialing.stage, message.name()) {
                 (Stage::Waiting, _) => break,
                 (_, "Bye") => self.close(message[field::BYE_REASON].name()),
                 (Stage::Greeting, "Welcome") => self.on_welcome(&message[field::WELCOME_TERMS]),
                 (Stage::Connecting | Stage::Greeting, _) => self.close("Malformed"),
                 (_, "End") => self.on_end(&message[field::END_MOMENT])?,
+                (_, "Ack" | "EarlyPong" | "Admitted" | "Addresses") => {
+                    self.on_overtaking(&message)?
+                }
                 _ => self.update.push(message),
             }
         }
 
-        if continues_update || !self.update.is_empty() {
-            self.since = self.now;
+        if self.dialing.stage != Stage::Waiting && (was_receiving || self.is_receiving()) {
+            self.transfers.progress_at = self.now;
+            if !self.transfers.is_extended
+                || (self.dialing.stage == Stage::Resuming && !was_receiving)
+            {
+                self.dialing.since = self.now;
+            }
         }
         Ok(())
+    }
+
+    fn on_overtaking(&mut self, message: &Item) -> Result<(), String> {
+        match message.name() {
+            "Ack" => {
+                let transfers = &mut self.transfers;
+                transfers.acknowledged_at = self.now;
+                if transfers.sent.is_incomplete()
+                    || message[field::ACK_COUNT].number() < transfers.sent.count
+                {
+                    transfers.progress_at = self.now;
+                }
+                if self.dialing.stage == Stage::Resuming {
+                    self.dialing.since = self.now;
+                }
+            }
+            "EarlyPong" => {
+                let number = message[field::PONG_NUMBER].number();
+                self.answered_early = self.answered_early.max(number);
+                self.renew(number, &message[field::PONG_RENEWED]);
+            }
+            "Admitted" => self.reports.on_admitted(&message[field::ADMITTED_USER]),
+            _ => {
+                self.dialing.on_advertised(message[field::ADDRESSES].items().iter().map(Item::text))
+            }
+        }
+        self.require_version_2(message.name())
+    }
+
+    fn require_version_2(&self, name: &str) -> Result<(), String> {
+        if !self.transfers.is_extended {
+            return Err(format!("a connection of version 1 has the message {name}"));
+        }
+        Ok(())
+    }
+
+    fn is_receiving(&self) -> bool {
+        !self.update.is_empty() || self.transfers.received.is_incomplete()
     }
 
     fn on_welcome(&mut self, terms: &Item) {
@@ -237,7 +319,8 @@ impl ClientModel {
         if self.terms.is_some_and(|first| first.group != group) {
             return self.close("WrongGroup");
         }
-        if terms[field::TERMS_VERSION].number() != 1 {
+        let version = terms[field::TERMS_VERSION].number();
+        if !matches!(version, 1 | 2) {
             return self.close("Incompatible");
         }
 
@@ -247,6 +330,8 @@ impl ClientModel {
             tick,
             lease_ticks: terms[field::TERMS_LEASE_TIME].number() as u32,
         });
+        self.transfers.is_extended = version == 2;
+        self.reports.on_welcome();
         self.enter(Stage::Resuming);
         self.expected.resumes = true;
     }
@@ -265,25 +350,37 @@ impl ClientModel {
         }
         if moment.lease != self.moment.lease {
             self.end_certainty();
+            if self.moment.lease.is_some() {
+                self.reports.on_lease_ended();
+            }
         }
         self.moment = moment;
 
         for message in take(&mut self.update) {
             match message.name() {
-                "Reply" => self.sessions.on_reply(&message, moment.index)?,
+                "Reply" => {
+                    self.sessions.on_reply(&message, moment.index)?;
+                    let reason = &message[field::REPLY_OUTCOME][field::FAILURE_REASON];
+                    if self.transfers.is_extended && reason.name() == "Denied" {
+                        self.reports.on_denied();
+                    }
+                }
+                "Explanation" | "Detail" => self.require_version_2(message.name())?,
                 "Pong" => self
                     .on_pong(message[field::PONG_NUMBER].number(), &message[field::PONG_RENEWED]),
                 "Contents" => _ = self.follows.insert(message[field::CONTENTS_FOLLOW].clone()),
-                "Unfollowed" => _ = self.follows.remove(&message[field::UNFOLLOWED_FOLLOW]),
+                "Unfollowed" => {
+                    self.follows.remove(&message[field::UNFOLLOWED_FOLLOW]);
+                    self.reports.on_unfollowed();
+                }
                 "Holdings" => self.has_claims |= message[field::HOLDINGS_HELD].name() == "Claims",
                 _ => {}
             }
         }
 
-        if self.stage == Stage::Resuming {
+        if self.dialing.stage == Stage::Resuming {
             self.enter(Stage::Open);
-            self.failures = 0;
-            self.late_updates = 0;
+            self.reports.on_ready();
             self.has_found_other_group = false;
             self.expected.becomes_ready = true;
         }
@@ -291,35 +388,35 @@ impl ClientModel {
     }
 
     fn on_pong(&mut self, number: u64, renewed: &Item) {
-        if let Some(&sent_at) = self.pings.get(&number)
-            && self.moment.lease.is_some()
-            && self.moment.lease == renewed[field::RENEWED_LEASE].optional()
-        {
-            let lease_ticks = renewed[field::RENEWED_TIME].number() as u32;
-            self.renewal = Some(Renewal { sent_at, lease_ticks, group_time: self.moment.time });
+        if let Some(sent_at) = self.renew(number, renewed) {
+            self.group_clock = Some((sent_at, self.moment.time));
         }
         self.pings.retain(|later, _| *later > number);
     }
 
-    fn on_connect(&mut self, connection: u64, address: usize) -> Result<(), String> {
-        let is_in_turn = match self.address {
-            Some(last) if self.was_open && self.addresses > 1 => address != last,
-            Some(last) => address == (last + 1) % self.addresses,
-            None => true,
-        };
-        let is_new = self.stage == Stage::Waiting && connection > self.connection;
-        if !is_new || !is_in_turn || address >= self.addresses {
-            return Err(format!(
-                "its connection {connection} goes to address {address}, after {:?}",
-                self.address
-            ));
+    /// Handles a pong of either kind. If it confirms the lease, returns when its ping was sent.
+    fn renew(&mut self, number: u64, renewed: &Item) -> Option<Duration> {
+        let sent_at = *self.pings.get(&number)?;
+        if self.moment.lease? != renewed[field::RENEWED_LEASE].optional()? {
+            return None;
         }
 
-        if self.address.replace(address).is_some() {
-            self.back_offs.push((self.now - self.since).div_duration_f64(self.back_off));
+        let lease_ticks = renewed[field::RENEWED_TIME].number() as u32;
+        let certain_until = sent_at + self.tick() * (lease_ticks * 7 / 13);
+        let renewal = self.renewal.get_or_insert(Renewal { sent_at, lease_ticks, certain_until });
+        renewal.sent_at = renewal.sent_at.max(sent_at);
+        renewal.certain_until = renewal.certain_until.max(certain_until);
+        renewal.lease_ticks = lease_ticks;
+        Some(sent_at)
+    }
+
+    fn on_connect(&mut self, connection: u64, address: usize) -> Result<(), String> {
+        if connection <= self.connection {
+            return Err(format!("its connection {connection} follows {}", self.connection));
         }
+
         self.connection = connection;
-        self.enter(Stage::Connecting);
+        self.back_offs.extend(self.dialing.on_connect(self.now, address)?);
         Ok(())
     }
 
@@ -347,37 +444,52 @@ impl ClientModel {
                 self.pings.insert(message[field::PING_NUMBER].number(), self.now);
                 self.next_ping = self.now + self.ping_interval();
             }
-            "Call" if self.is_ready() => self.sessions.on_call(&message[field::CALL])?,
-            _ => return Err(format!("it sends {message:?} while {:?}", self.stage)),
+            "Call" if self.is_ready() => {
+                self.sessions.on_call(&message[field::CALL])?;
+                self.reports.on_call(&message[field::CALL]);
+            }
+            "Ack" => found.acknowledges = message[field::ACK_COUNT].optional(),
+            "Renew" => self.require_version_2("Renew")?,
+            _ => return Err(format!("it sends {message:?} while {:?}", self.dialing.stage)),
         }
         Ok(())
     }
 
     /// Returns when the client must begin its next attempt, or give up its connection.
-    fn deadline(&self) -> Duration {
-        let patience = Duration::from_secs(2) * (1 + self.rounds()).min(4);
-        match self.stage {
-            Stage::Waiting => self.since + self.back_off,
-            Stage::Resuming => {
-                self.since + patience.max(Duration::from_secs(2 << self.late_updates.min(3)))
-            }
-            Stage::Open if self.update.is_empty() => match self.pings.values().next() {
-                Some(sent_at) => self.since.max(*sent_at) + self.ping_interval(),
-                None => Duration::MAX,
-            },
-            Stage::Connecting | Stage::Greeting | Stage::Open => self.since + patience,
+    fn last_deadline(&self) -> Duration {
+        self.deadline(self.transfers.progress_at.max(self.transfers.acknowledged_at))
+    }
+
+    /// A transfer that has made progress at this time excuses a pong for up to 3 s.
+    fn deadline(&self, progress_at: Duration) -> Duration {
+        let awaits_pongs =
+            if self.is_receiving() { self.transfers.is_extended } else { self.is_ready() };
+        if !awaits_pongs {
+            return self.dialing.deadline();
         }
+
+        let Some((_, sent_at)) = self.pings.range(self.answered_early + 1..).next() else {
+            return Duration::MAX;
+        };
+        let since = self.dialing.since.max(*sent_at);
+        progress_at.clamp(since, since + Duration::from_secs(3)) + self.ping_interval()
     }
 
     fn close(&mut self, reason: &str) {
-        let longest = Duration::from_secs(if self.moment.lease.is_some() { 1 } else { 30 });
-        self.back_off = Duration::from_millis(250 << self.rounds().min(10)).min(longest);
-        self.failures += 1;
-        self.late_updates += u32::from(self.stage == Stage::Resuming && reason == "TimedOut");
+        // A waiting call shortens the wait, too. The journeys check that.
+        let longest_wait = match self.moment.lease {
+            Some(_) => 1,
+            None if !self.reports.was_ready => 2,
+            None if !self.follows.is_empty() => 5,
+            None => 30,
+        };
+        let ttl = self.moment.lease.map_or(Duration::ZERO, |_| self.ttl());
+        self.reports.on_closed(self.now, reason, self.is_ready());
+        self.dialing.on_closed(self.now, reason, ttl, Duration::from_secs(longest_wait));
         self.has_found_other_group |= reason == "WrongGroup";
-        self.was_open = self.is_ready();
 
-        self.enter(Stage::Waiting);
+        self.transfers = Transfers::default();
+        self.expected.acknowledges = None;
         self.update.clear();
         self.forget_pings();
         self.sessions.on_disconnected();
@@ -387,12 +499,12 @@ impl ClientModel {
     }
 
     fn enter(&mut self, stage: Stage) {
-        self.stage = stage;
-        self.since = self.now;
+        self.dialing.enter(stage, self.now);
     }
 
     fn end_certainty(&mut self) {
         self.renewal = None;
+        self.group_clock = None;
         self.forget_pings();
     }
 
@@ -401,14 +513,13 @@ impl ClientModel {
         self.next_ping = Duration::ZERO;
     }
 
-    /// Returns how often all addresses have failed.
-    fn rounds(&self) -> u32 {
-        (self.failures / self.addresses) as u32
+    fn ping_interval(&self) -> Duration {
+        self.ttl() / 5
     }
 
-    fn ping_interval(&self) -> Duration {
+    fn ttl(&self) -> Duration {
         let offered = self.terms.expect("it was welcomed").lease_ticks;
-        self.tick() * self.renewal.map_or(offered, |renewal| renewal.lease_ticks.min(offered)) / 5
+        self.tick() * self.renewal.map_or(offered, |renewal| renewal.lease_ticks.min(offered))
     }
 
     fn tick(&self) -> Duration {

@@ -2,6 +2,11 @@
 
 pub(crate) const VARIANT_NAME: usize = 0;
 
+// Messages of both.
+pub(crate) const ACK_COUNT: usize = 1;
+pub(crate) const PIECE_BYTES: usize = 1;
+pub(crate) const PIECE_IS_LAST: usize = 2;
+
 // Messages of a client.
 pub(crate) const CALL: usize = 1;
 pub(crate) const PING_NUMBER: usize = 1;
@@ -10,6 +15,8 @@ pub(crate) const RESUME_FOLLOWS: usize = 2;
 pub(crate) const RESUME_LEASE: usize = 3;
 
 // Messages of a gateway.
+pub(crate) const ADDRESSES: usize = 1;
+pub(crate) const ADMITTED_USER: usize = 1;
 pub(crate) const BYE_REASON: usize = 1;
 pub(crate) const CONTENTS_FOLLOW: usize = 1;
 pub(crate) const END_MOMENT: usize = 1;

@@ -65,7 +65,11 @@ impl Item {
 
     /// Returns the name of a variant. It is empty for other items.
     pub(crate) fn name(&self) -> &str {
-        if let Self::Text(name) = &self[field::VARIANT_NAME] { name } else { "" }
+        self[field::VARIANT_NAME].text()
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        if let Self::Text(text) = self { text } else { "" }
     }
 
     pub(crate) fn items(&self) -> &[Self] {

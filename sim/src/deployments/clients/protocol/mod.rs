@@ -2,9 +2,13 @@
 //! library.
 
 mod client;
+mod dialing;
 pub(super) mod field;
 mod item;
+mod pieces;
+mod reports;
 mod sessions;
 
 pub(super) use self::client::ClientModel;
 pub(super) use self::item::{Item, frame};
+pub(super) use self::pieces::Pieces;
