@@ -5,9 +5,11 @@ use std::sync::{Arc, Mutex};
 use std::task::Waker;
 use std::time::Duration;
 
-use hamok::{Bootstrap, Config, Incarnation, Input, Lock, Node, NodeId, Output};
+use hamok::clients::{ClientEvent, Goodbye};
+use hamok::{Bootstrap, Config, Denial, Incarnation, Input, Lock, Node, NodeId, Output};
 use tracing::{Event, Level, Metadata, Subscriber, field, span};
 
+use crate::client_log::ClientLog;
 use crate::watch::locked;
 use crate::{AppNode, Missed, Pending, Platform, Runner, Settings};
 
@@ -118,6 +120,36 @@ fn a_stuck_application_is_reported_once() {
         let (second, text) = warning_of(settings, async |node| node.sleep(Duration::MAX).await);
         assert_eq!(second, 4);
         assert!(text.contains(advice), "{text}");
+    }
+}
+
+#[test]
+fn a_client_logs_its_losses_and_a_bounded_number_of_refusals_and_denials() {
+    let system = Arc::new(System::default());
+    let _log = tracing::subscriber::set_default(Arc::clone(&system));
+    let refused = ClientEvent::Refused(Goodbye::Unauthorized);
+    let denied = ClientEvent::Denied {
+        collection: Some("a".into()),
+        reason: Denial::NoRight,
+        advice: "add\nit".into(),
+    };
+
+    let mut log = ClientLog::default();
+    for (second, event, events, lines, end) in [
+        (0, &ClientEvent::LeaseLost, 1, 1, "has owned"),
+        (0, &refused, 3, 1, "the token"),
+        (0, &ClientEvent::Reconnected, 1, 0, ""),
+        (0, &refused, 3, 1, "the token"),
+        (0, &denied, 15, 10, "\"a\" was denied: add it"),
+        (9, &denied, 1, 0, ""),
+        (10, &denied, 1, 1, "6 earlier denials were left out"),
+    ] {
+        for _ in 0..events {
+            log.on_event(Duration::from_secs(second), event);
+        }
+        let warnings = std::mem::take(&mut *locked(&system.warnings));
+        assert_eq!(warnings.len(), lines, "{event}");
+        assert!(warnings.iter().all(|(_, text)| text.ends_with(end)), "{warnings:?}");
     }
 }
 

@@ -190,6 +190,7 @@ impl Builder {
     #[cfg(feature = "clients")]
     pub fn clients(mut self, port: crate::clients::ClientPort) -> Self {
         self.settings.clients = Some(port.settings.clone());
+        self.settings.client_address.clone_from(&port.advertised);
         self.clients = Some(port);
         self
     }

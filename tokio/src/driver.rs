@@ -186,7 +186,9 @@ impl Driver {
             Output::Stopped(result) => self.on_stopped(result),
             #[cfg(feature = "clients")]
             Output::Client(output) => {
-                self.clients.iter().for_each(|port| port.carry_out(output.clone()))
+                if let Some(port) = &mut self.clients {
+                    port.carry_out(output);
+                }
             }
             _ => {}
         }
@@ -205,7 +207,11 @@ impl Driver {
             self.operators = Some(sender);
             return drop(tokio::spawn(operators::run(admin, self.cluster.clone(), visits)));
         };
-        let monitor = Monitor::new(start.address, start.folder, start.tls);
+        #[cfg(feature = "clients")]
+        let client_tls = self.clients.as_ref().and_then(crate::clients::Port::tls);
+        #[cfg(not(feature = "clients"))]
+        let client_tls = None;
+        let monitor = Monitor::new(start.address, start.folder, start.tls, client_tls);
         self.work.observers = Some((Report::default(), monitor));
         tokio::spawn(operators::run(admin.clone(), self.cluster.clone(), start.visits));
         // Without a handle, the node stops.

@@ -162,4 +162,4 @@ pub use crate::stores::RedisStore;
 pub use crate::stores::RemoteStore;
 pub use crate::tls::{Tls, TlsError};
 #[cfg(feature = "clients")]
-pub use hamok::clients::{AtMost, Rights};
+pub use hamok::clients::{AtMost, ClientEvent, Rights};

@@ -24,7 +24,7 @@ pub(crate) struct Platform {
 }
 
 /// How long the drop of the last handle waits for the node.
-const MAX_DROP_TIME: Duration = Duration::from_secs(3);
+pub(crate) const MAX_DROP_TIME: Duration = Duration::from_secs(3);
 /// Most reads end within this time. To wait for them costs less than to copy what they share.
 const SHORT_READ: Duration = Duration::from_micros(20);
 

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use hamok::{Call, Lock, Map, ProblemKind, Reply, RequestId, Role};
+use hamok::clients::{GatewayInput, GatewaySettings, Rights};
+use hamok::{Bytes, Call, Lock, Map, ProblemKind, Reply, RequestId, Role};
 
 use super::{Input, Machine, Output, Rejection, Trace};
 use crate::health::{Certificate, CertificateRole};
@@ -360,4 +361,30 @@ fn a_certificate_ages_by_the_clock_of_the_adapter() {
     assert!(!has_expired(&group));
     group.run_for(6);
     assert!(has_expired(&group));
+}
+
+#[test]
+fn rights_expire_on_time_if_the_server_steps_slowly_or_sleeps() {
+    for (seconds, input, expires) in
+        [(8, Input::Wakeup, false), (10, Input::Wakeup, true), (1, Input::Slept, true)]
+    {
+        let mut settings = Settings::new(ADDRESSES[0]);
+        settings.clients = Some(GatewaySettings::default());
+        let mut group =
+            Group::new(vec![Machine::new(settings, [0; 32]).expect("the settings are valid")]);
+
+        let rights = Rights::user("ada").valid_for(Duration::from_secs(10));
+        for admission in [
+            GatewayInput::Opened(1),
+            GatewayInput::Received(1, Bytes::copy_from(b"\x83\x65Hello\x81\x01\x60")),
+            GatewayInput::Authenticated(1, Some(rights)),
+        ] {
+            group.step(0, Input::Client(admission));
+        }
+
+        group.now += Duration::from_secs(seconds);
+        group.step(0, input);
+        group.run_for(1);
+        assert_eq!(group.count(0, "Close(1, Expired)"), usize::from(expires), "{seconds} s");
+    }
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use futures_util::future::BoxFuture;
-use hamok::clients::{Goodbye, MAX_HELLO_BYTES};
+use hamok::clients::{Goodbye, MAX_TOKEN_BYTES};
 use hamok_server::address::{shown, split};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
 use tokio_websockets::ClientBuilder;
 
-use super::socket::{Socket, Transport};
+use super::socket::{self, Socket, Transport};
 use crate::tls::{self, TlsError};
 
 /// The settings of a client. Returned by [`Client::connect`](crate::Client::connect). Await it to connect.
@@ -34,9 +34,9 @@ pub enum ConnectError {
     NoAddresses,
     /// This address does not consist of a host and a port.
     InvalidAddress(String),
-    /// The token has more than 4,000 bytes.
+    /// The token has more than [`MAX_TOKEN_BYTES`] bytes.
     TokenTooLong,
-    /// A server has refused the client, and another attempt would not help.
+    /// A server has refused the client, and no other address has accepted it.
     Refused {
         /// The address of the server.
         address: String,
@@ -49,9 +49,6 @@ pub enum ConnectError {
     /// The system has no thread or no random numbers for the client.
     System(io::Error),
 }
-
-const MAX_TOKEN_BYTES: usize = 4000;
-const _: () = assert!(MAX_TOKEN_BYTES + 32 < MAX_HELLO_BYTES);
 
 impl Connect {
     pub(super) fn new(addresses: Vec<String>) -> Self {
@@ -71,11 +68,11 @@ impl Connect {
         self
     }
 
-    /// Calls `get` for the token of each connection, so that the client continues when its
-    /// [rights expire](hamok::clients::Rights::valid_for).
+    /// Calls `get` for the token of each connection, and from ten seconds before its
+    /// [rights expire](hamok::clients::Rights::valid_for). With the same user and rights, the connection stays open.
     ///
     /// Its future runs in the tokio runtime that connects the client. If it fails, or takes more than two seconds,
-    /// the client tries again. So cache a token until shortly before it expires.
+    /// the client tries again. So cache a token until ten seconds before it expires.
     pub fn token_from<F>(mut self, get: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = io::Result<String>> + Send + 'static,
@@ -120,9 +117,7 @@ impl Connect {
     pub(super) async fn next_token(&self, caller: Option<Handle>) -> io::Result<String> {
         let Some(get) = &self.get_token else { return Ok(self.token.clone()) };
         // It continues if the attempt is given up, so that a slow source can still fill its cache.
-        let token = caller.unwrap_or_else(Handle::current).spawn(get()).await??;
-        let fits = token.len() <= MAX_TOKEN_BYTES;
-        fits.then_some(token).ok_or_else(|| io::Error::other(ConnectError::TokenTooLong))
+        caller.unwrap_or_else(Handle::current).spawn(get()).await?
     }
 
     /// Opens a connection. `turn` selects the first of the targets of a name, so that clients spread over them.
@@ -133,6 +128,7 @@ impl Connect {
                 "without TLS, a client only connects to loopback; call `tls`",
             ));
         }
+
         let first = turn % targets.len().max(1);
         targets.rotate_left(first);
         let stream = TcpStream::connect(&*targets).await?;
@@ -141,6 +137,7 @@ impl Connect {
             Some(connector) => Box::new(tls::clients::connect(connector, address, stream).await?),
             None => Box::new(stream),
         };
+
         let builder =
             ClientBuilder::new().uri(&format!("ws://{address}/")).map_err(io::Error::other)?;
         let failed = |error| {
@@ -148,7 +145,7 @@ impl Connect {
                 "{error}; check that this is the port for clients, and whether it uses TLS"
             ))
         };
-        Ok(builder.connect_on(super::socket::limit(stream, u64::MAX)).await.map_err(failed)?.0)
+        Ok(builder.connect_on(socket::limit(stream, u64::MAX)).await.map_err(failed)?.0)
     }
 }
 
@@ -170,7 +167,7 @@ impl fmt::Display for ConnectError {
                     "invalid address {address:?}; write a host and a port, such as `server1:7501`"
                 )
             }
-            Self::TokenTooLong => write!(f, "the token has more than {MAX_TOKEN_BYTES} bytes"),
+            Self::TokenTooLong => write!(f, "{}", Goodbye::TokenTooLong),
             Self::Refused { address, reason } => write!(f, "cannot connect to {address}: {reason}"),
             Self::TimedOut(failures) => {
                 f.write_str("no server has accepted the client in time")?;

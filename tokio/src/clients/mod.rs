@@ -1,11 +1,16 @@
 //! Clients and the port for them. All rules are in the state machines of [`hamok::clients`]; these files only
 //! move frames over WebSocket.
 
+mod checks;
 mod client;
 mod connect;
+mod driver;
+mod hooks;
+mod listener;
 mod movable;
 mod port;
 mod socket;
+mod upgrade;
 
 pub use self::client::Client;
 pub use self::connect::{Connect, ConnectError};

@@ -1,17 +1,18 @@
 //! Moves the frames of one WebSocket.
 
 use std::future::poll_fn;
+use std::io::{self, Cursor};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::{SinkExt, StreamExt};
 use hamok::Bytes;
-use hamok::clients::MAX_FRAME_BYTES;
+use hamok::clients::ReadLimit;
 use tokio::io::{
-    AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Join, ReadHalf, Take, WriteHalf,
+    AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Chain, Join, ReadHalf, Take, WriteHalf,
 };
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_websockets::{Error, Message, WebSocketStream};
 
 pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -19,77 +20,124 @@ pub(super) trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
 pub(super) type Socket = WebSocketStream<Limited>;
-type Limited = Join<Take<ReadHalf<Box<dyn Transport>>>, WriteHalf<Box<dyn Transport>>>;
+/// A stream that yields the bytes that were put back, and then a limited number of further ones.
+pub(super) type Limited = Join<Chain<Cursor<Vec<u8>>, Reader>, WriteHalf<Box<dyn Transport>>>;
+type Reader = Take<ReadHalf<Box<dyn Transport>>>;
 
-/// Returns a stream that ends after `bytes`, unless [`run`] has sent a frame by then.
-pub(super) fn limit(stream: Box<dyn Transport>, bytes: u64) -> Limited {
-    let (reader, writer) = tokio::io::split(stream);
-    tokio::io::join(reader.take(bytes), writer)
+pub(super) struct Outgoing {
+    pub(super) frame: Bytes,
+    /// On a server, what may arrive after this frame.
+    pub(super) limit: Option<ReadLimit>,
 }
 
-/// A frame, and the size of the largest one that may arrive after it.
-pub(super) type Outgoing = (Bytes, usize);
+pub(super) enum Progress {
+    Received(Bytes),
+    /// All frames are written.
+    Sent,
+}
 
-/// A limited client can send this many of its largest frames until it gets the next one. That bounds the memory of
-/// what the gateway has not read yet.
-const UNANSWERED_FRAMES: u64 = 16;
+/// Counts the messages that are no frames, such as the pings of WebSocket.
+struct OtherMessages {
+    per_second: Option<u32>,
+    count: u32,
+    since: Instant,
+}
+
 /// The time for the last frame after the state machine has closed the connection.
 const CLOSE_TIME: Duration = Duration::from_secs(1);
 
-/// Sends `frames` until their sender is dropped. Reports each frame that arrives, and `None` whenever all frames
-/// are written. Returns why the connection has ended.
+/// Returns a stream that ends after `bytes`, unless it gets another limit by then.
+pub(super) fn limit(stream: Box<dyn Transport>, bytes: u64) -> Limited {
+    let (reader, writer) = tokio::io::split(stream);
+    tokio::io::join(Cursor::default().chain(reader.take(bytes)), writer)
+}
+
+/// Sends `frames` until their sender is dropped, and reports those that arrive. Returns why the connection has ended.
 pub(super) async fn run(
     mut socket: Socket,
+    first_limit: Option<ReadLimit>,
     mut frames: UnboundedReceiver<Outgoing>,
-    report: impl Fn(Option<Bytes>),
+    report: impl Fn(Progress),
 ) -> String {
+    let per_second = first_limit.and_then(|limit| limit.other_messages);
+    let mut others = OtherMessages { per_second, count: 0, since: Instant::now() };
     let mut is_writing = false;
+
     let ended = poll_fn(|context| {
-        while let Poll::Ready(frame) = frames.poll_recv(context) {
-            let Some((frame, limit)) = frame else { return Poll::Ready(Ok(())) };
-            let bytes =
-                if limit < MAX_FRAME_BYTES { UNANSWERED_FRAMES * limit as u64 } else { u64::MAX };
-            socket.get_mut().reader_mut().set_limit(bytes);
-            socket.limits_mut().set_max_payload_len(Some(limit));
+        while let Poll::Ready(outgoing) = frames.poll_recv(context) {
+            let Some(Outgoing { frame, limit }) = outgoing else { return Poll::Ready(Ok(())) };
+            if let Some(limit) = limit {
+                reader(&mut socket).set_limit(limit.unanswered_bytes.unwrap_or(u64::MAX));
+                socket.limits_mut().set_max_payload_len(Some(limit.frame_bytes));
+                others.per_second = limit.other_messages;
+            }
             socket.start_send_unpin(Message::binary(bytes::Bytes::from_owner(frame)))?;
             is_writing = true;
         }
+
         if is_writing && socket.poll_flush_unpin(context)?.is_ready() {
             is_writing = false;
-            report(None);
+            report(Progress::Sent);
         }
-        read(&mut socket, context, &report)
+
+        read(&mut socket, &mut others, context, &report)
     });
     let ended = ended.await;
+
     // After a frame that is too large, this sends the reason.
     let _ = timeout(CLOSE_TIME, socket.flush()).await;
     if matches!(ended, Err(Error::PayloadTooLong { .. })) {
         let _ = timeout(CLOSE_TIME, discard_rest(socket.get_mut())).await;
     }
-    ended.map_or_else(
-        |error| error.to_string(),
-        |()| "the other side has closed the connection".into(),
-    )
+    match ended {
+        Ok(()) => "the other side has closed the connection".into(),
+        Err(error) => error.to_string(),
+    }
+}
+
+/// Returns the part of a socket that limits the bytes that arrive.
+pub(super) fn reader(socket: &mut Socket) -> &mut Reader {
+    let (_, reader) = socket.get_mut().reader_mut().get_mut();
+    reader
 }
 
 /// Reads until the other side closes, or the limit of the stream is reached. To close a socket with unread bytes
 /// resets its connection, and the other side may then miss the reason.
-async fn discard_rest(stream: &mut Limited) -> std::io::Result<u64> {
+async fn discard_rest(stream: &mut Limited) -> io::Result<u64> {
     stream.shutdown().await?;
     tokio::io::copy(stream, &mut tokio::io::sink()).await
 }
 
 fn read(
     socket: &mut Socket,
+    others: &mut OtherMessages,
     context: &mut Context<'_>,
-    report: &impl Fn(Option<Bytes>),
+    report: &impl Fn(Progress),
 ) -> Poll<Result<(), Error>> {
     while let Some(message) = ready!(socket.poll_next_unpin(context)?) {
         if message.is_binary() || message.is_text() {
-            report(Some(Bytes::copy_from(message.as_payload())));
+            report(Progress::Received(Bytes::copy_from(message.as_payload())));
+        } else {
+            others.add()?;
         }
     }
     Poll::Ready(Ok(()))
+}
+
+impl OtherMessages {
+    fn add(&mut self) -> io::Result<()> {
+        let Some(per_second) = self.per_second else { return Ok(()) };
+        if self.since.elapsed() >= Duration::from_secs(1) {
+            self.since = Instant::now();
+            self.count = 0;
+        }
+
+        self.count += 1;
+        if self.count > per_second {
+            return Err(io::Error::other("too many pings or pongs of WebSocket"));
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]
@@ -100,10 +148,29 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
+    async fn too_many_pings_in_one_second_end_the_connection() {
+        let (near, far) = tokio::io::duplex(100_000);
+        let (_sender, frames) = unbounded_channel();
+        let socket = ServerBuilder::new().serve(limit(Box::new(far), u64::MAX));
+        let server = tokio::spawn(run(socket, Some(ReadLimit::ANONYMOUS), frames, drop));
+        let mut client = ClientBuilder::new().take_over(near);
+
+        let most = ReadLimit::ANONYMOUS.other_messages.unwrap();
+        for pings in [most, most, most + 1] {
+            for _ in 0..pings {
+                client.send(Message::ping("")).await.unwrap();
+            }
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            assert_eq!(server.is_finished(), pings > most);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn the_sender_of_an_oversized_frame_can_finish_it_and_read_the_reason() {
-        let ((near, far), (_sender, frames)) = (tokio::io::duplex(1_000), unbounded_channel());
+        let (near, far) = tokio::io::duplex(1_000);
+        let (_sender, frames) = unbounded_channel();
         let server = ServerBuilder::new().limits(Limits::default().max_payload_len(Some(100)));
-        tokio::spawn(run(server.serve(limit(Box::new(far), 200_000)), frames, drop));
+        tokio::spawn(run(server.serve(limit(Box::new(far), 200_000)), None, frames, drop));
         let mut client = ClientBuilder::new().take_over(near);
         client.send(Message::binary(vec![0; 100_000])).await.unwrap();
         let reply = client.next().await.unwrap().unwrap();

@@ -19,14 +19,21 @@ pub(crate) struct Monitor {
     due: Duration,
     folder: Option<PathBuf>,
     tls: Option<Tls>,
+    /// That of the port for clients.
+    client_tls: Option<Tls>,
     measurement: Option<JoinHandle<Option<DiskSpace>>>,
 }
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
 impl Monitor {
-    pub(crate) fn new(address: String, folder: Option<PathBuf>, tls: Option<Tls>) -> Self {
-        Self { address, due: Duration::ZERO, folder, tls, measurement: None }
+    pub(crate) fn new(
+        address: String,
+        folder: Option<PathBuf>,
+        tls: Option<Tls>,
+        client_tls: Option<Tls>,
+    ) -> Self {
+        Self { address, due: Duration::ZERO, folder, tls, client_tls, measurement: None }
     }
 
     /// Checks the node if that is due. Returns the time until the next check.
@@ -39,27 +46,43 @@ impl Monitor {
             gauges::of_disk_space(space);
         }
         if self.due <= now {
-            self.measure(server);
+            self.measure_disk(server);
+            self.measure_certificates(server);
             self.export(server);
             self.due = now + INTERVAL;
         }
         self.due.saturating_sub(now)
     }
 
-    fn measure(&mut self, server: &mut Server) {
+    fn measure_disk(&mut self, server: &mut Server) {
         if let Some(folder) = self.folder.clone() {
             self.measurement.get_or_insert_with(|| spawn_blocking(move || disk::space_of(&folder)));
             gauges::of_disk_wait(server.disk_wait());
         }
-        if let Some(validities) = self.tls.as_ref().map(Tls::validities) {
-            let now = unix_time(SystemTime::now());
-            let certificate = |it: &Validity| {
-                let period = (unix_time(it.start), unix_time(it.end));
-                Certificate::new(role(it.role), it.subject.clone(), period, now)
-            };
-            server.set_certificates(validities.iter().map(certificate).collect());
-            gauges::of_certificates(validities.iter().map(|it| (role(it.role), unix_time(it.end))));
+    }
+
+    fn measure_certificates(&self, server: &mut Server) {
+        if self.tls.is_none() && self.client_tls.is_none() {
+            return;
         }
+
+        let mut in_use = self.tls.as_ref().map(Tls::validities).unwrap_or_default().to_vec();
+        let mut certificates: Vec<Certificate> = in_use.iter().map(certificate).collect();
+
+        // The port checks no certificates, so it uses no authority.
+        let of_port = self.client_tls.as_ref().map(Tls::validities).unwrap_or_default();
+        for validity in of_port.iter() {
+            if matches!(validity.role, Role::Own | Role::Intermediate) && !in_use.contains(validity)
+            {
+                certificates.push(certificate(validity).for_clients());
+                in_use.push(validity.clone());
+            }
+        }
+
+        server.set_certificates(certificates);
+        gauges::of_certificates(
+            in_use.iter().map(|validity| (role(validity.role), unix_time(validity.end))),
+        );
     }
 
     fn export(&self, server: &Server) {
@@ -79,6 +102,12 @@ impl Drop for Monitor {
     fn drop(&mut self) {
         gauges::of_leader(false, None);
     }
+}
+
+fn certificate(validity: &Validity) -> Certificate {
+    let period = (unix_time(validity.start), unix_time(validity.end));
+    let now = unix_time(SystemTime::now());
+    Certificate::new(role(validity.role), validity.subject.clone(), period, now)
 }
 
 fn role(role: Role) -> CertificateRole {

@@ -168,7 +168,7 @@ async fn a_failed_start_names_its_reason() {
     assert!(matches!(Client::connect([""; 0]).await, Err(ConnectError::NoAddresses)));
     assert!(matches!(Client::connect(["localhost"]).await, Err(ConnectError::InvalidAddress(_))));
     assert!(matches!(
-        Client::connect(&ports).token("x".repeat(4001)).await,
+        Client::connect(&ports).token("x".repeat(12_001)).await,
         Err(ConnectError::TokenTooLong)
     ));
     let soon = Duration::from_secs(1);
@@ -213,8 +213,8 @@ async fn a_large_frame_before_the_token_ends_the_connection() {
                    Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
     stream.write_all(upgrade.as_bytes()).await.expect("it reads");
     assert!(stream.read(&mut [0; 1024]).await.expect("it replies") > 0);
-    // The header of a binary frame of 5,000 bytes.
-    stream.write_all(&[0x82, 0xfe, 0x13, 0x88, 0, 0, 0, 0]).await.expect("it reads");
+    // The header of a binary frame of 13,000 bytes.
+    stream.write_all(&[0x82, 0xfe, 0x32, 0xc8, 0, 0, 0, 0]).await.expect("it reads");
     let begun = Instant::now();
     drop(within("it is closed", stream.read_to_end(&mut Vec::new())).await);
     assert!(begun.elapsed() < Duration::from_secs(4), "it has waited for the frame");

@@ -1,5 +1,7 @@
 //! Nodes in one process, with real connections and files.
 
+#[cfg(feature = "clients")]
+mod admission;
 mod blocked;
 mod calls;
 #[cfg(feature = "clients")]
@@ -8,6 +10,9 @@ mod group;
 mod jobs;
 mod links;
 mod locks;
+#[cfg(feature = "clients")]
+#[path = "../support/log.rs"]
+mod log;
 mod paused_time;
 #[path = "../support/ports.rs"]
 mod ports;

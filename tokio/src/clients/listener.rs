@@ -1,0 +1,238 @@
+//! The sockets of a port for clients.
+//!
+//! They have their own thread. Otherwise thousands of handshakes would delay the heartbeats of the node.
+//! A few trusted connections move to the thread of the node, which saves two wakeups for each frame and its reply.
+//! With many connections, the frames share those wakeups.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::future::poll_fn;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Either, select};
+use hamok::Bytes;
+use hamok::clients::{GatewayInput, ReadLimit};
+use hamok_server::Input;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::{Semaphore, oneshot};
+
+use super::movable::Movable;
+use super::socket::{self, Outgoing, Progress, Socket, Transport};
+use super::upgrade;
+use crate::inbox::Inbox;
+use crate::sockets::{Accepted, accept};
+use crate::tls::{self, Tls};
+
+pub(super) struct Listener {
+    pub(super) tls: Option<Tls>,
+    inbox: Arc<Inbox>,
+    /// Completes with the next connection. It owns the socket, and is `None` once the port is closed.
+    acceptor: Mutex<Option<BoxFuture<'static, Accepted>>>,
+    connections: Mutex<Connections>,
+    node_runtime: Handle,
+    places_beside_node: Arc<Semaphore>,
+}
+
+#[derive(Default)]
+struct Connections {
+    open: BTreeMap<u64, Connection>,
+    /// The latest ones that have ended. The gateway may still have a notice about their last frames.
+    ended: VecDeque<(u64, SocketAddr)>,
+}
+
+struct Connection {
+    from: SocketAddr,
+    frames: UnboundedSender<Outgoing>,
+    limit: ReadLimit,
+    /// Lets its task move to the thread of the node. `None` once it is admitted.
+    on_trusted: Option<oneshot::Sender<()>>,
+}
+
+/// The most connections on the thread of the node.
+const MAX_BESIDE_NODE: usize = 8;
+const MAX_ENDED: usize = 1024;
+
+impl Listener {
+    /// Call it in the runtime of the node.
+    pub(super) fn new(socket: TcpListener, tls: Option<Tls>, inbox: Arc<Inbox>) -> Self {
+        Self {
+            tls,
+            inbox,
+            acceptor: Mutex::new(Some(accept(socket).boxed())),
+            connections: Mutex::default(),
+            node_runtime: Handle::current(),
+            places_beside_node: Arc::new(Semaphore::new(MAX_BESIDE_NODE)),
+        }
+    }
+
+    pub(super) async fn run(self: Arc<Self>) {
+        for id in 0.. {
+            let Some((stream, from)) = poll_fn(|context| self.poll_accept(context)).await else {
+                return;
+            };
+            let (sender, frames) = unbounded_channel();
+            let (on_trusted, trusted) = oneshot::channel();
+            let connection = Connection {
+                from,
+                frames: sender,
+                limit: ReadLimit::ANONYMOUS,
+                on_trusted: Some(on_trusted),
+            };
+            self.connections().open.insert(id, connection);
+
+            // So the limits of the gateway include the handshakes.
+            self.pass(GatewayInput::Opened(id));
+            let task = Arc::clone(&self).serve(id, stream, frames).boxed();
+            tokio::spawn(Arc::clone(&self).place(task, trusted));
+        }
+    }
+
+    pub(super) fn send(&self, id: u64, frame: Bytes) {
+        // The connection may have ended, which the next input of the gateway reports.
+        if let Some(connection) = self.connections().open.get(&id) {
+            drop(connection.frames.send(Outgoing { frame, limit: Some(connection.limit) }));
+        }
+    }
+
+    pub(super) fn admit(&self, id: u64, limit: ReadLimit) {
+        if let Some(connection) = self.connections().open.get_mut(&id) {
+            connection.admit(limit);
+        }
+    }
+
+    /// Returns whether the connection was open.
+    pub(super) fn close(&self, id: u64) -> bool {
+        let mut connections = self.connections();
+        let Some(connection) = connections.open.remove(&id) else { return false };
+
+        connections.ended.truncate(MAX_ENDED - 1);
+        connections.ended.push_front((id, connection.from));
+        true
+    }
+
+    /// Frees the address at once, and ends the connections on both threads.
+    pub(super) fn close_all(&self) {
+        *self.acceptor() = None;
+        self.connections().open.clear();
+    }
+
+    pub(super) fn address_of(&self, id: u64) -> Option<SocketAddr> {
+        let connections = self.connections();
+        if let Some(connection) = connections.open.get(&id) {
+            return Some(connection.from);
+        }
+        connections.ended.iter().find(|(ended, _)| *ended == id).map(|(_, from)| *from)
+    }
+
+    /// Returns the next connection, or `None` once the port is closed.
+    fn poll_accept(&self, context: &mut Context<'_>) -> Poll<Option<(TcpStream, SocketAddr)>> {
+        let mut acceptor = self.acceptor();
+        let Some(acceptor) = acceptor.as_mut() else { return Poll::Ready(None) };
+
+        let (listener, stream, from) = ready!(acceptor.poll_unpin(context));
+        *acceptor = accept(listener).boxed();
+        Poll::Ready(Some((stream, from)))
+    }
+
+    /// Runs the task of a connection. Once it is `trusted`, it moves to the thread of the node if that has a free place.
+    async fn place(self: Arc<Self>, task: BoxFuture<'static, ()>, trusted: oneshot::Receiver<()>) {
+        let Either::Left((trusted, task)) = select(trusted, task).await else { return };
+
+        if trusted.is_ok()
+            && let Ok(place) = Arc::clone(&self.places_beside_node).try_acquire_owned()
+        {
+            self.node_runtime.spawn(task.map(|()| drop(place)));
+        } else {
+            task.await;
+        }
+    }
+
+    async fn serve(
+        self: Arc<Self>,
+        id: u64,
+        stream: TcpStream,
+        mut frames: UnboundedReceiver<Outgoing>,
+    ) {
+        // In a box, since the task would otherwise keep the memory of the handshake.
+        let opened = tokio::select! {
+            opened = Box::pin(self.handshake(stream)) => opened,
+            _ = frames.recv() => Err(io::ErrorKind::TimedOut.into()),
+        };
+
+        let report = |progress| match progress {
+            Progress::Received(frame) => self.pass(GatewayInput::Received(id, frame)),
+            Progress::Sent => self.pass(GatewayInput::Sent(id)),
+        };
+        let reason = match opened {
+            Ok(socket) => socket::run(socket, Some(ReadLimit::ANONYMOUS), frames, report).await,
+            Err(error) => error.to_string(),
+        };
+
+        let was_open = self.close(id);
+        if was_open {
+            tracing::debug!(%reason, "the connection of a client has ended");
+            self.pass(GatewayInput::Closed(id));
+        }
+    }
+
+    async fn handshake(&self, stream: TcpStream) -> io::Result<Socket> {
+        stream.set_nodelay(true)?;
+        let stream = Movable::new(stream);
+        let stream: Box<dyn Transport> = match &self.tls {
+            Some(tls) => Box::new(tls::clients::accept(tls, stream).await?),
+            None => Box::new(stream),
+        };
+        upgrade::accept(stream).await
+    }
+
+    fn pass(&self, input: GatewayInput) {
+        self.inbox.push(Input::Client(input));
+    }
+
+    fn acceptor(&self) -> MutexGuard<'_, Option<BoxFuture<'static, Accepted>>> {
+        self.acceptor.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn connections(&self) -> MutexGuard<'_, Connections> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Connection {
+    fn admit(&mut self, limit: ReadLimit) {
+        self.limit = limit;
+
+        let is_trusted = limit.unanswered_bytes.is_none();
+        if let Some(task) = self.on_trusted.take()
+            && is_trusted
+        {
+            // The connection may have ended.
+            let _ = task.send(());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_trusted_connections_move_to_the_node() {
+        for (unanswered_bytes, moves) in [(None, true), (Some(u64::MAX), false)] {
+            let mut limit = ReadLimit::ANONYMOUS;
+            let (sender, mut trusted) = oneshot::channel();
+            let from = ([127, 0, 0, 1], 1).into();
+            let mut connection =
+                Connection { from, frames: unbounded_channel().0, limit, on_trusted: Some(sender) };
+
+            limit.unanswered_bytes = unanswered_bytes;
+            connection.admit(limit);
+            assert_eq!(trusted.try_recv().is_ok(), moves);
+        }
+    }
+}
