@@ -171,6 +171,9 @@ pub(crate) struct Serve {
     /// The local address for clients
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:7501")]
     pub(crate) clients: String,
+    /// Where clients reach this server. The clients of all servers learn it [default: none]
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) advertise_clients: Option<String>,
     #[command(flatten)]
     pub(crate) token_file: TokenFile,
     /// The local address for /live, /ready and /metrics, without TLS [default: none]

@@ -19,8 +19,11 @@ const NEEDS_TLS: &str =
 
 pub(crate) async fn serve(options: &Serve) -> Result {
     let Serve { address, listen, seeds, data, clients, http, cluster, .. } = options;
-    let mut addresses = [address, clients].into_iter().chain(listen).chain(seeds).chain(http);
-    addresses.try_for_each(|it| require_address(it))?;
+    let optional = [listen, http, &options.advertise_clients].into_iter().flatten();
+    for address in [address, clients].into_iter().chain(seeds).chain(optional) {
+        require_address(address)?;
+    }
+
     let (mut signals, tls) = (Signals::new()?, certificates(options)?);
     if options.token_file.path.is_none() {
         Tokens::create_default()?;
@@ -33,6 +36,9 @@ pub(crate) async fn serve(options: &Serve) -> Result {
     let mut port = ClientPort::with_check(clients, move |token| {
         ready(current.borrow().contains(&token).then(|| Rights::trusted(USER)))
     });
+    if let Some(advertised) = &options.advertise_clients {
+        port = port.advertise(advertised);
+    }
     let mut builder = Node::builder(address).seeds(seeds).data_dir(data).cluster(cluster);
     if let Some(listen) = listen {
         builder = builder.listen(listen);

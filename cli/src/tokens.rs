@@ -14,7 +14,7 @@ pub(crate) struct Tokens(Vec<String>);
 const DEFAULT_FILE: &str = "hamok.tokens";
 
 /// Any web page can connect to loopback and guess, so even there a token must be long.
-const LENGTHS: std::ops::RangeInclusive<usize> = 16..=4000;
+const LENGTHS: std::ops::RangeInclusive<usize> = 16..=8192;
 
 impl Tokens {
     /// Reads this file, or else the default one.
@@ -42,7 +42,7 @@ impl Tokens {
             }
             if !LENGTHS.contains(&line.len()) || !line.bytes().all(|it| it.is_ascii_graphic()) {
                 return Err(bad(&format!(
-                    "line {number} is not a token of 16 to 4,000 ASCII characters without spaces; \
+                    "line {number} is not a token of 16 to 8,192 ASCII characters without spaces; \
                      `openssl rand -hex 32` makes one"
                 )));
             }

@@ -39,7 +39,7 @@ fn a_disk_is_replaced() {
 
 #[test]
 fn all_machines_are_replaced() {
-    drill("Add and replace machines", ADA);
+    drill("Add and replace machines", r#""key":"ada","value":{"level":8}"#);
 }
 
 #[test]
