@@ -39,6 +39,16 @@ pub(super) fn is_plain(mut bytes: &[u8]) -> bool {
     bytes.is_empty()
 }
 
+/// Returns the number of items in a sequence, with the nested ones. It allocates nothing.
+pub(crate) fn count_cbor_items(mut bytes: &[u8]) -> u64 {
+    let mut count = 0;
+    while let Some(rest) = first_len(bytes).and_then(|len| bytes.get(len..)) {
+        count += 1;
+        bytes = rest;
+    }
+    count
+}
+
 /// Returns the length of the first head (RFC 8949, §3), with the content of a string.
 fn first_len(bytes: &[u8]) -> Option<usize> {
     let (&first, rest) = bytes.split_first()?;

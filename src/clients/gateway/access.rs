@@ -5,6 +5,7 @@
 
 use alloc::sync::Arc;
 
+use super::work::Work;
 use crate::clients::limits::MAX_PREFIX_BYTES;
 use crate::clients::rights::LimitedRights;
 use crate::commands::CollectionKind;
@@ -60,12 +61,14 @@ impl Access {
     }
 
     /// Returns whether the client can continue with the lease that it has named.
-    pub(super) fn keeps_lease(&self, lease: Index, node: &Serving<'_>) -> bool {
+    pub(super) fn keeps_lease(&self, lease: Index, node: &Serving<'_>, work: &mut Work) -> bool {
         match self {
             Self::Unauthenticated => false,
             Self::Limited(rights) => {
                 node.state.is_lease_of(lease, &rights.user)
-                    && rights.check(node, None).permits_holdings(Identity::of_client(lease))
+                    && rights
+                        .check(node, None)
+                        .permits_holdings(Identity::of_client(lease), &mut work.entries)
             }
             Self::Trusted => true,
         }

@@ -74,6 +74,8 @@ impl Gateway {
         self.buffer.clear();
         write(&mut self.buffer);
         let encoded = Bytes::copy_from(&self.buffer);
+        self.work.bytes += encoded.len_u64();
+        self.work.entries += followers.len() as u64;
 
         for &id in &followers {
             self.add(id, Turn::WithBatch, |connection| {

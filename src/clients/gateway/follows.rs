@@ -12,6 +12,7 @@ use super::connection::{Connection, FollowCall};
 use super::contents::Contents;
 use super::routes::Routes;
 use super::users::{BURST, DEBT_TO_RESUME};
+use super::work::HISTORY_ITEM_BYTES;
 use crate::clients::ids::ConnectionId;
 use crate::commands::{Answer, AnswerData, CollectionKind, Refusal};
 use crate::interface::{Denial, Follow, NotExecuted, Outcome};
@@ -30,7 +31,7 @@ impl Gateway {
     ) -> usize {
         let is_trusted = matches!(connection.access, Access::Trusted);
         if !is_trusted && let Some(lease) = connection.lease {
-            if connection.access.keeps_lease(lease, node) {
+            if connection.access.keeps_lease(lease, node, &mut self.work) {
                 self.replace_lease(id, None, Some(lease));
             } else {
                 connection.lease = None;
@@ -38,6 +39,7 @@ impl Gateway {
         }
 
         for follow in take(&mut connection.reloads) {
+            self.work.entries += 1;
             if !is_trusted && connection.follows.contains(&follow) {
                 continue;
             }
@@ -113,6 +115,7 @@ impl Gateway {
         for item in items {
             let (key, message) = node.history.read(item);
             work += ITEM_WORK;
+            self.work.bytes += HISTORY_ITEM_BYTES;
             if own_routes.find(&item.name, key).is_empty() {
                 continue;
             }
@@ -130,6 +133,7 @@ impl Gateway {
             }
         }
 
+        self.work.bytes += bytes as u64;
         for message in missed {
             connection.queue.push(Bytes::copy_from(message), 1);
         }

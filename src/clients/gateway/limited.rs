@@ -5,8 +5,8 @@ use core::time::Duration;
 
 use super::Gateway;
 use super::connection::Connection;
-use super::reads::ENTRY_WORK;
 use super::users::{DEBT_TO_RESUME, User};
+use super::work::{CHECK_WEIGHT, ENTRY_WORK};
 use crate::clients::ids::ConnectionId;
 use crate::clients::limits::USER_WINDOW;
 use crate::clients::rights::{LimitedRights, with_prefix};
@@ -52,6 +52,14 @@ impl Gateway {
         }
 
         let checked = check(now, call, connection, rights, user, node);
+        if !matches!(
+            checked,
+            Err(NotExecuted::TooLarge { .. }
+                | NotExecuted::TooManyItems { .. }
+                | NotExecuted::Denied(Denial::TooFast))
+        ) {
+            self.work.bytes += CHECK_WEIGHT * call.method.0.as_ref().map_or(0, size);
+        }
         let mut is_blocked = connection.inbox.len() >= MAX_WAITING_CALLS;
         if let Some(command) = command {
             connection.gaps.on_command(command);
@@ -96,6 +104,9 @@ impl Gateway {
         // Contents that are too large count up to the limit, since they were measured that far.
         let limit = u64::from(rights.limits.waiting_bytes);
         let ContentsSize { bytes, items } = measure_contents(found, kind, prefix, limit)?;
+        if !prefix.is_empty() {
+            self.work.entries += items;
+        }
         user.count(self.now, 0, bytes.min(limit) + items.min(limit / ITEM_BYTES) * ENTRY_WORK);
 
         if bytes > limit {

@@ -36,6 +36,7 @@ mod sweep;
 mod tokens;
 mod updates;
 mod users;
+mod work;
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -53,6 +54,7 @@ use self::requests::Requests;
 use self::routes::Routes;
 use self::tokens::TokenChecks;
 use self::users::Users;
+use self::work::Work;
 use super::ids::ConnectionId;
 use super::limits::{duration, ticks};
 use crate::config::Config;
@@ -102,6 +104,7 @@ pub struct Gateway {
     version: u8,
     outputs: Vec<GatewayOutput>,
     status: GatewayStatus,
+    work: Work,
     notices: NoticeRate,
     /// The addresses that clients learn.
     advertised: Vec<String>,
@@ -155,6 +158,12 @@ pub struct GatewayStatus {
     pub unauthorized: u64,
     /// How often a call or a connection of a limited client was denied.
     pub denied: u64,
+    /// The bytes that the gateway has decoded, checked, searched or copied. Only for the simulator.
+    #[doc(hidden)]
+    pub touched_bytes: u64,
+    /// The entries, follows and followers that it has looked up. Only for the simulator.
+    #[doc(hidden)]
+    pub touched_entries: u64,
 }
 
 impl Default for GatewaySettings {
@@ -201,6 +210,7 @@ impl Gateway {
             version: 0,
             outputs: Vec::new(),
             status: GatewayStatus::default(),
+            work: Work::default(),
             notices: NoticeRate::default(),
             advertised: Vec::new(),
             buffer: Vec::new(),
@@ -320,6 +330,8 @@ impl Gateway {
             clients: self.connections.len() as u64,
             leases: self.owners.len() as u64,
             follows: self.routes.len(),
+            touched_bytes: self.work.bytes,
+            touched_entries: self.work.entries,
             ..self.status
         }
     }

@@ -24,7 +24,8 @@ impl Gateway {
 
             // Until its first update, a limited client may have named any lease.
             if let Some(lease) = connection.lease
-                && (connection.stage == Stage::Open || connection.access.keeps_lease(lease, node))
+                && (connection.stage == Stage::Open
+                    || connection.access.keeps_lease(lease, node, &mut self.work))
                 && let Some(ping) = ping
             {
                 let query = Query::Lease { name: CLIENT_LEASES, lease: Lease::of_client(lease) };

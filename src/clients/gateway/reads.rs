@@ -60,32 +60,33 @@ impl Gateway {
     /// Answers one read of each connection in turn. Trusted and limited clients have separate budgets.
     pub(super) fn serve_reads(&mut self, node: &Serving<'_>) {
         for tier in Tier::ALL {
-            let mut work = 0;
-            while work < STEP_BUDGET
+            let end = self.work.total() + STEP_BUDGET;
+            while self.work.total() < end
                 && let Some(id) = self.requests.turns_mut(tier).readers.pop_front()
             {
-                work += self.serve_read(id, node);
+                self.serve_read(id, node);
             }
         }
     }
 
-    /// Answers the next read of a connection, or lets it wait for room. Returns the work in bytes.
-    fn serve_read(&mut self, id: ConnectionId, node: &Serving<'_>) -> u64 {
-        let Some(connection) = self.connections.get_mut(&id) else { return 0 };
-        let Some(read) = connection.inbox.reads.pop_front() else { return 0 };
+    /// Answers the next read of a connection, or lets it wait for room.
+    fn serve_read(&mut self, id: ConnectionId, node: &Serving<'_>) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        let Some(read) = connection.inbox.reads.pop_front() else { return };
         let turns = self.requests.turns_of(connection);
         let outcome = read.outcome(node);
-        let mut work = ENTRY_WORK + read.query.size();
+        self.work.entries += 1;
+        self.work.bytes += read.query.size();
 
         if let Outcome::Done { answer, .. } = &outcome {
-            work += answer.items() * ENTRY_WORK;
+            self.work.entries += answer.items();
 
             let bytes = answer.size();
             let may_succeed = bytes <= connection.max_result_bytes(self.settings.max_waiting_bytes);
             if may_succeed && !turns.pool.admits(bytes, self.settings.max_total_waiting_bytes) {
                 connection.inbox.reads.push_front(read);
                 turns.pool.readers.push(id);
-                return work;
+                return;
             }
         }
 
@@ -98,16 +99,13 @@ impl Gateway {
 
         let outcome = self.admit_read_result(id, outcome);
         if let Outcome::Done { answer, .. } = &outcome {
-            work += answer.size();
+            self.work.bytes += answer.size();
         }
         self.reply(id, read.id, outcome);
-        work
     }
 }
 
 /// The work after which a step begins no further read.
 const STEP_BUDGET: u64 = 4 << 20;
-/// The work to find an entry, in bytes.
-pub(super) const ENTRY_WORK: u64 = 256;
 
 const SPARE_READS: usize = 4;

@@ -7,8 +7,10 @@ use super::Gateway;
 use super::access::Access;
 use super::connection::{FollowCall, Stage, Turn};
 use super::inbox::{UncheckedFrame, WaitingCall};
+use super::work::DECODED_ITEM_BYTES;
 use crate::clients::ids::{CallId, ConnectionId, PingId};
 use crate::clients::limits::{MAX_HELLO_BYTES, MAX_PENDING_CALLS};
+use crate::collections::count_cbor_items;
 use crate::commands::{CLIENTS_FROM_VERSION, MAX_STEPS, Operation};
 use crate::interface::{CommandId, ExpectedTypes, NotExecuted, Outcome, Request, RequestKind};
 use crate::node::Serving;
@@ -64,6 +66,7 @@ impl Gateway {
         self.count_messages(&access, frame.len() as u64 / MESSAGE_BYTES)?;
 
         // An acknowledgement is free, since the gateway has asked for it.
+        self.work.bytes += frame.len() as u64 + DECODED_ITEM_BYTES * count_cbor_items(frame);
         let mut has_ack = false;
         let mut items = Items::new(frame);
         while let Some(message) = self.next_message(id, &mut items)? {
@@ -119,6 +122,7 @@ impl Gateway {
         self.count_messages(&access, 1)?;
         let Some(frame) = complete else { return Ok(()) };
 
+        self.work.bytes += frame.len() as u64 + DECODED_ITEM_BYTES * count_cbor_items(&frame);
         let mut items = Items::new(&frame);
         while let Some(message) = self.next_message(id, &mut items)? {
             self.count_messages(&access, weight(&message))?;

@@ -51,6 +51,7 @@ impl Gateway {
         let Outcome::Done { answer, .. } = &mut outcome else { return outcome };
         let Some(connection) = self.connections.get_mut(&id) else { return outcome };
         let mut bytes = answer.size();
+        self.work.bytes += bytes;
         if let Some(rights) = connection.access.limited() {
             self.users.get(&rights.user).count(self.now, 0, bytes);
         }

@@ -13,6 +13,7 @@ use super::access::Tier;
 use super::connection::{Connection, Stage, Turn};
 use super::queue::NextFrame;
 use super::users::DEBT_TO_RESUME;
+use super::work::Work;
 use super::{Gateway, GatewayOutput};
 use crate::clients::ids::ConnectionId;
 use crate::clients::limits::USER_WINDOW;
@@ -157,6 +158,7 @@ impl Gateway {
         } else if connection.queue.is_sending() && !connection.link.sender.has_waiting() {
             self.due.push_back(id);
         }
+        self.work.bytes += cutting_work as u64;
         sealing_work + cutting_work
     }
 
@@ -241,7 +243,7 @@ impl Gateway {
             work = self.resume(id, &mut connection, node);
         }
         self.update_follows(id, &mut connection, node);
-        add_holdings(&mut connection, node);
+        add_holdings(&mut connection, node, &mut self.work);
 
         let versions = node.state.members().versions();
         let moment = Moment {
@@ -266,7 +268,7 @@ impl Gateway {
 }
 
 /// Adds the holdings that differ from those that the client has.
-fn add_holdings(connection: &mut Connection, node: &Serving<'_>) {
+fn add_holdings(connection: &mut Connection, node: &Serving<'_>, work: &mut Work) {
     let Some(client) = connection.lease.map(Identity::of_client) else { return };
     let mut before = take(&mut connection.holdings);
 
@@ -283,6 +285,13 @@ fn add_holdings(connection: &mut Connection, node: &Serving<'_>) {
             | CollectionKind::RemoteMap
             | CollectionKind::Leases => continue,
         };
+
+        if let Held::Claims(_, claims) = &held {
+            for job in claims.iter().flat_map(|claim| &claim.jobs) {
+                work.entries += 1;
+                work.bytes += job.value.len_u64();
+            }
+        }
 
         let previous = before.remove(name);
         if previous.as_ref() != Some(&held) {

@@ -86,13 +86,14 @@ impl<'a> Check<'a> {
     }
 
     /// Returns whether the rights permit everything that the client owns.
-    pub(crate) fn permits_holdings(&self, owner: Identity) -> bool {
+    pub(crate) fn permits_holdings(&self, owner: Identity, entries: &mut u64) -> bool {
         for (name, collection) in self.node.state.owned_by(owner.into()) {
             // A lease owns itself.
             if *name == CLIENT_LEASES {
                 continue;
             }
             for entry in collection.owned_by(owner.into()) {
+                *entries += 1;
                 if self.grant(name, collection.kind(), entry.key(), Right::owns).is_err() {
                     return false;
                 }
