@@ -18,27 +18,6 @@ pub(super) fn without_tags(bytes: &[u8]) -> Option<Vec<u8>> {
     (plain.len() < bytes.len()).then_some(plain)
 }
 
-/// Returns whether CBOR has only what every library reads alike: no tags but those of large integers, no simple
-/// values but `false`, `true` and `null`, and only valid text.
-pub(super) fn is_plain(mut bytes: &[u8]) -> bool {
-    while let Some((item, rest)) = first_len(bytes).and_then(|len| bytes.split_at_checked(len)) {
-        let is_plain = match item[0] {
-            0x60..0x7c => {
-                let head = 1 + (item[0] & 31).checked_sub(24).map_or(0, |size| 1 << size);
-                core::str::from_utf8(&item[head..]).is_ok()
-            }
-            0xc2 | 0xc3 => matches!(rest.first(), Some(0x40..=0x50)),
-            0xc0..0xf4 | 0xf7 | 0xf8 => false,
-            _ => true,
-        };
-        if !is_plain {
-            return false;
-        }
-        bytes = rest;
-    }
-    bytes.is_empty()
-}
-
 /// Returns the number of items in a sequence, with the nested ones. It allocates nothing.
 pub(crate) fn count_cbor_items(mut bytes: &[u8]) -> u64 {
     let mut count = 0;

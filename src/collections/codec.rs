@@ -280,7 +280,7 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
     }
 
     fn is_plain(bytes: &[u8]) -> bool {
-        super::cbor_tags::is_plain(bytes)
+        super::plain_cbor::is_plain::<T>(bytes)
     }
 
     // Values contain the names, so each of them shows whether it fits.

@@ -21,6 +21,7 @@ pub(crate) mod lease;
 mod local_process;
 pub(crate) mod lock;
 pub(crate) mod map;
+mod plain_cbor;
 pub(crate) mod queue;
 pub(crate) mod record;
 pub(crate) mod remote_map;

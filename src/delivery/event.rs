@@ -1,7 +1,8 @@
 //! Published events and the size of the windows that hold them.
 
 use crate::config::Config;
-use crate::types::{Bytes, Index, Name, Sequence};
+use crate::interface::Emission;
+use crate::types::{Bytes, Identity, Index, Name, Sequence};
 use crate::wire::EventMessage;
 
 /// An event on its way from its publisher to a subscriber.
@@ -25,6 +26,11 @@ impl PublishedEvent {
     /// The length of the event and its payload in bytes.
     pub(super) fn size(&self) -> u64 {
         self.event.len_u64().saturating_add(self.payload.len_u64())
+    }
+
+    pub(crate) fn into_emission(self, from: Identity) -> Emission {
+        let Self { emitter, event, payload, .. } = self;
+        Emission { emitter, event, payload, from }
     }
 
     pub(super) fn into_publish(self, sequence: Sequence, lowest: Sequence) -> EventMessage {

@@ -41,10 +41,12 @@
 
 mod event;
 mod receive_windows;
+mod relayed;
 mod send_windows;
 
 pub(crate) use self::event::PublishedEvent;
 pub(crate) use self::receive_windows::{ReceiveWindows, Received};
+pub(crate) use self::relayed::{RELAYS, RELAYS_FROM_VERSION, unwrapped};
 pub(crate) use self::send_windows::SendWindows;
 
 /// Tests both sides together.
@@ -232,6 +234,7 @@ mod tests {
             for received in received {
                 match received {
                     Received::Event(emission) => self.deliver(number_of(&emission.payload)),
+                    Received::Unwanted(_) => assert!(!is_subscribed),
                     Received::Reply(reply) => {
                         if let EventMessage::PublishReply { sequence: replied, delivered } = reply {
                             let was_delivered = self.delivered.contains(&number);

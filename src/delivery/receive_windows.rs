@@ -48,6 +48,8 @@ type Members<'a> = &'a dyn Fn(Peer, Index) -> bool;
 pub(crate) enum Received {
     /// Return this event to the application.
     Event(Emission),
+    /// The application has not subscribed to this new event, but a client may have.
+    Unwanted(Emission),
     /// Send this reply to the sender of the message.
     Reply(EventMessage),
     /// The sender has acknowledged an event that this node published.
@@ -59,7 +61,9 @@ pub(crate) enum Received {
 enum Response {
     /// Deliver it first.
     Deliver(PublishedEvent),
-    /// It was acknowledged before, or this node has not subscribed.
+    /// This node has not subscribed.
+    Decline(PublishedEvent),
+    /// It was acknowledged before.
     Acknowledge { delivered: bool },
 }
 
@@ -95,6 +99,10 @@ impl ReceiveWindows {
                             received.push(self.deliver(from, event));
                             true
                         }
+                        Response::Decline(event) => {
+                            received.push(Received::Unwanted(event.into_emission(from)));
+                            false
+                        }
                         Response::Acknowledge { delivered } => delivered,
                     };
                     let reply = EventMessage::PublishReply { sequence, delivered };
@@ -107,8 +115,13 @@ impl ReceiveWindows {
             }
             EventMessage::Notify { emitter, event, payload, number, as_of } => {
                 let event = PublishedEvent { emitter, event, payload, as_of };
-                let is_due = self.on_notify(from, number, as_of, members) && is_subscribed(&event);
-                is_due.then(|| self.deliver(from, event)).into_iter().collect()
+                if !self.on_notify(from, number, as_of, members) {
+                    Vec::new()
+                } else if is_subscribed(&event) {
+                    Vec::from([self.deliver(from, event)])
+                } else {
+                    Vec::from([Received::Unwanted(event.into_emission(from))])
+                }
             }
         }
     }
@@ -139,8 +152,7 @@ impl ReceiveWindows {
 
     fn deliver(&mut self, from: Identity, event: PublishedEvent) -> Received {
         self.delivered += 1;
-        let PublishedEvent { emitter, event, payload, .. } = event;
-        Received::Event(Emission { emitter, event, payload, from })
+        Received::Event(event.into_emission(from))
     }
 
     /// Returns the responses that became possible when this event arrived, in order.
@@ -284,7 +296,7 @@ impl ReceiveWindow {
                 responses.push((sequence, Response::Deliver(event)));
             } else if (self.undelivered.len() as u64) < size.events {
                 self.undelivered.insert(sequence);
-                responses.push((sequence, Response::Acknowledge { delivered: false }));
+                responses.push((sequence, Response::Decline(event)));
             } else {
                 break; // The publisher has not received the earlier replies, and will retry.
             }
@@ -331,7 +343,9 @@ mod tests {
         let shown = responses.into_iter().map(|(sequence, response)| match response {
             Response::Deliver(_) => sequence.to_string(),
             Response::Acknowledge { delivered: true } => alloc::format!("={sequence}"),
-            Response::Acknowledge { delivered: false } => alloc::format!("-{sequence}"),
+            Response::Decline(_) | Response::Acknowledge { delivered: false } => {
+                alloc::format!("-{sequence}")
+            }
         });
         shown.collect::<Vec<_>>().join(" ")
     }

@@ -261,15 +261,30 @@ impl fmt::Display for NotExecuted {
     }
 }
 
+impl From<Denial> for NotExecuted {
+    fn from(reason: Denial) -> Self {
+        Self::Denied(reason)
+    }
+}
+
 impl fmt::Display for Denial {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NoRight => "the user has no right to this call",
-            Self::WrongType => "a key or a value does not have the type of the server",
-            Self::Full { limit } => return write!(f, "the right permits at most {limit} items"),
+            Self::NoRight => "the user has no right to this call; check its rights on the server",
+            Self::WrongType => {
+                "a key or a value does not have the type of the server; use the types in the right"
+            }
+            Self::Full { limit } => {
+                return write!(
+                    f,
+                    "the right permits at most {limit} items; remove some, or raise its quota"
+                );
+            }
             Self::NoIndex => "the map has no index; the server must call `build_index`",
-            Self::TooFast => "the user has exceeded a rate",
-            Self::TooMany => "too many connections, follows or leases",
+            Self::TooFast => "the user has exceeded a rate; try again later, or raise its limits",
+            Self::TooMany => {
+                "too many connections, follows or leases; end some, or raise the user's limits"
+            }
         })
     }
 }

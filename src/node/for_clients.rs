@@ -10,7 +10,8 @@ use super::source::{Captured, Followed, Source};
 use super::{Node, NodeView};
 use crate::collections::Collection;
 use crate::commands::Change;
-use crate::interface::Status;
+use crate::delivery::unwrapped;
+use crate::interface::{Emission, Status};
 use crate::tables::Directory;
 use crate::types::{Index, Ticks};
 
@@ -66,6 +67,11 @@ impl Node {
             leader: raft.leader(),
             requests: &engine.requests,
         }
+    }
+
+    /// Returns the events that have arrived since the last call, whether or not the program has subscribed.
+    pub(crate) fn take_emissions(&mut self) -> impl Iterator<Item = Emission> {
+        self.engine().requests.for_clients.drain(..).filter_map(unwrapped)
     }
 
     pub(crate) fn reserve_for_clients(&mut self, requests: u64, bytes: u64) {

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::engine::Engine;
 use crate::commands::RemoteResult;
-use crate::delivery::{PublishedEvent, Received};
+use crate::delivery::{PublishedEvent, RELAYS, Received};
 use crate::interface::{Event, Input, NodeRequest, Output, RequestKind};
 use crate::raft::Notice;
 use crate::types::{Identity, RemoteCallId, Ticks};
@@ -145,14 +145,17 @@ impl Engine {
             let mut subscribers = machine.state().subscribers(emitter, event);
             (is_behind || subscribers.any(|peer| peer == me))
                 && !requests.is_closed(emitter)
+                && *emitter != RELAYS
                 && supports_group
         };
         let members = |peer, as_of| self.raft.may_be_member(peer, as_of);
         for received in self.receive_windows.receive(from, message, is_subscribed, &members) {
             match received {
                 Received::Event(emission) => {
+                    self.requests.pass_to_gateway(&emission);
                     self.raft.output(Output::Event(Event::Emitted(emission)));
                 }
+                Received::Unwanted(emission) => self.requests.pass_to_gateway(&emission),
                 Received::Reply(reply) => self.raft.reply_event_message(from, reply),
                 Received::Acknowledgement { sequence, delivered } => {
                     self.requests.on_acknowledged(from.peer, sequence, delivered, self.now);

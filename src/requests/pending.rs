@@ -154,6 +154,8 @@ pub(super) struct PendingPublish {
     pub(super) is_sent: bool,
     /// The subscribers to which the event is still sent, with its number.
     pub(super) unacknowledged: SortedMap<Peer, Sequence>,
+    /// The members that only get the event for their clients. The outcome does not list them.
+    pub(super) relays: Vec<Peer>,
     pub(super) received: SortedSet<NodeId>,
 }
 
@@ -357,6 +359,7 @@ impl PendingPublish {
             publish,
             is_sent: false,
             unacknowledged: SortedMap::new(),
+            relays: Vec::new(),
             received: SortedSet::new(),
         }
     }
@@ -365,8 +368,8 @@ impl PendingPublish {
     pub(super) fn outcome(&self, applied: Index) -> Outcome {
         // Two incarnations of one node may be subscribed. One acknowledgement is enough for the
         // node.
-        let unanswered: SortedSet<NodeId> =
-            self.unacknowledged.keys().map(|peer| peer.id).collect();
+        let subscribers = self.unacknowledged.keys().filter(|peer| !self.relays.contains(peer));
+        let unanswered: SortedSet<NodeId> = subscribers.map(|peer| peer.id).collect();
         let content = AnswerData::Delivered {
             received: self.received.iter().copied().collect(),
             unanswered: unanswered.into_keys().filter(|id| !self.received.contains(id)).collect(),

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use super::pending::RequestKey;
 use super::table::Requests;
 use crate::commands::{Answer, AnswerData, CollectionKind, Refusal};
-use crate::delivery::PublishedEvent;
+use crate::delivery::{PublishedEvent, RELAYS};
 use crate::interface::{Emission, Event, NotExecuted, Outcome, Output, Publish};
 use crate::raft::Raft;
 use crate::replica::ReplicatedState;
@@ -45,6 +45,13 @@ impl Requests {
             publish.received.extend(delivered.then_some(from.id));
         }
         self.answer_publish(key);
+    }
+
+    /// Stores a new event until the end of the step, if this node has a gateway.
+    pub(crate) fn pass_to_gateway(&mut self, emission: &Emission) {
+        if self.reserved.is_some() {
+            self.for_clients.push(emission.clone());
+        }
     }
 
     /// Answers a publish that waits for no subscriber.
@@ -129,27 +136,39 @@ impl Requests {
     ) {
         let Publish { emitter, event, payload, answered } = publish;
         let subscribers: Vec<Peer> = state.subscribers(&emitter, &event).collect();
+        let name = emitter.as_str().as_bytes().into();
+        let relays: Vec<Peer> =
+            state.subscribers(&RELAYS, &name).filter(|peer| !subscribers.contains(peer)).collect();
         let event = PublishedEvent { emitter, event, payload, as_of: self.applied };
         self.event_counters.published += 1;
+
         let me = self.me.peer;
         let is_subscribed = subscribers.contains(&me);
+        let emission = event.clone().into_emission(self.me);
+        self.pass_to_gateway(&emission);
         if is_subscribed {
-            self.deliver_here(event.clone());
+            self.event_counters.delivered += 1;
+            self.outputs.push(Output::Event(Event::Emitted(emission)));
         }
-        let others = subscribers.iter().copied().filter(|peer| *peer != me);
-        if !answered {
-            for peer in others {
-                self.notify(peer, event.clone(), raft, now);
+
+        let mut unacknowledged = SortedMap::new();
+        for &peer in subscribers.iter().chain(&relays).filter(|peer| **peer != me) {
+            let event = if relays.contains(&peer) { event.wrapped() } else { event.clone() };
+            if answered {
+                unacknowledged.insert(peer, self.send_windows.push(peer, key, event, now));
+            } else {
+                self.notify(peer, event, raft, now);
             }
+        }
+
+        if !answered {
             let answer = Answer(AnswerData::Count(subscribers.len() as u64));
             return self.finish(key, Outcome::Done { index: self.applied, answer });
         }
-        let unacknowledged: SortedMap<Peer, Sequence> = others
-            .map(|peer| (peer, self.send_windows.push(peer, key, event.clone(), now)))
-            .collect();
         if let Some(publish) = self.pending.get_mut(&key).and_then(|pending| pending.publish_mut())
         {
             publish.is_sent = true;
+            publish.relays = relays;
             publish.unacknowledged = unacknowledged;
             publish.received.extend(is_subscribed.then_some(me.id));
         }
@@ -167,12 +186,5 @@ impl Requests {
         }
         // If the member has sent no message yet, this sends a `Hello` instead.
         raft.send_event_message(to, notification);
-    }
-
-    fn deliver_here(&mut self, event: PublishedEvent) {
-        self.event_counters.delivered += 1;
-        let PublishedEvent { emitter, event, payload, .. } = event;
-        let emission = Emission { emitter, event, payload, from: self.me };
-        self.outputs.push(Output::Event(Event::Emitted(emission)));
     }
 }

@@ -8,7 +8,9 @@ use super::pending::{Pending, Proposals, RequestKey};
 use super::usage::{Usage, Usages};
 use crate::config::Config;
 use crate::delivery::SendWindows;
-use crate::interface::{AdminRequest, CommandId, Output, OutsideField, WaitsFor, move_outputs};
+use crate::interface::{
+    AdminRequest, CommandId, Emission, Output, OutsideField, WaitsFor, move_outputs,
+};
 use crate::types::{
     Identity, Index, List, Name, RecentMap, RemoteCallId, RequestId, Sequence, SessionId,
     SortedMap, SortedSet,
@@ -25,6 +27,8 @@ pub(crate) struct Requests {
     pub(super) usages: Usages,
     /// The requests and bytes that a gateway has added to the limits.
     pub(super) reserved: Option<(u64, u64)>,
+    /// The events that the gateway has not taken yet.
+    pub(crate) for_clients: Vec<Emission>,
     pub(super) session: OwnSession,
     pub(super) order: Order,
     /// The requests that wait for a command in a session of the application to be applied.
@@ -158,6 +162,7 @@ impl Requests {
             latest_membership_request: None,
             due: Vec::new(),
             deferred_publishes: SortedSet::new(),
+            for_clients: Vec::new(),
             applied: Index::ZERO,
             group_changed_at: 0,
             next_timer: u64::MAX,

@@ -55,6 +55,13 @@ impl Directory {
 }
 
 impl Directory {
+    /// Returns the size of a collection if `current` has another version of it, and otherwise 0.
+    pub(crate) fn outdated_bytes(&self, name: &Name, current: &Self) -> u64 {
+        let Some(own) = self.0.get(name) else { return 0 };
+        let is_current = current.0.get(name).is_some_and(|other| Arc::ptr_eq(own, other));
+        if is_current { 0 } else { CollectionRef(own).bytes() }
+    }
+
     /// Returns a copy that has only this collection, and so keeps no other in memory.
     pub(crate) fn only(&self, name: &Name) -> Self {
         let mut only = PagedMap::new();

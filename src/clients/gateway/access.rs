@@ -65,10 +65,11 @@ impl Access {
         match self {
             Self::Unauthenticated => false,
             Self::Limited(rights) => {
-                node.state.is_lease_of(lease, &rights.user)
-                    && rights
-                        .check(node, None)
-                        .permits_holdings(Identity::of_client(lease), &mut work.entries)
+                let mut check = rights.check(node, None);
+                let is_kept = node.state.is_lease_of(lease, &rights.user)
+                    && check.permits_holdings(Identity::of_client(lease));
+                work.entries += check.entries;
+                is_kept
             }
             Self::Trusted => true,
         }

@@ -17,7 +17,8 @@ use crate::protocol::{Goodbye, Lenient, ToClient};
 
 impl Gateway {
     pub(super) fn make_requests(&mut self, node: &Serving<'_>, add: &mut dyn FnMut(Input)) {
-        self.make_renewals(node, add);
+        self.make_renewals(add);
+        self.make_subscriptions(add);
         self.make_shared_read(add);
 
         for id in take(&mut self.requests.abandoned) {
@@ -51,6 +52,7 @@ impl Gateway {
         match purpose {
             Purpose::Call(call) => self.on_call_answered(call, outcome),
             Purpose::Cancellation => {}
+            Purpose::Subscription(emitter) => self.on_subscription_answered(emitter, outcome),
             Purpose::Renewal(renewal) => self.on_renewal_answered(renewal, &outcome),
             Purpose::SharedRead(readers) => {
                 for reader in readers {
@@ -140,6 +142,8 @@ impl Gateway {
             CallKind::OpensLease
         } else if let Some(read) = Read::take_from(id, &mut request) {
             CallKind::Read(read)
+        } else if let RequestKind::RemoteRead(read) = &*request.kind {
+            CallKind::RemoteRead(read.map.clone())
         } else {
             CallKind::Plain
         };
@@ -149,12 +153,14 @@ impl Gateway {
 
     fn on_call_answered(&mut self, call: PendingCall, outcome: Outcome) {
         let id = call.connection;
+        let mut collection = None;
         match call.kind {
             CallKind::Read(read) if matches!(outcome, Outcome::Done { .. }) => {
                 self.on_read_confirmed(id, *read);
                 return;
             }
             CallKind::Read(_) | CallKind::Plain => {}
+            CallKind::RemoteRead(map) => collection = Some(map),
             CallKind::Pop(reserved) => self.release_pop(id, reserved, &outcome),
             CallKind::OpensLease => {
                 let Some(connection) = self.connections.get_mut(&id) else { return };
@@ -170,7 +176,7 @@ impl Gateway {
         let outcome = if has_effect {
             self.admit_command_result(id, outcome)
         } else {
-            self.admit_read_result(id, outcome)
+            self.admit_read_result(id, call.id, collection.as_ref(), outcome)
         };
         self.reply(id, call.id, outcome);
     }

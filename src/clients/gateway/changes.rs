@@ -64,25 +64,24 @@ impl Gateway {
         key: Option<&[u8]>,
         write: &dyn Fn(&mut Vec<u8>),
     ) {
-        let followers = self.routes.find(name, key);
+        let mut followers = self.routes.find(name, key);
         if followers.is_empty() {
             return;
         }
 
-        self.routes.routed += 1;
-        let number = self.routes.routed;
+        self.work.entries += followers.len() as u64;
+        // A connection with overlapping follows is listed several times.
+        followers.sort_unstable();
+        followers.dedup();
+
         self.buffer.clear();
         write(&mut self.buffer);
         let encoded = Bytes::copy_from(&self.buffer);
         self.work.bytes += encoded.len_u64();
-        self.work.entries += followers.len() as u64;
 
         for &id in &followers {
             self.add(id, Turn::WithBatch, |connection| {
-                // A connection with overlapping follows is listed several times.
-                let is_new = connection.last_routed != number;
-                connection.last_routed = number;
-                if is_new && connection.access.sees(name, kind) {
+                if connection.access.sees(name, kind) {
                     connection.queue.push(encoded.clone(), followers.len());
                 }
             });

@@ -1,20 +1,23 @@
 //! What a gateway stores about one client.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::access::Access;
 use super::gaps::Gaps;
+use super::holdings::Holdings;
 use super::inbox::Inbox;
 use super::link::Link;
 use super::queue::Queue;
 use super::room::Room;
+use super::search::Search;
 use crate::clients::ids::{CallId, PingId};
 use crate::clients::limits::{MAX_FRAME_BYTES, MAX_HELLO_BYTES, ticks};
 use crate::commands::CollectionKind;
 use crate::interface::Follow;
-use crate::protocol::{Held, ToClient};
-use crate::types::{Bytes, Index, Name, SortedMap};
+use crate::protocol::ToClient;
+use crate::types::{Bytes, Index, Name};
 
 #[derive(Debug, Default)]
 pub(super) struct Connection {
@@ -26,6 +29,8 @@ pub(super) struct Connection {
     /// When the frame that is being written was sent.
     pub(super) writing_since: Option<Duration>,
     pub(super) turn: Turn,
+    /// From when its user can pay for its next update.
+    pub(super) paused_until: Option<Duration>,
     /// When the update that is being sent was sealed.
     pub(super) sealed_at: Duration,
     /// `None` until the program has accepted its token.
@@ -36,18 +41,17 @@ pub(super) struct Connection {
     pub(super) gaps: Gaps,
     /// The index up to which the client had everything when it connected.
     pub(super) resumes_at: Index,
+    /// The search for what it has missed, while it resumes.
+    pub(super) search: Option<Box<Search>>,
     pub(super) follows: Vec<Follow>,
     /// The follows whose contents the next update has.
     pub(super) reloads: Vec<Follow>,
     /// The calls that begin or end a follow with the next update.
     pub(super) follow_calls: Vec<FollowCall>,
-    /// The number of the last change that was routed to it.
-    pub(super) last_routed: u64,
     pub(super) lease: Option<Index>,
     /// Whether it is limited, and a call opens its lease.
     pub(super) opens_lease: bool,
-    /// As the client has them.
-    pub(super) holdings: SortedMap<Name, Held>,
+    pub(super) holdings: Holdings,
     /// The newest ping whose renewal has not begun.
     pub(super) ping: Option<PingId>,
     /// Whether it has a renewal, or waits for its turn to have one.

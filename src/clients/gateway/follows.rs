@@ -1,8 +1,7 @@
-//! Begins, resumes and ends the follows of a connection.
+//! Begins and ends the follows of a connection.
 //!
 //! All this happens while an update is sealed. The connection is then not in the table of the gateway.
 
-use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
@@ -10,54 +9,17 @@ use super::Gateway;
 use super::access::Access;
 use super::connection::{Connection, FollowCall};
 use super::contents::Contents;
-use super::routes::Routes;
+use super::reports::explain;
 use super::users::{BURST, DEBT_TO_RESUME};
-use super::work::HISTORY_ITEM_BYTES;
 use crate::clients::ids::ConnectionId;
+use crate::clients::rights::{Objection, Rejection};
 use crate::commands::{Answer, AnswerData, CollectionKind, Refusal};
-use crate::interface::{Denial, Follow, NotExecuted, Outcome};
+use crate::interface::{Follow, Outcome};
 use crate::node::Serving;
 use crate::protocol::{Lenient, ToClient};
 use crate::tables::CollectionRef;
-use crate::types::Bytes;
 
 impl Gateway {
-    /// Continues the lease and the follows that a client has named. Returns the work in bytes.
-    pub(super) fn resume(
-        &mut self,
-        id: ConnectionId,
-        connection: &mut Connection,
-        node: &Serving<'_>,
-    ) -> usize {
-        let is_trusted = matches!(connection.access, Access::Trusted);
-        if !is_trusted && let Some(lease) = connection.lease {
-            if connection.access.keeps_lease(lease, node, &mut self.work) {
-                self.replace_lease(id, None, Some(lease));
-            } else {
-                connection.lease = None;
-            }
-        }
-
-        for follow in take(&mut connection.reloads) {
-            self.work.entries += 1;
-            if !is_trusted && connection.follows.contains(&follow) {
-                continue;
-            }
-            if connection.access.may_read(&follow) && connection.may_add_follow(&follow) {
-                self.routes.add(&follow, id);
-                connection.follows.push(follow);
-            } else {
-                self.deny_follow(id, connection, follow);
-            }
-        }
-
-        let work = self.add_missed(id, connection, node);
-        if let Some(rights) = connection.access.limited() {
-            self.users.get(&rights.user).count(self.now, 0, work as u64);
-        }
-        work
-    }
-
     /// Adds the contents that a connection needs again, and answers its calls that begin or end a follow.
     pub(super) fn update_follows(
         &mut self,
@@ -67,122 +29,82 @@ impl Gateway {
     ) {
         for follow in take(&mut connection.reloads) {
             let added = self.add_contents(connection, &follow, 2 * DEBT_TO_RESUME, node);
-            if added.is_err() {
-                self.deny_follow(id, connection, follow);
+            if let Err(rejection) = added {
+                self.deny_follow(id, connection, follow, rejection);
             }
         }
 
-        for FollowCall { id: call, follow, kind, is_wanted } in take(&mut connection.follow_calls) {
-            let outcome = if is_wanted {
-                self.follow(id, connection, follow, kind, node)
+        let mut calls = take(&mut connection.follow_calls).into_iter();
+        while let Some(call) = calls.next() {
+            if call.is_wanted
+                && call.kind == CollectionKind::Emitter
+                && self.waits_for_relay(id, &call.follow.name, node)
+            {
+                // Later calls may end this follow, so they wait, too.
+                connection.follow_calls.push(call);
+                connection.follow_calls.extend(calls);
+                return;
+            }
+
+            let call_id = call.id;
+            let outcome = if call.is_wanted {
+                self.follow(id, connection, call, node)
             } else {
-                self.unfollow(id, connection, follow, node)
+                self.unfollow(id, connection, call.follow, node)
             };
-            connection.queue.reply(&ToClient::Reply(call.0, Lenient(Some(outcome))));
+            connection.queue.reply(&ToClient::Reply(call_id.0, Lenient(Some(outcome))));
         }
-    }
-
-    /// Adds the changes that a client has missed. If the history lacks some, or they are too many, it gets the
-    /// contents instead. Returns the work in bytes.
-    fn add_missed(
-        &mut self,
-        id: ConnectionId,
-        connection: &mut Connection,
-        node: &Serving<'_>,
-    ) -> usize {
-        if connection.follows.is_empty() {
-            return 0;
-        }
-        let Some(items) = node.history.after(connection.resumes_at) else {
-            self.reload_all(connection);
-            return 0;
-        };
-
-        let mut own_routes = Routes::default();
-        for follow in &connection.follows {
-            own_routes.add(follow, id);
-        }
-        let max_waiting = connection.max_waiting_bytes(self.settings.max_waiting_bytes);
-        // Above either limit, the connection would end at each attempt to resume. The limit for all clients also
-        // counts the overhead of each message.
-        let max_share = self.settings.max_total_waiting_bytes / 2;
-        let max_bytes = max_waiting.min(max_share).min(MAX_MISSED_BYTES) / 2;
-
-        let mut missed = Vec::new();
-        let mut keys = Vec::new();
-        let mut bytes = 0;
-        let mut work = 0;
-        for item in items {
-            let (key, message) = node.history.read(item);
-            work += ITEM_WORK;
-            self.work.bytes += HISTORY_ITEM_BYTES;
-            if own_routes.find(&item.name, key).is_empty() {
-                continue;
-            }
-
-            if message.is_empty() {
-                connection.reload(&item.name);
-            } else if connection.access.sees(&item.name, item.kind) {
-                bytes += message.len();
-                missed.push(message);
-                keys.extend(key.map(|key| (&item.name, key)));
-            }
-            if bytes as u64 > max_bytes {
-                self.reload_all(connection);
-                return work + bytes;
-            }
-        }
-
-        self.work.bytes += bytes as u64;
-        for message in missed {
-            connection.queue.push(Bytes::copy_from(message), 1);
-        }
-        connection.resume_details(&keys, node);
-        work + bytes
-    }
-
-    fn reload_all(&mut self, connection: &mut Connection) {
-        connection.reloads = connection.follows.clone();
-        self.status.reloads += 1;
     }
 
     fn follow(
         &mut self,
         id: ConnectionId,
         connection: &mut Connection,
-        follow: Follow,
-        kind: CollectionKind,
+        call: FollowCall,
         node: &Serving<'_>,
     ) -> Outcome {
+        let FollowCall { id: call, follow, kind, .. } = call;
         if let Some(actual) = node.state.collection(follow.name.as_str()).map(CollectionRef::kind)
             && actual != kind
         {
             return Outcome::Refused { index: node.applied, reason: Refusal::WrongKind { actual } };
         }
-        // A client only gets the events that its member receives.
+        // Without a relay, a client only gets the events to which the program of its member subscribes.
         if kind == CollectionKind::Emitter
             && !follow.prefix.is_empty()
             && !node.state.subscribers(&follow.name, &follow.prefix).any(|peer| peer == node.me)
+            && let Some(failure) = self.relays.failure(&follow.name, self.version)
         {
-            return Outcome::NotExecuted(NotExecuted::NotForClients);
+            return failure;
         }
 
         let is_new = !connection.follows.contains(&follow);
         if is_new {
             let added = if connection.may_add_follow(&follow) {
-                self.add_contents(connection, &follow, BURST, node)
+                let max_debt = self.debt_to_follow(connection);
+                self.add_contents(connection, &follow, max_debt, node)
             } else {
-                Err(Denial::TooMany.into())
+                Err(Objection::Follows.into())
             };
-            if let Err(reason) = added {
+            if let Err(rejection) = added {
                 self.status.denied += 1;
-                return Outcome::NotExecuted(reason);
+                self.log_denied_follow(connection, &follow.name, rejection);
+                explain(connection, call, Some(&follow.name), rejection);
+                return Outcome::NotExecuted(rejection.reason());
             }
 
             self.routes.add(&follow, id);
             connection.follows.push(follow);
         }
         Outcome::Done { index: node.applied, answer: Answer(AnswerData::Flag(is_new)) }
+    }
+
+    /// A backlog keeps the debt of its user at a whole burst, which must not let follows fail.
+    fn debt_to_follow(&mut self, connection: &Connection) -> Duration {
+        match connection.access.limited() {
+            Some(rights) if self.users.get(&rights.user).is_catching_up(self.now) => 2 * BURST,
+            _ => BURST,
+        }
     }
 
     fn unfollow(
@@ -205,10 +127,13 @@ impl Gateway {
         follow: &Follow,
         max_debt: Duration,
         node: &Serving<'_>,
-    ) -> Result<(), NotExecuted> {
+    ) -> Result<(), Rejection> {
         match &connection.access {
-            Access::Unauthenticated => return Err(Denial::NoRight.into()),
-            Access::Limited(rights) => self.check_contents(rights, follow, max_debt, node)?,
+            Access::Unauthenticated => return Err(Objection::Lacks("read").into()),
+            Access::Limited(rights) => {
+                self.check_contents(rights, follow, max_debt, node)?;
+                connection.queue.pin(&follow.name, node.state.directory());
+            }
             Access::Trusted => {}
         }
 
@@ -218,7 +143,14 @@ impl Gateway {
     }
 
     /// Ends a follow that the client still wants. Empty contents come first, so that its streams report a gap.
-    fn deny_follow(&mut self, id: ConnectionId, connection: &mut Connection, follow: Follow) {
+    pub(super) fn deny_follow(
+        &mut self,
+        id: ConnectionId,
+        connection: &mut Connection,
+        follow: Follow,
+        rejection: Rejection,
+    ) {
+        self.log_denied_follow(connection, &follow.name, rejection);
         connection.queue.push(self.encode(&ToClient::Contents(follow.clone(), None)), 1);
         self.end_follow(id, connection, follow);
     }
@@ -229,9 +161,3 @@ impl Gateway {
         connection.queue.push(self.encode(&ToClient::Unfollowed(follow)), 1);
     }
 }
-
-/// The work for one item of the history.
-const ITEM_WORK: usize = 16;
-
-/// Limits the work for one client that resumes.
-const MAX_MISSED_BYTES: u64 = 16 << 20;

@@ -6,15 +6,26 @@ use core::time::Duration;
 use crate::clients::ids::{CallId, ConnectionId};
 use crate::commands::Query;
 use crate::interface::Request;
+use crate::protocol::Call;
 use crate::types::{Bytes, Shape};
 
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
+    /// The calls of a limited client that are not checked yet.
+    pub(super) backlog: VecDeque<UncheckedCall>,
     /// The calls that wait for their turn with the node.
     pub(super) calls: VecDeque<WaitingCall>,
     /// The reads that the group has confirmed, and that wait for their turn to copy values.
     pub(super) reads: VecDeque<Read>,
-    /// The size of the names, keys and values in both.
+    /// The size of the names, keys and values in `calls` and `reads`.
+    pub(super) bytes: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct UncheckedCall {
+    pub(super) call: Call,
+    pub(super) arrived_at: Duration,
+    /// The last call of a frame counts the memory of all calls in that frame.
     pub(super) bytes: u64,
 }
 
@@ -31,9 +42,11 @@ pub(super) struct Read {
     pub(super) query: Query,
     /// The types that the client has stated.
     pub(super) shape: Option<Shape>,
+    /// The size of the result for which it has found no room.
+    pub(super) needed_bytes: u64,
 }
 
-/// The frame of a limited client. It waits until the gateway can read the node, which its checks need.
+/// The frame of a limited client. It waits until a step has the budget to decode it.
 #[derive(Debug)]
 pub(super) struct UncheckedFrame {
     pub(super) connection: ConnectionId,
@@ -41,6 +54,10 @@ pub(super) struct UncheckedFrame {
 }
 
 impl Inbox {
+    pub(super) fn backlog_bytes(&self) -> u64 {
+        self.backlog.iter().map(|call| call.bytes).sum()
+    }
+
     pub(super) fn len(&self) -> usize {
         self.calls.len() + self.reads.len()
     }

@@ -1,23 +1,30 @@
 //! What a gateway checks for a limited client: its calls, and the contents that it follows.
 
-use alloc::vec::Vec;
+use core::mem::take;
 use core::time::Duration;
 
 use super::Gateway;
 use super::connection::Connection;
+use super::price::{Class, Price, claim_work};
 use super::users::{DEBT_TO_RESUME, User};
 use super::work::{CHECK_WEIGHT, ENTRY_WORK};
-use crate::clients::ids::ConnectionId;
+use crate::clients::ids::{CallId, ConnectionId};
 use crate::clients::limits::USER_WINDOW;
-use crate::clients::rights::{LimitedRights, with_prefix};
-use crate::commands::{
-    CLIENT_LEASES, CollectionCommand, CollectionKind, MapQuery, Query, RecordQuery, RemoteQuery,
-};
-use crate::interface::{CommandId, Denial, Follow, NotExecuted, Outcome, RemoteRead, Unknown};
+use crate::clients::rights::{LimitedRights, Objection, Rejection, with_prefix};
+use crate::commands::{CLIENT_LEASES, CollectionKind};
+use crate::interface::{CommandId, Follow, NotExecuted, Outcome, Unknown};
 use crate::node::Serving;
 use crate::protocol::{Call, Method};
 use crate::tables::CollectionRef;
-use crate::types::{Bytes, List, Name, Shape};
+use crate::types::{Bytes, List, Name};
+
+/// What happens to the call of a limited client.
+pub(super) enum Screened {
+    Passes,
+    Ends(Outcome),
+    /// It is unchanged, and is screened again at this time.
+    Waits(Duration),
+}
 
 /// The size of the contents of a follow.
 #[derive(Default)]
@@ -27,61 +34,73 @@ struct ContentsSize {
 }
 
 impl Gateway {
-    /// Checks a call, and completes it from the rights. Returns its outcome if it does not go to the node.
+    /// Checks a call, and completes it from the rights.
     pub(super) fn screen(
         &mut self,
         id: ConnectionId,
         rights: &LimitedRights,
         call: &mut Call,
         node: &Serving<'_>,
-    ) -> Option<Outcome> {
+    ) -> Screened {
         let now = self.now;
         let connection = self.connections.get_mut(&id).expect("it has sent the call");
         let user = self.users.get(&rights.user);
-        call.timeout = call.timeout.map(|timeout| timeout.min(self.request_timeout));
 
-        let command = command_id(call);
-        if let Some(command) = command {
+        let mut is_blocked = connection.inbox.len() >= MAX_WAITING_CALLS;
+        if let Some(command) = command_id(call) {
             if !node.state.is_session_of(command.session, &rights.user) {
-                return Some(Outcome::Unknown(Unknown::SessionExpired));
+                return Screened::Ends(Outcome::Unknown(Unknown::SessionExpired));
             }
             // A command that has filled its own quota would otherwise be denied when it is repeated.
             if let Some(stored) = node.state.outcome_of(command) {
-                return Some(repeat_outcome(now, stored, user));
+                return Screened::Ends(repeat_outcome(now, stored, user));
             }
-        }
-
-        let checked = check(now, call, connection, rights, user, node);
-        if !matches!(
-            checked,
-            Err(NotExecuted::TooLarge { .. }
-                | NotExecuted::TooManyItems { .. }
-                | NotExecuted::Denied(Denial::TooFast))
-        ) {
-            self.work.bytes += CHECK_WEIGHT * call.method.0.as_ref().map_or(0, size);
-        }
-        let mut is_blocked = connection.inbox.len() >= MAX_WAITING_CALLS;
-        if let Some(command) = command {
             connection.gaps.on_command(command);
             is_blocked |= connection.gaps.blocks(command);
         }
 
-        let reason = match checked {
-            Ok(_) if is_blocked => NotExecuted::Busy,
-            Ok(items) => {
-                user.count(now, items, 0);
-                connection.opens_lease |= call.method.0 == Some(Method::OpenOwnLease);
-                return None;
-            }
-            Err(reason) => {
-                self.status.denied += 1;
-                reason
-            }
+        let mut collection = call.method.0.as_ref().and_then(collection_of).cloned();
+        let price = match check_limits(now, call, rights, user) {
+            Ok(price) => price,
+            Err(rejection) => return self.deny(id, call, collection.as_ref(), rejection),
         };
-        if let Some(command) = command {
+        let paid_at = if is_blocked { now } else { wait_for_rates(now, price, user) };
+        let due = paid_at.max(user.overhead_paid_at());
+        if due > now {
+            return Screened::Waits(due);
+        }
+
+        let checked = self.check_rights(id, rights, call, &mut collection, node);
+        self.work.bytes += CHECK_WEIGHT * price.bytes;
+        let user = self.users.get(&rights.user);
+        if checked.is_err() || is_blocked {
+            user.count_overhead(now, CHECK_WEIGHT * price.bytes);
+        }
+
+        match checked {
+            Err(rejection) => self.deny(id, call, collection.as_ref(), rejection),
+            Ok(()) if is_blocked => {
+                self.leave_gap(id, call);
+                Screened::Ends(Outcome::NotExecuted(NotExecuted::Busy))
+            }
+            Ok(()) => {
+                pay(now, price, call, user, node);
+                let connection = self.connections.get_mut(&id).expect("it has sent the call");
+                connection.opens_lease |= call.method.0 == Some(Method::OpenOwnLease);
+                call.timeout = call.timeout.map(|timeout| timeout.min(self.request_timeout));
+                Screened::Passes
+            }
+        }
+    }
+
+    /// Records a command that does not go to the node, so that later ones do not either.
+    pub(super) fn leave_gap(&mut self, id: ConnectionId, call: &Call) {
+        if let Some(connection) = self.connections.get_mut(&id)
+            && let Some(command) = command_id(call)
+        {
+            connection.gaps.on_command(command);
             connection.gaps.add(command);
         }
-        Some(Outcome::NotExecuted(reason))
     }
 
     /// Checks the follow of a limited client before it gets the contents, and counts their size.
@@ -91,15 +110,15 @@ impl Gateway {
         Follow { name, prefix }: &Follow,
         max_debt: Duration,
         node: &Serving<'_>,
-    ) -> Result<(), NotExecuted> {
+    ) -> Result<(), Rejection> {
         let found = node.state.collection(name.as_str());
         let kind = rights
             .readable(name, prefix)
             .find(|kind| found.is_none_or(|collection| collection.kind() == *kind))
-            .ok_or(Denial::NoRight)?;
+            .ok_or(Objection::Lacks("read"))?;
 
         let user = self.users.get(&rights.user);
-        user.check_debt(self.now, max_debt)?;
+        user.check_debt(self.now, max_debt).map_err(|_| Objection::Rate)?;
 
         // Contents that are too large count up to the limit, since they were measured that far.
         let limit = u64::from(rights.limits.waiting_bytes);
@@ -110,9 +129,56 @@ impl Gateway {
         user.count(self.now, 0, bytes.min(limit) + items.min(limit / ITEM_BYTES) * ENTRY_WORK);
 
         if bytes > limit {
-            return Err(NotExecuted::TooLarge { bytes, limit });
+            return Err(NotExecuted::TooLarge { bytes, limit }.into());
         }
         Ok(())
+    }
+
+    fn deny(
+        &mut self,
+        id: ConnectionId,
+        call: &Call,
+        collection: Option<&Name>,
+        rejection: Rejection,
+    ) -> Screened {
+        self.leave_gap(id, call);
+        Screened::Ends(self.reject(id, CallId(call.id), collection, rejection))
+    }
+
+    /// For a denied transaction, it sets `collection` to that of the denied part.
+    fn check_rights(
+        &mut self,
+        id: ConnectionId,
+        rights: &LimitedRights,
+        call: &mut Call,
+        collection: &mut Option<Name>,
+        node: &Serving<'_>,
+    ) -> Result<(), Rejection> {
+        let connection = self.connections.get(&id).expect("it has sent the call");
+        let user = self.users.get(&rights.user);
+        let method = call.method.0.as_mut().expect("it has a price");
+        let stated = take(&mut call.shapes);
+
+        // The check runs the codecs of the program.
+        let mut check = rights.check(node, connection.lease);
+        let verdict = node.requests.guarded(|| {
+            check.method(method, &stated)?;
+            check.shapes()
+        });
+        self.work.entries += check.entries;
+        user.count_overhead(self.now, check.entries * ENTRY_WORK);
+        if check.part.is_some() {
+            *collection = check.part;
+        }
+
+        let required = verdict.ok_or(NotExecuted::CodecPanicked)??;
+        call.shapes = if let Method::Read(query) = method {
+            let of_query = stated.iter().find(|(name, _)| query.collection() == Some(name));
+            of_query.into_iter().cloned().collect()
+        } else {
+            List::from_iter(required)
+        };
+        Ok(check_opening(self.now, method, connection, user, node)?)
     }
 }
 
@@ -130,6 +196,23 @@ fn command_id(call: &Call) -> Option<CommandId> {
     if is_command { call.session } else { None }
 }
 
+fn collection_of(method: &Method) -> Option<&Name> {
+    match method {
+        Method::Command(name, _) => Some(name),
+        Method::Transaction(transaction) => transaction.commands.first().map(|(name, _)| name),
+        Method::Read(query) => query.collection(),
+        Method::RemoteRead(read) => Some(&read.map),
+        Method::Publish(publish) => Some(&publish.emitter),
+        Method::Follow { follow, .. } => Some(&follow.name),
+        Method::Submit(_)
+        | Method::Process(_)
+        | Method::OpenSession
+        | Method::OpenOwnSession
+        | Method::CloseOwnSession
+        | Method::OpenOwnLease => None,
+    }
+}
+
 /// Returns the outcome for a command that has run before, and counts its size.
 fn repeat_outcome(now: Duration, stored: Outcome, user: &mut User) -> Outcome {
     if user.check_debt(now, DEBT_TO_RESUME).is_err() {
@@ -142,95 +225,79 @@ fn repeat_outcome(now: Duration, stored: Outcome, user: &mut User) -> Outcome {
     stored
 }
 
-/// Returns the number of items that a permitted call counts for.
-fn check(
+/// Checks the size of a call and its place in the window. If the call cannot wait, it also checks the rate.
+fn check_limits(
     now: Duration,
-    call: &mut Call,
-    connection: &Connection,
+    call: &Call,
     rights: &LimitedRights,
+    user: &User,
+) -> Result<Price, Rejection> {
+    let price = Price::of(call.method.0.as_ref().ok_or(NotExecuted::NotForClients)?);
+    if price.items > user.burst() {
+        return Err(NotExecuted::TooManyItems { count: price.items, limit: user.burst() }.into());
+    }
+
+    let limit = u64::from(rights.limits.call_bytes);
+    if price.bytes > limit {
+        return Err(NotExecuted::TooLarge { bytes: price.bytes, limit }.into());
+    }
+
+    if let Some(command) = call.session
+        && command.sequence.get().saturating_sub(command.answered_below.get()) >= USER_WINDOW
+    {
+        return Err(Objection::Window.into());
+    }
+
+    let is_too_fast = match price.class {
+        Class::Write => false,
+        Class::Read => user.has_items_at(price.items) > now && !user.is_catching_up(now),
+        Class::Closing => user.check_debt(now, DEBT_TO_RESUME).is_err(),
+    };
+    if is_too_fast { Err(Objection::Rate.into()) } else { Ok(price) }
+}
+
+/// Returns from when the rates permit a call.
+fn wait_for_rates(now: Duration, price: Price, user: &mut User) -> Duration {
+    let due = match price.class {
+        Class::Write => user.has_items_at(price.items).max(user.may_write_at()),
+        Class::Read => user.has_items_at(price.items),
+        Class::Closing => now,
+    };
+    if due > now {
+        user.on_delayed(due);
+    }
+    due
+}
+
+fn check_opening(
+    now: Duration,
+    method: &Method,
+    connection: &Connection,
     user: &mut User,
     node: &Serving<'_>,
-) -> Result<u64, NotExecuted> {
-    let method = call.method.0.as_mut().ok_or(NotExecuted::NotForClients)?;
-    let count = check_limits(now, method, call.session, rights, user)?;
-
-    // The check runs the codecs of the program.
-    let checked = node.requests.guarded(|| {
-        let mut check = rights.check(node, connection.lease);
-        check.method(method)?;
-        Ok::<_, Denial>(check.shapes())
-    });
-    let Some(verdict) = checked else { return Err(NotExecuted::CodecPanicked) };
-    call.shapes = shapes_to_state(method, &call.shapes, verdict?)?;
-
+) -> Result<(), Objection> {
     if *method == Method::OpenOwnLease {
         let leases = node.state.collection(CLIENT_LEASES.as_str()).map_or(0, CollectionRef::len);
         // With a further lease, a connection would have its `AtMost` again.
         let has_lease = connection.lease.is_some() || connection.opens_lease;
         if has_lease || leases >= MAX_LIMITED_LEASES {
-            return Err(Denial::TooMany.into());
+            return Err(Objection::Leases);
         }
     }
     if matches!(method, Method::OpenOwnSession | Method::OpenOwnLease) {
-        user.open(now)?;
+        user.open(now).map_err(|_| Objection::Openings)?;
     }
-    Ok(count)
+    Ok(())
 }
 
-/// Checks the size of a call, its place in the window, and the rate of its user. Returns its number of items.
-fn check_limits(
-    now: Duration,
-    method: &Method,
-    command: Option<CommandId>,
-    rights: &LimitedRights,
-    user: &User,
-) -> Result<u64, NotExecuted> {
-    let count = items(method).max(1);
-    if count > user.burst() {
-        return Err(NotExecuted::TooManyItems { count, limit: user.burst() });
-    }
-
-    let bytes = size(method);
-    let limit = u64::from(rights.limits.call_bytes);
-    if bytes > limit {
-        return Err(NotExecuted::TooLarge { bytes, limit });
-    }
-
-    if let Some(command) = command
-        && command.sequence.get().saturating_sub(command.answered_below.get()) >= USER_WINDOW
+fn pay(now: Duration, price: Price, call: &Call, user: &mut User, node: &Serving<'_>) {
+    user.count(now, price.items, 0);
+    if price.class == Class::Write
+        && let Some(method) = &call.method.0
     {
-        return Err(Denial::TooMany.into());
+        user.count_written(now, price.bytes);
+        user.count_overhead(now, claim_work(method, node));
     }
-
-    if *method == Method::CloseOwnSession {
-        // A client that has just used up its burst can still end properly.
-        user.check_debt(now, DEBT_TO_RESUME)?;
-    } else {
-        user.has_items(now, count)?;
-    }
-    Ok(count)
-}
-
-/// Returns the shapes that the node gets with a call. The client has `stated` some, and its rights have `required` some.
-fn shapes_to_state(
-    method: &Method,
-    stated: &[(Name, Shape)],
-    required: Vec<(Name, Shape)>,
-) -> Result<List<(Name, Shape)>, Denial> {
-    // The first command would otherwise give a collection the client's types for good.
-    for (name, shape) in stated {
-        for (required_name, required_shape) in &required {
-            if required_name == name && required_shape != shape {
-                return Err(Denial::WrongType);
-            }
-        }
-    }
-
-    if let Method::Read(query) = method {
-        let of_query = stated.iter().find(|(name, _)| query.collection() == Some(name));
-        return Ok(of_query.into_iter().cloned().collect());
-    }
-    Ok(List::from_iter(required))
 }
 
 /// Measures the contents of a follow. For a prefix, it stops once they exceed `limit`.
@@ -239,7 +306,7 @@ fn measure_contents(
     kind: CollectionKind,
     prefix: &Bytes,
     limit: u64,
-) -> Result<ContentsSize, Denial> {
+) -> Result<ContentsSize, Objection> {
     let mut size = ContentsSize::default();
     if kind == CollectionKind::Map && !prefix.is_empty() {
         for entry in with_prefix(found, prefix)? {
@@ -256,57 +323,6 @@ fn measure_contents(
         size.bytes = collection.bytes() + size.items * ITEM_BYTES;
     }
     Ok(size)
-}
-
-/// Returns the number of keys and values in a call, if it can be permitted.
-fn items(method: &Method) -> u64 {
-    if let Method::Command(_, command) = method {
-        items_of_command(command)
-    } else if let Method::Transaction(transaction) = method {
-        let mut items = transaction.conditions.len() as u64;
-        for (_, command) in transaction.commands.iter() {
-            items = items.saturating_add(items_of_command(command));
-        }
-        items
-    } else if let Method::Read(Query::Map { query: MapQuery::Get(keys), .. })
-    | Method::Read(Query::Record { query: RecordQuery::Get(keys), .. })
-    | Method::RemoteRead(RemoteRead { query: Some(RemoteQuery::Get(keys)), .. }) = method
-    {
-        keys.len() as u64
-    } else {
-        1
-    }
-}
-
-fn items_of_command(command: &CollectionCommand) -> u64 {
-    // The jobs of a claim are limited by its right.
-    if matches!(command, CollectionCommand::Jobs(_)) { 1 } else { command.steps() }
-}
-
-/// Returns the size of the names, keys and values in a call, if it can be permitted.
-fn size(method: &Method) -> u64 {
-    match method {
-        Method::Command(name, command) => name.len_u64() + command.size(),
-        Method::Transaction(transaction) => transaction.size(),
-        Method::Read(query) => query.size(),
-        Method::RemoteRead(read) => read.size(),
-        Method::Publish(publish) => {
-            publish.emitter.len_u64() + publish.event.len_u64() + publish.payload.len_u64()
-        }
-        Method::Follow { follow, .. } => follow.prefix.len_u64(),
-        Method::Submit(_)
-        | Method::Process(_)
-        | Method::OpenSession
-        | Method::OpenOwnSession
-        | Method::CloseOwnSession
-        | Method::OpenOwnLease => 0,
-    }
-}
-
-impl From<Denial> for NotExecuted {
-    fn from(reason: Denial) -> Self {
-        Self::Denied(reason)
-    }
 }
 
 /// The most calls of a connection that wait for their turn.

@@ -17,6 +17,8 @@ pub(super) struct Link {
     pub(super) early_pong: Option<Bytes>,
     /// What was sent of the latest update.
     pub(super) update_bytes: u64,
+    /// The size of the latest frame of an update. It is in memory until it is sent.
+    pub(super) frame_bytes: u64,
     overtaking: Vec<u8>,
 }
 

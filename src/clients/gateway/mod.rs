@@ -2,12 +2,14 @@
 //!
 //! - A connection: `admission.rs` checks its token, `access.rs` has what it may do, and `sweep.rs` has its timeouts.
 //! - From clients: `receive.rs` handles their frames, and `calls.rs` and `pings.rs` make their requests.
-//! - To clients: `changes.rs` and `follows.rs` provide the data, and `updates.rs` decides when it is sent.
-//! - `limited.rs` and `users.rs` restrict limited clients.
+//! - To clients: `changes.rs`, `follows.rs`, `resuming.rs`, `holdings.rs` and `relays.rs` provide the data.
+//!   `updates.rs` decides when it is sent.
+//! - `limited.rs`, `backlog.rs`, `users.rs` and `memory.rs` restrict limited clients. `work.rs` counts what steps cost.
 //! - `reads.rs`, `pops.rs` and `results.rs` keep results within the memory that `room.rs` counts.
 
 mod access;
 mod admission;
+mod backlog;
 mod calls;
 mod changes;
 mod connection;
@@ -15,21 +17,28 @@ mod contents;
 mod details;
 mod follows;
 mod gaps;
+mod holdings;
 mod inbox;
 mod io;
 mod limited;
 mod link;
+mod memory;
 mod notices;
 mod pings;
 mod pops;
+mod price;
 mod queue;
 mod reads;
 mod receive;
+mod relay_table;
+mod relays;
 mod reports;
 mod requests;
 mod results;
+mod resuming;
 mod room;
 mod routes;
+mod search;
 #[cfg(debug_assertions)]
 mod sums;
 mod sweep;
@@ -46,10 +55,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::connection::Connection;
+use self::holdings::Holdings;
 use self::inbox::UncheckedFrame;
 pub use self::io::{GatewayInput, GatewayOutput, ReadLimit};
 pub use self::notices::Notice;
 use self::notices::NoticeRate;
+use self::relay_table::RelayTable;
 use self::requests::Requests;
 use self::routes::Routes;
 use self::tokens::TokenChecks;
@@ -58,7 +69,7 @@ use self::work::Work;
 use super::ids::ConnectionId;
 use super::limits::{duration, ticks};
 use crate::config::Config;
-use crate::interface::{Event, Input, Output};
+use crate::interface::{Input, Output};
 use crate::node::Node;
 use crate::protocol::{Goodbye, ToClient, Wire};
 use crate::requests::FIRST_CLIENT_REQUEST;
@@ -89,13 +100,22 @@ pub struct Gateway {
     /// The connections by their leases.
     owners: SortedMap<Index, ConnectionId>,
     users: Users,
-    unchecked: Vec<UncheckedFrame>,
+    unchecked: VecDeque<UncheckedFrame>,
+    /// The memory of those frames.
+    unchecked_bytes: u64,
     /// The time of the last input or flush.
     now: Duration,
     routes: Routes,
     requests: Requests,
     /// The connections that get a frame at once.
     due: VecDeque<ConnectionId>,
+    /// The connections whose updates wait for their users to pay, by the end of that time.
+    paused: SortedSet<(Duration, ConnectionId)>,
+    /// The connections with a long search in the history.
+    searchers: VecDeque<ConnectionId>,
+    /// The connections whose contents are being copied.
+    copiers: Vec<ConnectionId>,
+    relays: RelayTable,
     batch: Batch,
     next_sweep: Duration,
     /// Whether the node has halted or was removed.
@@ -105,6 +125,8 @@ pub struct Gateway {
     outputs: Vec<GatewayOutput>,
     status: GatewayStatus,
     work: Work,
+    /// The bytes of `work` at which the memory of limited clients is measured again.
+    next_memory_check: u64,
     notices: NoticeRate,
     /// The addresses that clients learn.
     advertised: Vec<String>,
@@ -199,11 +221,16 @@ impl Gateway {
             tokens: TokenChecks::default(),
             owners: SortedMap::new(),
             users: Users::default(),
-            unchecked: Vec::new(),
+            unchecked: VecDeque::new(),
+            unchecked_bytes: 0,
             now: Duration::ZERO,
             routes: Routes::default(),
             requests: Requests::new(),
             due: VecDeque::new(),
+            paused: SortedSet::new(),
+            searchers: VecDeque::new(),
+            copiers: Vec::new(),
+            relays: RelayTable::default(),
             batch: Batch::default(),
             next_sweep: Duration::ZERO,
             is_unavailable: false,
@@ -211,6 +238,7 @@ impl Gateway {
             outputs: Vec::new(),
             status: GatewayStatus::default(),
             work: Work::default(),
+            next_memory_check: 0,
             notices: NoticeRate::default(),
             advertised: Vec::new(),
             buffer: Vec::new(),
@@ -264,9 +292,8 @@ impl Gateway {
     /// Adds the requests of clients to the inputs of the next step of the node.
     pub fn requests(&mut self, node: &mut Node, add: &mut dyn FnMut(Input)) {
         let serving = node.serving();
-        for UncheckedFrame { connection, frame } in core::mem::take(&mut self.unchecked) {
-            self.receive(connection, &frame, Some(&serving));
-        }
+        self.decode_frames();
+        self.check_backlogs(&serving);
         self.make_requests(&serving, add);
 
         let load = self.requests.load();
@@ -275,10 +302,6 @@ impl Gateway {
 
     /// Takes an output of the node. Returns it unless it is a reply to one of the gateway's requests.
     pub fn observe(&mut self, output: Output) -> Option<Output> {
-        if let Output::Event(Event::Emitted(emission)) = &output {
-            self.route_emission(emission);
-        }
-
         let Output::Reply(reply) = output else { return Some(output) };
         let Some(purpose) = self.requests.finish(reply.id) else {
             return Some(Output::Reply(reply));
@@ -295,6 +318,9 @@ impl Gateway {
         outputs: &mut Vec<GatewayOutput>,
     ) -> Duration {
         self.now = now;
+        for emission in node.take_emissions() {
+            self.route_emission(&emission);
+        }
         self.route_changes(node);
         if self.next_sweep <= now {
             self.sweep(node);
@@ -305,6 +331,11 @@ impl Gateway {
         self.version = serving.state.members().version();
         self.serve_reads(&serving);
         self.report_renewals(&serving);
+        self.continue_search(&serving);
+        self.copy_contents();
+        if self.work.bytes >= self.next_memory_check {
+            self.limit_memory(&serving);
+        }
         self.send_updates(&serving);
         outputs.append(&mut self.outputs);
 
@@ -337,20 +368,29 @@ impl Gateway {
     }
 
     fn next_flush(&self) -> Duration {
-        if !self.due.is_empty() || self.requests.has_work() || !self.unchecked.is_empty() {
+        let has_work = !self.due.is_empty()
+            || self.requests.has_work()
+            || !self.unchecked.is_empty()
+            || !self.searchers.is_empty()
+            || !self.copiers.is_empty()
+            || self.relays.may_request(self.version);
+        if has_work {
             return self.now;
         }
 
         let is_idle = self.connections.is_empty()
             && self.users.is_empty()
+            && self.relays.by_emitter.is_empty()
             && self.tokens.in_progress.values().all(|check| check.is_cancelled)
             && self.requests.pending.is_empty();
-        let next_sweep = if is_idle { Duration::MAX } else { self.next_sweep };
-        if self.batch.connections.is_empty() {
-            next_sweep
-        } else {
-            next_sweep.min(self.batch.due_at)
+        let mut next = if is_idle { Duration::MAX } else { self.next_sweep };
+        if !self.batch.connections.is_empty() {
+            next = next.min(self.batch.due_at);
         }
+        if let Some(&(until, _)) = self.paused.first() {
+            next = next.min(until);
+        }
+        next.min(self.users.next_turn().max(self.now))
     }
 
     fn lease_ticks(&self) -> Ticks {
@@ -411,7 +451,7 @@ impl Gateway {
         }
         self.replace_lease(id, connection.lease, None);
         if let Some(rights) = connection.access.limited() {
-            self.users.leave(&rights.user);
+            self.users.leave(&rights.user, connection.inbox.backlog_bytes());
         }
     }
 
@@ -419,7 +459,7 @@ impl Gateway {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let old = core::mem::replace(&mut connection.lease, lease);
         // The client forgets them, too.
-        connection.holdings.clear();
+        connection.holdings = Holdings::default();
         self.replace_lease(id, old, lease);
     }
 

@@ -15,17 +15,14 @@ use crate::protocol::{Goodbye, ToClient};
 use crate::types::{Index, Lease, Ticks};
 
 impl Gateway {
-    pub(super) fn make_renewals(&mut self, node: &Serving<'_>, add: &mut dyn FnMut(Input)) {
+    pub(super) fn make_renewals(&mut self, add: &mut dyn FnMut(Input)) {
         while self.requests.may_renew()
             && let Some(id) = self.requests.renewers.pop_front()
         {
             let Some(connection) = self.connections.get_mut(&id) else { continue };
             let ping = connection.ping.take();
 
-            // Until its first update, a limited client may have named any lease.
             if let Some(lease) = connection.lease
-                && (connection.stage == Stage::Open
-                    || connection.access.keeps_lease(lease, node, &mut self.work))
                 && let Some(ping) = ping
             {
                 let query = Query::Lease { name: CLIENT_LEASES, lease: Lease::of_client(lease) };

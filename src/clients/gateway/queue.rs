@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 use super::contents::Contents;
 use crate::clients::limits::FRAME_BYTES;
 use crate::protocol::{ToClient, Wire};
-use crate::types::Bytes;
+use crate::tables::Directory;
+use crate::types::{Bytes, Name, SortedMap};
 
 #[derive(Debug, Default)]
 pub(super) struct Queue {
@@ -21,12 +22,21 @@ pub(super) struct Queue {
     bytes: u64,
     /// The memory of those, if that of a change is divided among its followers.
     share: u64,
+    /// How many pieces read contents from a collection.
+    contents: usize,
+    /// For a limited client, the versions of the collections that those keep in memory.
+    pinned: SortedMap<Name, Directory>,
 }
 
 #[derive(Debug)]
 enum Piece {
-    Encoded { messages: Bytes, share: u64 },
+    Encoded {
+        messages: Bytes,
+        share: u64,
+    },
     Contents(Box<Contents>),
+    /// Encoded contents. They take memory, but do not show that the client falls behind.
+    Copied(Bytes),
 }
 
 pub(super) struct NextFrame {
@@ -58,7 +68,44 @@ impl Queue {
     }
 
     pub(super) fn push_contents(&mut self, contents: Contents) {
+        self.contents += 1;
         self.pieces.push_back(Piece::Contents(Box::new(contents)));
+    }
+
+    /// Records that the next contents keep the current version of a collection in memory.
+    pub(super) fn pin(&mut self, name: &Name, current: &Directory) {
+        self.pinned.insert(name.clone(), current.only(name));
+    }
+
+    /// Returns the most memory that old versions of collections take because of its contents.
+    pub(super) fn pinned_bytes(&self, current: &Directory) -> u64 {
+        self.pinned.iter().map(|(name, old)| old.outdated_bytes(name, current)).sum()
+    }
+
+    /// Encodes a frame of the first contents ahead of its sending. Returns the work in bytes, or `None` without contents.
+    pub(super) fn copy_contents(&mut self, buffer: &mut Vec<u8>) -> Option<usize> {
+        let position = self.pieces.iter().position(|piece| matches!(piece, Piece::Contents(_)))?;
+        let Piece::Contents(contents) = &mut self.pieces[position] else {
+            unreachable!("it was just found")
+        };
+        debug_assert!(position < self.sealed, "contents are added while an update is sealed");
+
+        buffer.clear();
+        let mut work = position * size_of::<Piece>();
+        while buffer.len() < FRAME_BYTES && !contents.is_complete() {
+            work += contents.write_some(buffer);
+        }
+
+        let copy = Piece::Copied(Bytes::copy_from(buffer));
+        if contents.is_complete() {
+            self.pieces[position] = copy;
+            self.on_contents_read();
+        } else {
+            self.pieces.insert(position, copy);
+            self.sealed += 1;
+        }
+        self.share += buffer.len() as u64;
+        Some(work + buffer.len())
     }
 
     /// Adds a message that follows all changes and contents of the next update.
@@ -103,7 +150,7 @@ impl Queue {
                     work += messages.len();
                     return NextFrame { frame: self.pop(), work };
                 }
-                Piece::Encoded { messages, .. } => {
+                Piece::Encoded { messages, .. } | Piece::Copied(messages) => {
                     buffer.extend_from_slice(messages);
                     self.pop();
                 }
@@ -112,6 +159,13 @@ impl Queue {
 
         let frame = if buffer.is_empty() { None } else { Some(Bytes::copy_from(buffer)) };
         NextFrame { frame, work: work + buffer.len() }
+    }
+
+    fn on_contents_read(&mut self) {
+        self.contents -= 1;
+        if self.contents == 0 {
+            self.pinned.clear();
+        }
     }
 
     fn push_replies(&mut self) {
@@ -130,7 +184,14 @@ impl Queue {
                 self.share -= share;
                 Some(messages)
             }
-            Piece::Contents(_) => None,
+            Piece::Copied(messages) => {
+                self.share -= messages.len_u64();
+                Some(messages)
+            }
+            Piece::Contents(_) => {
+                self.on_contents_read();
+                None
+            }
         };
 
         if self.pieces.is_empty() {

@@ -29,7 +29,7 @@ impl Read {
             ExpectedTypes::Stated(shapes) => shapes.first().map(|(_, shape)| shape.clone()),
             ExpectedTypes::OfHandle(_) | ExpectedTypes::OfCollections(_) => None,
         };
-        Some(Box::new(Self { id, query: replace(query, Query::Nothing), shape }))
+        Some(Box::new(Self { id, query: replace(query, Query::Nothing), shape, needed_bytes: 0 }))
     }
 
     /// Returns an outcome that shares the memory of the state.
@@ -72,8 +72,15 @@ impl Gateway {
     /// Answers the next read of a connection, or lets it wait for room.
     fn serve_read(&mut self, id: ConnectionId, node: &Serving<'_>) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
-        let Some(read) = connection.inbox.reads.pop_front() else { return };
+        let Some(mut read) = connection.inbox.reads.pop_front() else { return };
         let turns = self.requests.turns_of(connection);
+        // A read that still lacks room does not find its entries again.
+        if !turns.pool.admits(read.needed_bytes, self.settings.max_total_waiting_bytes) {
+            connection.inbox.reads.push_front(read);
+            turns.pool.readers.push(id);
+            return;
+        }
+
         let outcome = read.outcome(node);
         self.work.entries += 1;
         self.work.bytes += read.query.size();
@@ -84,6 +91,7 @@ impl Gateway {
             let bytes = answer.size();
             let may_succeed = bytes <= connection.max_result_bytes(self.settings.max_waiting_bytes);
             if may_succeed && !turns.pool.admits(bytes, self.settings.max_total_waiting_bytes) {
+                read.needed_bytes = bytes;
                 connection.inbox.reads.push_front(read);
                 turns.pool.readers.push(id);
                 return;
@@ -97,7 +105,7 @@ impl Gateway {
             turns.readers.push_back(id);
         }
 
-        let outcome = self.admit_read_result(id, outcome);
+        let outcome = self.admit_read_result(id, read.id, read.query.collection(), outcome);
         if let Outcome::Done { answer, .. } = &outcome {
             self.work.bytes += answer.size();
         }

@@ -1,19 +1,18 @@
 //! Handles the frames of clients, and converts their calls to requests.
 
-use alloc::string::ToString;
 use alloc::sync::Arc;
+use core::time::Duration;
 
 use super::Gateway;
 use super::access::Access;
 use super::connection::{FollowCall, Stage, Turn};
 use super::inbox::{UncheckedFrame, WaitingCall};
-use super::work::DECODED_ITEM_BYTES;
+use super::work::{DECODED_ITEM_BYTES, STEP_WORK};
 use crate::clients::ids::{CallId, ConnectionId, PingId};
 use crate::clients::limits::{MAX_HELLO_BYTES, MAX_PENDING_CALLS};
 use crate::collections::count_cbor_items;
 use crate::commands::{CLIENTS_FROM_VERSION, MAX_STEPS, Operation};
 use crate::interface::{CommandId, ExpectedTypes, NotExecuted, Outcome, Request, RequestKind};
-use crate::node::Serving;
 use crate::protocol::{Call, Goodbye, Items, Method, ToGateway};
 use crate::types::{Bytes, Identity, Index, Name, Shape, Ticks};
 
@@ -30,24 +29,32 @@ impl Gateway {
     pub(super) fn on_received(&mut self, id: ConnectionId, frame: Bytes) {
         let Some(connection) = self.connections.get(&id) else { return };
         match connection.access {
-            Access::Limited(_) => self.unchecked.push(UncheckedFrame { connection: id, frame }),
-            Access::Unauthenticated | Access::Trusted => self.receive(id, &frame, None),
+            Access::Limited(_) => {
+                self.unchecked_bytes += frame.len_u64() + MESSAGE_BYTES;
+                self.unchecked.push_back(UncheckedFrame { connection: id, frame });
+            }
+            Access::Unauthenticated | Access::Trusted => self.receive(id, &frame),
         }
     }
 
-    /// The frame of a limited client needs the `node`.
-    pub(super) fn receive(&mut self, id: ConnectionId, frame: &[u8], node: Option<&Serving<'_>>) {
-        if let Err(reason) = self.on_frame(id, frame, node) {
+    /// Decodes the frames of limited clients. It only exceeds the budget of a step if too many frames wait.
+    pub(super) fn decode_frames(&mut self) {
+        let end = self.work.total() + STEP_WORK;
+        while (self.work.total() < end || self.unchecked_bytes > MAX_UNCHECKED_BYTES)
+            && let Some(UncheckedFrame { connection, frame }) = self.unchecked.pop_front()
+        {
+            self.unchecked_bytes -= frame.len_u64() + MESSAGE_BYTES;
+            self.receive(connection, &frame);
+        }
+    }
+
+    fn receive(&mut self, id: ConnectionId, frame: &[u8]) {
+        if let Err(reason) = self.on_frame(id, frame) {
             self.close(id, reason);
         }
     }
 
-    fn on_frame(
-        &mut self,
-        id: ConnectionId,
-        frame: &[u8],
-        node: Option<&Serving<'_>>,
-    ) -> Result<(), Goodbye> {
+    fn on_frame(&mut self, id: ConnectionId, frame: &[u8]) -> Result<(), Goodbye> {
         let Some(connection) = self.connections.get_mut(&id) else { return Ok(()) };
         if connection.stage >= Stage::Welcomed {
             connection.heard_at = self.now;
@@ -64,9 +71,9 @@ impl Gateway {
         let access = connection.access.clone();
         let takes_pieces = connection.stage >= Stage::Welcomed && connection.link.is_extended();
         self.count_messages(&access, frame.len() as u64 / MESSAGE_BYTES)?;
+        let memory = self.pay_for_decoding(&access, frame)?;
 
         // An acknowledgement is free, since the gateway has asked for it.
-        self.work.bytes += frame.len() as u64 + DECODED_ITEM_BYTES * count_cbor_items(frame);
         let mut has_ack = false;
         let mut items = Items::new(frame);
         while let Some(message) = self.next_message(id, &mut items)? {
@@ -74,12 +81,13 @@ impl Gateway {
                 has_ack = true;
                 self.on_ack(id, pieces)?;
             } else if takes_pieces && let ToGateway::Piece(bytes, is_last) = &message {
-                self.on_piece(id, bytes, *is_last, node)?;
+                self.on_piece(id, bytes, *is_last)?;
             } else {
                 self.count_messages(&access, weight(&message))?;
-                self.on_message(id, message, node)?;
+                self.on_message(id, message)?;
             }
         }
+        self.count_backlog(id, memory);
         self.count_messages(&access, u64::from(!has_ack))
     }
 
@@ -104,13 +112,7 @@ impl Gateway {
         Ok(())
     }
 
-    fn on_piece(
-        &mut self,
-        id: ConnectionId,
-        bytes: &[u8],
-        is_last: bool,
-        node: Option<&Serving<'_>>,
-    ) -> Result<(), Goodbye> {
+    fn on_piece(&mut self, id: ConnectionId, bytes: &[u8], is_last: bool) -> Result<(), Goodbye> {
         let connection = self.connections.get_mut(&id).expect("it has sent the piece");
         let access = connection.access.clone();
         let max_bytes = connection.max_frame_bytes();
@@ -122,13 +124,24 @@ impl Gateway {
         self.count_messages(&access, 1)?;
         let Some(frame) = complete else { return Ok(()) };
 
-        self.work.bytes += frame.len() as u64 + DECODED_ITEM_BYTES * count_cbor_items(&frame);
+        let memory = self.pay_for_decoding(&access, &frame)?;
         let mut items = Items::new(&frame);
         while let Some(message) = self.next_message(id, &mut items)? {
             self.count_messages(&access, weight(&message))?;
-            self.on_message(id, message, node)?;
+            self.on_message(id, message)?;
         }
+        self.count_backlog(id, memory);
         Ok(())
+    }
+
+    /// Counts a frame before it is decoded. Returns its memory after that, since one byte can become a whole key.
+    fn pay_for_decoding(&mut self, access: &Access, frame: &[u8]) -> Result<u64, Goodbye> {
+        self.work.bytes += frame.len() as u64;
+        let items = if access.limited().is_some() { count_cbor_items(frame) } else { 0 };
+        self.count_messages(access, items / MESSAGE_ITEMS)?;
+
+        self.work.bytes += DECODED_ITEM_BYTES * items;
+        Ok(frame.len() as u64 + DECODED_ITEM_BYTES * items)
     }
 
     /// Counts messages against the rate of a limited user.
@@ -137,12 +150,7 @@ impl Gateway {
         self.users.get(&rights.user).receive(self.now, messages).map_err(Goodbye::Denied)
     }
 
-    fn on_message(
-        &mut self,
-        id: ConnectionId,
-        message: ToGateway,
-        node: Option<&Serving<'_>>,
-    ) -> Result<(), Goodbye> {
+    fn on_message(&mut self, id: ConnectionId, message: ToGateway) -> Result<(), Goodbye> {
         let connection = self.connections.get_mut(&id).expect("it has sent the message");
         match (connection.stage, message) {
             (Stage::Anonymous, ToGateway::Hello { versions, token }) => {
@@ -170,43 +178,39 @@ impl Gateway {
             {
                 self.on_renew(id, token)?;
             }
-            (Stage::Open, ToGateway::Call(call)) => self.on_call(id, call, node)?,
+            (Stage::Open, ToGateway::Call(call)) => self.on_call(id, call)?,
             _ => return Err(Goodbye::Malformed),
         }
         Ok(())
     }
 
-    fn on_call(
-        &mut self,
-        id: ConnectionId,
-        mut call: Call,
-        node: Option<&Serving<'_>>,
-    ) -> Result<(), Goodbye> {
+    fn on_call(&mut self, id: ConnectionId, call: Call) -> Result<(), Goodbye> {
         self.status.calls += 1;
 
         let connection = self.connections.get(&id).expect("it has sent the call");
-        let early_outcome = match connection.access.clone() {
-            Access::Unauthenticated => return Err(Goodbye::Unauthorized),
+        match connection.access.clone() {
+            Access::Unauthenticated => Err(Goodbye::Unauthorized),
             Access::Limited(rights) => {
-                let node = node.expect("the frames of a limited client wait for the node");
-                self.screen(id, &rights, &mut call, node)
+                self.add_to_backlog(id, &rights.user, call);
+                Ok(())
             }
-            Access::Trusted => None,
-        };
-        if let Some(outcome) = early_outcome.or_else(|| refuse_if_long(&call)) {
-            if let Outcome::NotExecuted(NotExecuted::Denied(reason)) = outcome {
-                self.explain(id, CallId(call.id), None, reason, reason.to_string());
-            }
-            self.reply(id, CallId(call.id), outcome);
-            return Ok(());
+            Access::Trusted => self.enqueue_call(id, call, self.now),
         }
-
-        self.enqueue_call(id, call)
     }
 
     /// Lets a permitted call wait for its turn.
-    fn enqueue_call(&mut self, id: ConnectionId, call: Call) -> Result<(), Goodbye> {
+    pub(super) fn enqueue_call(
+        &mut self,
+        id: ConnectionId,
+        call: Call,
+        arrived_at: Duration,
+    ) -> Result<(), Goodbye> {
         let call_id = CallId(call.id);
+        if let Some(outcome) = refuse_if_long(&call) {
+            self.reply(id, call_id, outcome);
+            return Ok(());
+        }
+
         let lease_time = self.lease_ticks();
         let connection = self.connections.get_mut(&id).expect("it has sent the call");
 
@@ -242,7 +246,7 @@ impl Gateway {
             return Ok(());
         }
 
-        let call = WaitingCall { id: call_id, request, arrived_at: self.now };
+        let call = WaitingCall { id: call_id, request, arrived_at };
         self.requests.enqueue(id, connection, call);
         Ok(())
     }
@@ -316,16 +320,16 @@ fn command_in_session(
     Some(Request::new(kind).while_busy())
 }
 
+const MAX_UNCHECKED_BYTES: u64 = 32 << 20;
 const MAX_INBOX_BYTES: u64 = 64 << 20;
 
-/// What counts as a further message against the rate of a user: this many bytes, and a ping as several.
+/// What counts as a further message against the rate of a user: this many bytes or items of CBOR, and a ping as several.
 const MESSAGE_BYTES: u64 = 1 << 10;
+const MESSAGE_ITEMS: u64 = 128;
 const PING_MESSAGES: u64 = 20;
 
 #[cfg(test)]
 mod tests {
-    use core::time::Duration;
-
     use super::*;
     use crate::clients::gateway::GatewaySettings;
     use crate::config::{Bootstrap, Config};
@@ -344,7 +348,7 @@ mod tests {
         let method = Lenient(Some(Method::OpenOwnSession));
         let call = Call { id: 1, session: None, timeout: None, shapes: List::new(), method };
 
-        assert_eq!(gateway.on_message(id, ToGateway::Call(call), None), Err(Goodbye::Unauthorized));
+        assert_eq!(gateway.on_message(id, ToGateway::Call(call)), Err(Goodbye::Unauthorized));
         assert!(!gateway.requests.has_work());
     }
 }

@@ -5,12 +5,13 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use super::Gateway;
-use super::connection::Stage;
+use super::connection::{Connection, Stage, Turn};
 use super::io::GatewayOutput;
 use super::notices::Notice;
 use crate::clients::ids::{CallId, ConnectionId};
 use crate::clients::limits::MAX_ADDRESSES;
-use crate::interface::Denial;
+use crate::clients::rights::Rejection;
+use crate::interface::Outcome;
 use crate::protocol::{Lenient, ToClient};
 use crate::types::Name;
 
@@ -23,32 +24,39 @@ impl Gateway {
         text: fmt::Arguments<'_>,
     ) {
         let Some(connection) = self.connections.get(&id) else { return };
-        let Some(skipped) = self.notices.admit(self.now) else { return };
-
-        let admission = connection.admission.as_ref();
-        let notice = Notice {
-            user: admission.map(|admission| String::from_utf8_lossy(&admission.user).into()),
-            collection: collection.map(|name| name.as_str().into()),
-            text: text.to_string(),
-            skipped,
-        };
-        self.outputs.push(GatewayOutput::Notice(connection.number, notice));
+        if let Some(skipped) = self.notices.admit(self.now) {
+            self.outputs.push(notice_of(connection, collection, text, skipped));
+        }
     }
 
-    /// Logs a denied call, and explains it to its client. The reply follows.
-    pub(super) fn explain(
+    /// Counts and logs a denied call, and explains it to its client. Returns the outcome for its reply.
+    pub(super) fn reject(
         &mut self,
         id: ConnectionId,
         call: CallId,
-        collection: Option<Name>,
-        reason: Denial,
-        advice: String,
-    ) {
-        self.notice(id, collection.as_ref(), format_args!("a call is denied: {advice}"));
+        collection: Option<&Name>,
+        rejection: Rejection,
+    ) -> Outcome {
+        self.status.denied += 1;
+        self.notice(id, collection, format_args!("a call is denied: {rejection}"));
+        self.add(id, Turn::AtOnce, |connection| explain(connection, call, collection, rejection));
+        Outcome::NotExecuted(rejection.reason())
+    }
 
-        if self.connections.get(&id).is_some_and(|connection| connection.link.is_extended()) {
-            let reason = Lenient(Some(reason));
-            self.add_reply(id, &ToClient::Explanation { id: call.0, collection, reason, advice });
+    /// Logs a denied follow of a connection whose update is being sealed.
+    pub(super) fn log_denied_follow(
+        &mut self,
+        connection: &Connection,
+        name: &Name,
+        rejection: Rejection,
+    ) {
+        if let Some(skipped) = self.notices.admit(self.now) {
+            self.outputs.push(notice_of(
+                connection,
+                Some(name),
+                format_args!("a follow is denied: {rejection}"),
+                skipped,
+            ));
         }
     }
 
@@ -67,4 +75,39 @@ impl Gateway {
             }
         }
     }
+}
+
+/// Adds the advice for a denied call to the next update. The reply follows.
+pub(super) fn explain(
+    connection: &mut Connection,
+    call: CallId,
+    collection: Option<&Name>,
+    rejection: Rejection,
+) {
+    if connection.link.is_extended()
+        && let Rejection::Denied(objection) = rejection
+    {
+        connection.queue.reply(&ToClient::Explanation {
+            id: call.0,
+            collection: collection.cloned(),
+            reason: Lenient(Some(objection.denial())),
+            advice: objection.to_string(),
+        });
+    }
+}
+
+fn notice_of(
+    connection: &Connection,
+    collection: Option<&Name>,
+    text: fmt::Arguments<'_>,
+    skipped: u64,
+) -> GatewayOutput {
+    let admission = connection.admission.as_ref();
+    let notice = Notice {
+        user: admission.map(|admission| String::from_utf8_lossy(&admission.user).into()),
+        collection: collection.map(|name| name.as_str().into()),
+        text: text.to_string(),
+        skipped,
+    };
+    GatewayOutput::Notice(connection.number, notice)
 }

@@ -8,13 +8,13 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::access::Tier;
-use super::connection::Connection;
+use super::connection::{Connection, Stage};
 use super::inbox::{Read, WaitingCall};
 use super::room::{Pool, Reserved};
 use crate::clients::ids::{CallId, ConnectionId, PingId};
 use crate::interface::{Demand, Input, Request, RequestKind, WaitsFor};
 use crate::requests::FIRST_CLIENT_REQUEST;
-use crate::types::{Index, RecentMap, RequestId};
+use crate::types::{Index, Name, RecentMap, RequestId};
 
 #[derive(Debug)]
 pub(super) struct Requests {
@@ -66,6 +66,8 @@ pub(super) struct Load {
 pub(super) enum Purpose {
     Call(PendingCall),
     Cancellation,
+    /// Begins to relay this emitter. Without one, it ends a relay.
+    Subscription(Option<Name>),
     Renewal(Renewal),
     SharedRead(Vec<Reader>),
 }
@@ -86,6 +88,7 @@ pub(super) enum CallKind {
     OpensLease,
     Pop(Reserved),
     Read(Box<Read>),
+    RemoteRead(Name),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -203,6 +206,13 @@ impl Requests {
         if connection.is_renewing || connection.ping.is_none() {
             return;
         }
+        // Until its first update is sealed, a limited client may have named any lease.
+        if connection.stage < Stage::Open
+            && connection.lease.is_some()
+            && connection.access.limited().is_some()
+        {
+            return;
+        }
 
         connection.is_renewing = true;
         match connection.lease {
@@ -236,7 +246,7 @@ impl Requests {
     pub(super) fn make(&mut self, request: Request, purpose: Purpose) -> Input {
         match &purpose {
             Purpose::Call(call) => self.turns_mut(call.tier).loads.add(&call.demand),
-            Purpose::Cancellation => {}
+            Purpose::Cancellation | Purpose::Subscription(_) => {}
             Purpose::Renewal(_) => self.renewals += 1,
             Purpose::SharedRead(_) => {
                 debug_assert!(!self.is_reading, "one shared read is pending at a time");
@@ -255,7 +265,7 @@ impl Requests {
         let purpose = self.pending.remove(&id)?;
         match &purpose {
             Purpose::Call(call) => self.turns_mut(call.tier).loads.remove(&call.demand),
-            Purpose::Cancellation => {}
+            Purpose::Cancellation | Purpose::Subscription(_) => {}
             Purpose::Renewal(_) => self.renewals -= 1,
             Purpose::SharedRead(_) => self.is_reading = false,
         }

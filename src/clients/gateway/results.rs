@@ -2,13 +2,21 @@
 
 use super::Gateway;
 use super::users::DEBT_TO_RESUME;
-use crate::clients::ids::ConnectionId;
+use crate::clients::ids::{CallId, ConnectionId};
 use crate::clients::limits::MAX_FRAME_BYTES;
+use crate::clients::rights::Objection;
 use crate::interface::{NotExecuted, Outcome, Unknown};
+use crate::types::Name;
 
 impl Gateway {
     /// Handles the result of a call without an effect, which may still fail.
-    pub(super) fn admit_read_result(&mut self, id: ConnectionId, outcome: Outcome) -> Outcome {
+    pub(super) fn admit_read_result(
+        &mut self,
+        id: ConnectionId,
+        call: CallId,
+        collection: Option<&Name>,
+        outcome: Outcome,
+    ) -> Outcome {
         let Outcome::Done { answer, .. } = &outcome else { return outcome };
         let Some(connection) = self.connections.get_mut(&id) else { return outcome };
         let bytes = answer.size();
@@ -25,10 +33,7 @@ impl Gateway {
             match user.check_debt(self.now, DEBT_TO_RESUME) {
                 Ok(()) => user.count(self.now, 0, bytes),
                 Err(_) if is_small || bytes > limit => {}
-                Err(denial) => {
-                    self.status.denied += 1;
-                    return Outcome::NotExecuted(denial.into());
-                }
+                Err(_) => return self.reject(id, call, collection, Objection::Rate.into()),
             }
         }
 

@@ -11,8 +11,6 @@ pub(super) struct Routes {
     /// By collection, and by the length of the prefix. There are few different lengths.
     followers: SortedMap<Name, SortedMap<usize, ByPrefix>>,
     len: u64,
-    /// Counts the changes that have followers.
-    pub(super) routed: u64,
 }
 
 type ByPrefix = SortedMap<Bytes, SortedSet<ConnectionId>>;
@@ -37,6 +35,10 @@ impl Routes {
             }
         }
         count
+    }
+
+    pub(super) fn is_followed(&self, name: &Name) -> bool {
+        self.followers.contains_key(name)
     }
 
     pub(super) fn add(&mut self, Follow { name, prefix }: &Follow, id: ConnectionId) {
@@ -73,9 +75,8 @@ impl Routes {
         for (&length, prefixes) in lengths {
             match key {
                 Some(key) => {
-                    if let Some(prefix) = key.get(..length)
-                        && let Some(followers) = prefixes.get(prefix)
-                    {
+                    let Some(prefix) = key.get(..length) else { break };
+                    if let Some(followers) = prefixes.get(prefix) {
                         found.extend(followers.iter());
                     }
                 }

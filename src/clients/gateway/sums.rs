@@ -108,7 +108,7 @@ impl Gateway {
                     renewals += 1;
                 }
                 Purpose::SharedRead(_) => shared_reads += 1,
-                Purpose::Cancellation => {}
+                Purpose::Cancellation | Purpose::Subscription(_) => {}
             }
         }
 
@@ -155,11 +155,24 @@ impl Gateway {
     fn assert_users(&self) {
         let limited =
             self.connections.values().filter_map(|connection| connection.access.limited());
-        assert_eq!(self.users.connections(), limited.clone().count(), "limited connections");
+        assert_eq!(self.users.connections(), limited.count(), "limited connections");
 
-        for (user, counted) in self.users.connections_by_user() {
-            let connections = limited.clone().filter(|rights| rights.user == *user).count();
-            assert_eq!(counted as usize, connections, "connections of a user");
+        for (name, user) in self.users.iter() {
+            let mut connections = 0;
+            let mut backlog_bytes = 0;
+            for (id, connection) in &self.connections {
+                if connection.access.limited().is_some_and(|rights| rights.user == *name) {
+                    connections += 1;
+                    backlog_bytes += connection.inbox.backlog_bytes();
+                    assert_eq!(
+                        user.callers.contains(id),
+                        !connection.inbox.backlog.is_empty(),
+                        "a backlog has a turn"
+                    );
+                }
+            }
+            assert_eq!(user.connections, connections, "connections of a user");
+            assert_eq!(user.backlog_bytes, backlog_bytes, "backlogs of a user");
         }
     }
 }

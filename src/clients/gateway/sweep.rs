@@ -12,7 +12,7 @@ use crate::node::Node;
 use crate::protocol::Goodbye;
 
 impl Gateway {
-    pub(super) fn sweep(&mut self, node: &Node) {
+    pub(super) fn sweep(&mut self, node: &mut Node) {
         let now = self.now;
         self.next_sweep = now + SWEEP_INTERVAL;
 
@@ -35,6 +35,10 @@ impl Gateway {
         self.wake_idle_connections();
         self.close_where(Goodbye::TooSlow, &|connection| is_slow(connection, now, lease_time));
         self.close_where(Goodbye::TimedOut, &|connection| is_silent(connection, now, lease_time));
+
+        let serving = node.serving();
+        self.limit_memory(&serving);
+        self.sweep_relays(&serving);
     }
 
     fn reconsider_pops(&mut self) {

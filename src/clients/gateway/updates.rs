@@ -6,24 +6,20 @@
 //! An update is *sealed* between two steps of the node. So its changes, contents, holdings and replies all
 //! describe the same moment.
 
-use core::mem::take;
 use core::time::Duration;
 
 use super::access::Tier;
 use super::connection::{Connection, Stage, Turn};
 use super::queue::NextFrame;
 use super::users::DEBT_TO_RESUME;
-use super::work::Work;
+use super::work::STEP_WORK;
 use super::{Gateway, GatewayOutput};
 use crate::clients::ids::ConnectionId;
 use crate::clients::limits::USER_WINDOW;
-use crate::collections::jobs::held as jobs;
-use crate::collections::lock::state as lock;
-use crate::commands::CollectionKind;
 use crate::interface::Denial;
 use crate::node::Serving;
-use crate::protocol::{FIRST_VERSION, Goodbye, Held, Moment, Terms, ToClient, VERSION};
-use crate::types::{Identity, Lease, MAX_ENTRY_BYTES, Ticks};
+use crate::protocol::{FIRST_VERSION, Goodbye, Moment, Terms, ToClient, VERSION};
+use crate::types::{Lease, MAX_ENTRY_BYTES, Ticks};
 
 impl Gateway {
     pub(super) fn add_reply(&mut self, id: ConnectionId, message: &ToClient) {
@@ -79,11 +75,19 @@ impl Gateway {
             self.batch.due_at = self.now + BATCH_INTERVAL;
         }
 
-        let mut work = 0;
-        while work < STEP_WORK
+        while let Some(&(until, id)) = self.paused.first()
+            && until <= self.now
+        {
+            self.paused.pop_first();
+            self.wake(id, Turn::AtOnce);
+        }
+
+        let end = self.work.total() + STEP_WORK;
+        while self.work.total() < end
             && let Some(id) = self.due.pop_front()
         {
-            work += CONNECTION_WORK + self.send_frame(id, node);
+            self.work.bytes += CONNECTION_WORK;
+            self.send_frame(id, node);
         }
 
         while self.status.waiting_bytes > self.settings.max_total_waiting_bytes
@@ -111,24 +115,26 @@ impl Gateway {
         Some(id)
     }
 
-    /// Sends the next frame of a connection, unless one is under way. Returns the work in bytes.
-    fn send_frame(&mut self, id: ConnectionId, node: &Serving<'_>) -> usize {
-        let Some(connection) = self.connections.get(&id) else { return 0 };
+    /// Sends the next frame of a connection, unless one is under way.
+    fn send_frame(&mut self, id: ConnectionId, node: &Serving<'_>) {
+        let Some(connection) = self.connections.get(&id) else { return };
         if connection.writing_since.is_some() {
-            return 0;
+            return;
         }
 
         if connection.has_expired(self.now) {
             self.close(id, Goodbye::Expired);
-            return 0;
+            return;
         }
 
         let needs_update = !connection.is_sending() && connection.turn != Turn::Never;
-        let sealing_work = if needs_update { self.begin_update(id, node) } else { 0 };
+        if needs_update {
+            self.begin_update(id, node);
+        }
 
         // That may have closed the connection.
-        let Some(connection) = self.connections.get_mut(&id) else { return sealing_work };
-        if connection.stage < Stage::Open {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        if needs_update {
             connection.turn = Turn::Never;
         }
 
@@ -139,6 +145,7 @@ impl Gateway {
             self.status.waiting_bytes += connection.queue.share();
             cutting_work = work;
             if let Some(frame) = frame {
+                connection.link.frame_bytes = frame.len_u64();
                 connection.link.sender.push(frame);
             }
         }
@@ -159,33 +166,48 @@ impl Gateway {
             self.due.push_back(id);
         }
         self.work.bytes += cutting_work as u64;
-        sealing_work + cutting_work
     }
 
-    /// Seals what a connection gets at its stage. Returns the work in bytes.
-    fn begin_update(&mut self, id: ConnectionId, node: &Serving<'_>) -> usize {
+    /// Seals what a connection gets at its stage.
+    fn begin_update(&mut self, id: ConnectionId, node: &Serving<'_>) {
         let connection = self.connections.get(&id).expect("it has its turn");
         match connection.stage {
             Stage::Anonymous
             | Stage::Greeted
             | Stage::Authenticating
             | Stage::Welcomed
-            | Stage::Confirming => 0,
-            Stage::Admitted => {
-                self.welcome(id, node);
-                0
-            }
-            Stage::Resuming => {
-                if let Some(rights) = connection.access.limited()
+            | Stage::Confirming => {}
+            Stage::Admitted => self.welcome(id, node),
+            Stage::Resuming | Stage::Open => {
+                if connection.stage == Stage::Resuming
+                    && connection.search.is_none()
+                    && let Some(rights) = connection.access.limited()
                     && self.users.get(&rights.user).check_debt(self.now, DEBT_TO_RESUME).is_err()
                 {
                     self.close(id, Goodbye::Denied(Denial::TooFast));
-                    return 0;
+                } else if !self.pause_if_unpaid(id) {
+                    self.try_to_seal(id, node);
                 }
-                self.seal(id, node)
             }
-            Stage::Open => self.seal(id, node),
         }
+    }
+
+    /// Lets an update that causes overhead wait until its user has paid for the earlier overhead. Returns whether it waits.
+    ///
+    /// It waits only once, so that the other connections of the user cannot starve it.
+    fn pause_if_unpaid(&mut self, id: ConnectionId) -> bool {
+        let connection = self.connections.get_mut(&id).expect("it has its turn");
+        let Some(rights) = connection.access.limited() else { return false };
+        if connection.stage == Stage::Open && connection.lease.is_none() {
+            return false;
+        }
+
+        let paid_at = self.users.get(&rights.user).overhead_paid_at();
+        let until = *connection.paused_until.get_or_insert(paid_at);
+        if until > self.now {
+            self.paused.insert((until, id));
+        }
+        until > self.now
     }
 
     fn welcome(&mut self, id: ConnectionId, node: &Serving<'_>) {
@@ -226,8 +248,8 @@ impl Gateway {
         }
     }
 
-    /// Completes the next update. Returns the work in bytes.
-    fn seal(&mut self, id: ConnectionId, node: &Serving<'_>) -> usize {
+    /// Completes the next update, unless the connection cannot resume yet.
+    fn try_to_seal(&mut self, id: ConnectionId, node: &Serving<'_>) {
         if let Some(lease) = self.connections.get(&id).and_then(|connection| connection.lease)
             && node.state.time_of(Lease::of_client(lease)).is_none()
         {
@@ -238,12 +260,21 @@ impl Gateway {
         let mut connection = self.connections.remove(&id).expect("it has its turn");
         self.status.waiting_bytes -= connection.queue.share();
 
-        let mut work = 0;
-        if connection.stage == Stage::Resuming {
-            work = self.resume(id, &mut connection, node);
+        if connection.stage == Stage::Open || self.resume(id, &mut connection, node) {
+            self.seal(id, &mut connection, node);
         }
-        self.update_follows(id, &mut connection, node);
-        add_holdings(&mut connection, node, &mut self.work);
+
+        self.status.waiting_bytes += connection.queue.share();
+        self.connections.insert(id, connection);
+    }
+
+    fn seal(&mut self, id: ConnectionId, connection: &mut Connection, node: &Serving<'_>) {
+        self.update_follows(id, connection, node);
+        if let Some(lease) = connection.lease {
+            let before = self.work.total();
+            connection.holdings.update(lease, &mut connection.queue, node, &mut self.work);
+            self.count_overhead(connection, before);
+        }
 
         let versions = node.state.members().versions();
         let moment = Moment {
@@ -257,60 +288,26 @@ impl Gateway {
         connection.room.on_sealed();
         connection.queue.seal(&ToClient::End(moment));
         connection.stage = Stage::Open;
-        connection.turn = Turn::Never;
         connection.sealed_at = self.now;
         connection.link.update_bytes = 0;
+        connection.paused_until = None;
 
-        self.status.waiting_bytes += connection.queue.share();
-        self.connections.insert(id, connection);
-        work
-    }
-}
-
-/// Adds the holdings that differ from those that the client has.
-fn add_holdings(connection: &mut Connection, node: &Serving<'_>, work: &mut Work) {
-    let Some(client) = connection.lease.map(Identity::of_client) else { return };
-    let mut before = take(&mut connection.holdings);
-
-    for (name, found) in node.state.owned_by(client.into()) {
-        let held = match found.kind() {
-            CollectionKind::Lock => Held::Requests(lock::held_by(found, client)),
-            CollectionKind::Jobs => {
-                Held::Claims(found.shape().cloned(), jobs::held_by(found, client))
-            }
-            kind @ (CollectionKind::Map | CollectionKind::Schedule) => Held::Entries(kind),
-            CollectionKind::Queue
-            | CollectionKind::Record
-            | CollectionKind::Emitter
-            | CollectionKind::RemoteMap
-            | CollectionKind::Leases => continue,
-        };
-
-        if let Held::Claims(_, claims) = &held {
-            for job in claims.iter().flat_map(|claim| &claim.jobs) {
-                work.entries += 1;
-                work.bytes += job.value.len_u64();
-            }
-        }
-
-        let previous = before.remove(name);
-        if previous.as_ref() != Some(&held) {
-            connection.queue.reply(&ToClient::Holdings(name.clone(), Some(held.clone())));
-        }
-        connection.holdings.insert(name.clone(), held);
+        // The first ping of a limited client has waited for the check of its lease.
+        self.requests.on_ping(id, connection);
     }
 
-    // The client owns nothing in the remaining collections.
-    for (name, _) in before {
-        connection.queue.reply(&ToClient::Holdings(name, None));
+    /// Lets the user of a limited connection pay for the work since the total was `before`.
+    pub(super) fn count_overhead(&mut self, connection: &Connection, before: u64) {
+        if let Some(rights) = connection.access.limited() {
+            self.users.get(&rights.user).count_overhead(self.now, self.work.total() - before);
+        }
     }
 }
 
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The work after which a step sends no further frame, and the least work for one.
-const STEP_WORK: usize = 1 << 20;
-const CONNECTION_WORK: usize = 1 << 10;
+/// The least work for a frame.
+const CONNECTION_WORK: u64 = 1 << 10;
 
 /// When too many bytes wait for all clients, those for a limited one count this many times.
 const LIMITED_WEIGHT: u64 = 16;

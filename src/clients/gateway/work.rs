@@ -15,6 +15,9 @@ impl Work {
     }
 }
 
+/// The work after which a step decodes no further frame, checks no further call, or sends no further frame.
+pub(super) const STEP_WORK: u64 = 1 << 20;
+
 /// The work to find an entry, in bytes.
 pub(super) const ENTRY_WORK: u64 = 256;
 /// The memory of a decoded item of CBOR.

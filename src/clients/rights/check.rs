@@ -1,24 +1,31 @@
 //! Checks a call of a limited client. Every call passes [`Check::method`], and each `match` lists all variants, so
 //! a new command does not compile until it has a rule.
+//!
+//! Each key and each value needs one grant that permits it. The other grants do not matter.
 
 use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::slice::from_ref;
 
 use super::grant::{Grant, Right};
+use super::objection::Objection::{self, Lacks, NoKeys, OnlyTrusted};
+use super::quotas::Quotas;
 use crate::collections::jobs::held::owner_of;
 use crate::collections::len;
+use crate::collections::lock::state as lock;
 use crate::commands::CollectionKind::{self, Emitter, Jobs, Lock, Map, Queue, Record, RemoteMap};
 use crate::commands::{
     CLIENT_LEASES, CollectionCommand, ConditionKind, Expiry, JobClaim, JobsCommand, KeyRange,
     LockCommand, MapCommand, MapQuery, NamedCondition, PrefixCommand, Query, QueueCommand,
     RecordQuery, RemoteQuery, TransactionCommand,
 };
-use crate::interface::{Denial, Publish, RemoteRead};
+use crate::interface::{Publish, RemoteRead};
 use crate::node::Serving;
 use crate::protocol::Method;
 use crate::tables::{CollectionRef, IndexedRange};
 use crate::types::{Bytes, HandleTypes, Identity, KeyValue, Name, Shape};
 
-pub(crate) type Verdict = Result<(), Denial>;
+pub(crate) type Verdict = Result<(), Objection>;
 
 /// The check of one call.
 pub(crate) struct Check<'a> {
@@ -27,22 +34,42 @@ pub(crate) struct Check<'a> {
     /// The owner of what the client owns, while it has a lease.
     owner: Option<Identity>,
     /// The grants that the commands of the call use.
-    used: Vec<Usage<'a>>,
+    used: Vec<&'a Grant>,
+    /// The shapes that the client has stated.
+    stated: &'a [(Name, Shape)],
+    quotas: Quotas<'a>,
+    /// The collection in the part of a transaction that was checked last.
+    pub(crate) part: Option<Name>,
+    /// How many owned entries the check has read.
+    pub(crate) entries: u64,
 }
 
-struct Usage<'a> {
-    grant: &'a Grant,
-    /// The number of items that the commands add under it.
-    added: u64,
+/// What a command stores.
+#[derive(Clone, Copy)]
+enum Addition<'b> {
+    /// A counter has no value.
+    Entry { key: &'b [u8], value: Option<&'b [u8]> },
+    /// Values, jobs, claims or lock requests, of which `existing` are applied.
+    Items { values: &'b [Bytes], new: u64, existing: u64 },
 }
 
 impl<'a> Check<'a> {
     pub(super) fn new(grants: &'a [Grant], node: &'a Serving<'a>, owner: Option<Identity>) -> Self {
-        Self { grants, node, owner, used: Vec::new() }
+        Self {
+            grants,
+            node,
+            owner,
+            used: Vec::new(),
+            stated: &[],
+            quotas: Quotas::default(),
+            part: None,
+            entries: 0,
+        }
     }
 
     /// Checks a call, and inserts the options that the rights determine.
-    pub(crate) fn method(&mut self, method: &mut Method) -> Verdict {
+    pub(crate) fn method(&mut self, method: &mut Method, stated: &'a [(Name, Shape)]) -> Verdict {
+        self.stated = stated;
         match method {
             Method::Command(name, command) => self.command(name, command),
             Method::Transaction(transaction) => self.transaction(transaction),
@@ -52,49 +79,49 @@ impl<'a> Check<'a> {
                     self.reads(map, RemoteMap, &[])
                 }
                 // The store would have to check the cursor.
-                Some(RemoteQuery::Keys { .. } | RemoteQuery::Entries { .. }) => {
-                    Err(Denial::NoRight)
-                }
+                Some(RemoteQuery::Keys { .. } | RemoteQuery::Entries { .. }) => Err(OnlyTrusted),
             },
             Method::Publish(publish) => self.publish(publish),
             Method::Follow { follow, kind, is_wanted: true } => {
                 self.reads(&follow.name, *kind, &follow.prefix)
             }
-            Method::OpenOwnLease => permitted(self.grants.iter().any(|grant| grant.right.owns())),
+            Method::OpenOwnLease => permitted(
+                self.grants.iter().any(|grant| grant.right.owns()),
+                Objection::OwnsNothing,
+            ),
             Method::Follow { is_wanted: false, .. }
             | Method::Process(_)
             | Method::OpenOwnSession
             | Method::CloseOwnSession => Ok(()),
-            Method::Submit(_) | Method::OpenSession => Err(Denial::NoRight),
+            Method::Submit(_) | Method::OpenSession => Err(OnlyTrusted),
         }
     }
 
     /// Returns the shapes that the checked commands must state.
-    pub(crate) fn shapes(&self) -> Vec<(Name, Shape)> {
+    pub(crate) fn shapes(&mut self) -> Result<Vec<(Name, Shape)>, Objection> {
         let mut shapes = Vec::new();
-        for Usage { grant, .. } in &self.used {
-            let types = HandleTypes::new(grant.types.shape);
-            let shape = match self.node.state.shape(&grant.name) {
-                Some(stored) => Some(types.unless(stored).unwrap_or_else(|| stored.clone())),
-                None => (types.shape)(),
-            };
-            if let Some(shape) = shape {
-                shapes.push((grant.name.clone(), shape));
+        for grant in &self.used {
+            let Some(shape) = self.shape_of(grant) else { continue };
+            // The first command would otherwise give a collection the client's types for good.
+            if self.stated.iter().any(|(name, stated)| *name == grant.name && *stated != shape) {
+                self.part = Some(grant.name.clone());
+                return Err(Objection::OtherShape);
             }
+            shapes.push((grant.name.clone(), shape));
         }
-        shapes
+        Ok(shapes)
     }
 
     /// Returns whether the rights permit everything that the client owns.
-    pub(crate) fn permits_holdings(&self, owner: Identity, entries: &mut u64) -> bool {
+    pub(crate) fn permits_holdings(&mut self, owner: Identity) -> bool {
         for (name, collection) in self.node.state.owned_by(owner.into()) {
             // A lease owns itself.
-            if *name == CLIENT_LEASES {
+            if *name == CLIENT_LEASES || self.may_own(name, collection.kind(), &[]) {
                 continue;
             }
             for entry in collection.owned_by(owner.into()) {
-                *entries += 1;
-                if self.grant(name, collection.kind(), entry.key(), Right::owns).is_err() {
+                self.entries += 1;
+                if !self.may_own(name, collection.kind(), entry.key()) {
                     return false;
                 }
             }
@@ -104,18 +131,24 @@ impl<'a> Check<'a> {
 
     fn transaction(&mut self, transaction: &mut TransactionCommand) -> Verdict {
         for condition in transaction.conditions.iter() {
+            self.part = Some(condition.name.clone());
             self.condition(condition)?;
         }
         for (name, command) in transaction.commands.iter_mut() {
+            self.part = Some(name.clone());
             self.command(name, command)?;
         }
         Ok(())
     }
 
     fn publish(&self, publish: &Publish) -> Verdict {
-        let grant = self.grant(&publish.emitter, Emitter, &[], |right| *right == Right::Publish)?;
-        typed(core::str::from_utf8(&publish.event).is_ok())?;
-        typed((grant.types.is_value)(&publish.payload))
+        let grants =
+            self.candidates(&publish.emitter, Emitter, &[], |right| *right == Right::Publish);
+        permitted(!grants.is_empty(), Lacks("publish"))?;
+        permitted(core::str::from_utf8(&publish.event).is_ok(), Objection::WrongKey)?;
+
+        let has_type = grants.iter().any(|grant| (grant.types.is_value)(&publish.payload));
+        permitted(has_type, Objection::WrongValue)
     }
 
     fn command(&mut self, name: &Name, command: &mut CollectionCommand) -> Verdict {
@@ -125,18 +158,10 @@ impl<'a> Check<'a> {
             Command::Map(command) => self.map(name, command, None),
             Command::ExpiringMap { expiry, command } => self.map(name, command, Some(*expiry)),
             Command::Prefix(PrefixCommand::Delete { prefix, .. }) => self.removal(name, prefix),
-            Command::Queue(QueueCommand::Push(values)) => {
-                let grant =
-                    self.grant(name, Queue, &[], |right| matches!(right, Right::Push(_)))?;
-                for value in values.iter() {
-                    typed((grant.types.is_value)(value))?;
-                }
-                self.add(grant, values.len() as u64, self.len_of(name))
-            }
+            Command::Queue(QueueCommand::Push(values)) => self.push(name, Queue, values).map(drop),
             Command::Queue(QueueCommand::Pop(_)) => {
-                let grant = self.grant(name, Queue, &[], |right| *right == Right::Pop)?;
-                self.record(grant);
-                Ok(())
+                let grants = self.candidates(name, Queue, &[], |right| *right == Right::Pop);
+                self.use_first(&grants, Lacks("pop"))
             }
             Command::Lock { command, .. } => self.lock(name, command),
             Command::Jobs(command) => self.jobs(name, command),
@@ -152,28 +177,25 @@ impl<'a> Check<'a> {
             | Command::Import { .. }
             | Command::Drop(_)
             | Command::DropIfEmpty(_)
-            | Command::Clear(_) => Err(Denial::NoRight),
+            | Command::Clear(_) => Err(OnlyTrusted),
         }
     }
 
     fn map(&mut self, name: &Name, command: &MapCommand, expiry: Option<Expiry>) -> Verdict {
-        let writes =
-            |right: &Right| matches!(right, Right::Write(own) if expires_like(expiry, *own));
-
         match command {
             MapCommand::Set(entries) | MapCommand::Insert(entries) => {
                 // Without a key, it would still create the map.
-                permitted(!entries.is_empty())?;
+                permitted(!entries.is_empty(), NoKeys)?;
                 for entry in entries.iter() {
-                    self.write(name, entry, writes)?;
+                    self.write(name, entry, expiry)?;
                 }
                 Ok(())
             }
             MapCommand::UpdateIf { entry, .. } | MapCommand::UpdateIfVersion { entry, .. } => {
-                self.write(name, entry, writes)
+                self.write(name, entry, expiry)
             }
             MapCommand::Remove(keys) | MapCommand::Delete(keys) => {
-                permitted(!keys.is_empty())?;
+                permitted(!keys.is_empty(), NoKeys)?;
                 for key in keys.iter() {
                     self.removal(name, key)?;
                 }
@@ -181,41 +203,57 @@ impl<'a> Check<'a> {
             }
             MapCommand::RemoveIf(entry) => self.removal(name, entry.key()),
             MapCommand::Renew(key) => {
-                let grant = self.grant(name, Map, key, writes)?;
-                self.record(grant);
-                Ok(())
+                let grants = self.grants_to_write(name, key, expiry)?;
+                self.use_first(&grants, Lacks("write"))
             }
             MapCommand::Add { key, .. } | MapCommand::AddCbor { key, .. } => {
                 let is_cbor = matches!(command, MapCommand::AddCbor { .. });
-                let needed = Right::Add { expiry, is_cbor };
-                let grant = self.grant(name, Map, key, |right| *right == needed)?;
-                self.add_key(grant, key)
+                let grants = self.grants_to_add(name, key, &Right::Add { expiry, is_cbor })?;
+                self.add(&grants, Addition::Entry { key, value: None }, Lacks("add")).map(drop)
             }
-            MapCommand::Clear => Err(Denial::NoRight),
+            MapCommand::Clear => Err(OnlyTrusted),
         }
     }
 
-    fn write(&mut self, name: &Name, entry: &KeyValue, writes: impl Fn(&Right) -> bool) -> Verdict {
-        let grant = self.grant(name, Map, entry.key(), writes)?;
-        typed((grant.types.is_value)(entry.value()))?;
-        self.add_key(grant, entry.key())
+    fn write(&mut self, name: &Name, entry: &KeyValue, expiry: Option<Expiry>) -> Verdict {
+        let grants = self.grants_to_write(name, entry.key(), expiry)?;
+        let addition = Addition::Entry { key: entry.key(), value: Some(entry.value()) };
+        self.add(&grants, addition, Lacks("write")).map(drop)
     }
 
     fn removal(&mut self, name: &Name, prefix: &[u8]) -> Verdict {
-        let grant = self.grant(name, Map, prefix, |right| matches!(right, Right::Write(_)))?;
-        self.record(grant);
-        Ok(())
+        let grants = self.candidates(name, Map, prefix, |right| matches!(right, Right::Write(_)));
+        self.use_first(&grants, Lacks("write"))
+    }
+
+    fn push(
+        &mut self,
+        name: &Name,
+        kind: CollectionKind,
+        values: &[Bytes],
+    ) -> Result<&'a Grant, Objection> {
+        let grants = self.candidates(name, kind, &[], |right| matches!(right, Right::Push(_)));
+        let addition =
+            Addition::Items { values, new: values.len() as u64, existing: self.len_of(name) };
+        self.add(&grants, addition, Lacks("push"))
     }
 
     fn lock(&mut self, name: &Name, command: &mut LockCommand) -> Verdict {
-        let grant = self.grant(name, Lock, &[], |right| matches!(right, Right::Lock(_)))?;
-        let Right::Lock(own_permits) = grant.right else { unreachable!("it was selected as such") };
+        let mut grants = self.candidates(name, Lock, &[], |right| matches!(right, Right::Lock(_)));
+        permitted(!grants.is_empty(), Lacks("lock"))?;
 
         match command {
             LockCommand::Acquire { value, permits, .. } => {
-                *permits = own_permits;
-                typed((grant.types.is_value)(value))?;
-                self.add(grant, 1, self.owned_in(name))
+                // The group refuses a request whose permits differ from those of the existing requests.
+                let current = self.collection(name).and_then(lock::permits).map(Right::Lock);
+                grants.sort_by_key(|grant| Some(&grant.right) != current.as_ref());
+
+                let existing = self.owned_in(name);
+                let addition = Addition::Items { values: from_ref(value), new: 1, existing };
+                if let Right::Lock(own) = self.add(&grants, addition, Lacks("lock"))?.right {
+                    *permits = own;
+                }
+                Ok(())
             }
             // The group releases only the requests of their owner.
             LockCommand::Release { .. } => Ok(()),
@@ -225,41 +263,41 @@ impl<'a> Check<'a> {
     fn jobs(&mut self, name: &Name, command: &mut JobsCommand) -> Verdict {
         match command {
             JobsCommand::Push { value, options } => {
-                let grant = self.grant(name, Jobs, &[], |right| matches!(right, Right::Push(_)))?;
-                if let Right::Push(Some(own)) = &grant.right {
+                if let Right::Push(Some(own)) = &self.push(name, Jobs, from_ref(value))?.right {
                     options.clone_from(own);
                 }
-                typed((grant.types.is_value)(value))?;
-                self.add(grant, 1, self.len_of(name))
+                Ok(())
             }
             JobsCommand::Claim { limit, .. } => {
-                let grant = self.grant_to_work(name)?;
-                *limit = grant.at_most.min(*limit);
-                self.add(grant, 1, self.owned_in(name))
+                let grants = self.grants_to_work(name);
+                let most = grants.iter().map(|grant| grant.at_most).max().ok_or(Lacks("work"))?;
+                *limit = most.min(*limit);
+
+                let addition =
+                    Addition::Items { values: &[], new: 1, existing: self.owned_in(name) };
+                self.add(&grants, addition, Lacks("work")).map(drop)
             }
             JobsCommand::Release(claim) => self.attempt(name, *claim),
             JobsCommand::Complete(receipt)
             | JobsCommand::Retry { receipt, .. }
             | JobsCommand::Extend { receipt, .. } => self.attempt(name, receipt.claim),
-            JobsCommand::Remove(_) | JobsCommand::RetryFailed(_) => Err(Denial::NoRight),
+            JobsCommand::Remove(_) | JobsCommand::RetryFailed(_) => Err(OnlyTrusted),
         }
     }
 
     /// Receipts can be guessed, and the group does not compare their owner. A claim that has ended never returns.
     fn attempt(&mut self, name: &Name, claim: JobClaim) -> Verdict {
-        let grant = self.grant_to_work(name)?;
+        self.use_first(&self.grants_to_work(name), Lacks("work"))?;
+
         let owner = self.collection(name).and_then(|jobs| owner_of(jobs, claim));
         let is_applied = claim.0 <= self.node.applied;
-        permitted(is_applied && (owner.is_none() || owner == self.owner))?;
-
-        self.record(grant);
-        Ok(())
+        permitted(is_applied && (owner.is_none() || owner == self.owner), Objection::ForeignClaim)
     }
 
     /// A condition is a read. Only one about a lock or a claim is also permitted by the right to have those.
     fn condition(&self, NamedCondition { name, kind, condition }: &NamedCondition) -> Verdict {
         let reads_or_has = |is_right: fn(&Right) -> bool| {
-            let has_right = self.grant(name, *kind, &[], is_right).is_ok();
+            let has_right = self.covering(name, *kind, &[]).any(|grant| is_right(&grant.right));
             if has_right { Ok(()) } else { self.reads(name, *kind, &[]) }
         };
 
@@ -281,9 +319,10 @@ impl<'a> Check<'a> {
             Query::Nothing => Ok(()),
             Query::Usable { name, kind } => permitted(
                 self.grants.iter().any(|grant| grant.name == *name && grant.kind == *kind),
+                Lacks("read"),
             ),
             Query::Map { name, query: MapQuery::Get(keys) } => {
-                permitted(!keys.is_empty())?;
+                permitted(!keys.is_empty(), NoKeys)?;
                 for key in keys.iter() {
                     self.reads(name, Map, key)?;
                 }
@@ -297,70 +336,170 @@ impl<'a> Check<'a> {
             Query::Queue { name, .. } => self.reads(name, Queue, &[]),
             Query::Emitter { name, .. } => self.reads(name, Emitter, &[]),
             // It would renew the lease.
-            Query::Lease { .. } => Err(Denial::NoRight),
+            Query::Lease { .. } => Err(OnlyTrusted),
         }
     }
 
     fn reads(&self, name: &Name, kind: CollectionKind, prefix: &[u8]) -> Verdict {
-        permitted(self.grants.iter().any(|grant| grant.kind == kind && grant.reads(name, prefix)))
+        permitted(
+            self.grants.iter().any(|grant| grant.kind == kind && grant.reads(name, prefix)),
+            Lacks("read"),
+        )
     }
 
-    /// Returns the first grant that covers a key and has a suitable right.
-    fn grant(
+    fn may_own(&self, name: &Name, kind: CollectionKind, key: &[u8]) -> bool {
+        self.covering(name, kind, key).any(|grant| grant.right.owns())
+    }
+
+    fn covering(
+        &self,
+        name: &Name,
+        kind: CollectionKind,
+        key: &[u8],
+    ) -> impl Iterator<Item = &'a Grant> {
+        self.grants.iter().filter(move |grant| grant.covers(name, kind, key))
+    }
+
+    /// Returns the grants that cover a key and have a suitable right, beginning with the narrowest.
+    fn candidates(
         &self,
         name: &Name,
         kind: CollectionKind,
         key: &[u8],
         is_right: impl Fn(&Right) -> bool,
-    ) -> Result<&'a Grant, Denial> {
-        self.grants
-            .iter()
-            .find(|grant| grant.covers(name, kind, key) && is_right(&grant.right))
-            .ok_or(Denial::NoRight)
-    }
-
-    fn grant_to_work(&self, name: &Name) -> Result<&'a Grant, Denial> {
-        self.grant(name, Jobs, &[], |right| *right == Right::Work)
-    }
-
-    /// Checks the type of a key that the call writes, and counts the key if it is new.
-    fn add_key(&mut self, grant: &'a Grant, key: &[u8]) -> Verdict {
-        typed((grant.types.is_key)(key))?;
-
-        let map = self.collection(&grant.name);
-        let is_unlimited = grant.at_most == u64::MAX;
-        if is_unlimited || map.is_some_and(|map| map.entry(key).is_some()) {
-            self.record(grant);
-            return Ok(());
+    ) -> Vec<&'a Grant> {
+        let mut grants = Vec::from_iter(self.covering(name, kind, key));
+        grants.retain(|grant| is_right(&grant.right));
+        if grants.len() > 1 {
+            self.rank(name, &mut grants);
         }
-
-        let existing = if grant.prefix.is_empty() {
-            self.len_of(&grant.name)
-        } else {
-            with_prefix(map, &grant.prefix)?.len() as u64
-        };
-        self.add(grant, 1, existing)
+        grants
     }
 
-    /// Counts `new` items of the call against a grant, under which `existing` ones are applied.
-    fn add(&mut self, grant: &'a Grant, new: u64, existing: u64) -> Verdict {
-        let usage = self.record(grant);
-        usage.added += new;
+    /// A grant with another shape than the call or the collection would let the call fail, so it comes last.
+    fn rank(&self, name: &Name, grants: &mut [&'a Grant]) {
+        let stated = self.stated.iter().find(|(other, _)| other == name).map(|(_, shape)| shape);
+        let wanted = stated.or_else(|| self.node.state.shape(name));
 
-        if new > 0 && existing + usage.added > grant.at_most {
-            return Err(Denial::Full { limit: grant.at_most });
+        grants.sort_by_key(|grant| {
+            let types = HandleTypes::new(grant.types.shape);
+            let has_other_shape = wanted.is_some_and(|shape| types.unless(shape).is_some());
+            (has_other_shape, Reverse(grant.prefix.len()))
+        });
+    }
+
+    /// Fails if the rights to write this key only permit another expiry.
+    fn grants_to_write(
+        &self,
+        name: &Name,
+        key: &[u8],
+        expiry: Option<Expiry>,
+    ) -> Result<Vec<&'a Grant>, Objection> {
+        let writes =
+            |right: &Right| matches!(right, Right::Write(own) if expires_like(expiry, *own));
+        let grants = self.candidates(name, Map, key, writes);
+        if grants.is_empty() {
+            for grant in self.covering(name, Map, key) {
+                if let Right::Write(required) = grant.right {
+                    return Err(other_expiry(required));
+                }
+            }
         }
+        Ok(grants)
+    }
+
+    /// Fails if the rights to add to this key only permit another expiry.
+    fn grants_to_add(
+        &self,
+        name: &Name,
+        key: &[u8],
+        needed: &Right,
+    ) -> Result<Vec<&'a Grant>, Objection> {
+        let grants = self.candidates(name, Map, key, |right| right == needed);
+        if grants.is_empty() {
+            for grant in self.covering(name, Map, key) {
+                if let Right::Add { expiry: required, .. } = grant.right {
+                    return Err(other_expiry(required));
+                }
+            }
+        }
+        Ok(grants)
+    }
+
+    fn grants_to_work(&self, name: &Name) -> Vec<&'a Grant> {
+        self.candidates(name, Jobs, &[], |right| *right == Right::Work)
+    }
+
+    /// Returns the first of these grants that permits an addition. Without any, it fails with `objection`.
+    fn add(
+        &mut self,
+        grants: &[&'a Grant],
+        addition: Addition<'_>,
+        mut objection: Objection,
+    ) -> Result<&'a Grant, Objection> {
+        for &grant in grants {
+            match self.check_addition(grant, addition) {
+                Ok(new) => {
+                    self.quotas.count(grants, grant, new);
+                    self.record(grant);
+                    return Ok(grant);
+                }
+                Err(further) => objection = objection.max(further),
+            }
+        }
+        Err(objection)
+    }
+
+    /// Checks the types and the quota of one grant. Returns the number of new items.
+    fn check_addition(
+        &mut self,
+        grant: &'a Grant,
+        addition: Addition<'_>,
+    ) -> Result<u64, Objection> {
+        let is_value = &*grant.types.is_value;
+        match addition {
+            Addition::Items { values, new, existing } => {
+                permitted(values.iter().all(|value| is_value(value)), Objection::WrongValue)?;
+                self.quotas.check(grant, new, existing)?;
+                Ok(new)
+            }
+            Addition::Entry { key, value } => {
+                permitted((grant.types.is_key)(key), Objection::WrongKey)?;
+                permitted(value.is_none_or(is_value), Objection::WrongValue)?;
+
+                let map = self.collection(&grant.name);
+                if grant.at_most == u64::MAX || map.is_some_and(|map| map.entry(key).is_some()) {
+                    return Ok(0);
+                }
+                let existing = if grant.prefix.is_empty() {
+                    self.len_of(&grant.name)
+                } else {
+                    with_prefix(map, &grant.prefix)?.len() as u64
+                };
+                self.quotas.check(grant, 1, existing)?;
+                Ok(1)
+            }
+        }
+    }
+
+    fn use_first(&mut self, grants: &[&'a Grant], objection: Objection) -> Verdict {
+        self.record(grants.first().ok_or(objection)?);
         Ok(())
     }
 
     /// Records that the call uses a grant, so that it states the shape of that grant.
-    fn record(&mut self, grant: &'a Grant) -> &mut Usage<'a> {
-        if let Some(position) = self.used.iter().position(|usage| core::ptr::eq(usage.grant, grant))
-        {
-            return &mut self.used[position];
+    fn record(&mut self, grant: &'a Grant) {
+        if !self.used.iter().any(|used| core::ptr::eq(*used, grant)) {
+            self.used.push(grant);
         }
-        self.used.push(Usage { grant, added: 0 });
-        self.used.last_mut().expect("it was just added")
+    }
+
+    fn shape_of(&self, grant: &Grant) -> Option<Shape> {
+        let types = HandleTypes::new(grant.types.shape);
+        match self.node.state.shape(&grant.name) {
+            Some(stored) => Some(types.unless(stored).unwrap_or_else(|| stored.clone())),
+            None => (types.shape)(),
+        }
     }
 
     fn collection(&self, name: &Name) -> Option<CollectionRef<'a>> {
@@ -372,10 +511,12 @@ impl<'a> Check<'a> {
     }
 
     /// Returns the number of lock requests or claims that the client has in a collection.
-    fn owned_in(&self, name: &Name) -> u64 {
+    fn owned_in(&mut self, name: &Name) -> u64 {
         let Some(collection) = self.collection(name) else { return 0 };
         let Some(owner) = self.owner else { return 0 };
-        collection.owned_by(owner.into()).count() as u64
+        let count = collection.owned_by(owner.into()).count() as u64;
+        self.entries += count;
+        count
     }
 }
 
@@ -383,8 +524,8 @@ impl<'a> Check<'a> {
 pub(crate) fn with_prefix<'a>(
     map: Option<CollectionRef<'a>>,
     prefix: &Bytes,
-) -> Result<IndexedRange<'a>, Denial> {
-    let map = map.filter(|map| map.has_complete_index()).ok_or(Denial::NoIndex)?;
+) -> Result<IndexedRange<'a>, Objection> {
+    let map = map.filter(|map| map.has_complete_index()).ok_or(Objection::NoIndex)?;
     Ok(IndexedRange::new(Some(map), &KeyRange::with_prefix(prefix)))
 }
 
@@ -398,10 +539,16 @@ fn expires_like(command: Option<Expiry>, right: Option<Expiry>) -> bool {
     }
 }
 
-fn permitted(is_permitted: bool) -> Verdict {
-    if is_permitted { Ok(()) } else { Err(Denial::NoRight) }
+fn other_expiry(required: Option<Expiry>) -> Objection {
+    if required == Some(Expiry::WithOwner(None)) {
+        Objection::NotOwned
+    } else if matches!(required, Some(Expiry::After(_))) {
+        Objection::NotExpiring
+    } else {
+        Objection::OtherExpiry
+    }
 }
 
-fn typed(has_type: bool) -> Verdict {
-    if has_type { Ok(()) } else { Err(Denial::WrongType) }
+fn permitted(is_permitted: bool, objection: Objection) -> Verdict {
+    if is_permitted { Ok(()) } else { Err(objection) }
 }

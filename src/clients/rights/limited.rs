@@ -62,6 +62,9 @@ pub struct UserLimits {
     pub follows: u32,
     /// The calls per second, where each key or value of a call counts, and each 64 KiB of results and contents.
     /// Twice as many can come at once. Default: 100.
+    ///
+    /// Commands and events beyond this rate wait. So do those beyond a rate of bytes: 2 KiB for each of these calls, or
+    /// an eighth of `call_bytes` if that is more.
     pub rate: u32,
     /// The size of the names, keys and values in one call. Default: 16 KiB.
     pub call_bytes: u32,

@@ -3,6 +3,8 @@
 mod check;
 mod grant;
 mod limited;
+mod objection;
+mod quotas;
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -12,6 +14,7 @@ use self::grant::{Accepts, Grant, Right, Types};
 pub use self::grant::{AtMost, Keys, Pushable};
 pub(super) use self::limited::LimitedRights;
 pub use self::limited::UserLimits;
+pub(super) use self::objection::{Objection, Rejection};
 use super::limits::MAX_FRAME_BYTES;
 use crate::collections::{
     Codec, Collection, CounterCodec, Emitter, EncodeAs, EncodeError, Jobs, Lock, Map, Purpose,

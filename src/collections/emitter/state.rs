@@ -68,6 +68,16 @@ pub(crate) fn subscribers<'a>(
     })
 }
 
+/// Returns the events to which a node subscribes.
+pub(crate) fn events_of(
+    emitter: CollectionRef<'_>,
+    subscriber: Peer,
+) -> impl Iterator<Item = Bytes> {
+    emitter
+        .with_prefix(prefix(subscriber))
+        .filter_map(|slot| Some(Subscription::from_slot(&slot)?.event))
+}
+
 /// Returns the number of subscriptions of members. O(1), plus the subscriptions of absent ones.
 pub(crate) fn len(emitter: CollectionRef<'_>, members: &Configuration) -> u64 {
     let absent = members.absent().flat_map(|peer| emitter.with_prefix(prefix(peer)));

@@ -40,6 +40,13 @@ pub(crate) fn held_by(jobs: CollectionRef<'_>, owner: Identity) -> Vec<HeldClaim
     jobs.owned_by(owner.into()).filter_map(held).collect()
 }
 
+/// Returns the keys of the jobs in the entry of a claim. A waiting claim has none.
+pub(crate) fn keys_of_jobs(claim: &KeyValue) -> impl Iterator<Item = impl AsRef<[u8]>> {
+    let is_served = matches!(Key::decode(claim.key()), Some(Key::Claim(_)));
+    let ids: Option<Vec<JobId>> = if is_served { decode(claim.value()) } else { None };
+    ids.into_iter().flatten().map(|id| Key::Job(id).encode())
+}
+
 /// Writes a claim with these jobs. The time of the edit must be 0.
 pub(crate) fn store(
     queue: &mut CollectionMut<'_>,

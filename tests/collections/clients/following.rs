@@ -1,8 +1,8 @@
 //! What a client can read locally, and how it continues after a new connection.
 
 use hamok::{
-    Collection, CollectionKind, Emitter, Event, Failure, Map, MapEvent, NotExecuted, Queue,
-    Refusal, Ticks, ValueError, ViewError,
+    Collection, CollectionKind, Emitter, Event, Failure, Map, MapEvent, Queue, Refusal, Ticks,
+    ValueError, ViewError,
 };
 
 use super::{World, patient};
@@ -149,10 +149,6 @@ fn a_client_gets_the_events_to_which_its_member_subscribes() {
     const NEWS: Emitter<u8, ()> = Emitter::new("news");
     let mut world = World::new();
     let (client, publisher) = (world.client(1), world.client(2));
-    assert_eq!(
-        world.call(client, NEWS.subscribe("a", ())),
-        Err(Failure::NotExecuted(NotExecuted::NotForClients))
-    );
     for event in ["a", "ab"] {
         world.on_member(1, NEWS.subscribe(event, ())).unwrap();
     }

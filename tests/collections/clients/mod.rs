@@ -1,7 +1,10 @@
 //! Clients and gateways in one process. Frames arrive at once, unless a test holds them back.
 
+mod backlog;
 mod calls;
 mod connections;
+mod denials;
+mod events;
 mod following;
 mod kept_results;
 mod large_pops;
@@ -14,6 +17,7 @@ mod slow_link;
 mod table_of_rights;
 mod tokens;
 mod transfers;
+mod values_and_rights;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

@@ -31,7 +31,7 @@ fn with_index() -> World {
 }
 
 /// Sends any bytes, and states no shape.
-enum Raw {}
+pub(super) enum Raw {}
 
 impl Codec<Vec<u8>> for Raw {
     fn encode(value: &Vec<u8>) -> Result<Vec<u8>, EncodeError> {

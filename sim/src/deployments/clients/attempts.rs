@@ -99,6 +99,7 @@ impl Attempts {
             12..14 => self.break_rule(),
             14..16 => self.push_in_order(),
             16 if self.rng.chance(300_000) => self.exceed_rate(),
+            17 if self.rng.chance(100_000) => self.send_backlog(),
             _ => self.use_holding(),
         }
     }
@@ -124,7 +125,9 @@ impl Attempts {
             8 => self.store(Area::Tasks, |value| TASKS.push(value)),
             9 => {
                 let value = self.value(Area::Chat);
-                self.plain(CHAT.publish("chat", value))
+                // The members only subscribe to the first event, so they relay the second one.
+                let event = *self.rng.pick(&["chat", "aside"]);
+                self.plain(CHAT.publish(event, value))
             }
             10 => self.store(Area::Bin, |value| BIN.push(value)),
             11 => self.store(Area::Tally, |value| TALLY.add((0, value), 1)),
@@ -271,6 +274,12 @@ impl Attempts {
             };
             book.borrow_mut().calls.insert(call, has_run);
         })
+    }
+
+    /// Makes more commands at once than a burst has.
+    fn send_backlog(&mut self) -> Task {
+        let calls = Vec::from_iter((0..3 * RATE).map(|_| self.push_in_order()));
+        join_all(calls).map(drop).boxed_local()
     }
 
     fn exceed_rate(&mut self) -> Task {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use hamok::clients::{GatewayInput, GatewayStatus, Goodbye};
 use hamok::{Denial, Index, Membership, Status};
 
+use super::costs;
 use super::forger::find;
 use super::links::Link;
 use super::permits::POLITE;
@@ -31,6 +32,8 @@ pub(super) struct GatewayModel {
     durable: Index,
     /// When its disk was last idle, or has confirmed an entry.
     disk_worked_at: Duration,
+    /// The work up to its last step.
+    work: u64,
 }
 
 pub(super) struct Connection {
@@ -119,6 +122,7 @@ impl GatewayModel {
     /// Ends a step after which the server has no gateway.
     pub(super) fn on_step_without_gateway(&mut self) {
         self.unavailable = 0;
+        self.work = 0;
     }
 
     pub(super) fn check_step(
@@ -142,6 +146,13 @@ impl GatewayModel {
         self.revoked.clear();
         self.applied = node.applied;
         self.durable = node.durable;
+
+        // Here, a step of a server may contain several of its node, and values of any size.
+        let work = costs::work(found) - self.work;
+        self.work += work;
+        if work > 4 * costs::STEP_WORK {
+            return Err(format!("has {work} bytes of work for clients in one step"));
+        }
 
         let expected = [self.connections.len() as u64, self.too_slow, self.unauthorized];
         if [found.clients, found.too_slow, found.unauthorized] != expected {

@@ -17,6 +17,7 @@ mod attempts;
 mod calm;
 mod changes;
 mod checks;
+mod costs;
 mod drills;
 mod faults;
 mod fleet;

@@ -18,6 +18,7 @@ use hamok::{
 };
 
 use super::peer::Peer;
+use crate::deployments::clients::costs;
 use crate::deployments::clients::protocol::{Item, field, frame};
 use crate::world::ExternalStore;
 
@@ -61,6 +62,8 @@ pub(super) struct Bench {
 pub(super) struct StepLoad {
     pub(super) frames: usize,
     pub(super) waiting_bytes: u64,
+    /// The [work](costs::work) of this step and all earlier ones.
+    pub(super) work: u64,
 }
 
 /// A call that was sent to the gateway.
@@ -417,7 +420,8 @@ impl Bench {
         let mut outputs = Vec::new();
         self.due = self.gateway.flush(self.now, &mut self.node, &mut outputs);
         let waiting_bytes = self.gateway.status().waiting_bytes;
-        self.steps.push(StepLoad { frames: outputs.len(), waiting_bytes });
+        let work = costs::work(self.gateway.status());
+        self.steps.push(StepLoad { frames: outputs.len(), waiting_bytes, work });
         self.carry_out(outputs);
     }
 

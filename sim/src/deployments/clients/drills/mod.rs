@@ -7,17 +7,20 @@
 //! |---|---|
 //! | `bench.rs`, `peer.rs` | a gateway on one node, without latency, and connections whose frames a drill writes |
 //! | `admission.rs`, `rates.rs`, `sizes.rs`, `loads.rs`, `results.rs`, `updates.rs`, `resuming.rs` | the drills of that gateway |
+//! | `costly.rs`, `pacing.rs` | the work and the memory that users can cause there |
 //! | `guest.rs`, `rights.rs`, `quotas.rs`, `mirrors.rs` | real clients of that gateway |
 //! | `mock.rs`, `connecting.rs`, `outcomes.rs`, `runner.rs` | a real client whose gateway the drill plays |
 
 mod admission;
 mod bench;
 mod connecting;
+mod costly;
 mod guest;
 mod loads;
 mod mirrors;
 mod mock;
 mod outcomes;
+mod pacing;
 mod peer;
 mod quotas;
 mod rates;
@@ -57,6 +60,10 @@ const DRILLS: &[Drill] = &[
     connecting::many_calls,
     connecting::sessions,
     connecting::certainty,
+    costly::some_calls,
+    costly::some_calls,
+    costly::some_calls,
+    costly::some_calls,
     loads::pending_calls,
     loads::pending_bytes,
     loads::waiting_calls,
@@ -68,7 +75,15 @@ const DRILLS: &[Drill] = &[
     outcomes::random_calls,
     outcomes::random_calls,
     outcomes::random_calls,
+    pacing::backlogs,
+    pacing::written_bytes,
+    pacing::full_backlogs,
+    pacing::holdings,
+    pacing::shares,
+    pacing::overdue_results,
+    pacing::overdue_contents,
     quotas::entries,
+    quotas::overlaps,
     quotas::holdings,
     quotas::expiries,
     quotas::types,

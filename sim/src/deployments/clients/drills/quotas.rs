@@ -66,6 +66,38 @@ pub(super) fn entries(rng: &mut Rng) {
     bench.finish();
 }
 
+/// A further right, at any position, denies nothing that the others permit.
+pub(super) fn overlaps(rng: &mut Rng) {
+    let mut keys = Vec::new();
+    for _ in 0..rng.between(1, 4) {
+        keys.push((rng.below(2) as u8, rng.between(0, 3)));
+    }
+
+    let mut bench = Bench::new();
+    bench.on_member(MAP.build_index());
+    bench.on_member(MAP.set((0, 9), 0));
+    let mut quotas = Vec::new();
+    let mut was_permitted = false;
+    for _ in 0..12 {
+        let at_most = AtMost(rng.between(0, if was_permitted { 1 } else { 5 }));
+        quotas.insert(rng.below(quotas.len() + 1), (rng.below(3) as u8, at_most));
+        let mut rights = Rights::user("ada");
+        for &(prefix, at_most) in &quotas {
+            rights = match prefix {
+                2 => rights.write(&MAP, at_most),
+                _ => rights.write(&MAP.prefix(prefix).expect("it is a number"), at_most),
+            };
+        }
+
+        let result =
+            Guest::new(rights).call(&mut bench, MAP.set_all(keys.iter().map(|key| (*key, 1))));
+        assert!(result.is_ok() || !was_permitted, "{quotas:?} deny {keys:?}: {result:?}");
+        was_permitted = result.is_ok();
+        bench.on_member(MAP.delete_all(keys.clone()));
+    }
+    bench.finish();
+}
+
 /// Each connection has its quota of requests and claims, with the options of the right, and ends only its own.
 pub(super) fn holdings(rng: &mut Rng) {
     let limit = rng.between(2, 4);

@@ -81,7 +81,6 @@ pub(super) fn all_calls(rng: &mut Rng) {
     of_members.call(NONE, hamok::leave());
     of_members.call(NONE, hamok::take_snapshot());
     of_members.call(NONE, EMITTER.clear());
-    of_members.call(NONE, EMITTER.subscribe("other", ()));
     let mut program = Guest::new(trusted());
     for (request, _) in of_members.0 {
         assert_eq!(

@@ -1,0 +1,102 @@
+//! Searches the history for the changes that a client has missed, a part in each step.
+
+use alloc::vec::Vec;
+
+use super::access::Access;
+use super::work::{HISTORY_ITEM_BYTES, STEP_WORK, Work};
+use crate::interface::Follow;
+use crate::node::Serving;
+use crate::types::{Index, Name};
+
+/// Positions count from the first item after `start`. They stay valid while the history reaches back that far.
+#[derive(Debug)]
+pub(super) struct Search {
+    start: Index,
+    /// Sorted, and without those that another one covers. So a binary search finds the follow of a key.
+    follows: Vec<Follow>,
+    /// The position of the next item.
+    next: usize,
+    /// The positions of the missed items.
+    pub(super) found: Vec<usize>,
+    /// The size of their messages.
+    bytes: u64,
+    max_bytes: u64,
+    /// Whether it waits among the long searches.
+    pub(super) is_listed: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Progress {
+    Incomplete,
+    /// It has reached the latest item.
+    Complete,
+    /// The history lacks some changes, or they are too large.
+    Failed,
+}
+
+impl Search {
+    pub(super) fn new(start: Index, mut follows: Vec<Follow>, max_bytes: u64) -> Self {
+        follows.sort_unstable_by(|one, other| order(one).cmp(&order(other)));
+        follows.dedup_by(|later, earlier| {
+            later.name == earlier.name && later.prefix.starts_with(&earlier.prefix)
+        });
+        Self { start, follows, next: 0, found: Vec::new(), bytes: 0, max_bytes, is_listed: false }
+    }
+
+    /// Returns the number of items that it has not read.
+    pub(super) fn remaining(&self, node: &Serving<'_>) -> u64 {
+        match node.history.after(self.start) {
+            Some(items) if !self.follows.is_empty() => (items.len() - self.next) as u64,
+            _ => 0,
+        }
+    }
+
+    pub(super) fn advance(
+        &mut self,
+        access: &Access,
+        node: &Serving<'_>,
+        work: &mut Work,
+    ) -> Progress {
+        if self.follows.is_empty() {
+            return Progress::Complete;
+        }
+        let Some(items) = node.history.after(self.start) else { return Progress::Failed };
+
+        let end = work.bytes + STEP_WORK;
+        for item in items.skip(self.next) {
+            if self.bytes > self.max_bytes {
+                break;
+            }
+            if work.bytes >= end {
+                return Progress::Incomplete;
+            }
+
+            // An empty message replaces the contents, whose kind is checked later.
+            let (key, message) = node.history.read(item);
+            if self.is_followed(&item.name, key)
+                && (message.is_empty() || access.sees(&item.name, item.kind))
+            {
+                self.found.push(self.next);
+                self.bytes += message.len() as u64;
+            }
+            self.next += 1;
+            work.bytes += HISTORY_ITEM_BYTES;
+        }
+        if self.bytes > self.max_bytes { Progress::Failed } else { Progress::Complete }
+    }
+
+    /// A change without a key concerns all follows of its collection.
+    fn is_followed(&self, name: &Name, key: Option<&[u8]>) -> bool {
+        let Some(key) = key else {
+            return self.follows.binary_search_by(|follow| follow.name.cmp(name)).is_ok();
+        };
+        let end = self.follows.partition_point(|follow| order(follow) <= (name, key));
+        self.follows[..end]
+            .last()
+            .is_some_and(|follow| follow.name == *name && key.starts_with(&follow.prefix))
+    }
+}
+
+fn order(follow: &Follow) -> (&Name, &[u8]) {
+    (&follow.name, &follow.prefix)
+}
