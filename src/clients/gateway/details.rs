@@ -55,6 +55,9 @@ impl Gateway {
 
         let Some(detail) = describe() else { return };
         let encoded = self.encode(&ToClient::Detail(name.clone(), detail));
+        self.work.entries += followers.len() as u64;
+        self.work.bytes += encoded.len_u64();
+
         for &id in &followers {
             self.add(id, Turn::WithBatch, |connection| {
                 connection.queue.push(encoded.clone(), followers.len())

@@ -1,0 +1,13 @@
+//! A client gives the same answers as a member.
+//!
+//! `program.rs` checks that with random programs. For a longer search, set `HAMOK_SIM_SEEDS=0..1000`.
+
+mod calls;
+mod cases;
+mod data;
+mod group;
+mod program;
+mod reads;
+#[expect(dead_code, reason = "the tests of the core use the rest")]
+#[path = "../../../tests/support/store.rs"]
+mod store;
