@@ -88,7 +88,7 @@ pub enum Missed {
     /// This is a [client](hamok::manual::clients), and it does not [follow](Collection::follow) the collection.
     /// The stream gets changes once it does.
     NotFollowed,
-    /// This client was disconnected, and may have missed published events. Only [`EmittedEvents`] reports this.
+    /// This client was disconnected, and may have missed published events. See [`EmittedEvents::with_reconnects`].
     Reconnected,
     /// This client no longer follows the collection, or some keys of the stream. A part of the program has called
     /// [`unfollow`](Collection::unfollow), or the server has ended the follow. The stream continues after a new follow.
@@ -246,6 +246,14 @@ impl<E, M, C: Codec<E>> EmittedEvents<Emitter<E, M, C>> {
     pub(crate) fn new(emitter: Emitter<E, M, C>, feed: Arc<Feed<Emission>>) -> Self {
         let observed = Observed::begin(|| Activity::Stream(Some(emitter.name().to_owned())));
         Self { emitter, feed, observed }
+    }
+
+    /// Lets the stream of a client return [`Missed::Reconnected`] where events may be missing. It has no effect on a
+    /// member.
+    #[must_use]
+    pub fn with_reconnects(self) -> Self {
+        self.feed.report_reconnects();
+        self
     }
 
     /// Returns the next event, or `None` if the node has stopped. Cancel-safe.

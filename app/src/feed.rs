@@ -49,6 +49,7 @@ struct Queue<T> {
     gap: Option<Gap>,
     /// The gaps that discard nothing. No two are equal.
     notices: VecDeque<Notice>,
+    wants_reconnects: bool,
     is_read: bool,
     is_closed: bool,
     reader: Option<Waker>,
@@ -68,6 +69,7 @@ impl<T> Feed<T> {
             capacity,
             gap: None,
             notices: VecDeque::new(),
+            wants_reconnects: false,
             is_read: false,
             is_closed: false,
             reader: None,
@@ -93,9 +95,17 @@ impl<T> Feed<T> {
         wake(queue);
     }
 
+    pub(crate) fn report_reconnects(&self) {
+        self.lock().wants_reconnects = true;
+    }
+
     /// Adds a gap after the waiting items. It replaces an equal one that still waits.
     pub(crate) fn notify(&self, gap: Gap) {
         let mut queue = self.lock();
+        if gap == Gap::Reconnected && !queue.wants_reconnects {
+            return;
+        }
+
         queue.notices.retain(|notice| notice.gap != gap);
         let items_before = queue.items.len();
         queue.notices.push_back(Notice { gap, items_before });
@@ -232,11 +242,11 @@ mod tests {
         let feed = Feed::new(Capacity { items: 2, bytes: 10 * ITEM_BYTES, takes_bursts: true });
         assert_eq!(poll(&feed), Poll::Pending);
         for item in 0..11 {
-            feed.notify(Gap::Reconnected);
+            feed.notify(Gap::FollowEnded);
             feed.push(item);
         }
 
-        for expected in [Err(Gap::Lagged { items: 10 }), Err(Gap::Reconnected), Ok(10)] {
+        for expected in [Err(Gap::Lagged { items: 10 }), Err(Gap::FollowEnded), Ok(10)] {
             assert_eq!(poll(&feed), Poll::Ready(Some(expected)));
         }
     }

@@ -151,7 +151,7 @@ fn a_follow_that_the_server_ends_is_reported_and_leaves_the_others() {
     }
     let mut whole = client.changes(&RANKS);
     let mut part = client.changes(&league(0));
-    let mut news = client.emitted(&NEWS);
+    let mut news = client.emitted(&NEWS).with_reconnects();
 
     let rights = Rights::user("program").read(&league(0));
     group.offline(|group| group.clients[0].rights = Some(rights));
@@ -183,6 +183,7 @@ fn streams_report_a_refusal_and_continue_after_it() {
     group.on_member(PLAYERS.set(0, player(0)));
     assert_eq!(group.wait(changes.next()), Some(Ok(MapEvent::Insert { key: 0, value: player(0) })));
     assert_eq!(client.changes(&PLAYERS).try_take(), None);
+    assert!(news.try_take().is_none(), "it reports a reconnect only on request");
 }
 
 #[test]
