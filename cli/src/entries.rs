@@ -71,6 +71,10 @@ pub(crate) async fn watch(target: &Target, prefix: &Prefix) -> Result {
             Ok(change) => print(line_of(change, changes.index().get())),
             // A stream of the whole map begins with this if only prefixes are followed.
             Err(Missed::NotFollowed) => Ok(()),
+            Err(Missed::Refused(reason)) => {
+                let address = target.addresses.clone();
+                return Err(not_connected(ConnectError::Refused { address, reason }));
+            }
             Err(_) => {
                 let entries = changes.catch_up(|view| connection.entries(view))?;
                 let index = changes.index().get();

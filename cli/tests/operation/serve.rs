@@ -30,13 +30,14 @@ fn tokens_are_checked_and_read_again() {
         [ ! -e hamok.tokens ]
 
         cp tokens former; hamok watch 127.0.0.1:7501 scores --token-file former &>watch.log &
-        logged watch ada
+        watcher=$!; logged watch ada
         echo third-token-0123456 >tokens; kill -HUP ${PIDS[1]}; logged 1 'read the tokens again'
         with third-token-0123456; exits 5 with first-token-0123456
         logged watch 'does not accept the token'
         : >tokens; kill -HUP ${PIDS[1]}; logged 1 'keeping the former tokens'
         with third-token-0123456
-        exits 1 grep token-0 1.log
+        logged 1 'a token is refused.*from='; exits 1 grep token-0 1.log
+        exits 5 wait $watcher; logged watch 'pass the right file'
         kill -INT ${PIDS[1]}; wait ${PIDS[1]}";
     if let Some(ran) = script("bash", commands) {
         ran.ends(0, "does not accept the token");
@@ -62,6 +63,7 @@ fn a_server_that_cannot_start_names_the_flag_and_no_secret() -> Result {
     serve("--token-file short", 6, "line 2 is not a token");
     serve("--token-file hunter2", 1, "not a token");
     serve("--seeds server1", 2, "such as server1:7401");
+    serve("--advertise-clients server1", 2, "such as server1:");
     serve("--ca file", 2, "--cert");
     assert_eq!(files_in(root.path())?.len(), 1);
     serve("--clients 0.0.0.0:0", 2, "pass --ca, --cert and --key");
