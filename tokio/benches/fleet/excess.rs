@@ -11,15 +11,13 @@ use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-use tokio_websockets::{ClientBuilder, Message, WebSocketStream};
+use tokio_websockets::Message;
 
 use crate::process::{NOTES, Servers, TOKEN};
+use crate::raw::{QUICK, Raw};
 use crate::{Result, memory, require};
 
 const MEMORY: u64 = 256 << 20;
-const QUICK: Duration = Duration::from_secs(1);
-
-struct Raw(WebSocketStream<TcpStream>);
 
 pub(crate) async fn run(servers: &mut Servers) -> Result<()> {
     let limit = Rlimit { current: Some(MEMORY), maximum: Some(MEMORY) };
@@ -61,7 +59,7 @@ async fn user(address: &str, name: &str) -> Result<Client> {
 }
 
 async fn calls(address: &str) -> Result<()> {
-    let rate = (0..3_000).map(|_| NOTES.set(("rate".into(), 0), ""));
+    let rate = (0..3_000).map(|_| NOTES.read(("rate".into(), 0)));
     exceed(address, "rate", rate, 1, (TooFast, 520)).await?;
     let keys = (0..100).map(|it| NOTES.set(("quota".into(), it), ""));
     exceed(address, "quota", keys, 20, (Full { limit: 10 }, 26)).await?;
@@ -165,30 +163,4 @@ async fn stalled(address: &str, trusted: &Client) -> Result<()> {
     }
     println!("a follower that does not read: closed after {} of 40 MiB", bytes >> 20);
     require(bytes < 20 << 20, "it has got too much".into())
-}
-
-impl Raw {
-    async fn open(address: &str, name: &str) -> Result<Self> {
-        let builder = ClientBuilder::new().uri(&format!("ws://{address}/"))?;
-        let (mut socket, _) = builder.connect_on(TcpStream::connect(address).await?).await?;
-        let hello =
-            [&b"\x83\x65Hello\x81\x01"[..], &[0x60 + u8::try_from(name.len())?], name.as_bytes()];
-        socket.send(Message::binary(hello.concat())).await?;
-        Ok(Self(socket))
-    }
-
-    /// Waits for a frame that contains this text, or for the end of the connection with this code.
-    async fn expect(&mut self, text: &str) -> Result<()> {
-        loop {
-            let message =
-                timeout(QUICK, self.0.next()).await?.ok_or(format!("closed without {text}"))??;
-            let code = message.as_close().map(|(code, _)| u16::from(code).to_string());
-            if code
-                .unwrap_or_else(|| message.as_payload().escape_ascii().to_string())
-                .contains(text)
-            {
-                return Ok(());
-            }
-        }
-    }
 }

@@ -32,7 +32,7 @@ pub(crate) async fn run(servers: &mut Servers) -> Result<()> {
 }
 
 /// Asks a server for the position of the leader, and for its term.
-async fn leadership(servers: &Servers, asked: usize) -> Result<(usize, Term)> {
+pub(crate) async fn leadership(servers: &Servers, asked: usize) -> Result<(usize, Term)> {
     let status = admin::Client::new(&servers.peers[asked]).await?.status().await?;
     let leader = status.members.iter().find(|member| Some(member.id) == status.leader);
     let address = leader.and_then(|leader| leader.address.as_ref()).ok_or("no leader")?;

@@ -2,11 +2,12 @@
 //!
 //! ```text
 //! ulimit -n 20000
-//! cargo bench -p hamok-tokio --features clients --bench fleet [-- followers | leases | stalled | excess]
+//! cargo bench -p hamok-tokio --features clients --bench fleet [-- followers | leases | stalled | excess | costly]
 //! ```
 //!
 //! All clients run in this process, and each server in another one. It needs Linux.
 
+mod costly;
 mod excess;
 mod followers;
 mod leases;
@@ -14,6 +15,7 @@ mod leases;
 mod ports;
 #[path = "../servers/process.rs"]
 mod process;
+mod raw;
 mod stalled;
 
 use std::error::Error;
@@ -33,8 +35,12 @@ const MAX_OUTAGE: Duration = Duration::from_secs(5);
 #[tokio::main]
 async fn main() -> Result<()> {
     process::serve_if_asked().await?;
+    if let Ok(address) = std::env::var(costly::WRITER) {
+        return costly::write(address).await;
+    }
+
     let only = std::env::args().skip(1).find(|it| !it.starts_with('-'));
-    for name in ["followers", "leases", "stalled", "excess"] {
+    for name in ["followers", "leases", "stalled", "excess", "costly"] {
         if only.as_ref().is_none_or(|only| only == name) {
             let folder = tempfile::tempdir()?;
             let servers = &mut Servers::start(folder.path(), 5)?;
@@ -45,6 +51,7 @@ async fn main() -> Result<()> {
                 "followers" => followers::run(servers).await?,
                 "leases" => leases::run(servers).await?,
                 "excess" => excess::run(servers).await?,
+                "costly" => costly::run(servers).await?,
                 _ => stalled::run(servers).await?,
             }
         }

@@ -4,7 +4,7 @@ use std::future::ready;
 use std::path::Path;
 use std::process::{Child, Command};
 
-use hamok_tokio::{AtMost, ClientPort, Map, Node, Rights};
+use hamok_tokio::{AtMost, Cbor, ClientPort, Jobs, Map, Node, Rights};
 
 use crate::Result;
 use crate::ports::reserve_address;
@@ -13,6 +13,14 @@ pub(crate) const TOKEN: &str = "benchmark";
 
 /// Each other token is the name of a user, who can read this map and write ten keys with that name.
 pub(crate) const NOTES: Map<(String, u32), String> = Map::new("notes");
+
+/// Users whose names begin with this have the collections below instead.
+pub(crate) const COSTLY: &str = "costly";
+pub(crate) const TINY: Map<(u8, u32), u8, Cbor> = Map::new("tiny");
+pub(crate) const LARGE: Map<String, String, Cbor> = Map::new("large");
+pub(crate) const LISTS: Map<u8, Vec<u16>, Cbor> = Map::new("lists");
+pub(crate) const JOBS: Jobs<String, Cbor> = Jobs::new("jobs");
+
 /// Contains the arguments of a server.
 const ARGUMENTS: &str = "HAMOK_BENCH_SERVER";
 
@@ -71,6 +79,11 @@ pub(crate) async fn serve_if_asked() -> Result<()> {
 }
 
 fn rights(token: &str) -> Option<Rights> {
+    if token.starts_with(COSTLY) {
+        let rights = Rights::user(token).read(&TINY).read(&LARGE).work(&JOBS, AtMost(200));
+        return Some(rights.write(&LARGE, AtMost(1_000)).write(&LISTS, AtMost(1)));
+    }
+
     let limited = Rights::user(token).read(&NOTES).write(&NOTES.prefix(token).ok()?, AtMost(10));
     Some(if token == TOKEN { Rights::trusted(token) } else { limited })
 }
