@@ -23,6 +23,10 @@ pub(super) struct FleetPlan {
     pub(super) has_short_sessions: bool,
     /// The clocks of the clients are as slow, and those of the servers as fast, as locks allow.
     pub(super) has_skew: bool,
+    /// The links of clients have a bandwidth, and some checks of tokens take seconds.
+    pub(super) has_slow_links: bool,
+    /// The clients have one address, which leads to any server. Otherwise each server advertises its own.
+    pub(super) has_balancer: bool,
     /// The longest one, in microseconds.
     pub(super) latency: u64,
     /// The number of calls of a session that may be pending.
@@ -35,6 +39,7 @@ impl FleetPlan {
         let changes_members = !is_mild && rng.chance(350_000);
         let has_whole_history =
             !setup.deployment.has_short_log && !changes_members && rng.chance(900_000);
+        let has_slow_links = rng.chance(if is_mild { 500_000 } else { 100_000 });
 
         Self {
             is_mild,
@@ -44,7 +49,9 @@ impl FleetPlan {
             changes_members,
             has_short_sessions: rng.chance(250_000),
             has_skew: !is_mild && rng.chance(400_000),
-            latency: *rng.pick(&[1_000, 20_000, 150_000]),
+            has_slow_links,
+            has_balancer: rng.chance(250_000),
+            latency: if has_slow_links { 300_000 } else { *rng.pick(&[1_000, 20_000, 150_000]) },
             window: *rng.pick(&[4, 1024, 1024]),
         }
     }
@@ -68,7 +75,7 @@ impl FleetPlan {
     /// The servers of one group have different settings.
     pub(super) fn serve(&self, spec: &mut Spec, rng: &mut Rng) {
         let mut gateway = GatewaySettings::default();
-        if !self.is_mild {
+        if !self.is_mild && !self.has_slow_links {
             gateway.lease_time = Duration::from_secs(*rng.pick(&[3, 3, 4, 9]));
         }
         if self.has_small_buffers {
@@ -79,6 +86,9 @@ impl FleetPlan {
             spec.settings.history_bytes = Some(*rng.pick(&[0, 3_000, 1 << 20]));
         }
         spec.settings.clients = Some(gateway);
+        if !self.has_balancer {
+            spec.settings.client_address = Some(spec.settings.address.clone());
+        }
 
         if self.has_skew {
             spec.speed = self.fastest_server();

@@ -43,6 +43,8 @@ pub(super) struct Process {
     pub(super) pauses_on_connect: Option<Duration>,
     /// A sleep of the machine that its clock does not include.
     pub(super) sleep: Option<Duration>,
+    /// The time of its first step after the last such sleep.
+    pub(super) woke_at: Option<Duration>,
     pub(super) rare_steps: Option<RareSteps>,
     /// Those of its node after the last step.
     pub(super) counters: Counters,
@@ -135,6 +137,7 @@ impl Process {
             paused_until: now,
             pauses_on_connect: None,
             sleep: None,
+            woke_at: None,
             rare_steps: None,
             counters: Counters::default(),
             led_term: None,
@@ -180,6 +183,7 @@ impl Process {
     pub(super) fn step(&mut self, now: Duration, outputs: &mut Vec<Output>) -> bool {
         if let Some(sleep) = self.sleep.take() {
             self.clock.miss(sleep);
+            self.woke_at = Some(now);
             self.inputs.insert(0, Input::Slept);
         }
         for lookup in self.lookups.extract_if(.., |lookup| lookup.arrival <= now) {

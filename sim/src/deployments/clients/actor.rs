@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use hamok::{JobReceipt, Lock, Queue};
+use hamok::{JobReceipt, Jobs, Lock, Queue};
 use hamok_app::{AppNode, LockGuard};
 
 use super::permits::Users;
@@ -14,6 +14,7 @@ use crate::observation::{Invariant, Violation};
 use crate::setup::Rng;
 
 pub(super) const SEAT: Lock<()> = Lock::new("seat");
+pub(super) const WORK: Jobs<(usize, u64)> = Jobs::new("work");
 /// The number of a client, and the number of its call.
 pub(super) const CALLS: Queue<(usize, u64)> = Queue::new("calls");
 

@@ -8,7 +8,7 @@ use hamok::{
 };
 use hamok_app::Missed;
 
-use super::actor::{Actor, SEAT};
+use super::actor::{Actor, SEAT, WORK};
 use super::rules::{CONTINUES, FRESH, ONCE};
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::setup::Rng;
@@ -149,12 +149,13 @@ fn draw_follow(rng: &mut Rng) -> Call<()> {
 
     let is_wanted = rng.chance(750_000);
     let room = ROOMS.prefix(rng.between(0, ROOM_COUNT - 1)).expect("it is a number");
-    match rng.between(0, 7) {
+    match rng.between(0, 8) {
         0 => toggle(&ROOMS, is_wanted),
         1 => toggle(&LINE, is_wanted),
         2 => toggle(&PROFILE, is_wanted),
         3 => toggle(&PASSES, is_wanted),
         4 => toggle(&SEAT, is_wanted),
+        5 => toggle(&WORK, is_wanted),
         _ => toggle(&room, is_wanted),
     }
 }
@@ -182,7 +183,7 @@ pub(super) async fn observe(actor: Actor, plan: FleetPlan) {
 
 /// Checks that a published event arrives at most once on each connection.
 pub(super) async fn listen(actor: Actor) {
-    let mut events = actor.node.emitted(&NEWS);
+    let mut events = actor.node.emitted(&NEWS).with_reconnects();
     drop(actor.node.retry(NEWS.follow()).await);
 
     let mut seen = BTreeSet::new();

@@ -6,12 +6,11 @@ use std::fmt::Debug;
 use hamok::clients::Goodbye;
 use hamok::{Collection, JobState, Leases, Node, ViewError};
 
-use super::actor::{JobAttempt, Owner, SEAT};
+use super::actor::{JobAttempt, Owner, SEAT, WORK};
 use super::changes::{COUNTS, FILES, LINE, PASSES, PROFILE, ROOM_COUNT, ROOMS};
 use super::fleet::Fleet;
 use super::permits::{FORGER, MAIL, NOTES, notes};
-use super::rules::{BOUNDED, CAUSES, EXCLUSIVE, KEEPS, VIEWS};
-use super::workload::WORK;
+use super::rules::{BOUNDED, CAUSES, EXCLUSIVE, KEEPS, SLOW_LINKS, VIEWS};
 use crate::deployments::pid::Pid;
 use crate::deployments::world::World;
 
@@ -117,6 +116,16 @@ impl Fleet {
             VIEWS,
             format_args!("client {number} is disconnected as {reason:?}"),
         );
+
+        // The models require silence for each timeout. Short faults and slow links must not cause that.
+        if self.plan.is_mild && *reason == TimedOut && !client.is_unruly() {
+            let has_cause = client.link.is_none_or(|id| self.links.all[id].may_end);
+            world.require(
+                has_cause,
+                SLOW_LINKS,
+                format_args!("client {number} gives up a working server"),
+            );
+        }
     }
 
     pub(super) fn check_view(&mut self, world: &mut World, number: usize) {
@@ -216,11 +225,20 @@ impl Views<'_> {
             self.same(&notes(prefix), read)?;
         }
 
+        if self.client.has_details(&WORK) {
+            self.same(&WORK, |view| {
+                Vec::from_iter(view.jobs(&WORK).iter().map(|job| (job.value, job.state)))
+            })?;
+        }
+        if self.client.has_details(&PASSES) {
+            self.same(&PASSES, |view| Vec::from_iter(view.leases(&PASSES).iter()))?;
+        }
+
         self.compare_passes()?;
         self.compare_rooms()
     }
 
-    /// A client shows a lease until everything that it has owned is removed, so it may have more.
+    /// Without details, a client shows a lease until everything that it has owned is removed, so it may have more.
     fn compare_passes(&self) -> Result<(), String> {
         if !self.client.follows(&PASSES) {
             return Ok(());

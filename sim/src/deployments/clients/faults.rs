@@ -46,7 +46,12 @@ impl Fleet {
 
         let client = &self.clients[number];
         let is_disturbed = world.now() < client.paused_until.max(client.cut_until);
+        // On a slow link, a few short faults in a row could keep a client away for a whole TTL.
+        let is_spared = self.plan.is_mild
+            && self.plan.has_slow_links
+            && client.node.as_ref().is_none_or(|node| !node.status().ready);
         if is_disturbed
+            || is_spared
             || !world.happens(Stream::ClientFault, fault as u64, format_args!("Client{fault:?}"))
         {
             return;

@@ -16,8 +16,10 @@ use crate::setup::Rng;
 pub(super) struct Fleet {
     pub(super) plan: FleetPlan,
     pub(super) rng: Rng,
-    /// The addresses of the servers.
+    /// The servers to which the configured names of the clients lead.
     pub(super) addresses: Vec<String>,
+    /// Whether the group has begun to execute the commands of clients.
+    pub(super) is_served: bool,
     pub(super) clients: Vec<ClientProcess>,
     pub(super) links: Links,
     pub(super) gateways: BTreeMap<Pid, GatewayModel>,
@@ -38,6 +40,7 @@ impl Fleet {
             plan,
             rng,
             addresses: Vec::new(),
+            is_served: false,
             clients: Vec::new(),
             links: Links::default(),
             gateways: BTreeMap::new(),

@@ -4,7 +4,7 @@ use hamok::Bytes;
 
 use super::fleet::Fleet;
 use super::permits::FORGER;
-use super::protocol::{Item, field};
+use super::protocol::{Item, field, find};
 use crate::setup::Rng;
 
 /// The word with which the values of the forger begin.
@@ -62,13 +62,6 @@ impl Fleet {
         frame.extend(long_number(*self.rng.pick(&leases)));
         frame.into()
     }
-}
-
-/// Returns what follows the first occurrence of `part`.
-pub(super) fn find<'a>(frame: &'a [u8], part: &[u8]) -> Option<&'a [u8]> {
-    // Comparing the first byte separately is faster.
-    let at = frame.windows(part.len()).position(|window| window[0] == part[0] && window == part)?;
-    Some(&frame[at + part.len()..])
 }
 
 /// Lets each value begin with the session of its call. All copies of a call in one session keep equal values.

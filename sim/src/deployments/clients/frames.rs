@@ -45,7 +45,11 @@ impl Fleet {
     fn check_token(&mut self, world: &World, id: u64, token: &str) {
         let link = &self.links.all[id as usize];
         let server = link.server;
-        let checked = world.now() + Duration::from_micros(self.rng.magnitude(10, 30_000));
+        // Short rights would have no time left for their renewal.
+        let is_slow = self.plan.has_slow_links && self.clients[link.client].user.is_none();
+        let longest = if is_slow && !self.book.borrow().is_over { 3_800_000 } else { 30_000 };
+        let checked =
+            world.now() + Duration::from_micros(self.rng.magnitude(longest / 3_000, longest));
 
         let input = if token == TOKEN {
             GatewayInput::Authenticated(id, Some(self.admit(id as usize)))
@@ -72,6 +76,8 @@ impl Fleet {
             }
         } else if output == ClientOutput::Ready {
             world.note_client(client, "is ready");
+        } else if let ClientOutput::Addresses(addresses) = output {
+            self.clients[client].addresses = addresses;
         } else if let ClientOutput::TokenNeeded(connection) = output {
             self.clients[client].pass(world.now(), ClientInput::Token(connection, TOKEN.into()));
         }
@@ -102,20 +108,32 @@ impl Fleet {
     fn connect(&mut self, world: &mut World, client: usize, number: u64, address: usize) {
         let now = world.now();
         let cut_until = self.clients[client].cut_until;
-        let latency = Duration::from_micros(self.rng.magnitude(100, self.plan.latency));
+        let line = if self.plan.has_slow_links {
+            Line::draw_slow(&mut self.rng)
+        } else {
+            let latency = Duration::from_micros(self.rng.magnitude(100, self.plan.latency));
+            Line { latency, bytes_per_second: None }
+        };
+        let target = if self.plan.has_balancer {
+            self.rng.pick(&self.addresses)
+        } else {
+            self.addresses.get(address).unwrap_or(&self.clients[client].addresses[address])
+        };
 
-        let Some(server) = world.host(&self.addresses[address]).listener else {
+        let Some(server) = world.host(target).listener else {
             let refused = Delivery::Client(client, ClientInput::Closed(number, "refused".into()));
-            self.links.post(cut_until.max(now + latency), refused);
+            self.links.post(cut_until.max(now + line.latency), refused);
             return;
         };
 
         world.note_of(server, format_args!("gets client {client}"));
+        let needs_pieces = self.plan.has_slow_links && self.plan.has_large_values;
         let link = Link {
-            is_released: self.rng.chance(200_000),
+            is_released: !needs_pieces && self.rng.chance(200_000),
+            may_end: !self.is_served,
             gateway_blocked_until: cut_until,
             client_blocked_until: cut_until,
-            ..Link::new(client, number, server, Line { latency, bytes_per_second: None })
+            ..Link::new(client, number, server, line)
         };
         self.clients[client].link = Some(self.links.open(now, link, TOKEN));
     }

@@ -8,10 +8,9 @@ use hamok::clients::{GatewayInput, GatewayStatus, Goodbye};
 use hamok::{Denial, Index, Membership, Status};
 
 use super::costs;
-use super::forger::find;
 use super::links::Link;
 use super::permits::POLITE;
-use super::protocol::{Item, field};
+use super::protocol::{Item, field, find};
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::process::Process;
 
@@ -191,6 +190,7 @@ impl Connection {
             }
             (Goodbye::Expired, _) => link.admission.as_ref().is_some_and(|admission| {
                 self.revoked.contains(&admission.user)
+                    || process.woke_at == Some(now)
                     || admission
                         .next_permit
                         .as_ref()

@@ -22,6 +22,8 @@ pub(super) struct ClientProcess {
     pub(super) user: Option<usize>,
     /// `None` if its frames are altered.
     pub(super) model: Option<ClientModel>,
+    /// The configured ones, and then those that it has learned.
+    pub(super) addresses: Vec<String>,
     pub(super) link: Option<usize>,
     pub(super) cut_until: Duration,
     pub(super) paused_until: Duration,
@@ -41,7 +43,8 @@ pub(super) struct ClientProcess {
 }
 
 impl ClientProcess {
-    pub(super) fn new(client: Client, clock: Arc<Clock>) -> Self {
+    pub(super) fn new(addresses: Vec<String>, seed: u64, clock: Arc<Clock>) -> Self {
+        let client = Client::with_addresses(addresses.clone(), seed);
         let wakeup = Arc::new(Wakeup::default());
         let runner = ClientRunner::new(client, None, clock.clone(), Arc::clone(&wakeup).into());
         Self {
@@ -50,6 +53,7 @@ impl ClientProcess {
             events: None,
             user: None,
             model: None,
+            addresses,
             link: None,
             cut_until: Duration::ZERO,
             paused_until: Duration::ZERO,

@@ -15,7 +15,7 @@ use crate::deployments::deployment::Deployment;
 use crate::deployments::fleet_plan::FleetPlan;
 use crate::deployments::world::World;
 use crate::setup::Rng;
-use crate::setup::servers::{Scenario, ServerSetup};
+use crate::setup::servers::{Dialect, Scenario, ServerSetup};
 
 pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     let verdict = drills::make_some(&mut rng.fork());
@@ -57,7 +57,8 @@ pub(crate) fn run(world: &mut World, mut rng: Rng, setup: ServerSetup) {
     deployment.heal();
     deployment.update_addresses();
     deployment.check_clients();
-    if plan.is_mild && plan.has_whole_history {
+    deployment.check_advertised();
+    if plan.is_mild && plan.has_whole_history && !plan.has_slow_links {
         deployment.check_calm_client();
     }
 }
@@ -79,6 +80,7 @@ impl Deployment<'_> {
             let version = fleet.views.last_key_value().map(|(_, view)| view.status().version);
             (version < Some(4)).then(|| "the group has an old version".into())
         });
+        self.world.with_clients(|fleet, _| fleet.is_served = true);
     }
 
     fn start_limited_clients(&mut self) {
@@ -115,7 +117,7 @@ impl Deployment<'_> {
         }
     }
 
-    /// Clients learn no new addresses. So the operator lets the names that they have lead to the present servers.
+    /// A client that was cut off, or has just started, knows no new address. So the operator lets the names that they have lead to the present servers.
     fn update_addresses(&mut self) {
         let present = self.addresses();
         self.world.with_clients(|fleet, _| {
@@ -139,6 +141,28 @@ impl Deployment<'_> {
         self.world.with_clients(|fleet, world| {
             fleet.check_parcels(world);
             fleet.check_calls(world);
+        });
+    }
+
+    /// The clients learn the address of each present server.
+    fn check_advertised(&mut self) {
+        if self.world.clients().plan.has_balancer || self.plan.dialect != Dialect::Current {
+            return;
+        }
+
+        let present = self.addresses();
+        self.await_clients(|fleet| {
+            for (number, client) in fleet.clients.iter().enumerate() {
+                let learns = client.link.is_some_and(|id| !fleet.links.all[id].is_released);
+                let missing = present.iter().find(|address| !client.addresses.contains(address));
+                if learns
+                    && !client.is_unruly()
+                    && let Some(address) = missing
+                {
+                    return Some(format!("client {number} has not learned {address}"));
+                }
+            }
+            None
         });
     }
 

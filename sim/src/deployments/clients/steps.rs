@@ -1,6 +1,6 @@
 //! Starts, steps and kills the clients.
 
-use hamok::clients::{Client, ClientInput, GatewayInput};
+use hamok::clients::{ClientInput, GatewayInput};
 use hamok_app::AppNode;
 
 use super::actor::Owner;
@@ -17,12 +17,17 @@ impl Fleet {
     pub(super) fn start_client(&mut self, world: &mut World, user: Option<usize>) {
         let speed = if self.plan.has_skew { 700 } else { self.rng.between(950, 1_050) as u32 };
         let clock = Clock::new(&world.time, speed);
-        let client = Client::new(self.addresses.len(), self.rng.raw());
+        let count = if self.plan.has_balancer { 1 } else { self.addresses.len() };
+        let names = Vec::from_iter((0..count).map(|n| format!("server-{n}.test:7501")));
         let model = (user != Some(FORGER))
-            .then(|| ClientModel::new(self.addresses.len(), self.plan.session_lifetime()));
+            .then(|| ClientModel::with_addresses(&names, self.plan.session_lifetime()));
 
         world.note_client(self.clients.len(), "starts");
-        self.clients.push(ClientProcess { user, model, ..ClientProcess::new(client, clock) });
+        self.clients.push(ClientProcess {
+            user,
+            model,
+            ..ClientProcess::new(names, self.rng.raw(), clock)
+        });
     }
 
     /// Ends a client without notice to its group. Its system may close the connection.

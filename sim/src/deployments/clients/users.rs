@@ -7,18 +7,18 @@ use hamok::{Index, JobState, Map, Node, Queue};
 use hamok_app::Platform;
 use hamok_server::Input;
 
-use super::actor::{CALLS, SEAT};
+use super::actor::{CALLS, SEAT, WORK};
 use super::changes::COUNTS;
 use super::checks::lease_of;
 use super::fleet::Fleet;
-use super::forger::find;
 use super::links::Admission;
 use super::permits::{
     Area, BIN, FORGER, GATE, MAIL, MANY, NOTES, POLITE, Permit, QUOTA, RATE, SEEN, TALLY, TASKS,
     Users, VAULT, Verb,
 };
+use super::protocol::find;
 use super::rules::{CONFINED, HIDDEN, TYPED};
-use super::workload::{ONLINE, WORK};
+use super::workload::ONLINE;
 use crate::collections::Kind;
 use crate::deployments::pid::Pid;
 use crate::deployments::world::{Subject, World};

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use hamok::{Failure, Fence, Jobs, Map, NotExecuted, Ticks, Unknown};
+use hamok::{Failure, Fence, Map, NotExecuted, Ticks, Unknown};
 use hamok_app::{AppNode, Job};
 
-use super::actor::{Actor, Book, CALLS, JobAttempt, Owner, SEAT, Task};
+use super::actor::{Actor, Book, CALLS, JobAttempt, Owner, SEAT, Task, WORK};
 use super::attempts::Attempts;
 use super::changes::{self, NEWS};
 use super::parcels;
@@ -19,7 +19,6 @@ use crate::deployments::fleet_plan::FleetPlan;
 use crate::setup::Rng;
 
 pub(super) const ONLINE: Map<usize, ()> = Map::new("online").owned();
-pub(super) const WORK: Jobs<(usize, u64)> = Jobs::new("work");
 
 pub(super) fn of_member(node: &AppNode, owner: Owner, book: &Book, rng: &mut Rng) -> Vec<Task> {
     let mut actor = || Actor { node: node.clone(), book: Rc::clone(book), rng: rng.fork(), owner };

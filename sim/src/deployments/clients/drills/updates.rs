@@ -115,6 +115,7 @@ pub(super) fn slow_acknowledgements(rng: &mut Rng) {
             bench.send(peer, &format!("[Ack {}]", second / 2));
         }
     }
+    bench.close(peer);
     bench.finish();
 }
 

@@ -14,7 +14,7 @@ use crate::setup::Rng;
 pub(super) fn connection(rng: &mut Rng) {
     let mut stage = Stage::connected(any_rights("ada", rng), rng);
     stage.call(NEWS.follow(), CALL_TIME);
-    let mut events = stage.node().emitted(&NEWS);
+    let mut events = stage.node().emitted(&NEWS).with_reconnects();
 
     for _ in 0..2 {
         stage.is_released = rng.chance(300_000);
@@ -46,6 +46,8 @@ pub(super) fn lease(rng: &mut Rng) {
     stage.guard = None;
     stage.lock();
     stage.guard = None;
+    // The model cannot see that an application that winds down hides its locks.
+    stage.client.model = None;
     let ending = stage.spawn(async |node| Ok(node.wind_down(CALL_TIME).await));
     assert!(stage.result(&ending, 2 * CALL_TIME).is_ok());
     stage.pass(SECOND);
@@ -108,7 +110,7 @@ pub(super) fn refusals(rng: &mut Rng) {
     assert_eq!(stage.result(&sent, SECOND), Err(Failure::Unknown(Unknown::ClientRefused)));
     assert!(stage.result(&worker, SECOND).is_err());
     assert!(stage.result(&locker, SECOND).is_err());
-    assert!(matches!(changes.try_take(), Some(Err(_))), "a stream keeps waiting");
+    assert!(matches!(changes.try_take(), Some(Err(Missed::Refused(_)))), "a stream keeps waiting");
 
     let later = stage.retry(TODOS.push(3));
     assert_eq!(stage.result(&later, stage.return_time()), result);

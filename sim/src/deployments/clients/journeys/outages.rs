@@ -134,6 +134,6 @@ pub(super) fn replaced_servers(rng: &mut Rng) {
 
         let mut expected = vec![SERVERS[0], SERVERS[old], SERVERS[old + 1]];
         expected.dedup();
-        assert_eq!(stage.addresses, expected);
+        assert_eq!(stage.client.addresses, expected);
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hamok::Lock;
 use hamok::clients::{
-    Client, ClientEvent, ClientInput, ClientOutput, GatewayInput, GatewayOutput, Goodbye, Rights,
+    ClientEvent, ClientInput, ClientOutput, GatewayInput, GatewayOutput, Goodbye, Rights,
 };
 use hamok_app::LockGuard;
 
@@ -33,8 +33,6 @@ pub(super) struct Stage {
     pub(super) is_released: bool,
     /// The servers to which the balancer passes the next connections. After them, it takes the first server.
     pub(super) routes: VecDeque<usize>,
-    /// The list of the client.
-    pub(super) addresses: Vec<String>,
     /// The server of each attempt so far.
     pub(super) attempts: Vec<usize>,
     /// The token that the program of the client presents.
@@ -87,8 +85,7 @@ impl Stage {
         let now = Duration::from_secs(100);
         let time = Arc::new(AtomicU64::new(now.as_nanos() as u64));
         let addresses = Vec::from_iter(addresses.iter().map(ToString::to_string));
-        let client = Client::with_addresses(addresses.clone(), rng.raw());
-        let mut client = ClientProcess::new(client, Clock::new(&time, 1_000));
+        let mut client = ClientProcess::new(addresses.clone(), rng.raw(), Clock::new(&time, 1_000));
         client.model = Some(ClientModel::with_addresses(&addresses, 0));
 
         Self {
@@ -99,7 +96,6 @@ impl Stage {
             line: Line::draw_slow(rng),
             is_released: false,
             routes: VecDeque::new(),
-            addresses,
             attempts: Vec::new(),
             token: "token".into(),
             accounts: BTreeMap::from([("token".into(), rights)]),
@@ -256,6 +252,12 @@ impl Stage {
             self.require(false, format_args!("{}", violation.text));
         }
         self.client.take_node();
+        if let Some(model) = &self.client.model
+            && let Some(node) = &self.client.node
+            && let Err(text) = node.read(|view| model.check_status(view))
+        {
+            self.require(false, format_args!("{text}"));
+        }
         self.client.run_tasks(self.now);
 
         for output in outputs {
@@ -284,13 +286,13 @@ impl Stage {
                 self.client.pass(self.now, ClientInput::Token(connection, self.token.clone()));
             }
             ClientOutput::Report(report) => self.reports.push(report),
-            ClientOutput::Addresses(addresses) => self.addresses = addresses,
+            ClientOutput::Addresses(addresses) => self.client.addresses = addresses,
             _ => {}
         }
     }
 
     fn dial(&mut self, connection: u64, address: usize) {
-        let direct = SERVERS.iter().position(|server| *server == self.addresses[address]);
+        let direct = SERVERS.iter().position(|server| *server == self.client.addresses[address]);
         let server = direct.or_else(|| self.routes.pop_front()).unwrap_or(0);
         self.attempts.push(server);
         self.shake_hands(connection, server);

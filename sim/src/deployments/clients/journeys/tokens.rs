@@ -26,6 +26,9 @@ pub(super) fn renewals(rng: &mut Rng) {
     let seconds = rng.between(20, 40) as u32;
     let mut stage = Stage::connected(any_rights("ada", rng).valid_for(seconds * SECOND), rng);
     stage.check = Check::Takes(SECOND * rng.magnitude(1, 490) as u32 / 100);
+    let rights = stage.accounts[&stage.token].clone();
+    stage.token = "t".repeat(*rng.pick(&[20, 8 << 10]));
+    stage.accounts.insert(stage.token.clone(), rights);
     stage.lock();
     stage.member.call(NEWS.subscribe("news", ()));
     stage.call(NEWS.follow(), CALL_TIME);

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use hamok::clients::Rights;
-use hamok::{Collection, JobState, Ticks};
+use hamok::{Collection, JobState, Map, Ticks};
 
-use super::script::{CALL_TIME, FILES, SECOND, WORK, any_rights};
+use super::script::{CALL_TIME, FILES, SECOND, WORK, any_rights, limited};
 use super::stage::{Promise, Server, Stage};
 use crate::setup::Rng;
 
@@ -82,9 +82,70 @@ pub(super) fn many_changes(rng: &mut Rng) {
     assert!(stage.result(&last, time).is_ok_and(|value| value.is_some()));
 }
 
+/// A line that is slower than its changes may lose its connection. The client keeps its lease, and catches up.
+pub(super) fn too_many_changes(rng: &mut Rng) {
+    let rights = limited("ada").configure(|limits| limits.waiting_bytes = 60_000);
+    let mut stage = on_slowest_line(rights, rng);
+    stage.lock();
+    stage.call(FILES.follow(), CALL_TIME);
+    stage.promise = Promise::Lease;
+    stage.link().may_end = true;
+
+    let mut bytes = 3_000;
+    while stage.link().is_open {
+        bytes += 1;
+        stage.require(bytes < 3_100, format_args!("changes wait without a limit"));
+        stage.member.call(FILES.set(0, "x".repeat(bytes)));
+        stage.pass(Duration::from_millis(10));
+    }
+
+    stage.await_disconnection(CALL_TIME);
+    stage.await_ready(stage.return_time());
+    stage.expect_reports(&["Disconnected(TooSlow)", "Reconnected"]);
+    let value = stage.node().read(|view| view.map(&FILES).get(0));
+    assert!(value == Ok(Some("x".repeat(bytes))), "the client has not caught up");
+}
+
+/// The follows of a client make its `Resume` take seconds.
+pub(super) fn many_follows(rng: &mut Rng) {
+    let mut stage = Stage::connected(Rights::trusted("ada"), rng);
+    // The model expects a `Resume` within one step.
+    stage.client.model = None;
+    stage.lock();
+
+    let count = rng.between(5, 150) as usize;
+    let time = transfer_time(&stage, 1_000 * count);
+    let mut follows = Vec::new();
+    for number in 0..count {
+        let map = Map::<u8, u8>::named(format!("{number:0200}")).expect("it is short enough");
+        follows.push(stage.retry(map.follow()));
+    }
+    for follow in &follows {
+        assert_eq!(stage.result(follow, time), Ok(()));
+    }
+
+    stage.promise = Promise::Lease;
+    stage.reset();
+    stage.await_ready(stage.connection_time() + time);
+    stage.pass(10 * SECOND);
+}
+
+/// A worker completes a large job in its only attempt.
+pub(super) fn large_job(rng: &mut Rng) {
+    let mut stage = Stage::connected(any_rights("ada", rng), rng);
+    stage.spawn(async |node| node.work(&WORK, async |_| Ok::<(), String>(())).await);
+    stage.pass(CALL_TIME);
+
+    let bytes = rng.magnitude(20_000, 400_000) as usize;
+    stage.member.call(WORK.with_max_attempts(1).push("x".repeat(bytes)));
+    stage.pass(transfer_time(&stage, bytes));
+    let state = stage.member.node.jobs(&WORK).iter().next().map(|job| job.state);
+    stage.require(state.is_none(), format_args!("a job of {bytes} bytes is {state:?}"));
+}
+
 /// A server loses its group during a transfer. Its pieces still arrive, but extend no guard.
 pub(super) fn isolated_server(rng: &mut Rng) {
-    let mut stage = on_slowest_line(rng);
+    let mut stage = on_slowest_line(Rights::trusted("ada"), rng);
     stage.lock();
     stage.member.call(FILES.set(0, "x".repeat(300_000)));
     if rng.chance(500_000) {
@@ -105,7 +166,7 @@ pub(super) fn isolated_server(rng: &mut Rng) {
 
 /// A job expires while it travels, behind the pongs that renew the lease. The client must not show it as usable.
 pub(super) fn late_job(rng: &mut Rng) {
-    let mut stage = on_slowest_line(rng);
+    let mut stage = on_slowest_line(Rights::trusted("ada"), rng);
     stage.lock();
     stage.call(FILES.follow(), CALL_TIME);
     let claim = stage.call(WORK.claim(1, Ticks::new(rng.between(20, 100))), CALL_TIME);
@@ -126,8 +187,8 @@ pub(super) fn late_job(rng: &mut Rng) {
     }
 }
 
-fn on_slowest_line(rng: &mut Rng) -> Stage {
-    let mut stage = Stage::connected(Rights::trusted("ada"), rng);
+fn on_slowest_line(rights: Rights, rng: &mut Rng) -> Stage {
+    let mut stage = Stage::connected(rights, rng);
     stage.line.bytes_per_second = Some(8_000);
     stage.link().line = stage.line;
     stage

@@ -213,7 +213,11 @@ impl ClientModel {
         same("its status", found, expected)?;
         same("its readiness", status.ready, self.is_ready())?;
         same("its certainty", view.locks_confirmed_for().get(), certain)?;
-        let problem = self.has_found_other_group.then_some(ProblemKind::WrongGroup);
+        let problem = if self.has_found_other_group {
+            Some(ProblemKind::WrongGroup)
+        } else {
+            self.reports.is_refused.then_some(ProblemKind::Waiting)
+        };
         same("its problem", status.problem.map(|problem| problem.kind()), problem)
     }
 
@@ -270,7 +274,7 @@ impl ClientModel {
             if !self.transfers.is_extended
                 || (self.dialing.stage == Stage::Resuming && !was_receiving)
             {
-                self.dialing.since = self.now;
+                self.enter(self.dialing.stage);
             }
         }
         Ok(())
@@ -287,7 +291,7 @@ impl ClientModel {
                     transfers.progress_at = self.now;
                 }
                 if self.dialing.stage == Stage::Resuming {
-                    self.dialing.since = self.now;
+                    self.enter(self.dialing.stage);
                 }
             }
             "EarlyPong" => {
@@ -331,7 +335,7 @@ impl ClientModel {
             lease_ticks: terms[field::TERMS_LEASE_TIME].number() as u32,
         });
         self.transfers.is_extended = version == 2;
-        self.reports.on_welcome();
+        self.reports.on_response();
         self.enter(Stage::Resuming);
         self.expected.resumes = true;
     }

@@ -25,6 +25,8 @@ pub(super) struct Dialing {
     last_address: Option<usize>,
     /// The longest wait before the next attempt.
     back_off: Duration,
+    /// The rounds when the stage began. A new list of addresses does not change its time.
+    earlier_rounds: u32,
     outage: Outage,
     last_opening: Duration,
     longest_greeting: Duration,
@@ -58,6 +60,7 @@ impl Dialing {
         }
         self.stage = stage;
         self.since = now;
+        self.earlier_rounds = self.rounds();
     }
 
     pub(super) fn on_advertised<'a>(&mut self, advertised: impl Iterator<Item = &'a str>) {
@@ -144,7 +147,7 @@ impl Dialing {
         };
 
         let patience = if !self.hurries() {
-            usual.max(seconds(2) * (1 + self.rounds()).min(4))
+            usual.max(seconds(2) * (1 + self.earlier_rounds).min(4))
         } else if self.outage.silences % 10 == 3 {
             usual
         } else {

@@ -32,6 +32,13 @@ pub(crate) fn frame(mut notation: &str) -> Bytes {
     bytes.into()
 }
 
+/// Returns what follows the first occurrence of `part`.
+pub(crate) fn find<'a>(frame: &'a [u8], part: &[u8]) -> Option<&'a [u8]> {
+    // Comparing the first byte separately is faster.
+    let at = frame.windows(part.len()).position(|window| window[0] == part[0] && window == part)?;
+    Some(&frame[at + part.len()..])
+}
+
 impl Item {
     /// Returns the messages of a frame, or `None` if it is malformed.
     pub(crate) fn decode_all(mut frame: &[u8]) -> Option<Vec<Self>> {

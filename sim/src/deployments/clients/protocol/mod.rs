@@ -10,5 +10,5 @@ mod reports;
 mod sessions;
 
 pub(super) use self::client::ClientModel;
-pub(super) use self::item::{Item, frame};
+pub(super) use self::item::{Item, find, frame};
 pub(super) use self::pieces::Pieces;

@@ -11,6 +11,8 @@ use super::item::Item;
 #[derive(Default)]
 pub(super) struct Reports {
     pub(super) was_ready: bool,
+    /// Whether the present refusals have lasted for 10 s.
+    pub(super) is_refused: bool,
     /// The names of those that this step must have, and of those that it may have.
     required: Vec<&'static str>,
     permitted: Vec<&'static str>,
@@ -26,7 +28,9 @@ impl Reports {
         self.ends_lease |= method.name() == "Process" && *method == "[Process [End]]";
     }
 
-    pub(super) fn on_welcome(&mut self) {
+    /// Handles a response of a server that is no refusal.
+    pub(super) fn on_response(&mut self) {
+        self.is_refused = false;
         self.refused_since = None;
     }
 
@@ -67,10 +71,11 @@ impl Reports {
             "Transport" | "TimedOut" => {}
             "Unauthorized" | "Incompatible" | "WrongGroup" | "TokenTooLong" => {
                 if *self.refused_since.get_or_insert(now) + Duration::from_secs(10) <= now {
+                    self.is_refused = true;
                     self.required.push("Refused");
                 }
             }
-            _ => self.refused_since = None,
+            _ => self.on_response(),
         }
     }
 
