@@ -155,11 +155,18 @@ test('a control frame with an extended length is a protocol error', async () => 
 function ours({ isLimited = false } = {}): Serve {
   return ({ greeting, maxBytes }, received) =>
     createServer((stream) => {
-      const socket = new ClientSocket(stream, (message) => {
+      const limit = {
+        frameBytes: 4096,
+        unansweredBytes: Infinity,
+        otherMessages: Infinity,
+        handshakeBytes: 4096,
+      };
+      const ofLimited = isLimited ? { unansweredBytes: 16 * maxBytes, otherMessages: 200 } : {};
+      const socket = new ClientSocket(stream, limit, (message) => {
         if (!message) return;
         received.push(digest(message));
         if (received.length > 1) return;
-        socket.limit = [maxBytes, isLimited];
+        socket.nextLimit = { ...limit, ...ofLimited, frameBytes: maxBytes };
         socket.send(greeting, () => {});
       });
     });

@@ -29,6 +29,10 @@ impl Engine {
                     return Ok(server.client_status());
                 }
             }
+            #[cfg(feature = "server")]
+            "anonymousLimit" => {
+                return Ok(crate::server::describe_limit(hamok::clients::ReadLimit::ANONYMOUS));
+            }
             "nextToken" => return self.remote_calls.next_token(&mut from),
             "step" => return self.step_node(&mut from),
             "slept" => {

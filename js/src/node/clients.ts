@@ -8,7 +8,9 @@ import { HamokError } from '../index.js';
 import type { ClientPortConfig } from './config.js';
 import { Rights } from './rights.js';
 import { listen, split } from './sockets.js';
-import { ClientSocket } from './websocket.js';
+import { validitiesOfPort } from './tls.js';
+import { TypeChecks } from './value-check.js';
+import { ClientSocket, type ReadLimit } from './websocket.js';
 
 /** The load of the port for clients, and counts since the start of the server. */
 export interface ClientStatus {
@@ -31,15 +33,24 @@ export interface ClientStatus {
   denied: number;
 }
 
-/** A check that takes longer refuses the token, so that it does not keep other checks waiting. */
-const CHECK_TIME = 5000;
+interface Connection {
+  readonly socket: ClientSocket;
+  /** The host and port of the client, for the log. */
+  readonly address: string;
+  readonly types: TypeChecks;
+}
+
 /** Anybody can make checks fail, which must not flood the log. */
 const REPORT_INTERVAL = 1000;
 
 /** @internal */
 export class ClientPort {
+  /** Those of the certificates, for the warnings of the engine. */
+  readonly validities: Value[][];
   readonly #listener = createServer({ noDelay: true }, (socket) => this.#accept(socket));
-  readonly #open = new Map<number, { socket: ClientSocket; rights?: Rights | undefined }>();
+  readonly #open = new Map<number, Connection>();
+  /** The calls of `authorize` whose results the gateway waits for, by their connections. */
+  readonly #checks = new Map<number, Promise<unknown>>();
   readonly #context: SecureContext | undefined;
   #lastId = 0;
   #nextReport = 0;
@@ -63,6 +74,7 @@ export class ClientPort {
       const message = `OpenSSL refuses \`clients.tls\`: ${(error as Error).message}`;
       throw new HamokError('InvalidConfig', message);
     }
+    this.validities = tls ? validitiesOfPort(tls.cert) : [];
     // A client repeats a connection that could not be accepted.
     this.#listener.on('error', () => {});
   }
@@ -73,19 +85,39 @@ export class ClientPort {
     await listen(this.#listener, host, [port, port], advice);
   }
 
-  carryOut([kind, number, first, second]: Value[]): void {
+  carryOut([kind, number, content]: Value[]): void {
     const id = number as number;
-    if (kind === 'authenticate') return void this.#authenticate(id, first as string);
-    if (kind === 'invalid') return this.#warn((first as string[])[1]!);
-    const socket = this.#open.get(id)?.socket;
-    if (!socket) return;
-    if (kind === 'send') socket.send(first as Uint8Array, () => this.#pass('sent', id));
-    else if (kind === 'admit') socket.limit = [first as number, second as boolean];
-    else socket.close();
+    const connection = this.#open.get(id);
+
+    switch (kind) {
+      case 'send':
+        connection?.socket.send(content as Uint8Array, () => this.#pass('sent', id));
+        break;
+      case 'close':
+        connection?.socket.close();
+        break;
+      case 'limit':
+        if (connection) connection.socket.nextLimit = limitOf(content);
+        break;
+      case 'authenticate':
+        void this.#authenticate(id, content as string);
+        break;
+      case 'cancel':
+        if (this.#checks.delete(id)) this.#pass('unavailable', id);
+        break;
+      case 'invalid':
+        this.#warn((content as string[])[1]!);
+        break;
+      case 'notice': {
+        const from = connection?.address ?? 'a closed connection';
+        this.report(new HamokError('Warning', `${content as string}; from ${from}`));
+        break;
+      }
+    }
   }
 
-  accepts(id: number, right: number, isKey: boolean, bytes: Uint8Array): boolean {
-    return this.#open.get(id)?.rights?.accepts(right, isKey, bytes) ?? false;
+  accepts(id: number, position: number, isKey: boolean, bytes: Uint8Array): boolean {
+    return this.#open.get(id)?.types.accepts(position, isKey, bytes) ?? false;
   }
 
   /** Serves clients while the node runs. The address remains reserved. */
@@ -102,47 +134,80 @@ export class ClientPort {
 
   #accept(plain: Socket): void {
     if (!this.driver.isRunning) return void plain.destroy();
-    const [id, secureContext] = [++this.#lastId, this.#context];
+
+    this.#lastId += 1;
+    const id = this.#lastId;
+    const address = addressOf(plain);
+    const limit = limitOf(this.driver.ask('anonymousLimit'));
+
+    const secureContext = this.#context;
     const stream = secureContext ? new TLSSocket(plain, { isServer: true, secureContext }) : plain;
-    const socket = new ClientSocket(stream, (message) => {
+    const socket = new ClientSocket(stream, limit, (message) => {
       if (message) return this.#pass('received', id, message);
       this.#open.delete(id);
       this.#pass('closed', id);
     });
-    this.#open.set(id, { socket });
+    this.#open.set(id, { socket, address, types: new TypeChecks() });
+
     // So the limits of the gateway include the handshakes.
     this.#pass('opened', id);
   }
 
   async #authenticate(id: number, token: string): Promise<void> {
-    let timer, described;
-    try {
-      const rights = await new Promise<unknown>((resolve, reject) => {
-        timer = setTimeout(reject, CHECK_TIME, new Error('it has taken over 5 s')).unref();
-        Promise.resolve(token)
-          .then((it) => this.config.authorize(it))
-          .then(resolve, reject);
-      });
-      if (rights instanceof Rights) {
-        const connection = this.#open.get(id);
-        if (connection) connection.rights = rights;
-        described = rights.describe((time) => this.driver.ticks('a time', time));
-      } else if (rights) throw new Error('it must return Rights or undefined');
-    } catch (error) {
-      this.#warn(error instanceof Error ? error.message : 'it has thrown');
+    const check = this.#authorize(token);
+    this.#checks.set(id, check);
+    const rights = await check;
+
+    // The gateway may have cancelled this check, and begun another one.
+    if (this.#checks.get(id) !== check) return;
+    this.#checks.delete(id);
+
+    if (rights?.isUnavailable) {
+      this.#pass('unavailable', id);
+      return;
     }
-    clearTimeout(timer);
-    this.#pass('authenticated', id, described);
+
+    const types = this.#open.get(id)?.types ?? new TypeChecks();
+    const ticks = (time: number): number => this.driver.ticks('a time', time);
+    this.#pass('authenticated', id, rights?.describe(ticks, types));
+  }
+
+  async #authorize(token: string): Promise<Rights | undefined> {
+    // The program must not run in the middle of a step.
+    await Promise.resolve();
+
+    try {
+      const rights: unknown = await this.config.authorize(token);
+      if (rights instanceof Rights) return rights;
+      if (rights) this.#warn('it must return Rights or undefined');
+    } catch (error) {
+      this.#warn(error instanceof Error ? String(error.message) : 'it has thrown');
+    }
+    return undefined;
   }
 
   #warn(reason: string): void {
     if (performance.now() < this.#nextReport) return;
     this.#nextReport = performance.now() + REPORT_INTERVAL;
-    const message = `a token is refused, since \`clients.authorize\` has failed: ${reason}`;
+
+    // The reason may quote the token, which anybody can choose.
+    const plain = reason.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, ' ');
+    const message = `a token is refused, since \`clients.authorize\` has failed: ${plain}`;
     this.report(new HamokError('Warning', message));
   }
 
   #pass(...input: Value[]): void {
     this.driver.input(['client', ...input]);
   }
+}
+
+function limitOf(described: Value): ReadLimit {
+  const [handshakeBytes, frameBytes, unansweredBytes = Infinity, otherMessages = Infinity] =
+    described as [number, number, number | undefined, number | undefined];
+  return { handshakeBytes, frameBytes, unansweredBytes, otherMessages };
+}
+
+function addressOf({ remoteAddress, remoteFamily, remotePort }: Socket): string {
+  const host = remoteFamily === 'IPv6' ? `[${remoteAddress}]` : remoteAddress;
+  return `${host}:${remotePort}`;
 }

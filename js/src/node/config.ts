@@ -50,9 +50,12 @@ export interface ServerConfig extends Omit<
 export interface ClientPortConfig {
   /** The local address for their WebSockets, such as `0.0.0.0:7501`. */
   listen: string;
+  /** The host and port at which clients reach this server. The clients of the other servers then learn it. */
+  advertise?: string | undefined;
   /**
-   * Returns the rights for a token, or `undefined` to refuse it. A call that throws, or takes over five
-   * seconds, refuses it, too. It runs for each connection, up to 64 times at once.
+   * Returns the rights for a token, or `undefined` to refuse it. A call that throws refuses it, too. One that takes
+   * over five seconds counts as {@link Rights.unavailable}. It runs for each connection and each renewal, up to 64
+   * times at once.
    */
   authorize(token: string): Rights | undefined | Promise<Rights | undefined>;
   /** The certificate and key for `wss:`. Without them, the port only listens on loopback. */
@@ -103,6 +106,7 @@ export function settingsOf(config: ServerConfig): Value[] {
     ...[!config.onlyFollower, listen !== address, process.pid],
     crypto.getRandomValues(new Uint8Array(32)),
     config.clients && gatewayOf(config.clients, require),
+    config.clients?.advertise,
   ];
 }
 

@@ -7,7 +7,7 @@ import type { Value } from '../engine/values.js';
 import type { HamokCollection, HamokEmitter, HamokJobs, HamokLock, HamokMap } from '../index.js';
 import type { HamokQueue, JobOptions, MapPrefix } from '../index.js';
 import { cbor } from '../index.js';
-import { type UnknownFields, isOwnForm, isValue } from './value-check.js';
+import { type TypeChecks, type UnknownFields, isOwnForm } from './value-check.js';
 
 /** The most entries, values, jobs, claims or lock requests that a right lets a client create. */
 export interface Quota {
@@ -29,7 +29,10 @@ export interface UserLimits {
   connections?: number | undefined;
   /** The most follows of each connection. Default 64. */
   follows?: number | undefined;
-  /** The calls, keys or values per second. Twice as many can come at once. Default 100. */
+  /**
+   * The calls, keys or values per second. Twice as many can come at once. Default 100. Each also permits at least
+   * 2 KiB. Further commands and events wait, and further reads are denied.
+   */
   rate?: number | undefined;
   /** The size of the names, keys and values in one call. Default 16 KiB. */
   callBytes?: number | undefined;
@@ -63,6 +66,7 @@ interface Grant {
 interface State {
   user: string;
   isTrusted: boolean;
+  isUnavailable: boolean;
   validity: number;
   limits: UserLimits;
   unknownFields: UnknownFields;
@@ -98,6 +102,7 @@ export class Rights {
     return new Rights({
       user,
       isTrusted: false,
+      isUnavailable: false,
       validity: Infinity,
       limits: {},
       unknownFields: 'WithoutValues',
@@ -108,6 +113,19 @@ export class Rights {
   /** Returns the rights of a client that can read and change all data. It cannot change the group. */
   static trusted(name: string): Rights {
     return Rights.user(name).#with({ isTrusted: true });
+  }
+
+  /**
+   * Returns the result for a token that cannot be checked now, for example while a database is down. The client
+   * tries again, and does not count it as a refusal.
+   */
+  static unavailable(): Rights {
+    return Rights.user('').#with({ isUnavailable: true });
+  }
+
+  /** @internal */
+  get isUnavailable(): boolean {
+    return this.#state.isUnavailable;
   }
 
   /** Permits follows, reads and conditions on a collection, or on a prefix of a map. */
@@ -188,7 +206,7 @@ export class Rights {
     return this.#with({ unknownFields: 'WithValues' });
   }
 
-  /** Lets the server close the connection after this time. The client then presents a new token. */
+  /** Lets the server close the connection after this time, unless the client has renewed its token. */
   validFor(timeInMs: number): Rights {
     return this.#with({ validity: requireNumber('timeInMs', timeInMs, 0, Infinity) });
   }
@@ -201,23 +219,17 @@ export class Rights {
     return this.#with({ limits: { ...this.#state.limits, ...Object.fromEntries(given) } });
   }
 
-  /** @internal */
-  describe(ticks: Ticks): Value {
-    const { user, isTrusted, validity, limits, grants } = this.#state;
-    const described = grants.map(({ prefix, right, of, atMost = Infinity, options }) => [
-      ...[prefix, right, of.kind, of.id, atMost],
-      ...(options?.(ticks) ?? []),
-    ]);
+  /** @internal Adds the declared types to those of the connection. */
+  describe(ticks: Ticks, types: TypeChecks): Value {
+    const { user, isTrusted, validity, limits, grants, unknownFields } = this.#state;
+    const described = grants.map(
+      ({ prefix, right, of, atMost = Infinity, options, key, value }) => [
+        types.positionOf({ key, value, unknownFields }),
+        ...[prefix, right, of.kind, of.id, atMost],
+        ...(options?.(ticks) ?? []),
+      ],
+    );
     return [user, isTrusted, validity, LIMITS.map((it) => limits[it] ?? undefined), described];
-  }
-
-  /** @internal Returns whether a key or a value has the type of the right at this position. */
-  accepts(position: number, isKey: boolean, bytes: Uint8Array): boolean {
-    const { key, value } = this.#state.grants[position]!;
-
-    // Another encoding of a key would be a second entry, which no program can remove by its key.
-    if (isKey) return key !== undefined && isOwnForm(key, bytes);
-    return value !== undefined && isValue(value, bytes, this.#state.unknownFields);
   }
 
   #grant(grant: Grant): Rights {

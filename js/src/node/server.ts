@@ -43,6 +43,7 @@ export async function startServer(config: ServerConfig): Promise<HamokServer> {
   checkTypes(config);
   const { address, listen = address, seeds = [] } = config;
   [address, listen, ...seeds].forEach(split);
+  if (config.clients?.advertise !== undefined) split(config.clients.advertise);
   const [settings, sockets] = [settingsOf(config), new Sockets(config)];
   const [module, { host, port }] = [await serverEngine(), split(listen)];
   const listener = await sockets.listen(host, [port, port]);
@@ -71,6 +72,7 @@ function checkTypes(config: ServerConfig): void {
   const { seeds = [] } = config;
   require(isText(config.address), 'address', 'a string with a host and a port');
   require(Array.isArray(seeds) && seeds.every(isText), 'seeds', 'an array of addresses');
+  require(isText(config.clients?.advertise ?? ''), 'clients.advertise', 'a host and a port');
   for (const name of ['listen', 'dataDir', 'cluster'] as const) {
     require(isText(config[name] ?? ''), name, 'a string');
   }
@@ -189,14 +191,25 @@ export class Server implements Adapter {
 
   /** Passes the engine what it needs to warn of certificates and of a full disk, until the server closes. */
   async #measure(): Promise<void> {
-    const validities = this.sockets.certificates?.validities;
-    while (this.listener.listening && (validities || this.#folder)) {
+    const validities = this.#validities();
+    while (this.listener.listening && (validities.length > 0 || this.#folder)) {
       const now = Math.floor(Date.now() / 1000);
-      if (validities) this.driver.input(['certificates', validities.map((it) => [...it, now])]);
+      if (validities.length > 0)
+        this.driver.input(['certificates', validities.map((it) => [...it, now])]);
       const space = await this.#folder?.space();
       if (space && this.listener.listening) this.driver.input(['space', ...space]);
       await new Promise((resolve) => setTimeout(resolve, MEASURE_INTERVAL).unref());
     }
+  }
+
+  /** A certificate that both ports use is listed once. */
+  #validities(): Value[][] {
+    const withoutRole = ([, ...rest]: Value[]): string => rest.join();
+    const ofMembers = this.sockets.certificates?.validities ?? [];
+    const listed = new Set(ofMembers.map(withoutRole));
+
+    const ofPort = this.clients?.validities ?? [];
+    return [...ofMembers, ...ofPort.filter((validity) => !listed.has(withoutRole(validity)))];
   }
 
   #reportWaiting(): void {

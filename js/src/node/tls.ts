@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import type { Value } from '../engine/values.js';
@@ -7,6 +8,8 @@ import { type Certificate, certificatesIn, keyIn, refusal, toPem } from './pem.j
 
 /** The trust settings of OpenSSL that allow a certificate to verify servers and clients, in DER. */
 const TRUSTED = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
+
+const CERTIFICATE_BLOCK = /-----BEGIN [\w ]*CERTIFICATE-----[^-]*-----END [\w ]*-----/g;
 
 /** The checked certificates of a server. */
 export class Certificates {
@@ -59,6 +62,22 @@ export class Certificates {
   get options(): SecureContextOptions {
     return this.#options;
   }
+}
+
+/** Takes a chain that OpenSSL has accepted for the port for clients. That skips what it cannot read. */
+export function validitiesOfPort(chain: TlsConfig['cert']): Value[][] {
+  const blocks = Buffer.from(chain).toString().match(CERTIFICATE_BLOCK) ?? [];
+
+  const validities: Value[][] = [];
+  for (const pem of blocks) {
+    const role = validities.length === 0 ? 'port' : 'port intermediate';
+    try {
+      validities.push(validityOf(role, { fields: new X509Certificate(pem), pem }));
+    } catch {
+      continue;
+    }
+  }
+  return validities;
 }
 
 /**

@@ -11,25 +11,29 @@ const [FINAL, MASKED, MAX_CONTROL_BYTES] = [0x80, 0x80, 125];
 const [NORMAL, PROTOCOL_ERROR, TOO_MANY, TOO_LARGE] = [1000, 1002, 1008, 1009];
 const KEY_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 
-/** The largest message, and all that a client may send, until it is admitted. */
-const [HELLO_BYTES, ANONYMOUS_BYTES] = [4 << 10, 16 << 10];
-/** A limited client can send this many of its largest messages until it gets the next one. */
-const UNANSWERED = 16;
-/** Each frame also counts as this many bytes, since small ones take the time of the event loop. */
-const FRAME_COST = 256;
-/** The most pings, pongs and fragments of a limited client in a second. The gateway cannot count them. */
-const SIDE_FRAMES = 200;
 /** The time for the last message after the gateway has closed the connection. */
 const CLOSE_TIME = 1000;
 
+/** What the gateway lets a connection send. Beyond that, the connection ends. */
+export interface ReadLimit {
+  /** The size of the largest message. */
+  readonly frameBytes: number;
+  /** The most bytes until the server sends its next message. */
+  readonly unansweredBytes: number;
+  /** The most pings, pongs and fragments in a second, which the gateway does not get. */
+  readonly otherMessages: number;
+  /** The size of the request that opens the connection. */
+  readonly handshakeBytes: number;
+}
+
 /** One connection of a client. */
 export class ClientSocket {
-  /** The size of the largest message after the next {@link send}, and whether the client is limited. */
-  limit: [bytes: number, isLimited: boolean] = [HELLO_BYTES, true];
+  /** It applies from the next {@link send} on. */
+  nextLimit: ReadLimit;
+  #limit: ReadLimit;
   #stage: 'handshake' | 'open' | 'closed' = 'handshake';
-  #maxBytes = HELLO_BYTES;
   /** What the client may still send. */
-  #budget = ANONYMOUS_BYTES;
+  #budget: number;
   #sideFrames = { second: 0, count: 0 };
   /** The beginning of a frame. */
   #pending: ByteWriter | undefined;
@@ -39,16 +43,21 @@ export class ClientSocket {
   /** `report` gets each message, and then `undefined` at the end. */
   constructor(
     private readonly socket: Socket,
+    limit: ReadLimit,
     private readonly report: (message?: Uint8Array) => void,
   ) {
+    this.nextLimit = limit;
+    this.#limit = limit;
+    this.#budget = limit.unansweredBytes;
+
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     for (const event of ['error', 'end', 'close']) socket.on(event, () => this.close());
   }
 
   send(message: Uint8Array, onWritten: () => void): void {
     if (this.#stage !== 'open') return this.close();
-    const [bytes, isLimited] = this.limit;
-    [this.#maxBytes, this.#budget] = [bytes, isLimited ? UNANSWERED * bytes : Infinity];
+    this.#limit = this.nextLimit;
+    this.#budget = this.#limit.unansweredBytes;
     this.#write(BINARY, message, onWritten);
   }
 
@@ -84,8 +93,13 @@ export class ClientSocket {
 
   /** Returns the number of bytes that it has used. */
   #readHandshake(bytes: Buffer): number {
-    const end = bytes.indexOf('\r\n\r\n');
-    if (end < 0) return 0;
+    const { handshakeBytes } = this.#limit;
+    const end = bytes.subarray(0, handshakeBytes).indexOf('\r\n\r\n');
+    if (end < 0) {
+      if (bytes.length >= handshakeBytes) this.close();
+      return 0;
+    }
+
     const [request, ...lines] = bytes.toString('latin1', 0, end).split('\r\n');
     const header = (name: string) =>
       lines
@@ -120,20 +134,20 @@ export class ClientSocket {
         : type <= PONG && first >= FINAL && short <= MAX_CONTROL_BYTES;
     if (!isValid || second < MASKED) return (this.close(PROTOCOL_ERROR), 0);
     const size = type < CLOSE ? length + (this.#fragments?.length ?? 0) : 0;
-    if (size > this.#maxBytes) return (this.close(TOO_LARGE), 0);
+    if (size > this.#limit.frameBytes) return (this.close(TOO_LARGE), 0);
     if (bytes.length < start + length) return 0;
     const content = bytes.subarray(start, start + length);
     for (let i = 0; i < length; i++) content[i]! ^= bytes[start - 4 + (i & 3)]!;
     this.#onFrame(type, first >= FINAL, content);
-    return (this.#budget -= FRAME_COST) < 0 ? 0 : start + length;
+    return start + length;
   }
 
   #onFrame(type: number, isFinal: boolean, content: Uint8Array): void {
     if (type === CLOSE) return this.close(replyToClose(content));
-    if (this.limit[1] && (type > CLOSE || !isFinal)) {
+    if (type > CLOSE || !isFinal) {
       const second = Math.floor(performance.now() / 1000);
       if (this.#sideFrames.second !== second) this.#sideFrames = { second, count: 0 };
-      if (++this.#sideFrames.count > SIDE_FRAMES) return this.close(TOO_MANY);
+      if (++this.#sideFrames.count > this.#limit.otherMessages) return this.close(TOO_MANY);
     }
     if (type === PING && !this.socket.writableNeedDrain) this.#write(PONG, content);
     if (type > CLOSE) return;

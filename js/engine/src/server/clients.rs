@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hamok::clients::{
-    AtMost, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus, MAX_FRAME_BYTES, Rights,
+    AtMost, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus, ReadLimit, Rights,
 };
 use hamok::{Cbor, Codec};
 
@@ -33,6 +33,7 @@ pub(super) fn input(from: &mut Arguments, mail: &Mail) -> Result<GatewayInput, E
         "opened" => GatewayInput::Opened(from.number()?),
         "closed" => GatewayInput::Closed(from.number()?),
         "disconnect" => GatewayInput::Disconnect(from.text()?),
+        "unavailable" => GatewayInput::CheckUnavailable(from.number()?),
         "authenticated" => {
             let id = from.number()?;
             let rights = from.optional(Arguments::list)?.map(|from| rights(id, from)).transpose();
@@ -41,9 +42,6 @@ pub(super) fn input(from: &mut Arguments, mail: &Mail) -> Result<GatewayInput, E
                 send(mail, list!["invalid", id, error]);
                 None
             });
-            if let Some(bytes) = rights.as_ref().map(Rights::max_frame_bytes) {
-                send(mail, list!["admit", id, bytes, bytes < MAX_FRAME_BYTES]);
-            }
             GatewayInput::Authenticated(id, rights)
         }
         other => return Err(Error::unknown(other)),
@@ -55,9 +53,21 @@ pub(super) fn carry_out(output: GatewayOutput, mail: &Mail) {
         GatewayOutput::Send(id, frame) => list!["send", id, Value::Bytes(frame.to_vec())],
         GatewayOutput::Close(id, _) => list!["close", id],
         GatewayOutput::Authenticate(id, token) => list!["authenticate", id, token],
+        GatewayOutput::CancelCheck(id) => list!["cancel", id],
+        GatewayOutput::Limit(id, limit) => list!["limit", id, describe_limit(limit)],
+        GatewayOutput::Notice(id, notice) => list!["notice", id, notice.to_string()],
         _ => return,
     };
     send(mail, output);
+}
+
+pub(crate) fn describe_limit(limit: ReadLimit) -> Value {
+    list![
+        ReadLimit::HANDSHAKE_BYTES,
+        limit.frame_bytes,
+        limit.unanswered_bytes,
+        limit.other_messages
+    ]
 }
 
 pub(super) fn describe_status(status: GatewayStatus) -> Value {
@@ -92,7 +102,8 @@ fn rights(connection: u64, mut from: Arguments) -> Result<Rights, Error> {
         let limits = [connections, follows, rate, &mut it.call_bytes, &mut it.waiting_bytes];
         limits.into_iter().zip(given).for_each(|(limit, given)| *limit = given.unwrap_or(*limit));
     });
-    for (position, mut from) in from.each(Arguments::list)?.into_iter().enumerate() {
+    for mut from in from.each(Arguments::list)? {
+        let position: usize = from.small()?;
         let check = |is_key| Arc::new(move |it: &[u8]| has_type(connection, position, is_key, it));
         let prefix = from.bytes()?.into();
         rights = grant(rights, &mut from)?.with_types(prefix, check(true), check(false));

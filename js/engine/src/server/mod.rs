@@ -16,6 +16,7 @@ use hamok_server::guest::{GuestOutput, Relay};
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::{Command, Input, Level, Output, Server, Settings};
 
+pub(crate) use self::clients::describe_limit;
 use crate::clock::Clock;
 use crate::config::set_fields;
 use crate::error::{Error, describe};
@@ -57,6 +58,7 @@ impl Served {
         settings.pid = from.small()?;
         let random = from.bytes()?.try_into().map_err(|_| Error::expected("32 bytes"))?;
         settings.clients = from.optional(clients::settings)?;
+        settings.client_address = from.optional(Arguments::text)?;
         // `listens_at` remains unset: TypeScript checks the addresses, and only `address` is an own seed.
         (settings.tick, settings.has_remote_store) = (tick, true);
         // Unlisted fields keep the defaults of the server, such as its longer log for clients.
@@ -132,7 +134,14 @@ impl Served {
         for_node: &mut Vec<hamok::Input>,
         of_node: &mut Vec<hamok::Output>,
     ) -> Duration {
-        for_node.drain(..).for_each(|input| self.relay.push_to_node(input));
+        for input in for_node.drain(..) {
+            // A sleep also ends the rights of clients that expire.
+            if matches!(input, hamok::Input::Resumed) {
+                self.inputs.insert(0, Input::Slept);
+            }
+            self.relay.push_to_node(input);
+        }
+
         let mut outputs = mem::take(&mut self.outputs);
         let wait = self.relay.step(&mut self.inputs, &mut outputs, &mut self.for_guests);
         for output in outputs.drain(..) {
@@ -204,18 +213,20 @@ impl Served {
 /// Takes the fields in the order of `js/src/node/tls.ts`, and then the current time.
 fn certificate(from: &mut Arguments) -> Result<Certificate, Error> {
     let mut from = from.list()?;
-    let role = match from.text()?.as_str() {
-        "own" => CertificateRole::Own,
-        "intermediate" => CertificateRole::Intermediate,
+    let name = from.text()?;
+    let role = match name.as_str() {
+        "own" | "port" => CertificateRole::Own,
+        "intermediate" | "port intermediate" => CertificateRole::Intermediate,
         _ => CertificateRole::Authority,
     };
     let (subject, start, end) = (from.text()?, from.number()?, from.number()?);
-    Ok(Certificate::new(
+    let certificate = Certificate::new(
         role,
         subject,
         (start.cast_signed(), end.cast_signed()),
         from.number()?.cast_signed(),
-    ))
+    );
+    Ok(if name.starts_with("port") { certificate.for_clients() } else { certificate })
 }
 
 #[cfg(test)]
