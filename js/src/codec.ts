@@ -61,17 +61,13 @@ export class Coder<T> {
   readonly decodeOptional = (bytes: unknown): T | undefined =>
     bytes === undefined ? undefined : this.decode(bytes);
 
-  /**
-   * Returns the bytes to compare with. Those are the stored ones if they have this value in another
-   * form, for example from a program with another order of fields.
-   */
-  expected(value: T, stored: unknown): Uint8Array {
-    const bytes = this.encode(value);
-    if (!isBytes(stored) || compareBytes(stored, bytes) === 0) return bytes;
+  /** Returns whether the stored bytes have the encoded value in another form, such as another order of fields. */
+  isOtherForm(stored: Uint8Array, encoded: Uint8Array): boolean {
+    if (compareBytes(stored, encoded) === 0) return false;
     try {
-      return compareBytes(this.encode(this.decode(stored)), bytes) === 0 ? stored : bytes;
+      return compareBytes(this.encode(this.decode(stored)), encoded) === 0;
     } catch {
-      return bytes;
+      return false;
     }
   }
 

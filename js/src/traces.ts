@@ -67,7 +67,7 @@ function described(error: unknown, owner: object, name: string, first: unknown, 
   const call = `${name}(${argument(first)})${description ? ` on ${description}` : ''}`;
   const copy = new HamokError(error.code, `${call}: ${reason}`, error.outcome, {
     result: error.result,
-    collection: id,
+    collection: id ?? error.collection,
     method: name,
   });
   const cause = Object.getOwnPropertyDescriptor(error, 'cause');

@@ -28,6 +28,8 @@ pub(crate) type Leases = hamok::Leases<Data, Encoded>;
 pub(crate) type Schedule = hamok::Schedule<Data, Encoded>;
 
 impl Codec<Data> for Encoded {
+    const HAS_ONE_FORM: bool = true;
+
     fn encode(value: &Data) -> Result<Vec<u8>, EncodeError> {
         Ok(value.0.clone())
     }

@@ -23,6 +23,7 @@ import { Call, type Transaction, type TransactionResult, callOf } from '../trans
 import { ClientDriver } from './driver.js';
 import type { Subject } from './follows.js';
 import { ALL_KEYS, keyOf } from './protocol/keys.js';
+import { isSafeUrl } from './protocol/urls.js';
 import type { ClientSocket } from './socket.js';
 import { type Store, createStore } from './store.js';
 import type { Endpoints } from './transport.js';
@@ -31,13 +32,13 @@ import type { Endpoints } from './transport.js';
 export interface HamokClientConfig {
   /** The ports for clients of the servers, such as `wss://a.example.com:7501`. `ws:` is only for loopback. */
   urls: readonly string[];
-  /** What the servers check. A function is called for each connection, so it can renew an expired token. */
+  /** What the servers check. A function is called for each connection, and before the rights expire. */
   token: string | (() => string | Promise<string>);
   /** By default the global `WebSocket`. Before Node.js 22, pass that of the package `ws`. */
   WebSocket?: (new (url: string) => ClientSocket) | undefined;
   /**
-   * The time after which a call fails. Default 5,000. With `Infinity`, a call is repeated until its outcome is
-   * known. Either way, it takes effect at most once.
+   * The time after which a call fails. The default, 5,000, does not pass while a long transfer makes progress. With
+   * `Infinity`, a call is repeated until its outcome is known. Either way, it takes effect at most once.
    */
   requestTimeoutInMs?: number | undefined;
 }
@@ -48,6 +49,14 @@ export interface HamokClientEvents {
   connected: [];
   /** A connection has ended, or an attempt has failed. The client connects again by itself. */
   disconnected: [reason: HamokError];
+  /** Precedes each `connected` but the first. Emitters have missed the events that were published meanwhile. */
+  reconnected: [];
+  /** The lease of the client has ended. The group has removed its locks, claims and owned entries. */
+  'lease-lost': [];
+  /** The servers have only refused the client for 10 s. It keeps trying, and reports each further refusal. */
+  refused: [reason: HamokError];
+  /** The token belongs to another user than the last one, so the waiting calls fail with `UserChanged`. */
+  'user-changed': [];
   /** A store cannot follow or read its data, or has left out an item that it cannot decode. */
   error: [error: HamokError];
   close: [];
@@ -89,11 +98,7 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     super();
     optionsOf('config', requireObject('config', config), OPTIONS);
 
-    const { requestTimeoutInMs = DEFAULT_TIMEOUT } = config;
-    this.#driver = new ClientDriver(endpointsOf(config), requestTimeoutInMs, {
-      connected: () => this.emit('connected'),
-      disconnected: (reason) => this.emit('disconnected', reason),
-    });
+    this.#driver = new ClientDriver(endpointsOf(config), config.requestTimeoutInMs, this);
   }
 
   /** Whether the client has a connection, and has caught up. Otherwise local reads may be outdated. */
@@ -111,13 +116,13 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
    * that. It waits for a connection without a time limit, and returns its argument.
    */
   async follow<T extends Followable>(target: T): Promise<T> {
-    await this.#driver.follows.add(subjectOf(target), 'Program');
+    await this.#driver.follows.add(subjectOf(target), target);
     return target;
   }
 
   /** Ends a {@link follow}. The client drops the data, unless another follow or a store needs it. */
   async unfollow(target: Followable): Promise<void> {
-    await this.#driver.follows.delete(subjectOf(target), 'Program');
+    await this.#driver.follows.unfollow(subjectOf(target), target);
   }
 
   /**
@@ -245,8 +250,7 @@ function endpointsOf(config: HamokClientConfig): Endpoints {
   const urls = itemsOf('urls', config.urls);
   if (urls.length === 0) throw invalidUrl(undefined);
   for (const url of urls) {
-    // Without TLS, others could read the token.
-    if (!URL_WITH_TLS.test(url) && !LOOPBACK_URL.test(url)) throw invalidUrl(url);
+    if (!isSafeUrl(url)) throw invalidUrl(url);
   }
 
   if (typeof token !== 'string') requireFunction('a token that is no string', token);
@@ -274,7 +278,3 @@ function snapshotOf(target: Iterable<unknown>): unknown {
 }
 
 const OPTIONS = ['urls', 'token', 'WebSocket', 'requestTimeoutInMs'];
-const DEFAULT_TIMEOUT = 5000;
-
-const URL_WITH_TLS = /^wss:\/\/./;
-const LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?(\/|$)/;

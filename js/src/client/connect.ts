@@ -1,14 +1,17 @@
 import { HamokError } from '../error.js';
 import { HamokClient, type HamokClientConfig } from './client.js';
+import { isRefusal } from './machine/refusals.js';
 
 /**
- * Returns a client once it is connected. It fails if a server refuses the token, and after 30 seconds. A page that
- * should keep trying uses `new HamokClient` instead.
+ * Returns a client once it is connected. After a refusal, it tries each other URL once, and then fails. It also fails
+ * after 30 seconds. A page that should keep trying uses `new HamokClient` instead.
  */
 export function connect(config: HamokClientConfig): Promise<HamokClient> {
   return new Promise((resolve, reject) => {
     const client = new HamokClient(config);
     let lastReason = new HamokError('TimedOut', 'no server has responded');
+    let refusal: HamokError | undefined;
+    let attemptsLeft = [...config.urls].length;
 
     const timer = setTimeout(fail, CONNECT_TIME);
     client.on('disconnected', onDisconnected);
@@ -16,7 +19,11 @@ export function connect(config: HamokClientConfig): Promise<HamokClient> {
 
     function onDisconnected(reason: HamokError): void {
       lastReason = reason;
-      if (reason.code === 'Unauthorized' || reason.code === 'Incompatible') fail();
+      if (isRefusal(reason.code)) refusal = reason;
+      if (!refusal) return;
+
+      attemptsLeft -= 1;
+      if (attemptsLeft <= 0) fail();
     }
 
     function succeed(): void {
@@ -26,7 +33,7 @@ export function connect(config: HamokClientConfig): Promise<HamokClient> {
 
     function fail(): void {
       stopWaiting();
-      reject(lastReason);
+      reject(refusal ?? lastReason);
       void client.close();
     }
 

@@ -8,8 +8,16 @@ import type { Value } from '../engine/values.js';
 import { closed, errorOf } from './errors.js';
 import type { ClientEvent, ClientInput, ClientOutput } from './machine/io.js';
 import { Machine } from './machine/machine.js';
+import type { Timeout } from './machine/request.js';
 import type { Goodbye } from './protocol/messages.js';
-import { type Outcome, done, isTemporary, isTooFast, unknown } from './protocol/outcome.js';
+import {
+  type Outcome,
+  done,
+  isTemporary,
+  isTooFast,
+  notExecuted,
+  unknown,
+} from './protocol/outcome.js';
 import { deferred } from './protocol/wire.js';
 import type { ToTicks, TypedRequest } from './requests/typed.js';
 import { type Endpoints, Transport } from './transport.js';
@@ -33,7 +41,7 @@ export class Connection {
   #isClosed = false;
 
   constructor(endpoints: Endpoints, onReport: (report: Report) => void) {
-    this.machine = new Machine(endpoints.urls.length, drawBelow);
+    this.machine = new Machine(endpoints.urls, DEFAULT_TIMEOUT, drawBelow);
     this.#transport = new Transport(endpoints, (input) => this.#accept(input));
     this.#onReport = onReport;
     this.stepSoon();
@@ -60,15 +68,25 @@ export class Connection {
     if (this.#isClosed) throw closed();
   }
 
+  /** Returns a function that throws if the user has changed since this call. */
+  bindToUser(): () => void {
+    const { userChanges } = this.machine;
+    return () => {
+      if (this.machine.userChanges !== userChanges) throw errorOf(notExecuted('UserChanged'));
+    };
+  }
+
   /** Without a timeout, it repeats the call until its outcome is known. */
-  async call(request: TypedRequest, timeout = Infinity): Promise<Value> {
+  async call(request: TypedRequest, timeout: Timeout = Infinity): Promise<Value> {
     this.requireOpen();
     if (request.isEmpty) return resultOf(request, done('Values', []));
 
+    const requireSameUser = this.bindToUser();
     let outcome = await this.#attempt(request, timeout);
     let pause = FIRST_PAUSE;
     while (timeout === Infinity && mayRepeat(request, outcome)) {
       await this.sleep(pause);
+      requireSameUser();
       pause = Math.min(2 * pause, LONGEST_PAUSE);
       outcome = await this.#attempt(request, timeout);
     }
@@ -133,7 +151,7 @@ export class Connection {
     this.#step();
   }
 
-  #attempt(request: TypedRequest, timeout: number): Promise<Outcome> {
+  #attempt(request: TypedRequest, timeout: Timeout): Promise<Outcome> {
     return new Promise((onReply) => this.#accept({ type: 'Request', request, timeout, onReply }));
   }
 
@@ -166,7 +184,7 @@ export class Connection {
   #carryOut(output: ClientOutput): void {
     switch (output.type) {
       case 'Connect':
-        this.#transport.connect(output.address);
+        this.#transport.connect(output.url);
         break;
       case 'Send':
         this.#transport.send(output.frame);
@@ -178,6 +196,9 @@ export class Connection {
       case 'Ready':
         this.#transport.tokens.forget();
         this.#onReport({ type: 'Connected' });
+        break;
+      case 'TokenNeeded':
+        this.#transport.renewToken();
         break;
       case 'Reply':
         output.onReply(output.outcome);
@@ -196,7 +217,7 @@ function mayRepeat(request: TypedRequest, outcome: Outcome): boolean {
 }
 
 function resultOf(request: TypedRequest, outcome: Outcome): Value {
-  if (outcome.type !== 'Done') throw errorOf(outcome);
+  if (outcome.type !== 'Done') throw errorOf(outcome, request);
 
   try {
     return request.decode(...outcome.answer.fields) as Value;
@@ -208,6 +229,8 @@ function resultOf(request: TypedRequest, outcome: Outcome): Value {
 function drawBelow(bound: number): number {
   return Math.floor(Math.random() * bound);
 }
+
+const DEFAULT_TIMEOUT = 5000;
 
 /** The pause before a call is repeated. It doubles up to the longest one. */
 const FIRST_PAUSE = 100;

@@ -2,22 +2,24 @@
 
 import { utf8 } from '../bytes.js';
 import { nothing } from '../collections/collection.js';
-import type { Host, Receiver } from '../engine/driver.js';
+import type { ExpectedValue, Host, Receiver } from '../engine/driver.js';
 import type { Task } from '../engine/task.js';
 import type { Value } from '../engine/values.js';
 import { type HamokError, requireTime } from '../error.js';
-import { Connection } from './connection.js';
+import { Connection, type Report } from './connection.js';
 import { notForClients } from './errors.js';
 import { Follows, type Subject } from './follows.js';
 import { Holding, type JobResult } from './holdings/holding.js';
 import { Keeper } from './holdings/keeper.js';
 import { type LockOptions, runLock } from './holdings/lock.js';
 import { runWorker } from './holdings/worker.js';
+import type { Timeout } from './machine/request.js';
 import { keyOf } from './protocol/keys.js';
 import type { WireVariant } from './protocol/wire.js';
 import { read } from './reads.js';
 import { type ClientListener, type Recipients, deliver } from './reports.js';
 import { Arguments, type CollectionCall, collectionCall } from './requests/call.js';
+import { Comparisons } from './requests/comparisons.js';
 import { requestOf } from './requests/requests.js';
 import type { Endpoints } from './transport.js';
 
@@ -34,14 +36,16 @@ export class ClientDriver implements Host, Recipients {
   readonly follows: Follows;
   nextTask = 1;
   readonly #keeper: Keeper;
-  readonly #timeout: number;
+  readonly #comparisons = new Comparisons();
+  /** As {@link timeout} returns it. */
+  readonly #timeout: number | undefined = DEFAULT_TIMEOUT;
   /** The last call that waits for the initial contents of a collection. Later ones wait, too. */
   #lastWaiting: Promise<void> | undefined;
 
-  constructor(endpoints: Endpoints, timeout: number, listener: ClientListener) {
-    this.#timeout = requireTime('requestTimeoutInMs', timeout);
+  constructor(endpoints: Endpoints, timeout: number | undefined, listener: ClientListener) {
+    this.#timeout = this.timeout(timeout);
     this.listener = listener;
-    this.connection = new Connection(endpoints, (report) => deliver(report, this));
+    this.connection = new Connection(endpoints, (report) => this.#onReport(report));
     this.follows = new Follows(this.connection);
     this.#keeper = new Keeper(this.connection);
   }
@@ -62,15 +66,22 @@ export class ClientDriver implements Host, Recipients {
     return requireTime(name, milliseconds);
   }
 
-  timeout(milliseconds = this.#timeout): number | undefined {
+  /** Returns what collections pass with their calls. `timeoutOf` reads it. */
+  timeout(milliseconds?: number): number | undefined {
+    if (milliseconds === undefined) return this.#timeout;
+
     const time = requireTime('requestTimeoutInMs', milliseconds);
     return time > 0 && time < Infinity ? time : undefined;
+  }
+
+  expectUnfollowed(value: ExpectedValue): void {
+    this.#comparisons.add(value);
   }
 
   ask(question: Value, ...args: Value[]): Value {
     switch (question) {
       case 'read':
-        return read(this.connection.machine.mirror, collectionCall(args));
+        return read(this.connection.machine, collectionCall(args));
       case 'fence': {
         const [taskId] = args as [number];
         return this.#keeper.holdings.get(taskId)?.currentFence?.();
@@ -157,8 +168,14 @@ export class ClientDriver implements Host, Recipients {
     this.connection.close();
   }
 
+  #onReport(report: Report): void {
+    if (report.type === 'UserChanged') this.#keeper.onUserChanged();
+    if (report.type === 'Refused' && this.#timeout !== undefined) this.#keeper.onRefused();
+    deliver(report, this);
+  }
+
   #beginCall(args: Arguments, task: Task): void {
-    const timeout = args.optional<number>();
+    const timeout = timeoutOf(args.optional());
     const start = this.#prepare(collectionCall(args.list()), timeout);
 
     const run = (): void => {
@@ -179,7 +196,7 @@ export class ClientDriver implements Host, Recipients {
       permits: args.number(),
       value: args.bytes(),
       waits: args.flag(),
-      timeout: args.optional<number>(),
+      timeout: timeoutOf(args.optional()),
     };
     void this.#keeper.keep(taskId, holding, () => runLock(this.#keeper, holding, options));
   }
@@ -190,22 +207,27 @@ export class ClientDriver implements Host, Recipients {
   }
 
   /** Throws at once if the call is invalid, even if it has to wait for earlier ones. */
-  #prepare(call: CollectionCall, timeout: number | undefined): Start {
+  #prepare(call: CollectionCall, timeout: Timeout): Start {
     if (call.kind === 'emitter' && SUBSCRIPTION_METHODS.includes(call.method)) {
       return this.#prepareSubscription(call);
     }
 
     const request = requestOf(call, this.connection.toTicks);
-    return () => this.connection.call(request, timeout);
+    const comparisons = this.#comparisons.findIn(request.method);
+    const requireSameUser = this.connection.bindToUser();
+    return async () => {
+      requireSameUser();
+      return await this.connection.call({ ...request, comparisons }, timeout);
+    };
   }
 
-  /** A client has no subscriptions in the group. It follows the events that its member receives. */
+  /** A client has no subscriptions in the group. It follows the events, and its member receives them for it. */
   #prepareSubscription({ kind, name, method, args }: CollectionCall): Start {
-    if (method === 'clear') return () => this.follows.deleteAll(name, 'Program');
+    if (method === 'clear') return () => this.follows.deleteAll(name, 'Subscription');
 
     const subject: Subject = { kind, name, prefix: keyOf(utf8(args.text())) };
-    if (method === 'subscribe') return () => this.follows.add(subject, 'Program');
-    return () => this.follows.delete(subject, 'Program');
+    if (method === 'subscribe') return () => this.follows.add(subject, 'Subscription');
+    return () => this.follows.delete(subject, 'Subscription');
   }
 
   /** Ignores a failure, since the group ends an unused lease or session by itself. */
@@ -213,6 +235,13 @@ export class ClientDriver implements Host, Recipients {
     return this.connection.call({ method, decode: nothing }, RELEASE_TIME).catch(nothing);
   }
 }
+
+function timeoutOf(passed: number | undefined): Timeout {
+  return passed === DEFAULT_TIMEOUT ? 'Default' : (passed ?? Infinity);
+}
+
+/** Collections pass a timeout as a number. This one means that the program has set none. */
+const DEFAULT_TIMEOUT = -1;
 
 const SUBSCRIPTION_METHODS = ['subscribe', 'unsubscribe', 'clear'];
 

@@ -1,20 +1,28 @@
 // The errors that a client gives to the application.
 
 import { HamokError } from '../error.js';
-import type { Failure } from './protocol/outcome.js';
-import { describe } from './protocol/wire.js';
+import type { Request } from './machine/request.js';
+import { type Goodbye, MAX_TOKEN_BYTES } from './protocol/messages.js';
+import { type Explanation, type Failure, denialOf } from './protocol/outcome.js';
+import { type Variant, type Wire, describe } from './protocol/wire.js';
 
 export const OTHER_SHAPE = 'its types are of Rust; give it the codec Cbor there';
 
-export function errorOf({ type, reason }: Failure): HamokError {
-  switch (type) {
-    case 'Refused':
-      return new HamokError(reason.name, `refused: ${describe(reason)}`);
-    case 'NotExecuted':
-      return new HamokError(reason.name, `not executed: ${describe(reason)}`);
-    case 'Unknown':
-      return new HamokError(reason.name, `outcome unknown: ${describe(reason)}`, 'unknown');
-  }
+export function errorOf({ type, reason, explanation }: Failure, request?: Request): HamokError {
+  const { collection, advice } = explanation ?? explain(reason, request);
+
+  let message = `${OUTCOMES[type]}: ${describe(reason)}`;
+  if (collection !== undefined) message += ` for ${JSON.stringify(collection)}`;
+  if (advice !== undefined) message += `; ${advice}`;
+
+  const outcome = type === 'Unknown' ? 'unknown' : 'not-executed';
+  return new HamokError(reason.name, message, outcome, { collection });
+}
+
+export function disconnection(reason: Goodbye): HamokError {
+  const advice = adviceFor(reason);
+  const message = `disconnected: ${describe(reason)}`;
+  return new HamokError(reason.name, advice === undefined ? message : `${message}; ${advice}`);
 }
 
 export function closed(): HamokError {
@@ -24,3 +32,38 @@ export function closed(): HamokError {
 export function notForClients(): HamokError {
   return new HamokError('NotForClients', 'only a member of the group can do this');
 }
+
+/** Explains a failure that the gateway has not explained. */
+function explain(reason: Variant, request: Request | undefined): Explanation {
+  const [method, subject] = request?.method ?? [];
+  if (method === 'Follow') {
+    // All other calls get the name of their collection from their method.
+    const [collection] = subject as [string, Wire];
+    const advice = reason.name === 'NotForClients' ? NOT_SUBSCRIBED : adviceFor(reason);
+    return { collection, advice };
+  }
+
+  // No quota applies to a read, so the removal of items would not help.
+  const isUseful = method !== 'Read' || denialOf(reason) !== 'Full';
+  return { collection: undefined, advice: isUseful ? adviceFor(reason) : undefined };
+}
+
+function adviceFor(reason: Variant): string | undefined {
+  return ADVICE.get(denialOf(reason) ?? reason.name);
+}
+
+const OUTCOMES = { Refused: 'refused', NotExecuted: 'not executed', Unknown: 'outcome unknown' };
+
+const NOT_SUBSCRIBED =
+  'before format version 5, the program of the server must subscribe to the event';
+
+const ADVICE = new Map<unknown, string>([
+  ['NoRight', 'the server must grant this right, which may require `owned` or `expiresInMs`'],
+  ['WrongType', 'use the codecs of the server for keys and values'],
+  ['Full', 'remove items, or let the server raise the quota of the right'],
+  ['NoIndex', 'the server must build the index of the map'],
+  ['TooFast', 'make fewer calls, or let the server raise the rate of the user'],
+  ['TooMany', 'use fewer connections or follows, or let the server raise the limits of the user'],
+  ['TokenTooLong', `use one of at most ${MAX_TOKEN_BYTES} bytes`],
+  ['ClientRefused', 'check the token, or create a new client after a restore'],
+]);

@@ -1,6 +1,7 @@
 // What the application follows. A follow lasts while it has a user.
 
 import { nothing } from '../collections/collection.js';
+import { isHamokError } from '../error.js';
 import type { Connection, Watcher } from './connection.js';
 import { bytesOf } from './protocol/keys.js';
 import type { Follow } from './protocol/messages.js';
@@ -12,8 +13,11 @@ export interface Subject extends Follow {
   readonly kind: string;
 }
 
-/** All calls of `follow` and `subscribe` are one user. Each listener of a store is another one. */
-export type User = 'Program' | Watcher;
+/** The argument of a call of `follow`. */
+export type Target = object;
+
+/** The listeners of an emitter are one user. Each target and each listener of a store is another one. */
+export type User = 'Subscription' | Target | Watcher;
 
 interface WantedFollow {
   readonly subject: Subject;
@@ -48,6 +52,13 @@ export class Follows {
 
     this.#wanted.delete(idOf(subject));
     await this.#send(subject);
+  }
+
+  /** Ends the follow of this target. If it has none, this ends those of all targets with the same keys. */
+  async unfollow(subject: Subject, target: Target): Promise<void> {
+    const users = [...(this.#wanted.get(idOf(subject))?.users ?? [])];
+    const ended = users.includes(target) ? [target] : users.filter(isTarget);
+    await Promise.all(ended.map((user) => this.delete(subject, user)));
   }
 
   /** Removes a user from all follows of a collection. */
@@ -86,15 +97,23 @@ export class Follows {
   }
 
   /** It asks for the state that is wanted when it is sent. So a repeated call cannot undo a later one. */
-  #send(subject: Subject): Promise<unknown> {
+  async #send(subject: Subject): Promise<void> {
     const { kind, name, prefix } = subject;
     const isWanted = deferred(() => this.#wanted.has(idOf(subject)));
-    return this.#connection.call({
-      method: ['Follow', [name, bytesOf(prefix)], kindOf(kind), isWanted],
-      waitsForRate: true,
-      decode: nothing,
-    });
+    const method = ['Follow', [name, bytesOf(prefix)], kindOf(kind), isWanted] as const;
+
+    try {
+      await this.#connection.call({ method, waitsForRate: true, decode: nothing });
+    } catch (error) {
+      // A follow changes nothing. Like those that have begun, it continues if the new user has the right.
+      if (!isHamokError(error, 'UserChanged')) throw error;
+      await this.#send(subject);
+    }
   }
+}
+
+function isTarget(user: User): boolean {
+  return typeof user === 'object';
 }
 
 /** The length shows where the name ends and the prefix begins. */

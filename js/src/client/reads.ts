@@ -3,20 +3,24 @@
 import type { Value } from '../engine/values.js';
 import { HamokError } from '../error.js';
 import { OTHER_SHAPE, notForClients } from './errors.js';
+import type { Machine } from './machine/machine.js';
 import type { Mirror } from './machine/mirror.js';
 import type { Table } from './machine/table.js';
 import type { Item } from './protocol/changes.js';
-import { ALL_KEYS, type Key, keyOf } from './protocol/keys.js';
+import type { JobDetail } from './protocol/details.js';
+import { ALL_KEYS, type Key, bytesOf, keyOf } from './protocol/keys.js';
 import { selectPage } from './ranks.js';
 import type { CollectionCall } from './requests/call.js';
 import { rangeQueryOf } from './requests/ranges.js';
-import { keyBytes } from './requests/typed.js';
+import { jobOf, keyBytes } from './requests/typed.js';
 
-export function read(mirror: Mirror, call: CollectionCall): Value {
+export function read(machine: Machine, call: CollectionCall): Value {
+  const { mirror } = machine;
   const { kind, name, method } = call;
   if (method === 'applied') return mirror.updates;
-  if (KINDS_WITHOUT_ITEMS.includes(kind) || READS_OF_MEMBERS.includes(method)) {
-    throw notForClients();
+  if (method === 'export') throw notForClients();
+  if (KINDS_WITHOUT_ITEMS.includes(kind) || READS_OF_DETAILS.includes(method)) {
+    return readDetails(machine, call);
   }
   if (kind === 'range') return readRange(mirror, call);
 
@@ -41,6 +45,48 @@ export function read(mirror: Mirror, call: CollectionCall): Value {
     default:
       throw notForClients();
   }
+}
+
+function readDetails(machine: Machine, { kind, name, method, args }: CollectionCall): Value {
+  const table = machine.mirror.tables.get(name);
+  const details = table?.details;
+  if (!details) throw new HamokError('NotForClients', NO_DETAILS);
+
+  switch (`${kind} ${method}`) {
+    case 'map timeLeft': {
+      const key = keyOf(args.bytes());
+      const deadline = details.deadlines.get(key);
+      if (deadline === undefined || !table.items.has(key)) return undefined;
+      return Math.max(deadline - machine.moment.time, 0) * machine.terms.tickInMs;
+    }
+    case 'lock waiting':
+      return details.requests.size - table.items.size;
+    case 'jobs get': {
+      const id = String(jobOf(args.text()));
+      const job = details.jobs.get(id);
+      return job && statusOf(id, job);
+    }
+    case 'jobs all':
+      return Array.from(details.jobs, ([id, job]) => statusOf(id, job));
+    case 'jobs counts':
+      return JOB_STATES.map((state) => details.jobCounts.get(state) ?? 0);
+    case 'schedule has':
+      return details.scheduled.has(keyOf(args.bytes()));
+    case 'schedule keys':
+      return Array.from(details.scheduled, bytesOf);
+    case 'emitter subscriptions':
+      return Array.from(details.subscriptions.values(), ({ event, peerId, metadata }) => [
+        event,
+        peerId,
+        metadata,
+      ]);
+    default:
+      throw notForClients();
+  }
+}
+
+function statusOf(id: string, { value, state, attempts, failure }: JobDetail): Value {
+  return [id, value, state, attempts, failure];
 }
 
 function readRange(mirror: Mirror, call: CollectionCall): Value {
@@ -72,8 +118,11 @@ function entryOf(item: Item): Value {
   return [item.label, item.value];
 }
 
-/** A gateway sends only the changes of these. */
+/** A gateway sends only the changes and the details of these. */
 const KINDS_WITHOUT_ITEMS = ['jobs', 'schedule', 'emitter'];
-const READS_OF_MEMBERS = ['export', 'timeLeft', 'waiting'];
+const READS_OF_DETAILS = ['timeLeft', 'waiting'];
+const JOB_STATES = ['ready', 'delayed', 'blocked', 'running', 'failed'];
 
 const NOT_FOLLOWED = 'the client does not follow this; await client.follow() first';
+const NO_DETAILS =
+  'this needs a trusted client that follows the whole collection, at a server from release 0.1.3 on';

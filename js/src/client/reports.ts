@@ -2,16 +2,15 @@
 
 import type { Receiver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
-import { type ErrorCode, HamokError, type Outcome } from '../error.js';
+import type { ErrorCode, HamokError, Outcome } from '../error.js';
 import type { Report } from './connection.js';
-import { OTHER_SHAPE } from './errors.js';
+import { OTHER_SHAPE, disconnection } from './errors.js';
 import type { Follows } from './follows.js';
-import { describe } from './protocol/wire.js';
 
 /** Emits the events of the client itself. */
 export interface ClientListener {
-  connected(): void;
-  disconnected(reason: HamokError): void;
+  emit(event: 'connected' | 'reconnected' | 'lease-lost' | 'user-changed'): unknown;
+  emit(event: 'disconnected' | 'refused', reason: HamokError): unknown;
 }
 
 export interface Recipients {
@@ -26,13 +25,23 @@ export interface Recipients {
 export function deliver(report: Report, to: Recipients): void {
   switch (report.type) {
     case 'Connected':
-      to.listener.connected();
+      to.listener.emit('connected');
       break;
-    case 'Disconnected': {
-      const message = `disconnected: ${describe(report.reason)}`;
-      to.listener.disconnected(new HamokError(report.reason.name, message));
+    case 'Disconnected':
+      to.listener.emit('disconnected', disconnection(report.reason));
       break;
-    }
+    case 'Reconnected':
+      to.listener.emit('reconnected');
+      break;
+    case 'Refused':
+      to.listener.emit('refused', disconnection(report.reason));
+      break;
+    case 'LeaseLost':
+      to.listener.emit('lease-lost');
+      break;
+    case 'UserChanged':
+      to.listener.emit('user-changed');
+      break;
     case 'Changed':
       emit(to, report.name, 'changed', [
         report.update,

@@ -1,5 +1,6 @@
 // Opens one WebSocket at a time, and converts its events to inputs of the state machine.
 
+import { nothing } from '../collections/collection.js';
 import { messageOf } from '../error.js';
 import { assert } from './assert.js';
 import type { ClientInput } from './machine/io.js';
@@ -24,11 +25,8 @@ export class Transport {
     this.#onInput = onInput;
   }
 
-  /** Opens a connection to the URL at this position. */
-  connect(address: number): void {
-    const { urls, Socket } = this.#endpoints;
-    const url = urls[address];
-    assert(url !== undefined, 'the link chooses one of the addresses');
+  connect(url: string): void {
+    const { Socket } = this.#endpoints;
     assert(this.#socket === undefined, 'the former socket is closed');
 
     try {
@@ -38,6 +36,16 @@ export class Transport {
       return;
     }
     this.#listen(this.#socket, url);
+  }
+
+  /** Gets a further token for the open connection. If that fails, the old rights hold until they expire. */
+  renewToken(): void {
+    const socket = this.#socket;
+    void this.tokens.provide({
+      isWaiting: () => socket === this.#socket,
+      present: (token) => this.#onInput({ type: 'Token', token }),
+      fail: nothing,
+    });
   }
 
   send(frame: Uint8Array): void {
@@ -56,18 +64,26 @@ export class Transport {
     const pass = (input: ClientInput): void => {
       if (isCurrent()) this.#onInput(input);
     };
-    const fail = (reason: string): void => pass({ type: 'Closed', reason });
+
+    // A server of release 0.1.2 ends the connection without a reason if the token is too long.
+    let hint = '';
+    const fail = (reason: string): void => pass({ type: 'Closed', reason: reason + hint });
+    const present = (token: string): void => {
+      if (token.length > FIRST_TOKEN_BYTES) hint = LONG_TOKEN_HINT;
+      pass({ type: 'Opened', token });
+    };
 
     socket.binaryType = 'arraybuffer';
     socket.addEventListener('error', () => fail(`the connection to ${url} has failed`));
     socket.addEventListener('close', () => fail(`${url} has closed the connection`));
     socket.addEventListener('message', (event) => {
+      hint = '';
       pass({ type: 'Received', frame: frameOf(event) });
     });
     socket.addEventListener('open', () => {
       void this.tokens.provide({
         isWaiting: isCurrent,
-        present: (token) => pass({ type: 'Opened', token }),
+        present,
         fail: (error) => fail(`the token function has failed: ${messageOf(error)}`),
       });
     });
@@ -81,3 +97,6 @@ function frameOf(event: object): Uint8Array {
 
 /** Stands for a text message, which the protocol does not have. */
 const MALFORMED_FRAME = Uint8Array.of(0);
+
+const FIRST_TOKEN_BYTES = 4000;
+const LONG_TOKEN_HINT = `; release 0.1.2 accepts no token above ${FIRST_TOKEN_BYTES} bytes`;

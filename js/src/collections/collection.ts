@@ -1,3 +1,4 @@
+import type { Coder } from '../codec.js';
 import { asyncDispose } from '../disposal.js';
 import type { Host, Receiver } from '../engine/driver.js';
 import { errorOf } from '../engine/instance.js';
@@ -267,12 +268,19 @@ export abstract class Collection<Events extends EventMap<Events>> extends EventE
     return decodeItems(this.id, items, decode, this.#onUndecodable);
   }
 
-  /** @internal Returns the value of a key on this node, or nothing on a client that does not follow it. */
-  protected known(key: Value): Value {
+  /** @internal Returns the bytes to compare with. Those are the stored ones if they have the value in another form. */
+  protected expected<T>(key: Uint8Array | string, coder: Coder<T>, value: T): Uint8Array {
+    const bytes = coder.encode(value);
+    if (this.kind === 'remoteMap') return bytes;
+
+    const matches = (stored: Uint8Array): boolean => coder.isOtherForm(stored, bytes);
     try {
-      return this.local('get', key);
+      const stored = this.local<Uint8Array | undefined>('get', key);
+      return stored && matches(stored) ? stored : bytes;
     } catch (error) {
       if ((error as HamokError).code !== 'NotFollowed') throw error;
+      this.driver.expectUnfollowed?.({ kind: this.kind, name: this.id, key, bytes, matches });
+      return bytes;
     }
   }
 

@@ -199,6 +199,8 @@ export class HamokEmitter<T extends EventMap<T>, M = unknown> extends Collection
     const isLocal = optionalFlag('onlyThisNode', onlyThisNode);
     const args = [requireText('event', event)];
     const hasAny = await this.run(() => this.call('hasSubscribers', args, same<boolean>));
+    // The group does not list the subscriptions of a client.
+    if (isLocal && this.#peerId() === undefined) return this.#own.has(event);
     return hasAny && (!isLocal || this.#storedEvents().includes(event));
   }
 

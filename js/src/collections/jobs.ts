@@ -171,7 +171,7 @@ export class HamokJobs<T> extends Collection<HamokJobsEvents<T>> {
 
   /** Returns the jobs that this node knows now. O(n). */
   [Symbol.iterator](): IterableIterator<JobStatus<T>> {
-    return this.local<Status[]>('all').map(this.#status).values();
+    return this.decodeItems(this.local<Status[]>('all'), this.#status).values();
   }
 
   /** Calls the function for each job that this node has now. O(n). */

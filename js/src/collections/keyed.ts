@@ -145,9 +145,6 @@ export abstract class Keyed<
   /** @internal */
   protected abstract override modifiers(options?: Options): Value[];
 
-  /** @internal Returns the value on this node, if that is known. */
-  protected abstract stored(key: Uint8Array): Value;
-
   /** @internal */
   protected readonly entry = ([key, value]: Pair): [K, V] => [
     this.key.decode(key),
@@ -231,7 +228,7 @@ export abstract class Keyed<
     const change = (expected: Uint8Array) =>
       run(() => this.call(method, [...args, expected], same<boolean>));
     if (this.equalValues === this.value.equals) {
-      return change(this.value.expected(old, this.stored(encoded)));
+      return change(this.expected(encoded, this.value, old));
     }
     const first = (found: Pair[]) => found[0]?.[1];
     return changeIf(

@@ -112,7 +112,7 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   readonly conditions: MapConditions<K, V> = traceAll<MapConditions<K, V>>(this, 'conditions', {
     equals: (key, value) => {
       const encoded = this.key.encode(key);
-      return this.condition('equals', encoded, this.value.expected(value, this.stored(encoded)));
+      return this.condition('equals', encoded, this.expected(encoded, this.value, value));
     },
     has: (key) => this.condition('has', this.key.encode(key)),
     lacks: (key) => this.condition('lacks', this.key.encode(key)),
@@ -302,11 +302,6 @@ export class HamokMap<K, V> extends Keyed<K, V, HamokMapEvents<K, V>, WriteOptio
   /** @internal */
   protected override onChanged(type: string, [key]: Value[]): void {
     this.#owned?.check(key as Uint8Array | undefined, type === 'expire' || type === 'restored');
-  }
-
-  /** @internal */
-  protected stored(key: Uint8Array): Value {
-    return this.known(key);
   }
 
   /** @internal */

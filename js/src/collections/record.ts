@@ -262,6 +262,6 @@ export class HamokRecord<T extends HamokRecordObject> extends Collection<HamokRe
   }
 
   #expected<K extends Key<T>>(key: K, value: T[K]): Uint8Array {
-    return this.#coder(key).expected(value, this.known(key));
+    return this.expected(key, this.#coder(key), value);
   }
 }

@@ -111,9 +111,4 @@ export class HamokRemoteMap<K, V> extends Keyed<K, V, KeyedEvents<K, V>, never> 
       throw invalid('options', 'undefined, since entries of a store do not expire', options);
     return [this.#noEvents];
   }
-
-  /** @internal */
-  protected stored(): Value {
-    return undefined;
-  }
 }

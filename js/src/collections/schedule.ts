@@ -92,7 +92,7 @@ export class HamokSchedule<K = string> extends Collection<HamokScheduleEvents<K>
 
   /** Returns the keys that this node has now. O(n). */
   keys(): IterableIterator<K> {
-    return this.local<Value[]>('keys').map(this.#key.decode).values();
+    return this.decodeItems(this.local<Value[]>('keys'), this.#key.decode).values();
   }
 
   /** @internal */

@@ -44,7 +44,20 @@ export interface Adapter {
 export interface Host extends Readonly<Pick<Driver, HostFields | HostMethods>> {
   /** The data of a client has no owners. Its driver reports the end of its lease instead. */
   ownedKeys?(source: Source): OwnedKeys;
+  /** Lets a client read the stored form of a value before it sends a command with these bytes. */
+  expectUnfollowed?(value: ExpectedValue): void;
 }
+
+/** The value that a command or a condition expects of a key or a field. */
+export interface ExpectedValue {
+  readonly kind: string;
+  readonly name: string;
+  readonly key: Uint8Array | string;
+  readonly bytes: Uint8Array;
+  /** Returns whether the stored bytes have this value in another form. */
+  readonly matches: (stored: Uint8Array) => boolean;
+}
+
 type HostFields =
   'tickInMs' | 'maxEntryBytes' | 'receivers' | 'nextTask' | 'isRunning' | 'isWindingDown';
 type HostMethods =

@@ -1,111 +1,10 @@
-// A client with a socket, a clock and timers that the test controls.
+// A client with a mock of a gateway that has version 1 of the protocol.
 
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
-import { HamokClient, type HamokClientConfig, type Job, cbor } from 'hamok/client';
-import { Reader } from '../../src/cbor/format.js';
-import { any } from '../../src/cbor/any.js';
-
-type Message = [string, ...unknown[]];
-
-const LEASE = 9;
-const bytes = cbor.any.encode;
-const welcome = (group = 1): Message => ['Welcome', [1, group, 50e6, 50, 300, 16, 1000, 1000]];
-const done = (id: unknown, ...answer: unknown[]): Message => ['Reply', id, ['Done', 1, answer]];
-const insert = (key: unknown, value: unknown) => ['Map', ['Insert', [bytes(key), bytes(value)]]];
-
-/** Plays the gateway. No timer of the client runs until {@link runTimer}, as in a hidden tab. */
-class Gateway {
-  readonly client: HamokClient;
-  readonly reasons: string[] = [];
-  /** What the client has sent, and the test has not taken. */
-  received: Message[] = [];
-  now = 0;
-  slept = 0;
-  lease: number | null = null;
-  #socket = new EventTarget();
-  #timer = () => {};
-
-  constructor(t: TestContext, config: Partial<HamokClientConfig> = {}) {
-    t.mock.method(performance, 'now', () => this.now);
-    t.mock.method(Date, 'now', () => this.now + this.slept);
-    t.mock.method(
-      globalThis,
-      'setTimeout',
-      (callback: () => void) => void (this.#timer = callback),
-    );
-    const send = (frame: Uint8Array) => {
-      for (const from = new Reader(frame); from.at < frame.length;)
-        this.received.push(any.read(from) as Message);
-    };
-    const open = () => (this.#socket = Object.assign(new EventTarget(), { send, close() {} }));
-    const WebSocket = function () {
-      return open();
-    } as never;
-    this.client = new HamokClient({ urls: ['ws://127.0.0.1:1'], token: '', WebSocket, ...config });
-    this.client.on('disconnected', (reason) => this.reasons.push(reason.code));
-  }
-
-  async runTimer(milliseconds: number): Promise<void> {
-    await turn();
-    this.now += milliseconds;
-    this.#timer();
-    await turn();
-  }
-
-  async open(): Promise<void> {
-    this.#socket.dispatchEvent(new Event('open'));
-    await turn();
-  }
-
-  async connect(group = 1): Promise<void> {
-    await this.runTimer(this.reasons.length > 0 ? 30_000 : 0);
-    await this.open();
-    await this.frame(new Uint8Array(bytes(welcome(group))).buffer);
-  }
-
-  async frame(data: ArrayBuffer | string): Promise<void> {
-    this.#socket.dispatchEvent(Object.assign(new Event('message'), { data }));
-    await turn();
-  }
-
-  /** Sends an update, which also answers the pings. */
-  async update(...messages: Message[]): Promise<void> {
-    await turn();
-    const pongs = this.take('Ping').map(([, number]) => [
-      'Pong',
-      number,
-      this.lease && [this.lease, 300],
-    ]);
-    const all = [...messages, ...pongs, ['End', [10, Math.floor(this.now / 50), this.lease]]];
-    await this.frame(Uint8Array.from(all.flatMap((it) => [...bytes(it)])).buffer);
-  }
-
-  take(name: string): Message[] {
-    const found = this.received.filter(([it]) => it === name);
-    this.received = this.received.filter(([it]) => it !== name);
-    return found;
-  }
-
-  /** Answers the next call, and returns its method. */
-  async answer(answer: unknown[], ...messages: Message[]): Promise<unknown[]> {
-    await turn();
-    const calls = this.take('Call') as [string, unknown[]][];
-    assert.equal(calls.length, 1);
-    await this.update(...messages, done(calls[0]![1][0], ...answer));
-    return calls[0]![1][4] as unknown[];
-  }
-
-  /** Answers the calls that precede the first request that needs an owner. */
-  async openLease(): Promise<void> {
-    await this.connect();
-    await this.update();
-    await this.answer(['Session', 5]);
-    this.lease = LEASE;
-    await this.answer(['Nothing']);
-  }
-}
+import type { Job } from 'hamok/client';
+import { Gateway, type Message, bytes, insert, welcome } from './mock-gateway.js';
 
 const change = (kind: unknown): Message => ['Change', [1, 'map', kind, null]];
 const frameOf = (...messages: unknown[]) =>
@@ -205,6 +104,8 @@ test('updates keep a lock without any timer, and a guard ends at once after sile
     if (end === 'silence') gateway.now++;
     else gateway.slept = 60_000;
     assert.deepEqual([guard.held, guard.signal.reason.code], [false, 'LockLost']);
+    // A queued step would set a real timer, and the process would never exit.
+    await turn();
     t.mock.restoreAll();
   }
 });
@@ -307,12 +208,12 @@ test('a slow token is used by the next attempt, and a token needs TLS or loopbac
   const gateway = new Gateway(t, { token: () => new Promise((resolve) => (provide = resolve)) });
   await gateway.runTimer(0);
   await gateway.open();
-  await gateway.runTimer(2000);
+  await gateway.runTimer(3000);
   provide!('slow');
   await gateway.connect();
   assert.deepEqual(
     [gateway.reasons, gateway.take('Hello')],
-    [['TimedOut'], [['Hello', [1], 'slow']]],
+    [['TimedOut'], [['Hello', [1, 2], 'slow']]],
   );
   for (const url of [
     'ws://example.invalid',

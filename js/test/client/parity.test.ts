@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { Hamok } from 'hamok';
 import { type HamokClient, type HamokError, cbor } from 'hamok/client';
 import { scenario, until } from '../servers/support.js';
+import { trackUse } from './coverage.js';
 import { startServers } from './support.js';
 
 type Node = HamokClient;
@@ -12,6 +13,17 @@ type Node = HamokClient;
 type Note = (...values: unknown[]) => Promise<void>;
 type Listen = (collection: unknown, ...events: string[]) => void;
 type Program = (node: Node, note: Note, listen: Listen) => Promise<void>;
+
+const SEED = Number(process.env.HAMOK_SEED ?? 0) + 1;
+const HOUR = 3_600_000;
+
+/** The manual lists these. */
+const DIFFERENT = [
+  ...['map', 'queue', 'record'].flatMap((kind) => [`${kind}.export`, `${kind}.import`]),
+  'emitter.import',
+  'emitter.updateMetadata',
+  'emitter.updateSubscriptionMetaData',
+];
 
 const PROGRAMS: Record<string, Program> = {
   async maps(node, note, listen) {
@@ -79,7 +91,12 @@ const PROGRAMS: Record<string, Program> = {
       }
     }
     await note(prefix.deleteUpTo(4), map.set(key(6), 2));
-    await note([...prefix], map.get(key(6)));
+    await note(visited(prefix), map.get(key(6)));
+
+    const sorted = node.createMap({ mapId: 'sorted', keyCodec: cbor.ascending(cbor.u8) });
+    await sorted.buildIndex();
+    await sorted.setAll([3, 1, 2].map((key) => [key, key]));
+    await note([...(await node.follow(sorted.range({ min: 2 })))]);
   },
 
   async queues(node, note, listen) {
@@ -145,6 +162,7 @@ const PROGRAMS: Record<string, Program> = {
     const set = (key: string) => ({ calls: [map.calls.set(key, 1)] });
     await note(
       leases.get(lease),
+      visited(leases).length,
       leases.renew(lease),
       map.set('a', 1, { lease }),
       leases.renew('1'),
@@ -186,6 +204,7 @@ const PROGRAMS: Record<string, Program> = {
       lock.tryAcquire('no'),
       guarded(),
     );
+    await note(lock.waiting);
     await note(lock.acquire('aborted', { signal: AbortSignal.timeout(50) }));
     await first.release();
     await note(
@@ -208,7 +227,7 @@ const PROGRAMS: Record<string, Program> = {
     const [stop, seen] = [new AbortController(), [] as unknown[]];
     await jobs.work(
       async ({ id, value, attempt, held, condition, completion }) => {
-        seen.push([id, value, attempt, held]);
+        seen.push([id, value, attempt, held, jobs.get(id)]);
         if (value === 'together')
           seen.push(await node.transaction({ conditions: [condition], calls: [completion] }));
         else if (attempt === 1) throw new Error(`${value} fails`);
@@ -216,15 +235,122 @@ const PROGRAMS: Record<string, Program> = {
       },
       { signal: stop.signal },
     );
-    await note(seen, jobs.retryFailed(bad));
+    await note(seen, [...jobs], jobs.counts(), jobs.retryFailed(bad));
+    jobs.close();
   },
 
   async emitters(node, note) {
     const emitter = node.createEmitter<{ said: [string] }>({ emitterId: 'emitter' });
     emitter.notify('said', 'lost');
     await note(emitter.hasSubscribers('said'), emitter.publish('said', 'hello'), emitter.clear());
+
+    const said: string[] = [];
+    const listener = (text: string): number => said.push(text);
+    await node.follow(emitter);
+    await note(emitter.subscriptions, emitter.empty, emitter.export());
+    await emitter.subscribe('said', listener);
+    emitter.notify('said', 'first');
+    await emitter.publish('said', 'second');
+    await until('both have arrived', () => said.length === 2);
+    await note(emitter.hasSubscribers('said', true));
+
+    await emitter.unsubscribe('said', listener);
+    await emitter.publish('said', 'late');
+    await emitter.clear();
+    await note(said, emitter.hasSubscribers('said', true), emitter.subscriptions);
+    emitter.close();
+  },
+
+  async olderForms(node, note) {
+    const Todo = cbor.struct({ text: cbor.string, due: cbor.option(cbor.u32) });
+    const milk = { text: 'milk' };
+    const tea = { text: 'tea' };
+    const oldMap = node.createMap({ mapId: 'todos' });
+    const oldRecord = node.createRecord<Record<string, object>>({ recordId: 'next' });
+    await oldMap.setAll([1, 2, 3, 4, 5].map((key) => [key, milk]));
+    await oldRecord.insertInstance({ a: milk, b: milk });
+    oldMap.close();
+    oldRecord.close();
+
+    // The client follows neither.
+    const map = node.createMap({ mapId: 'todos', valueCodec: Todo });
+    const payloadsCodec = { a: Todo, b: Todo };
+    const record = node.createRecord<Record<'a' | 'b', typeof milk>>({
+      recordId: 'next',
+      payloadsCodec,
+    });
+    await note(map.updateIf(1, tea, milk), map.set(1, milk), map.removeIf(2, milk), map.read(2));
+    await note(map.updateIf(3, milk, tea), map.removeIf(9, milk));
+
+    const conditions = [map.conditions.equals(4, milk), record.conditions.equals('a', milk)];
+    await note(node.transaction({ conditions, calls: [map.calls.delete(4)] }));
+    await note(record.updateIf('a', tea, milk), record.updateInstanceIf({ b: tea }, { b: milk }));
+
+    const schedule = node.createSchedule({ scheduleId: 'later' });
+    await schedule.after('', 0, {
+      conditions: [map.conditions.equals(5, milk)],
+      calls: [map.calls.delete(5)],
+    });
+    await until('it has run', async () => !(await map.read(5)));
+  },
+
+  async random(node, note, listen) {
+    const keyCodec = cbor.tuple(cbor.u8, cbor.u8);
+    const map = await node.follow(
+      node.createMap({ mapId: 'r-map', keyCodec, valueCodec: cbor.u8 }),
+    );
+    const queue = await node.follow(node.createQueue({ queueId: 'r-queue' }));
+    const jobs = await node.follow(node.createJobs({ jobsId: 'r-jobs' }));
+    const schedule = await node.follow(node.createSchedule<number>({ scheduleId: 'r-schedule' }));
+    listen(map, 'change');
+    listen(queue, 'add', 'remove', 'empty', 'not-empty', 'clear');
+    const inPrefix: unknown[] = [];
+    map.prefix(0).onChange((change) => inPrefix.push(change));
+
+    let state = SEED;
+    const draw = (bound: number): number => {
+      state = (state * 48_271) % 0x7fff_ffff;
+      return state % bound;
+    };
+    const key = (): [number, number] => [draw(2), draw(3)];
+    const expiry = () =>
+      [{}, { expiresInMs: HOUR * (1 + draw(3)) }, { keepExpiry: true }][draw(3)]!;
+    const calls: (() => unknown)[] = [
+      () => map.set(key(), draw(2), expiry()),
+      () => map.insert(key(), draw(2), expiry()),
+      () => map.updateIf(key(), draw(2), draw(2), expiry()),
+      () => map.renew(key(), expiry()),
+      () => map.remove(key()),
+      () => queue.push(draw(9)),
+      () => queue.popMany(draw(3)),
+      () => jobs.push(draw(9), { delayInMs: HOUR * draw(2), orderingKey: `${draw(3)}` }),
+      () => jobs.remove([...jobs][draw(3)]?.id ?? '99'),
+      () => schedule.after(draw(4), HOUR, { calls: [] }),
+      () => schedule.cancel(draw(4)),
+      () => [map, queue, jobs, schedule][draw(12)]?.drop(),
+      async () => void (await node.follow(map.prefix(draw(2)))),
+      () => node.unfollow(map.prefix(draw(2))),
+      () => node.reconnect(),
+    ];
+
+    for (let step = 0; step < 200; step++) {
+      await note(calls[draw(calls.length)]!());
+
+      const hours = Array.from(map.keys(), (key) => Math.round(map.timeLeftInMs(key)! / HOUR));
+      await note(visited(map), [...map.values()], map.isEmpty, hours, inPrefix.splice(0));
+      await note(visited(queue), queue.empty, visited(jobs), jobs.counts(), jobs.get(`${draw(9)}`));
+      await note([...schedule.keys()], schedule.has(draw(4)));
+    }
   },
 };
+
+function visited(items: {
+  forEach(visit: (value: unknown, key: unknown) => void): void;
+}): unknown[] {
+  const all: unknown[] = [];
+  items.forEach((value, key) => all.push([key, value]));
+  return all;
+}
 
 async function run(node: Node, program: Program): Promise<unknown[]> {
   const [notes, events] = [[] as unknown[], [] as unknown[]];
@@ -244,10 +370,16 @@ async function run(node: Node, program: Program): Promise<unknown[]> {
 
 scenario('a client has the results, reads and events of a member', ['clients'], async (world) => {
   const client = await (await startServers(world, 1)).client();
-  const member = Object.assign(new Hamok({ found: true }), { follow: <T>(target: T) => target });
+  const member = Object.assign(new Hamok({ found: true }), {
+    follow: <T>(target: T) => target,
+    unfollow() {},
+    reconnect() {},
+  });
   world.defer(() => member.close());
   member.start();
   await member.waitUntilReady();
+
+  const unused = trackUse(client);
   for (const [name, program] of Object.entries(PROGRAMS)) {
     const [actual, expected] = await Promise.all([
       run(client, program),
@@ -255,4 +387,5 @@ scenario('a client has the results, reads and events of a member', ['clients'], 
     ]);
     assert.deepEqual({ [name]: actual }, { [name]: expected });
   }
+  assert.deepEqual([...unused].sort(), DIFFERENT.sort());
 });

@@ -10,6 +10,7 @@ import { any } from '../../src/cbor/any.js';
 import { Reader, TEXT } from '../../src/cbor/format.js';
 import type { ClientEvent, ClientOutput } from '../../src/client/machine/io.js';
 import { Machine } from '../../src/client/machine/machine.js';
+import type { Timeout } from '../../src/client/machine/request.js';
 import { type Outcome, done } from '../../src/client/protocol/outcome.js';
 import { read } from '../../src/client/reads.js';
 import { collectionCall } from '../../src/client/requests/call.js';
@@ -20,6 +21,7 @@ import { nativeProgram, runs } from '../support/native.js';
 
 const RUNS = Number(process.env['HAMOK_CLIENT_REPLAYS'] ?? 16);
 const TICK = 50;
+const REPORTS = ['Reconnected', 'LeaseLost', 'Refused', 'UserChanged'];
 
 type Item = [string, ...Value[]];
 type Step = [
@@ -53,9 +55,11 @@ class Replay {
   readonly seen = new Set<string>();
   /** What the replies of this step have reported. */
   readonly #replies: Item[] = [];
+  /** Those of the frames that are not complete. */
+  #pieces: Record<'sent' | 'received', Uint8Array[]> = { sent: [], received: [] };
 
   constructor(seed: number) {
-    this.machine = new Machine(3, drawOf(seed));
+    this.machine = new Machine(['wss://a:1', 'wss://b:1'], 50 * TICK, drawOf(seed));
   }
 
   step([now, inputs, expected, next, until, view]: Step): void {
@@ -78,18 +82,23 @@ class Replay {
     switch (name) {
       case 'opened':
         return machine.accept(now, { type: 'Opened', token: first as string });
+      case 'token':
+        return machine.accept(now, { type: 'Token', token: first as string });
       case 'received':
-        return machine.accept(now, { type: 'Received', frame: this.#note(first as Uint8Array) });
+        return machine.accept(now, {
+          type: 'Received',
+          frame: this.#note(first as Uint8Array, 'received'),
+        });
       case 'closed':
         return machine.accept(now, { type: 'Closed', reason: '' });
       case 'resumed':
         return machine.accept(now, { type: 'Resumed' });
       default:
-        return this.#request(now, first, (ticks as number) * TICK, call as Item);
+        return this.#request(now, first, timeoutOf(ticks), call as Item);
     }
   }
 
-  #request(now: number, id: Value, timeout: number, call: Item): void {
+  #request(now: number, id: Value, timeout: Timeout, call: Item): void {
     const [kind, needsLease, method] = call;
     const request =
       kind === 'method'
@@ -110,13 +119,18 @@ class Replay {
   #describe(output: ClientOutput): Item[] {
     switch (output.type) {
       case 'Connect':
-        return [['connect', output.address]];
+        this.seen.add(output.url);
+        return [['connect', output.url.replace('wss://', '')]];
+      case 'TokenNeeded':
+        return [['token needed']];
       case 'Send':
-        return [['send', this.#note(output.frame)]];
+        return [['send', this.#note(output.frame, 'sent')]];
       case 'Close':
+        this.#pieces = { sent: [], received: [] };
         this.seen.add(`close ${output.reason.name}`);
         return [['close', output.reason.name]];
       case 'Ready':
+        this.seen.add(`version ${this.machine.terms.version}`);
         return [['ready']];
       case 'Reply':
         output.onReply(output.outcome);
@@ -131,7 +145,7 @@ class Replay {
     if (event.type === 'Emitted') return [['emitted', event.name]];
 
     this.seen.add(event.type);
-    return [];
+    return REPORTS.includes(event.type) ? [['report', event.type]] : [];
   }
 
   #read<T>(...question: Value[]): T[] | undefined {
@@ -139,9 +153,9 @@ class Replay {
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     try {
-      return read(this.machine.mirror, collectionCall(question)) as T[];
+      return read(this.machine, collectionCall(question)) as T[];
     } catch (error) {
-      assert.equal((error as { code: string }).code, 'NotFollowed');
+      assert.match((error as { code: string }).code, /NotFollowed|NotForClients/);
     } finally {
       Error.stackTraceLimit = stackTraceLimit;
     }
@@ -185,6 +199,22 @@ class Replay {
         const job = mirror.shownJob(index, certainty);
         return [index, job && [job.id, job.attempts, Math.max(job.deadline - time, 0)]];
       }),
+      this.#details(),
+    ];
+  }
+
+  #details(): Value {
+    const ticksLeft = (key: number): Value => {
+      const time: unknown = this.#read('map', 'm', 'timeLeft', any.encode([key >> 1, key & 1]));
+      return typeof time === 'number' ? time / TICK : undefined;
+    };
+    const subscriptions = this.#read<Item>('emitter', 'e', 'subscriptions');
+    return [
+      this.machine.mirror.tables.get('m')?.details && [0, 1, 2, 3].map(ticksLeft),
+      this.#read<Value>('lock', 'lock', 'waiting'),
+      this.#read<Value>('jobs', 'j', 'counts'),
+      this.#read('schedule', 's', 'keys')?.length,
+      subscriptions?.map(([, subscriber, metadata]) => [subscriber, lengthOf(metadata)]),
     ];
   }
 
@@ -215,10 +245,16 @@ class Replay {
   }
 
   /** Collects the names of the variants in a frame. */
-  #note(frame: Uint8Array): Uint8Array {
+  #note(frame: Uint8Array, direction: 'sent' | 'received'): Uint8Array {
     const visit = (value: unknown): void => {
       if (typeof value === 'string') this.seen.add(value);
-      else if (Array.isArray(value)) value.forEach(visit);
+      if (!Array.isArray(value)) return;
+      for (const element of value) visit(element);
+
+      const [name, bytes, isLast] = value;
+      if (name !== 'Piece') return;
+      this.#pieces[direction].push(bytes);
+      if (isLast) this.#note(Buffer.concat(this.#pieces[direction].splice(0)), direction);
     };
     // The recorder damages a connection with a frame of one byte.
     for (const from = new Reader(frame); from.at + 1 < frame.length;) visit(any.read(from));
@@ -228,6 +264,8 @@ class Replay {
 
 /** Returns the length of a string in CBOR. To decode the long ones in each step is slow. */
 const lengthOf = (value: Value): number => Number(new Reader(value as Uint8Array).head(TEXT));
+
+const timeoutOf = (ticks: Value): Timeout => (typeof ticks === 'number' ? ticks * TICK : 'Default');
 
 const withHyphens = (name: string): string => name.replace(/\B[A-Z]/g, '-$&').toLowerCase();
 
@@ -255,12 +293,15 @@ const REASONS = ['Refusal', 'NotExecuted', 'Unknown', 'Goodbye'];
 const UNUSED =
   `RemoteCommand RemoteOperation RemoteQuery RemoteOutcome RemoteAnswer RemoteMap RemoteRead Remote
   RemoteFailed Submit OpenSession Import DropIfEmpty Never UpdateIfVersion ContainsEither Within Exists
-  HasContents Usable Denial Retried Removed`.split(/\s+/);
+  HasContents Usable Denial Retried Removed Progress`.split(/\s+/);
 /** These show the paths that no single variant shows. */
 const CASES =
   `a reload, OwnershipLost, close Malformed, close TimedOut, close Unauthorized, close Expired,
   NotExecuted TimedOut, NotExecuted TooLarge, NotExecuted Denied, Unknown TimedOut, Unknown SessionExpired,
-  Refused WrongKind`.split(/,\s+/);
+  Refused WrongKind, version 1, version 2, wss://c:1, close TokenTooLong, Reconnected, LeaseLost,
+  NotExecuted ClientRefused, NotExecuted UserChanged, Unknown UserChanged`.split(
+    /,\s+/,
+  );
 
 test(`the clients of ${RUNS} runs behave as those of Rust, and use the whole protocol`, async (t) => {
   const recorder = spawn(nativeProgram(), ['clients', `${RUNS}`], {

@@ -7,10 +7,10 @@ import { createConnection } from 'node:net';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { Hamok, cbor, createHamokJsonBinaryCodec } from 'hamok';
-import { type HamokClientConfig, connect } from 'hamok/client';
-import { type ClientPortConfig, type HamokServer, Rights } from 'hamok/node';
+import { Rights } from 'hamok/node';
 import WebSocket from 'ws';
-import { PATIENCE, type World, portOf, reports, scenario, until } from './support.js';
+import { serve } from './client-port.js';
+import { type World, portOf, scenario, until } from './support.js';
 
 const CURSORS = {
   mapId: 'cursors',
@@ -21,31 +21,6 @@ const NO_RIGHT = { code: 'Denied', message: /NoRight/ };
 const WRONG_TYPE = { code: 'Denied', message: /WrongType/ };
 const FULL = { code: 'Denied', message: /Full/ };
 const ONE = { atMost: 1 };
-
-/** Starts a server that looks tokens up in `tokens`. */
-async function serve(world: World, more: Partial<ClientPortConfig> = {}) {
-  const [address, listen] = await world.addresses();
-  const tokens = new Map<string, () => Rights | Promise<Rights>>();
-  const authorize = (token: string) => tokens.get(token)?.();
-  const { hamok, problems } = await world.local({
-    address,
-    clients: { listen, authorize, ...more },
-  });
-  await hamok.waitUntilReady();
-  const url = `${more.tls ? 'wss' : 'ws'}://${listen}`;
-  const client = async (token: HamokClientConfig['token'], Socket = WebSocket) => {
-    const it = await connect({
-      urls: [url],
-      token,
-      WebSocket: Socket,
-      requestTimeoutInMs: PATIENCE,
-    });
-    world.defer(() => it.close());
-    return it;
-  };
-  const admit = (rights: Rights) => (tokens.set('token', () => rights), client('token'));
-  return { hamok: hamok as HamokServer, problems, tokens, listen, url, client, admit };
-}
 
 scenario('a trusted client can do everything, and other tokens are refused', [], async (world) => {
   const server = await serve(world);
@@ -216,11 +191,13 @@ scenario('a client renews expired and revoked rights, and loses no call', [], as
   const { hamok, tokens, client } = await serve(world);
   const queue = hamok.createQueue({ queueId: 'queue', codec: cbor.u32 });
   const rights = Rights.user('ada').push(queue, { atMost: Infinity }).limits({ rate: 100_000 });
-  tokens.set('short', () => rights.validFor(1000)).set('long', () => rights);
+  tokens.set('short', () => rights.pop(queue).validFor(1000)).set('long', () => rights);
   let token = 'short';
   const ada = await client(() => token);
   const [line, reasons] = [ada.createQueue({ queueId: 'queue' }), [] as string[]];
-  ada.on('disconnected', (reason) => (reasons.push(reason.code), (token = 'long')));
+  ada.on('disconnected', (reason) => reasons.push(reason.code));
+  // Other rights need another connection.
+  token = 'long';
   const pushed: number[] = [];
   while (reasons.length === 0) await line.push(pushed.push(pushed.length + 1));
   assert.deepEqual([...queue], pushed);
@@ -265,9 +242,9 @@ scenario('the port limits frames, unanswered bytes and the time of a check', [],
   const pings = (count: number) => (socket: WebSocket) => {
     for (let i = 0; i < count; i++) socket.ping();
   };
-  assert.match(await endOf(undefined, zeros(4096)), /^1000 .*Malformed/s);
-  assert.match(await endOf(undefined, zeros(4097)), /^1009/);
-  assert.match(await endOf(undefined, pings(100)), /^1009/);
+  assert.match(await endOf(undefined, zeros(12 << 10)), /^1000 .*Malformed/s);
+  assert.match(await endOf(undefined, zeros((12 << 10) + 1)), /^1009/);
+  assert.match(await endOf(undefined, pings(1000)), /^1008/);
   assert.match(await endOf(undefined, (it) => it.send('text', { mask: false })), /^1002/);
   assert.match(await endOf('ada', zeros(128 << 10)), /^1000 .*Welcome.*Malformed/s);
   assert.match(await endOf('ada', zeros((128 << 10) + 1)), /^1009 .*Welcome/s);
@@ -286,8 +263,8 @@ scenario('the port limits frames, unanswered bytes and the time of a check', [],
   assert.match(await replyTo('GET / HTTP/1.1\r\n\r\n'), /^HTTP\/1.1 400/);
   assert.equal(await replyTo(`${upgrade}Sec-WebSocket-Key: ${'a'.repeat(17_000)}\r\n\r\n`), '');
 
-  assert.match(await (await hanging).ended, /Unauthorized|TimedOut/);
-  assert.match((await reports(server, 'Warning')).message, /over 5 s/);
+  assert.match(await (await hanging).ended, /Unavailable/);
+  assert(server.problems.some(({ message }) => /over 5 ?s/.test(message)));
   const { ended } = await open(world, url, 'ada');
   await server.hamok.close();
   assert.match(await ended, /^1000 .*Unavailable/s);

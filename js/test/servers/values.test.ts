@@ -2,10 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { type HamokError, cbor } from 'hamok';
-import { type HamokClient, connect } from 'hamok/client';
-import { type HamokServer, Rights } from 'hamok/node';
-import WebSocket from 'ws';
-import { PATIENCE, type World, scenario } from './support.js';
+import { Rights } from 'hamok/node';
+import { serve } from './client-port.js';
+import { type World, scenario } from './support.js';
 
 const Old = cbor.struct({ text: cbor.string });
 const New = cbor.struct({ text: cbor.string, due: cbor.option(cbor.u32) });
@@ -32,6 +31,7 @@ const ACCEPTED: Case[] = [
   ['an older item of an array', cbor.array(New), plain([MILK, MILK])],
   ['an older item of a tuple', cbor.tuple(cbor.u8, cbor.option(New)), plain([1, MILK])],
   ['an older value of a map', cbor.map(cbor.string, New), plain({ a: MILK })],
+  ['an integer with the width of its type', cbor.array(cbor.i32), hex('82 1a00000001 390001')],
   ['an older variant', State, plain({ Open: MILK })],
   ['an older inner struct', cbor.struct({ todo: cbor.lazy(() => New) }), plain({ todo: MILK })],
 ];
@@ -46,6 +46,7 @@ const DENIED: Case[] = [
   ['a missing required field', New, plain({ due: 1 })],
   ['a field of another type', New, plain({ ...MILK, due: 'today' })],
   ['an integer for a float', Point, plain({ x: 1, y: 1.5 })],
+  ['an integer that is wider than its type', cbor.array(cbor.u16), hex('81 1a00000001')],
   ['a repeated field', New, hex(`a2 ${TEXT} ${TEXT}`)],
   ['a field that is repeated with a longer head', New, hex(`a3 ${TEXT} 63647565 01 7803647565 f6`)],
   ['a repeated key of a map', cbor.map(cbor.u8, cbor.u8), hex('a2 01 01 01 01')],
@@ -57,27 +58,6 @@ const DENIED: Case[] = [
   ['an unknown field with a simple value', Old, hex(`a2 ${TEXT} 617a e0`)],
   ['an unknown field with a tag', Old, plain({ ...MILK, dates: [new Date(0)] })],
 ];
-
-interface Server {
-  hamok: HamokServer;
-  admit(rights: Rights): Promise<HamokClient>;
-}
-
-async function serve(world: World): Promise<Server> {
-  const [address, listen] = await world.addresses();
-  let granted: Rights | undefined;
-  const { hamok } = await world.local({ address, clients: { listen, authorize: () => granted } });
-  await hamok.waitUntilReady();
-
-  const admit = async (rights: Rights): Promise<HamokClient> => {
-    granted = rights;
-    const urls = [`ws://${listen}`];
-    const client = await connect({ urls, token: '', WebSocket, requestTimeoutInMs: PATIENCE });
-    world.defer(() => client.close());
-    return client;
-  };
-  return { hamok: hamok as HamokServer, admit };
-}
 
 /** Tries all cases, and checks that the server accepts exactly these. */
 async function assertAccepts(world: World, user: Rights, expected: Case[]): Promise<void> {

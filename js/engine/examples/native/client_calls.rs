@@ -210,5 +210,31 @@ pub(crate) fn describe(view: &NodeView) -> Value {
         view.follows(&LEASES).then(|| Value::list(leases())),
         Value::list(lock.own_requests().map(|it| list![it.index(), lock.fence(it)])),
         Value::list(jobs.own_claims().map(|it| list![it.index(), claimed(it)])),
+        describe_details(view),
+    ]
+}
+
+fn describe_details(view: &NodeView) -> Value {
+    let map = view.map(&MAP);
+    let time_left = |key: (u8, u8)| map.time_left(key).expect("it has details");
+    let subscriptions = || {
+        let all = view.emitter(&EMITTER).subscriptions().flatten();
+        all.map(|(_, subscriber, metadata)| list![subscriber, metadata.len()])
+    };
+    let counts = view.jobs(&JOBS).counts();
+
+    list![
+        view.has_details(&MAP)
+            .then(|| Value::list([(0, 0), (0, 1), (1, 0), (1, 1)].map(time_left))),
+        view.has_details(&LOCK).then(|| view.lock(&LOCK).waiting()),
+        view.has_details(&JOBS).then(|| list![
+            counts.ready,
+            counts.delayed,
+            counts.blocked,
+            counts.claimed,
+            counts.failed
+        ]),
+        view.has_details(&SCHEDULE).then(|| view.schedule(&SCHEDULE).keys().count()),
+        view.has_details(&EMITTER).then(|| Value::list(subscriptions())),
     ]
 }

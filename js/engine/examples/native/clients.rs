@@ -5,11 +5,12 @@
 
 use std::collections::VecDeque;
 use std::io::Write as _;
+use std::ops::Range;
 use std::time::Duration;
 
 use hamok::clients::{
-    AtMost, Client, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
-    GatewaySettings, Rights,
+    AtMost, Client, ClientEvent, ClientInput, ClientOutput, Gateway, GatewayInput, GatewayOutput,
+    GatewaySettings, MAX_TOKEN_BYTES, Rights,
 };
 use hamok::{
     Bootstrap, Config, Event, Incarnation, Input, Node, NodeId, Outcome, Output, RequestId, Stored,
@@ -23,10 +24,17 @@ const TICK: Duration = Duration::from_millis(50);
 const ROUNDS_PER_TICK: u32 = 5;
 const ROUNDS: u32 = 4000;
 const MEMBERS: usize = 3;
+/// Those of the members. A client is configured with the first two.
+const ADDRESSES: [&str; MEMBERS] = ["a:1", "b:1", "c:1"];
+/// In some runs, all tokens are refused during these seconds.
+const REFUSING: Range<u64> = 8..24;
+/// The time for one byte on a slow link.
+const BYTE_TIME: Duration = Duration::from_micros(15);
 
 #[derive(Default)]
 struct World {
     now: Duration,
+    seed: u64,
     random: u64,
     members: Vec<Member>,
     processes: Vec<Process>,
@@ -45,6 +53,8 @@ struct Member {
 
 struct Process {
     client: Client,
+    /// Is part of its token.
+    user: u64,
     link: Option<usize>,
     /// Each with its description.
     inputs: Vec<(Value, ClientInput)>,
@@ -58,6 +68,9 @@ struct Link {
     /// The client's number for the connection.
     number: u64,
     member: usize,
+    is_slow: bool,
+    /// Whether the gateway only gets the offer of version 1.
+    is_old: bool,
     to_gateway: VecDeque<GatewayInput>,
     to_client: VecDeque<ClientInput>,
     /// For each of the two directions.
@@ -65,7 +78,7 @@ struct Link {
 }
 
 pub(crate) fn run(seed: u64) {
-    let mut world = World { random: seed, ..World::default() };
+    let mut world = World { seed, random: seed, ..World::default() };
     let peers: Vec<_> = (0..MEMBERS as u64).map(NodeId::new).collect();
     for id in &peers {
         let bootstrap = Bootstrap::Discover { peers: peers.clone() };
@@ -104,8 +117,8 @@ impl Process {
     fn start(seed: u64) -> Self {
         let (link, inputs, next_step, paused_until, mut recording) = Default::default();
         Value::from(seed).write(&mut recording);
-        let client = Client::new(MEMBERS, seed);
-        Self { client, link, inputs, next_step, paused_until, recording }
+        let client = Client::with_addresses(addresses(2), seed);
+        Self { client, user: 0, link, inputs, next_step, paused_until, recording }
     }
 }
 
@@ -151,6 +164,11 @@ impl World {
                     self.members[member] = Member::start(config.clone(), Some(disk.clone()));
                 }
             }
+            (15 | 16, _) => {
+                let advertised = addresses(self.draw(6) as usize);
+                self.members[member].gateway.accept(self.now, GatewayInput::Advertise(advertised));
+            }
+            (17, _) if member == 0 => self.processes[process].user += 1,
             (11..=14, _) => {
                 let metadata = "x".repeat(process);
                 let call = match fault {
@@ -176,8 +194,15 @@ impl World {
                 let described = match &input {
                     ClientInput::Opened(_, token) => list!["opened", token.as_str()],
                     ClientInput::Received(_, frame) => list!["received", frame],
+                    ClientInput::Token(_, token) => list!["token", token.as_str()],
                     _ => list!["closed"],
                 };
+                if let ClientInput::Received(_, frame) = &input
+                    && self.links[id].is_slow
+                {
+                    self.links[id].held_until[1] = self.now + BYTE_TIME * frame.len() as u32;
+                }
+
                 let gateway = &mut self.members[self.links[id].member].gateway;
                 gateway.accept(self.now, GatewayInput::Sent(id as u64));
                 self.processes[number].inputs.push((described, input));
@@ -185,11 +210,14 @@ impl World {
         }
         for _ in 0..[8, 1, 1, 1, 1].get(self.draw(50) as usize).map_or(0, |it| *it) {
             let view = self.processes[number].client.view(self.now);
-            let (call, request) = client_calls::choose(&view, &mut |bound| self.draw(bound));
-            let timeout = Ticks::new([2, 40, 400, 400][self.draw(4) as usize]);
+            let (call, mut request) = client_calls::choose(&view, &mut |bound| self.draw(bound));
+            let timeout = [2, 40, 400, 400].get(self.draw(5) as usize).copied().map(Ticks::new);
+            if let Some(timeout) = timeout {
+                request = request.with_timeout(timeout);
+            }
+
             self.requests += 1;
-            let input =
-                ClientInput::Request(RequestId::new(self.requests), request.with_timeout(timeout));
+            let input = ClientInput::Request(RequestId::new(self.requests), request);
             self.processes[number]
                 .inputs
                 .push((list!["request", self.requests, timeout, call], input));
@@ -224,18 +252,27 @@ impl World {
         match (output, self.processes[process].link) {
             (ClientOutput::Connect { connection: number, address: member }, _) => {
                 let id = *self.processes[process].link.insert(self.links.len());
-                // In every other run, one client is limited.
-                let user = if process == 1 && self.members[0].config.sessions.window > 4 {
-                    "guest"
-                } else {
-                    "trusted"
+                let link = Link {
+                    number,
+                    member,
+                    is_slow: self.draw(3) == 0,
+                    is_old: self.draw(5) == 0,
+                    to_gateway: [GatewayInput::Opened(id as u64)].into(),
+                    to_client: [ClientInput::Opened(number, self.token(process))].into(),
+                    ..Link::default()
                 };
-                let token = if self.draw(20) == 0 { "wrong" } else { user };
-                let to_gateway = [GatewayInput::Opened(id as u64)].into();
-                let to_client = [ClientInput::Opened(number, token.into())].into();
-                self.links.push(Link { number, member, to_gateway, to_client, ..Link::default() });
+                self.links.push(link);
             }
-            (ClientOutput::Send(frame), Some(id)) => {
+            (ClientOutput::TokenNeeded(number), Some(id)) => {
+                let token = self.token(process);
+                self.links[id].to_client.push_back(ClientInput::Token(number, token));
+            }
+            (ClientOutput::Send(mut frame), Some(id)) => {
+                if self.links[id].is_old
+                    && let Some(token) = frame.strip_prefix(b"\x83\x65Hello\x82\x01\x02")
+                {
+                    frame = [b"\x83\x65Hello\x81\x01", token].concat().into();
+                }
                 self.links[id].to_gateway.push_back(GatewayInput::Received(id as u64, frame));
             }
             (ClientOutput::Close(_), Some(id)) => {
@@ -243,6 +280,18 @@ impl World {
                 self.processes[process].link = None;
             }
             _ => {}
+        }
+    }
+
+    fn token(&mut self, process: usize) -> String {
+        // In every other run, one client is limited.
+        let is_limited = process == 1 && self.seed.is_multiple_of(2);
+        let role = if is_limited { "guest" } else { "trusted" };
+
+        match self.draw(40) {
+            0 => "x".repeat(MAX_TOKEN_BYTES + 1),
+            1 | 2 => "wrong".into(),
+            _ => format!("{role} {}", self.processes[process].user),
         }
     }
 
@@ -290,21 +339,42 @@ impl World {
 
     /// The rights of a guest differ between connections, so that some of its follows end.
     fn rights(&mut self, token: &str) -> Option<Rights> {
-        if token != "guest" {
-            return (token == "trusted").then(|| Rights::trusted(token));
+        let is_refusing = self.seed % 5 == 4 && REFUSING.contains(&self.now.as_secs());
+        if is_refusing || token == "wrong" {
+            return None;
         }
+
+        // A short time does not extend the former rights, so its token is not presented again.
+        let validity = Duration::from_secs([2, 5, 5, 25][self.draw(4) as usize]);
+        if token.starts_with("trusted") {
+            let rights = Rights::trusted(token);
+            return Some(if self.draw(2) == 0 { rights } else { rights.valid_for(validity) });
+        }
+
         let prefix = MAP.prefix(u8::from(self.draw(4) == 0)).expect("it is a number");
         let rights = Rights::user(token).write(&prefix, AtMost(2)).read(&QUEUE);
-        Some(rights.valid_for(Duration::from_secs(5)))
+        Some(rights.valid_for(validity))
     }
+}
+
+fn addresses(count: usize) -> Vec<String> {
+    ADDRESSES.into_iter().take(count).map(String::from).collect()
 }
 
 fn describe(output: &ClientOutput) -> Option<Value> {
     Some(match output {
-        ClientOutput::Connect { address, .. } => list!["connect", *address],
+        ClientOutput::Connect { address, .. } => list!["connect", ADDRESSES[*address]],
         ClientOutput::Send(frame) => list!["send", frame],
         ClientOutput::Close(reason) => list!["close", variant(&format!("{reason:?}"))],
         ClientOutput::Ready => list!["ready"],
+        ClientOutput::TokenNeeded(_) => list!["token needed"],
+        // TypeScript reports the others with `Close`, `Unfollowed` and the reply.
+        ClientOutput::Report(
+            event @ (ClientEvent::Reconnected
+            | ClientEvent::LeaseLost
+            | ClientEvent::Refused(_)
+            | ClientEvent::UserChanged),
+        ) => list!["report", variant(&format!("{event:?}"))],
         ClientOutput::Reply(reply) => {
             let (kind, reason) = match reply.outcome() {
                 Outcome::Refused { reason, .. } => ("Refused", format!("{reason:?}")),

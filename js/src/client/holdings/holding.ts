@@ -89,7 +89,7 @@ export class Holding {
         return;
       } catch (thrown) {
         const error = thrown as HamokError;
-        if (error.code === 'ProcessEnded') return;
+        if (error.code === 'ProcessEnded' || error.code === 'UserChanged') return;
         if (error.outcome === 'unknown') continue;
 
         this.cancel(error);

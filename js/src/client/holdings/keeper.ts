@@ -4,7 +4,8 @@
 import type { HamokError } from '../../error.js';
 import { assert } from '../assert.js';
 import type { Connection } from '../connection.js';
-import { closed } from '../errors.js';
+import { closed, errorOf } from '../errors.js';
+import { notExecuted } from '../protocol/outcome.js';
 import type { Index, WireVariant } from '../protocol/wire.js';
 import { SYNC } from '../requests/requests.js';
 import { Holding } from './holding.js';
@@ -48,6 +49,21 @@ export class Keeper {
     for (const holding of this.holdings.values()) {
       if (!holding.isHandedOut()) holding.cancel(closed());
       else if (holding.kind === 'Lock') holding.isRevoked = true;
+    }
+  }
+
+  /** Ends the waits for locks and jobs. A request that the group has is released after the next connection. */
+  onRefused(): void {
+    for (const holding of this.holdings.values()) {
+      if (!holding.isHandedOut()) holding.cancel(errorOf(notExecuted('ClientRefused')));
+    }
+  }
+
+  /** Ends all that would make a further request, with the rights of the new user. Guards end with the lease. */
+  onUserChanged(): void {
+    for (const holding of this.holdings.values()) {
+      const isGuard = holding.kind === 'Lock' && holding.isHandedOut();
+      if (!isGuard) holding.cancel(errorOf(notExecuted('UserChanged')));
     }
   }
 

@@ -2,6 +2,7 @@
 
 import { nothing } from '../../collections/collection.js';
 import { errorOf } from '../errors.js';
+import type { Timeout } from '../machine/request.js';
 import { notExecuted } from '../protocol/outcome.js';
 import type { FenceValue, Holding } from './holding.js';
 import type { Keeper } from './keeper.js';
@@ -12,7 +13,7 @@ export interface LockOptions {
   /** Whether it waits for other holders. */
   readonly waits: boolean;
   /** How long it waits for the group, if it does not wait for holders. */
-  readonly timeout: number | undefined;
+  readonly timeout: Timeout;
 }
 
 /** Resolves once the request is removed, or was never made. */
@@ -22,7 +23,7 @@ export async function runLock(
   options: LockOptions,
 ): Promise<void> {
   const { permits, value, waits, timeout } = options;
-  if (!waits && timeout !== undefined) giveUpAfter(holding, timeout).catch(nothing);
+  if (!waits && timeout !== Infinity) giveUpAfter(holding, timeout).catch(nothing);
 
   // A request that ends with the lease before it is granted is made again.
   while (!holding.isEnded) {
@@ -36,10 +37,13 @@ export async function runLock(
 }
 
 /** A request that arrives after this time is released. */
-async function giveUpAfter(holding: Holding, timeout: number): Promise<void> {
+async function giveUpAfter(holding: Holding, timeout: Timeout): Promise<void> {
+  const { connection } = holding;
+  const deadline = connection.machine.deadlineOf(connection.now(), timeout);
+  const timeLeft = (): number => connection.machine.calls.timeOf(deadline) - connection.now();
   const isDecided = (): boolean => holding.isHandedOut() || holding.isEnded;
 
-  await holding.connection.until(isDecided, timeout);
+  while (!isDecided() && timeLeft() > 0) await connection.until(isDecided, timeLeft());
   if (!isDecided()) holding.cancel(errorOf(notExecuted('TimedOut')));
 }
 

@@ -1,8 +1,9 @@
 // Claims one job, and extends its attempt while the application executes it.
 
 import type { HamokError } from '../../error.js';
+import type { Connection } from '../connection.js';
 import type { HeldJob } from '../protocol/held.js';
-import type { Index, Wire, WireVariant } from '../protocol/wire.js';
+import { type Index, type Wire, type WireVariant, deferred } from '../protocol/wire.js';
 import type { FenceValue, Holding } from './holding.js';
 import type { Keeper } from './keeper.js';
 
@@ -11,7 +12,7 @@ export async function runWorker(keeper: Keeper, holding: Holding): Promise<void>
   const { connection } = holding;
   const limit = 1;
   const waits = true;
-  const time = connection.toTicks(ATTEMPT_TIME);
+  const time = deferred(() => connection.toTicks(attemptTime(connection)));
 
   while (!holding.isEnded) {
     const claim = await keeper.request(holding, ['Claim', limit, time, waits]);
@@ -25,6 +26,12 @@ export async function runWorker(keeper: Keeper, holding: Holding): Promise<void>
     if (job) lastCommand = await new Attempt(holding, claim, job).run(keeper);
     await holding.remove(lastCommand);
   }
+}
+
+/** Returns how long an attempt lasts without an extension. The lease returns the jobs of a silent client. */
+function attemptTime(connection: Connection): number {
+  // From version 2 of the protocol on, the job or an extension may wait behind a long transfer.
+  return connection.machine.terms.version > 1 ? LONG_ATTEMPT_TIME : ATTEMPT_TIME;
 }
 
 function usableJob(holding: Holding, claim: Index): HeldJob | undefined {
@@ -91,12 +98,15 @@ class Attempt {
 
   async #extend(sentAt: number): Promise<void> {
     const holding = this.#holding;
-    const time = holding.connection.toTicks(ATTEMPT_TIME);
+    const time = attemptTime(holding.connection);
+    const ticks = holding.connection.toTicks(time);
+    // After a move to an older server, this call shortens the attempt.
+    this.#validUntil = Math.min(this.#validUntil, sentAt + time / 2);
 
     this.#isExtending = true;
     try {
-      const isExtended = await holding.call(['Extend', this.#receipt(), time]);
-      if (isExtended) this.#setDeadlines(sentAt, ATTEMPT_TIME);
+      const isExtended = await holding.call(['Extend', this.#receipt(), ticks]);
+      if (isExtended) this.#setDeadlines(sentAt, time);
       else holding.isRevoked = true;
     } catch (error) {
       // After an unknown outcome, the extension is still due, so it is repeated.
@@ -110,7 +120,7 @@ class Attempt {
   /** Uses only half of the time, since the clocks of the group may be faster than this one. */
   #setDeadlines(start: number, timeLeft: number): void {
     this.#validUntil = start + timeLeft / 2;
-    this.#extendAt = start + timeLeft / 4;
+    this.#extendAt = start + Math.min(timeLeft, ATTEMPT_TIME) / 4;
   }
 
   #isOver(): boolean {
@@ -135,6 +145,7 @@ class Attempt {
 }
 
 const ATTEMPT_TIME = 30_000;
+const LONG_ATTEMPT_TIME = 1_200_000;
 
 /** The delay before a failed job runs again. It doubles up to the longest one. */
 const FIRST_DELAY = 1000;

@@ -10,7 +10,7 @@ import { type Outcome, done, isTemporary, notExecuted, unknown } from '../protoc
 import { type Index, asInteger } from '../protocol/wire.js';
 import type { OnReply } from './io.js';
 import type { Outbox } from './outbox.js';
-import { Pending } from './pending.js';
+import { type Deadline, type Lookup, Pending } from './pending.js';
 import type { Request } from './request.js';
 
 interface Session {
@@ -23,6 +23,8 @@ interface Session {
 type Sending = 'Continues' | 'Stops';
 
 export class Calls {
+  /** No default timeout ends earlier, since a transfer may have delayed its call. */
+  earliestDefault = 0;
   readonly #outbox: Outbox;
   readonly #pending = new Map<CallId, Pending>();
   #lastId: CallId = 0;
@@ -59,16 +61,32 @@ export class Calls {
     return true;
   }
 
+  /** Returns whether the program waits for a call. */
+  hasRequests(): boolean {
+    return this.#pending.size > (this.#openingFor ? 1 : 0);
+  }
+
+  /** Returns whether a pending call may have ended the lease. */
+  endsLease(): boolean {
+    return [...this.#pending.values()].some((call) => call.endsLease() && call.mayTakeEffect());
+  }
+
+  /** Returns the time at which a deadline passes, unless a transfer postpones it further. */
+  timeOf({ at, isDefault }: Deadline): number {
+    return isDefault ? Math.max(at, this.earliestDefault) : at;
+  }
+
   nextTimer(now: number): number {
     if (this.#pausedUntil > now) return Math.min(this.#nextDeadline, this.#pausedUntil);
     return this.#nextDeadline;
   }
 
-  add(request: Request, deadline: number, onReply?: OnReply): void {
+  add(request: Request, deadline: Deadline, onReply?: OnReply, lookup?: Lookup): void {
     this.#lastId += 1;
     const call = new Pending(this.#lastId, request, deadline, onReply);
+    call.lookup = lookup;
 
-    this.#nextDeadline = Math.min(this.#nextDeadline, deadline);
+    this.#nextDeadline = Math.min(this.#nextDeadline, deadline.at);
     this.#pending.set(call.id, call);
     this.#enqueue(call);
   }
@@ -117,6 +135,7 @@ export class Calls {
 
     this.#finish(call, outcome);
     if (call.class === 'Opening') this.#onOpened(now, outcome);
+    if (call.lookup) this.#onLookedUp(now, call.lookup, outcome);
   }
 
   /** Prepares the calls that were under way for the next connection. */
@@ -128,7 +147,7 @@ export class Calls {
 
       call.isSent = false;
       call.mayHaveRun = call.hasEffect();
-      this.#nextDeadline = Math.min(this.#nextDeadline, call.deadline);
+      this.#nextDeadline = Math.min(this.#nextDeadline, call.deadline.at);
 
       if (call.class === 'Command') this.#held.add(call);
       else if (call.class === 'Publish') this.#finish(call, unknown('TimedOut'));
@@ -147,18 +166,30 @@ export class Calls {
     for (const call of this.#pending.values()) {
       if (call.outlastsDeadline()) continue;
 
-      if (call.deadline <= now) this.#giveUp(call, 'TimedOut');
-      else this.#nextDeadline = Math.min(this.#nextDeadline, call.deadline);
+      const deadline = this.timeOf(call.deadline);
+      if (deadline <= now) this.#giveUp(call, 'TimedOut');
+      else this.#nextDeadline = Math.min(this.#nextDeadline, deadline);
     }
   }
 
   endAll(reason: string): void {
     for (const call of this.#pending.values()) this.#giveUp(call, reason);
+    this.#openingFor = undefined;
+  }
+
+  /** Ends the calls that have a timeout. The others begin a new opening if they need one. */
+  onRefused(): void {
+    for (const call of this.#pending.values()) {
+      const keepsWaiting = call.deadline.at === Infinity && call.class !== 'Opening';
+      if (!keepsWaiting) this.#giveUp(call, 'ClientRefused');
+    }
+    this.#openingFor = undefined;
   }
 
   #enqueue(call: Pending): void {
+    const isUrgent = call.class === 'Renewal' || call.class === 'Opening' || call.lookup;
     if (call.class === 'Command') this.#unnumbered.add(call);
-    else if (call.class === 'Renewal' || call.class === 'Opening') this.#urgent.add(call);
+    else if (isUrgent) this.#urgent.add(call);
     else this.#others.add(call);
   }
 
@@ -183,6 +214,8 @@ export class Calls {
 
   #sendUnnumbered(terms: Terms, moment: Moment): void {
     for (const call of this.#unnumbered) {
+      if (this.#outbox.sender.isFull()) break;
+
       const sending = this.#sendNextCommand(call, terms, moment);
       if (sending === 'Stops') break;
     }
@@ -223,11 +256,36 @@ export class Calls {
       return 'Stops';
     }
 
+    if (call.unresolved > 0) {
+      this.#beginLookups();
+      return 'Stops';
+    }
+
     session.next += 1;
     this.#unnumbered.delete(call);
     this.#numbered.add(call);
     this.#sendCommand(call, sequence, first);
     return 'Continues';
+  }
+
+  /** Begins the lookups of the next few commands, so that those share a round trip. */
+  #beginLookups(): void {
+    let commands = 0;
+    for (const command of this.#unnumbered) {
+      const room = Math.max(MAX_LOOKUPS - this.#sentOthers - this.#urgent.size, 0);
+      for (const comparison of command.unread.splice(0, room)) {
+        const read: Request = { method: ['Read', comparison.query] };
+        this.add(read, command.deadline, undefined, { command, comparison });
+      }
+
+      commands += 1;
+      if (commands === MAX_LOOKUPS) break;
+    }
+  }
+
+  #onLookedUp(now: number, { command, comparison }: Lookup, outcome: Outcome): void {
+    const isResolved = command.resolve(comparison, outcome);
+    if (!isResolved) this.#pausedUntil = now + PAUSE_AFTER_LOOKUP;
   }
 
   #sendCommand(call: Pending, sequence: number, answeredBelow: number): void {
@@ -245,7 +303,7 @@ export class Calls {
     const firstCommand = firstOf(this.#numbered) ?? firstOf(this.#unnumbered);
 
     for (const call of this.#others) {
-      if (this.#sentOthers >= MAX_PENDING_CALLS) break;
+      if (this.#sentOthers >= MAX_PENDING_CALLS || this.#outbox.sender.isFull()) break;
       if (firstCommand && firstCommand.id < call.id) break;
       this.#sendOther(call, now, terms);
     }
@@ -254,7 +312,9 @@ export class Calls {
   #sendOther(call: Pending, now: number, terms: Terms): void {
     assert(!call.isSent, 'a waiting call is not under way');
     if (call.bytes > terms.maxReadBytes) {
-      this.#finish(call, notExecuted('TooLarge', call.bytes, terms.maxReadBytes));
+      const tooLarge = notExecuted('TooLarge', call.bytes, terms.maxReadBytes);
+      this.#finish(call, tooLarge);
+      if (call.lookup) this.#finish(call.lookup.command, tooLarge);
       return;
     }
 
@@ -264,7 +324,7 @@ export class Calls {
     call.isSent = true;
 
     // A call without a deadline gets the default timeout of the group.
-    const timeout = Math.floor(Math.max(call.deadline - now, 0) / terms.tickInMs);
+    const timeout = Math.floor(Math.max(this.timeOf(call.deadline) - now, 0) / terms.tickInMs);
     this.#outbox.send(call.message(Number.isSafeInteger(timeout) ? { timeout } : {}));
   }
 
@@ -273,7 +333,7 @@ export class Calls {
     if (this.#openingFor) return;
 
     this.#openingFor = forCall;
-    this.add({ method: [method] }, Infinity);
+    this.add({ method: [method] }, { at: Infinity, isDefault: false });
   }
 
   #onOpened(now: number, outcome: Outcome): void {
@@ -346,6 +406,9 @@ function firstOf(calls: Set<Pending>): Pending | undefined {
 }
 
 const PAUSE = 20;
+/** At the default rate, a user earns the next lookups in this time. */
+const PAUSE_AFTER_LOOKUP = 200;
+const MAX_LOOKUPS = 16;
 const MAX_PENDING_CALLS = 1024;
 /** The first format version in which a client can close its session. */
 const RESULT_LIMITS_FROM_VERSION = 5;

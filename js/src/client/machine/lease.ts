@@ -4,7 +4,7 @@
 // lease as open. `src/clients/client/lease.rs` has the proof.
 
 import { assert } from '../assert.js';
-import type { Moment, PingId, Renewal } from '../protocol/messages.js';
+import type { Moment, PingId, Pong } from '../protocol/messages.js';
 import type { Ticks } from '../protocol/wire.js';
 import type { Outbox } from './outbox.js';
 
@@ -25,10 +25,13 @@ export class Certainty {
   until = 0;
   /** As the last pong has reported it. */
   leaseTime: Ticks | undefined;
-  /** The last ping that has renewed the lease. */
+  /** The last ping whose ordinary pong has renewed the lease. */
   renewed: PingId = 0;
   #clock: ClockReading | undefined;
+  /** The pings without an ordinary pong. */
   #unanswered: SentPing[] = [];
+  /** The last ping that has got an early pong. */
+  #answeredEarly: PingId = 0;
   #lastPing: PingId = 0;
   #nextPingAt = 0;
 
@@ -38,7 +41,7 @@ export class Certainty {
       this.#lastPing += 1;
       this.#nextPingAt = now + interval;
       this.#unanswered.push({ id: this.#lastPing, sentAt: now });
-      outbox.send(['Ping', this.#lastPing]);
+      outbox.overtake(['Ping', this.#lastPing]);
     }
     return this.#nextPingAt;
   }
@@ -50,19 +53,26 @@ export class Certainty {
   }
 
   unansweredSince(): number | undefined {
-    return this.#unanswered[0]?.sentAt;
+    return this.#unanswered.find((ping) => ping.id > this.#answeredEarly)?.sentAt;
   }
 
-  onPong(id: PingId, renewed: Renewal | undefined, moment: Moment, tickInMs: number): void {
+  /** Handles a pong that has overtaken its update. It proves nothing about the holdings, so it shows no job. */
+  onEarlyPong({ id, renewed }: Pong, moment: Moment, tickInMs: number): void {
+    const answered = this.#unanswered.find((ping) => ping.id === id);
+    if (!answered) return;
+
+    this.#answeredEarly = Math.max(this.#answeredEarly, id);
+    if (renewed && renewed.lease === moment.lease) this.#extend(answered, renewed.time, tickInMs);
+  }
+
+  onPong({ id, renewed }: Pong, moment: Moment, tickInMs: number): void {
     // A gateway answers only the newest ping that it has, so the earlier ones get no pong.
     const answered = this.#unanswered.find((ping) => ping.id === id);
     this.#unanswered = this.#unanswered.filter((ping) => ping.id > id);
     if (!answered || !renewed || renewed.lease !== moment.lease) return;
 
     assert(id > this.renewed, 'unanswered pings are later than answered ones');
-    const certain: Ticks = Math.floor((renewed.time * 7) / 13);
-    this.until = answered.sentAt + certain * tickInMs;
-    this.leaseTime = renewed.time;
+    this.#extend(answered, renewed.time, tickInMs);
     this.renewed = id;
     this.#clock = { sentAt: answered.sentAt, groupTime: moment.time };
   }
@@ -89,5 +99,12 @@ export class Certainty {
     this.leaseTime = undefined;
     this.#clock = undefined;
     this.forgetPings();
+  }
+
+  /** The early pong of a later ping may have arrived first. */
+  #extend(ping: SentPing, leaseTime: Ticks, tickInMs: number): void {
+    const certain: Ticks = Math.floor((leaseTime * 7) / 13);
+    this.until = Math.max(this.until, ping.sentAt + certain * tickInMs);
+    this.leaseTime = leaseTime;
   }
 }

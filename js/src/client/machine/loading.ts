@@ -3,36 +3,42 @@
 import { compareBytes } from '../../bytes.js';
 import { type Change, type Item, notice } from '../protocol/changes.js';
 import type { Key } from '../protocol/keys.js';
-import type { Table } from './table.js';
+import type { Follow } from '../protocol/messages.js';
 
 export interface Loading {
-  readonly name: string;
-  readonly table: Table;
-  /** The items that the contents replace. */
-  readonly former: ReadonlyMap<Key, Item>;
+  readonly follow: Follow;
+  readonly isForeign: boolean;
   /** Each new item, as the change that adds it. */
   readonly additions: Change[];
 }
 
-/** Returns the changes that lead from the former items to the new ones, which the table must have by now. */
-export function differences(loading: Loading): Change[] {
-  const changes = removals(loading);
+/** Returns the changes that lead from the former items to the new ones. */
+export function differences(
+  former: ReadonlyMap<Key, Item>,
+  additions: readonly Change[],
+): Change[] {
+  const changes = removals(former, additions);
 
-  for (const addition of loading.additions) {
-    const change = difference(addition, loading.former);
+  for (const addition of additions) {
+    const change = difference(addition, former);
     if (change) changes.push(change);
   }
 
-  if (loading.additions[0]?.type === 'Push') changes.push(notice('not-empty'));
+  if (additions[0]?.type === 'Push') changes.push(notice('not-empty'));
   return changes;
 }
 
-function removals({ former, table }: Loading): Change[] {
+function removals(former: ReadonlyMap<Key, Item>, additions: readonly Change[]): Change[] {
+  const remaining = new Set<Key>();
+  for (const addition of additions) {
+    if (addition.type === 'Insert') remaining.add(addition.key);
+  }
+
   const changes: Change[] = [];
   for (const [key, item] of former) {
     // The values of a queue have no identity, so the new ones replace them all.
     if (item.kind === 'Queued') return [{ type: 'Clear' }];
-    if (!table.items.has(key)) changes.push({ type: 'Remove', key, item });
+    if (!remaining.has(key)) changes.push({ type: 'Remove', key, item });
   }
   return changes;
 }

@@ -71,12 +71,17 @@ export class Mirror {
     this.#holdings.clear();
   }
 
+  /** Prepares the first update of a connection. */
+  onConnected(): void {
+    for (const table of this.tables.values()) table.onConnected();
+  }
+
   apply(message: DataMessage): void {
-    if (message.type !== 'Item') this.#endContents();
+    if (message.type !== 'Item' && message.type !== 'Unfollowed') this.#endContents();
 
     switch (message.type) {
       case 'Contents':
-        this.#beginContents(message.follow, message.isForeign);
+        this.#loading = { follow: message.follow, isForeign: message.isForeign, additions: [] };
         break;
       case 'Item':
         this.#loading?.additions.push(message.change);
@@ -94,7 +99,11 @@ export class Mirror {
         if (message.held) this.#holdings.set(message.name, message.held);
         else this.#holdings.delete(message.name);
         break;
+      case 'Detail':
+        this.tables.get(message.name)?.applyDetail(message.detail);
+        break;
       case 'Renewed':
+        this.tables.get(message.name)?.onRenewed(message.key);
         break;
     }
   }
@@ -118,22 +127,20 @@ export class Mirror {
     this.updates += 1;
   }
 
-  #beginContents({ name, prefix }: Follow, isForeign: boolean): void {
-    const table = this.tables.get(name) ?? new Table(() => this.#newVersion());
-    this.tables.set(name, table);
-    table.isForeign = isForeign;
-
-    const former = table.follow(prefix);
-    this.#loading = { name, table, former, additions: [] };
-  }
-
+  /** Applies only the differences, so that other follows of the same keys see no change. */
   #endContents(): void {
-    const loading = this.#loading;
-    if (!loading) return;
+    if (!this.#loading) return;
+    const { follow, isForeign, additions } = this.#loading;
     this.#loading = undefined;
 
-    for (const addition of loading.additions) loading.table.change(addition);
-    for (const change of differences(loading)) this.#emit(loading.name, change);
+    const table = this.tables.get(follow.name) ?? new Table(() => this.#newVersion());
+    this.tables.set(follow.name, table);
+    table.isForeign = isForeign;
+
+    const former = table.follow(follow.prefix);
+    for (const change of differences(former, additions))
+      this.#change(follow.name, change, isForeign);
+    if (follow.prefix === ALL_KEYS) table.reorder(additions);
   }
 
   #change(name: string, change: Change, isForeign: boolean): void {
@@ -146,10 +153,21 @@ export class Mirror {
   }
 
   #unfollow(follow: Follow): void {
-    const table = this.tables.get(follow.name);
-    const isLast = table?.follows.size === 1 && table.follows.has(follow.prefix);
-    if (isLast) this.tables.delete(follow.name);
-    else table?.unfollow(follow.prefix);
+    const { name, prefix } = follow;
+
+    // A gateway ends a denied follow with empty contents. Those do not describe the keys of other follows.
+    const loading = this.#loading;
+    const isLoading = loading?.follow.name === name && loading.follow.prefix === prefix;
+    const isDenied = isLoading && loading.additions.length === 0;
+    if (isDenied) this.#loading = undefined;
+    this.#endContents();
+
+    const table = this.tables.get(name);
+    const removed = table?.unfollow(prefix);
+    if (removed && isDenied) {
+      for (const change of differences(removed, [])) this.#emit(name, change);
+    }
+    if (table?.follows.size === 0) this.tables.delete(name);
 
     this.#outbox.event({ type: 'Unfollowed', follow });
   }

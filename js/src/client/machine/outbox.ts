@@ -1,4 +1,4 @@
-// The outputs of a step, and the frame that is being filled.
+// The outputs of a step, and the frames that wait for the connection.
 
 import { any } from '../../cbor/any.js';
 import { Writer } from '../../cbor/format.js';
@@ -6,10 +6,15 @@ import type { Goodbye } from '../protocol/messages.js';
 import type { Outcome } from '../protocol/outcome.js';
 import type { WireVariant } from '../protocol/wire.js';
 import type { ClientEvent, ClientOutput, OnReply } from './io.js';
+import { Sender } from './pieces.js';
 
 export class Outbox {
+  sender = new Sender();
   readonly #outputs: ClientOutput[] = [];
+  /** The frame that is being filled. */
   readonly #frame = new Writer();
+  /** The messages that do not wait for the window. */
+  readonly #overtaking = new Writer();
 
   push(output: ClientOutput): void {
     this.#outputs.push(output);
@@ -23,18 +28,30 @@ export class Outbox {
   /** Adds a variant of `ToGateway` to the frame. */
   send(message: WireVariant): void {
     any.write(this.#frame, message);
-    if (this.#frame.length >= FRAME_BYTES) this.endFrame();
+    if (this.#frame.length >= FRAME_BYTES) this.#endFrame();
   }
 
-  endFrame(): void {
-    if (this.#frame.length === 0) return;
+  /** Sends a message before the frames that wait. It stays behind a `Resume` of the same step. */
+  overtake(message: WireVariant): void {
+    const overtakes = this.sender.usesPieces && this.#frame.length === 0;
+    any.write(overtakes ? this.#overtaking : this.#frame, message);
+  }
 
-    this.push({ type: 'Send', frame: this.#frame.content().slice() });
-    this.#frame.clear();
+  /** Emits the frames that can be sent now. */
+  flush(now: number): void {
+    if (this.#overtaking.length > 0)
+      this.push({ type: 'Send', frame: takeBytes(this.#overtaking) });
+
+    this.#endFrame();
+    for (let frame = this.sender.nextFrame(now); frame; frame = this.sender.nextFrame(now)) {
+      this.push({ type: 'Send', frame });
+    }
   }
 
   close(reason: Goodbye): void {
+    this.sender = new Sender();
     this.#frame.clear();
+    this.#overtaking.clear();
     this.push({ type: 'Close', reason });
   }
 
@@ -45,6 +62,16 @@ export class Outbox {
   event(event: ClientEvent): void {
     this.push({ type: 'Event', event });
   }
+
+  #endFrame(): void {
+    if (this.#frame.length > 0) this.sender.push(takeBytes(this.#frame));
+  }
+}
+
+function takeBytes(writer: Writer): Uint8Array {
+  const bytes = writer.content().slice();
+  writer.clear();
+  return bytes;
 }
 
 /** A frame gets no further message once it has this size. */

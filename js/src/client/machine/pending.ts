@@ -1,7 +1,9 @@
 // One call of a client that has no outcome yet.
 
 import type { CallId } from '../protocol/messages.js';
+import { type Outcome, isTemporary, isTooFast } from '../protocol/outcome.js';
 import type { Index, Ticks, WireVariant } from '../protocol/wire.js';
+import { type Comparison, withStoredForm } from './comparisons.js';
 import type { OnReply } from './io.js';
 import { type Class, type Request, classOf, sizeOf } from './request.js';
 
@@ -13,14 +15,26 @@ export interface CommandId {
   readonly answeredBelow: number;
 }
 
+export interface Deadline {
+  readonly at: number;
+  /** Whether a long transfer postpones it. */
+  readonly isDefault: boolean;
+}
+
+/** The read of a value that a command compares. */
+export interface Lookup {
+  readonly command: Pending;
+  readonly comparison: Comparison;
+}
+
 export class Pending {
   /** Its position among all calls, and its id in frames. */
   readonly id: CallId;
-  readonly request: Request;
+  request: Request;
   readonly class: Class;
-  readonly bytes: number;
-  readonly deadline: number;
-  /** Is missing for an opening. */
+  bytes: number;
+  readonly deadline: Deadline;
+  /** Is missing for an opening and a lookup. */
   readonly onReply: OnReply | undefined;
   /** Its number in the session of the client, if it has one. */
   sequence: number | undefined;
@@ -28,14 +42,41 @@ export class Pending {
   isSent = false;
   /** Whether an earlier copy has an unknown outcome. */
   mayHaveRun = false;
+  /** Is set if this call is a lookup. */
+  lookup: Lookup | undefined;
+  /** Its comparisons whose lookups have not begun. */
+  readonly unread: Comparison[];
+  /** How many of its comparisons lack the stored value. */
+  unresolved: number;
 
-  constructor(id: CallId, request: Request, deadline: number, onReply: OnReply | undefined) {
+  constructor(id: CallId, request: Request, deadline: Deadline, onReply: OnReply | undefined) {
     this.id = id;
     this.request = request;
     this.class = classOf(request);
     this.bytes = sizeOf(request);
     this.deadline = deadline;
     this.onReply = onReply;
+    this.unread = [...(request.comparisons ?? [])];
+    this.unresolved = this.unread.length;
+  }
+
+  /** Handles the outcome of one of its lookups. Returns false if that must be repeated. */
+  resolve(comparison: Comparison, outcome: Outcome): boolean {
+    if (isTemporary(outcome) || isTooFast(outcome)) {
+      this.unread.push(comparison);
+      return false;
+    }
+
+    const method = withStoredForm(this.request.method, comparison, outcome);
+    this.request = { ...this.request, method };
+    this.bytes = sizeOf(this.request);
+    this.unresolved -= 1;
+    return true;
+  }
+
+  endsLease(): boolean {
+    const [method, command] = this.request.method;
+    return method === 'Process' && (command as WireVariant)[0] === 'End';
   }
 
   closesSession(): boolean {

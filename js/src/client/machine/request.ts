@@ -2,6 +2,7 @@
 
 import { isBytes } from '../../bytes.js';
 import type { Wire, WireVariant } from '../protocol/wire.js';
+import type { Comparison } from './comparisons.js';
 
 export interface Request {
   /** The variant `Method`. */
@@ -9,7 +10,12 @@ export interface Request {
   readonly shapes?: readonly NamedShape[];
   /** Whether it creates something that belongs to this client. */
   readonly needsLease?: boolean;
+  /** The values that it expects of keys that the client does not follow. */
+  readonly comparisons?: readonly Comparison[];
 }
+
+/** The default timeout does not pass while a long transfer makes progress. */
+export type Timeout = number | 'Default';
 
 /** The shape that a request expects of a collection. */
 export interface NamedShape {

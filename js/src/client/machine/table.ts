@@ -1,7 +1,9 @@
 // The followed part of one collection.
 
 import type { Change, Item } from '../protocol/changes.js';
-import type { Key } from '../protocol/keys.js';
+import type { Detail } from '../protocol/details.js';
+import { ALL_KEYS, type Key } from '../protocol/keys.js';
+import { Details } from './details.js';
 
 /** Identifies one state of the items of a follow. No two states of any follows have the same one. */
 export type Version = number;
@@ -13,6 +15,10 @@ export class Table {
   readonly items = new Map<Key, Item>();
   /** Whether the collection has another codec than `Cbor`. */
   isForeign = false;
+  /** Is set while the gateway keeps them current. */
+  details: Details | undefined;
+  /** Those of the last connection. The first update of the next one may continue them. */
+  #formerDetails: Details | undefined;
   /** Is kept from when a range has needed it until the keys change. */
   #sortedKeys: Key[] | undefined;
   /** The position of the first queued value, and the position after the last one. */
@@ -49,19 +55,69 @@ export class Table {
     return this.items.get(String(this.#front));
   }
 
-  /** Begins a follow, or begins it anew. Removes the items that its contents replace, and returns them. */
+  /** Begins a follow, or continues it. Returns the items that it has so far. */
   follow(prefix: Key): Map<Key, Item> {
-    this.#markChanged((other) => other.startsWith(prefix) || prefix.startsWith(other));
-    this.follows.set(prefix, this.#newVersion());
-    return this.#removeItems((key) => key.startsWith(prefix));
+    if (!this.follows.has(prefix)) this.follows.set(prefix, this.#newVersion());
+    return this.#select((key) => key.startsWith(prefix));
   }
 
-  unfollow(prefix: Key): void {
+  /** Removes the items that no other follow covers, and returns them. */
+  unfollow(prefix: Key): Map<Key, Item> {
     this.follows.delete(prefix);
-    this.#removeItems((key) => !this.covers(key));
+    if (prefix === ALL_KEYS) this.details = undefined;
+
+    const removed = this.#select((key) => !this.covers(key));
+    for (const key of removed.keys()) this.items.delete(key);
+    this.#sortedKeys = undefined;
+    return removed;
+  }
+
+  /** Gives the items the order of the whole contents. That does not concern a prefix, whose keys are sorted. */
+  reorder(contents: readonly Change[]): void {
+    this.details = undefined;
+    this.#markWholeChanged();
+
+    for (const addition of contents) {
+      if (addition.type !== 'Insert') continue;
+      this.items.delete(addition.key);
+      this.items.set(addition.key, addition.item);
+    }
+  }
+
+  /** The new gateway may send no details, which would leave the former ones outdated. */
+  onConnected(): void {
+    if (this.details?.hasItems()) this.#markWholeChanged();
+    this.#formerDetails = this.details;
+    this.details = undefined;
+  }
+
+  applyDetail(detail: Detail): void {
+    switch (detail.type) {
+      case 'Begin':
+      case 'Continued':
+        this.details = detail.type === 'Begin' ? new Details() : this.#formerDetails;
+        this.#formerDetails = undefined;
+        break;
+      case 'LeaseEnded':
+        this.items.delete(detail.key);
+        this.#markWholeChanged();
+        break;
+      case 'Unused':
+        break;
+      default:
+        this.details?.apply(detail);
+        this.#markWholeChanged();
+    }
+  }
+
+  /** If the entry still has a deadline, that follows. */
+  onRenewed(key: Key): void {
+    (this.details ?? this.#formerDetails)?.deadlines.delete(key);
   }
 
   change(change: Change): void {
+    (this.details ?? this.#formerDetails)?.onChange(change);
+
     // A change without a key concerns all follows.
     const key = 'key' in change ? change.key : undefined;
     this.#markChanged((prefix) => key === undefined || key.startsWith(prefix));
@@ -84,6 +140,7 @@ export class Table {
         break;
       case 'Clear':
         this.items.clear();
+        if (this.details) this.details = new Details();
         this.#front = this.#back;
         break;
       case 'Notice':
@@ -101,18 +158,16 @@ export class Table {
     if (wasQueued) this.#front += 1;
   }
 
-  /** Returns the removed items. */
-  #removeItems(isRemoved: (key: Key) => boolean): Map<Key, Item> {
-    const removed = new Map<Key, Item>();
+  #select(isSelected: (key: Key) => boolean): Map<Key, Item> {
+    const selected = new Map<Key, Item>();
     for (const [key, item] of this.items) {
-      if (!isRemoved(key)) continue;
-      removed.set(key, item);
-      this.items.delete(key);
+      if (isSelected(key)) selected.set(key, item);
     }
+    return selected;
+  }
 
-    if (this.items.size === 0) this.#front = this.#back;
-    this.#sortedKeys = undefined;
-    return removed;
+  #markWholeChanged(): void {
+    this.#markChanged((prefix) => prefix === ALL_KEYS);
   }
 
   #markChanged(isChanged: (prefix: Key) => boolean): void {

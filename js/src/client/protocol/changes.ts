@@ -199,13 +199,13 @@ function emitterChange({ name, fields }: Variant): Change {
   }
 }
 
-function asPeerId(peer: unknown): string {
+export function asPeerId(peer: unknown): string {
   const [id] = asList(peer);
   return asId(id);
 }
 
 /** Describes why a job or a scheduled transaction has failed. */
-function describeFailure(failure: unknown): string {
+export function describeFailure(failure: unknown): string {
   const { name, fields } = asVariant(failure);
   const [detail] = fields;
   switch (name) {

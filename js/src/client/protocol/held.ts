@@ -40,6 +40,11 @@ export function asHeldList(value: unknown): Held[] {
   }
 }
 
+/** A foreign value must not be misread, so it becomes undecodable. */
+export function asJobValue(value: unknown, shape: unknown): Uint8Array {
+  return isForeignShape(shape) ? new Uint8Array() : asBytes(value);
+}
+
 function asLockRequest(request: unknown): Held {
   const [index, , grantedAt] = asList(request);
   return { index: asInteger(index), grantedAt: asOptional(grantedAt, asInteger) };
@@ -55,8 +60,7 @@ function asJob(job: unknown, shape: unknown): HeldJob {
   const [id, value, attempts, deadline] = asList(job);
   return {
     id: asId(id),
-    // A foreign value must not be misread, so it becomes undecodable.
-    value: isForeignShape(shape) ? new Uint8Array() : asBytes(value),
+    value: asJobValue(value, shape),
     attempts: asInteger(attempts),
     deadline: asInteger(deadline),
   };

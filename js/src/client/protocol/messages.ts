@@ -4,27 +4,37 @@
 import { any } from '../../cbor/any.js';
 import { Reader } from '../../cbor/format.js';
 import { type Change, asChange } from './changes.js';
+import { type Detail, asDetail } from './details.js';
 import { type Held, asHeldList } from './held.js';
 import { type Key, keyOf } from './keys.js';
-import { type Outcome, asOutcome } from './outcome.js';
+import { type Explanation, type Outcome, asOutcome } from './outcome.js';
 import { isForeignShape } from './shapes.js';
 import { type Index, type Ticks, type Variant, malformed } from './wire.js';
-import { asBytes, asId, asInteger, asList, asOptional, asText, asVariant } from './wire.js';
+import { asBytes, asFlag, asId, asInteger, asList, asOptional, asText, asVariant } from './wire.js';
 
-/** The version of the protocol. */
-export const VERSION = 1;
+/** The latest version of the protocol. It only adds messages to the first one. */
+export const VERSION = 2;
+export const VERSIONS = [1, VERSION];
+
+export const MAX_TOKEN_BYTES = 12_000;
 
 export type ToClient =
   | { type: 'Welcome'; terms: Terms }
   | UpdateMessage
   | { type: 'End'; moment: Moment }
-  | { type: 'Bye'; reason: Goodbye };
+  | { type: 'Bye'; reason: Goodbye }
+  | { type: 'Piece'; bytes: Uint8Array; isLast: boolean }
+  | { type: 'Ack'; pieces: number }
+  | { type: 'EarlyPong'; pong: Pong }
+  | { type: 'Admitted'; user: Key; validFor: Ticks }
+  | { type: 'Addresses'; addresses: string[] };
 
 /** A message that waits for the end of its update. */
 export type UpdateMessage =
   | DataMessage
+  | { type: 'Explanation'; id: CallId; explanation: Explanation }
   | { type: 'Reply'; id: CallId; outcome: Outcome }
-  | { type: 'Pong'; id: PingId; renewed: Renewal | undefined };
+  | { type: 'Pong'; pong: Pong };
 
 /** What a mirror applies. `isForeign` marks a collection whose codec is not `Cbor`. */
 export type DataMessage =
@@ -34,8 +44,8 @@ export type DataMessage =
   | { type: 'Unfollowed'; follow: Follow }
   | { type: 'Emitted'; emission: Emission }
   | { type: 'Holdings'; name: string; held: Held[] | undefined }
-  /** No method of this package uses the versions of keys. */
-  | { type: 'Renewed' };
+  | { type: 'Detail'; name: string; detail: Detail }
+  | { type: 'Renewed'; name: string; key: Key };
 
 export type CallId = number;
 export type PingId = number;
@@ -65,6 +75,11 @@ export interface Moment {
   readonly version: number;
 }
 
+export interface Pong {
+  readonly id: PingId;
+  readonly renewed: Renewal | undefined;
+}
+
 /** The lease that a ping has renewed, and the time of that lease. */
 export interface Renewal {
   readonly lease: Index;
@@ -92,7 +107,7 @@ export function* messagesOf(frame: Uint8Array): Generator<ToClient> {
 
 function asMessage(message: unknown): ToClient {
   const { name: type, fields } = asVariant(message);
-  const [first, second] = fields;
+  const [first, second, third] = fields;
   switch (type) {
     case 'Welcome':
       return { type, terms: asTerms(first) };
@@ -109,15 +124,30 @@ function asMessage(message: unknown): ToClient {
     case 'Holdings':
       return { type, name: asText(first), held: asOptional(second, asHeldList) };
     case 'Renewed':
-      return { type };
+      return { type, name: asText(second), key: keyOf(asBytes(third)) };
+    case 'Detail':
+      return { type, name: asText(first), detail: asDetail(second) };
     case 'Reply':
       return { type, id: asInteger(first), outcome: asOutcome(second) };
+    case 'Explanation':
+      return { type, id: asInteger(first), explanation: asExplanation(fields) };
     case 'Pong':
-      return { type, id: asInteger(first), renewed: asOptional(second, asRenewal) };
+    case 'EarlyPong':
+      return { type, pong: { id: asInteger(first), renewed: asOptional(second, asRenewal) } };
     case 'End':
       return { type, moment: asMoment(first) };
     case 'Bye':
       return { type, reason: asVariant(first) };
+    case 'Piece':
+      return { type, bytes: asBytes(first), isLast: asFlag(second) };
+    case 'Ack':
+      return { type, pieces: asInteger(first) };
+    case 'Admitted': {
+      const validFor = asOptional(second, asInteger) ?? Infinity;
+      return { type, user: keyOf(asBytes(first)), validFor };
+    }
+    case 'Addresses':
+      return { type, addresses: asList(first).map(asText) };
     default:
       throw malformed();
   }
@@ -157,6 +187,11 @@ function asFollow(follow: unknown): Follow {
 function asEmission(emission: unknown): Emission {
   const [emitter, event, payload] = asList(emission);
   return { emitter: asText(emitter), event: asBytes(event), payload: asBytes(payload) };
+}
+
+function asExplanation(fields: readonly unknown[]): Explanation {
+  const [, collection, , advice] = fields;
+  return { collection: asOptional(collection, asText), advice: asText(advice) };
 }
 
 function asRenewal(renewal: unknown): Renewal {

@@ -12,6 +12,14 @@ export interface Done {
 export interface Failure {
   readonly type: 'Refused' | 'NotExecuted' | 'Unknown';
   readonly reason: Variant;
+  /** A gateway with version 2 of the protocol explains its denials. */
+  readonly explanation?: Explanation | undefined;
+}
+
+export interface Explanation {
+  readonly collection: string | undefined;
+  /** What to change. */
+  readonly advice: string | undefined;
 }
 
 export function done(answer: string, ...fields: unknown[]): Done {
@@ -34,10 +42,13 @@ export function isTemporary(outcome: Outcome): boolean {
 
 /** Returns whether the call was denied because its user has exceeded the rate. */
 export function isTooFast(outcome: Outcome): boolean {
-  if (outcome.type === 'Done' || outcome.reason.name !== 'Denied') return false;
+  return outcome.type !== 'Done' && denialOf(outcome.reason) === 'TooFast';
+}
 
-  const [denial] = outcome.reason.fields;
-  return Array.isArray(denial) && denial[0] === 'TooFast';
+/** Returns the name of the variant of `Denial`, if the reason has one. */
+export function denialOf({ name, fields }: Variant): unknown {
+  const [denial] = fields;
+  return name === 'Denied' && Array.isArray(denial) ? denial[0] : undefined;
 }
 
 /** Accepts any value. An outcome that only a later release can decode fails only its call. */
