@@ -1,13 +1,13 @@
-//! The calls and frames of a connection that wait in the gateway.
+//! The calls of a connection that wait in the gateway.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
-use crate::clients::ids::{CallId, ConnectionId};
+use crate::clients::ids::CallId;
 use crate::commands::Query;
 use crate::interface::Request;
 use crate::protocol::Call;
-use crate::types::{Bytes, Shape};
+use crate::types::Shape;
 
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
@@ -44,13 +44,6 @@ pub(super) struct Read {
     pub(super) shape: Option<Shape>,
     /// The size of the result for which it has found no room.
     pub(super) needed_bytes: u64,
-}
-
-/// The frame of a limited client. It waits until a step has the budget to decode it.
-#[derive(Debug)]
-pub(super) struct UncheckedFrame {
-    pub(super) connection: ConnectionId,
-    pub(super) frame: Bytes,
 }
 
 impl Inbox {

@@ -9,6 +9,7 @@
 
 mod access;
 mod admission;
+mod arrivals;
 mod backlog;
 mod calls;
 mod changes;
@@ -54,9 +55,9 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use self::arrivals::Arrivals;
 use self::connection::Connection;
 use self::holdings::Holdings;
-use self::inbox::UncheckedFrame;
 pub use self::io::{GatewayInput, GatewayOutput, ReadLimit};
 pub use self::notices::Notice;
 use self::notices::NoticeRate;
@@ -100,9 +101,7 @@ pub struct Gateway {
     /// The connections by their leases.
     owners: SortedMap<Index, ConnectionId>,
     users: Users,
-    unchecked: VecDeque<UncheckedFrame>,
-    /// The memory of those frames.
-    unchecked_bytes: u64,
+    arrivals: Arrivals,
     /// The time of the last input or flush.
     now: Duration,
     routes: Routes,
@@ -221,8 +220,7 @@ impl Gateway {
             tokens: TokenChecks::default(),
             owners: SortedMap::new(),
             users: Users::default(),
-            unchecked: VecDeque::new(),
-            unchecked_bytes: 0,
+            arrivals: Arrivals::default(),
             now: Duration::ZERO,
             routes: Routes::default(),
             requests: Requests::new(),
@@ -370,7 +368,7 @@ impl Gateway {
     fn next_flush(&self) -> Duration {
         let has_work = !self.due.is_empty()
             || self.requests.has_work()
-            || !self.unchecked.is_empty()
+            || !self.arrivals.is_empty()
             || !self.searchers.is_empty()
             || !self.copiers.is_empty()
             || self.relays.may_request(self.version);

@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::Gateway;
 use super::access::Access;
 use super::connection::{FollowCall, Stage, Turn};
-use super::inbox::{UncheckedFrame, WaitingCall};
+use super::inbox::WaitingCall;
 use super::work::{DECODED_ITEM_BYTES, STEP_WORK};
 use crate::clients::ids::{CallId, ConnectionId, PingId};
 use crate::clients::limits::{MAX_HELLO_BYTES, MAX_PENDING_CALLS};
@@ -28,10 +28,9 @@ struct Caller<'a> {
 impl Gateway {
     pub(super) fn on_received(&mut self, id: ConnectionId, frame: Bytes) {
         let Some(connection) = self.connections.get(&id) else { return };
-        match connection.access {
-            Access::Limited(_) => {
-                self.unchecked_bytes += frame.len_u64() + MESSAGE_BYTES;
-                self.unchecked.push_back(UncheckedFrame { connection: id, frame });
+        match &connection.access {
+            Access::Limited(rights) => {
+                self.arrivals.push(id, frame, &mut self.users.get(&rights.user).last_arrival);
             }
             Access::Unauthenticated | Access::Trusted => self.receive(id, &frame),
         }
@@ -40,11 +39,10 @@ impl Gateway {
     /// Decodes the frames of limited clients. It only exceeds the budget of a step if too many frames wait.
     pub(super) fn decode_frames(&mut self) {
         let end = self.work.total() + STEP_WORK;
-        while (self.work.total() < end || self.unchecked_bytes > MAX_UNCHECKED_BYTES)
-            && let Some(UncheckedFrame { connection, frame }) = self.unchecked.pop_front()
+        while (self.work.total() < end || self.arrivals.is_full())
+            && let Some((id, frame)) = self.arrivals.pop()
         {
-            self.unchecked_bytes -= frame.len_u64() + MESSAGE_BYTES;
-            self.receive(connection, &frame);
+            self.receive(id, &frame);
         }
     }
 
@@ -320,7 +318,6 @@ fn command_in_session(
     Some(Request::new(kind).while_busy())
 }
 
-const MAX_UNCHECKED_BYTES: u64 = 32 << 20;
 const MAX_INBOX_BYTES: u64 = 64 << 20;
 
 /// What counts as a further message against the rate of a user: this many bytes or items of CBOR, and a ping as several.

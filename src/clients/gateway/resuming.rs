@@ -34,7 +34,10 @@ impl Gateway {
 
         let mut progress = Progress::Incomplete;
         if !search.is_listed && !self.waits_for_relays(id, connection, node) {
-            progress = search.advance(&connection.access, node, &mut self.work);
+            // Long searches have their own budget, so that they delay no update.
+            if !search.is_long(node) {
+                progress = search.advance(&connection.access, node, &mut self.work);
+            }
             if progress == Progress::Incomplete {
                 search.is_listed = true;
                 self.searchers.push_back(id);

@@ -51,6 +51,11 @@ impl Search {
         }
     }
 
+    /// Returns whether the rest exceeds the budget of a step.
+    pub(super) fn is_long(&self, node: &Serving<'_>) -> bool {
+        self.bytes <= self.max_bytes && self.remaining(node) * HISTORY_ITEM_BYTES > STEP_WORK
+    }
+
     pub(super) fn advance(
         &mut self,
         access: &Access,

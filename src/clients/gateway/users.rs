@@ -46,6 +46,8 @@ pub(super) struct User {
     pub(super) callers: VecDeque<ConnectionId>,
     /// The memory of their backlogs.
     pub(super) backlog_bytes: u64,
+    /// The place of its last frame among the [`Arrivals`](super::arrivals::Arrivals).
+    pub(super) last_arrival: u64,
 }
 
 /// A token bucket, stored as the time at which it is full again.

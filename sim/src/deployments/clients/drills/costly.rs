@@ -37,6 +37,21 @@ pub(super) fn some_calls(rng: &mut Rng) {
     check(load, CROWD);
 }
 
+/// A small call does not wait behind the large frames of other users.
+pub(super) fn turns(_: &mut Rng) {
+    let mut bench = Bench::new();
+    let [busy, other] = ["ada", "bob"].map(|name| bench.connect(&limited(name, |_| {})));
+    bench.stall(other);
+    bench.steps.clear();
+
+    for _ in 0..4 {
+        bench.accept(GatewayInput::Received(busy as u64, dense_call()));
+    }
+    bench.call(other, SYNC);
+    let first = bench.steps.iter().position(|step| step.waiting_bytes > 0);
+    assert_eq!(first, Some(0), "the step with the reply");
+}
+
 fn check(load: &Load, count: u64) {
     let mut bench = Bench::new();
     bench.node.keep_history(64 << 20);

@@ -64,6 +64,7 @@ const DRILLS: &[Drill] = &[
     costly::some_calls,
     costly::some_calls,
     costly::some_calls,
+    costly::turns,
     loads::pending_calls,
     loads::pending_bytes,
     loads::waiting_calls,
