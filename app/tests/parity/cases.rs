@@ -218,3 +218,19 @@ fn an_unreadable_value_hides_no_other_one() {
     assert_eq!(changes.try_take(), Some(Err(Missed::Undecodable(ValueError::Malformed))));
     assert_eq!(changes.try_take(), Some(Ok(MapEvent::Insert { key: 1, value: player(1) })));
 }
+
+#[test]
+fn a_lock_whose_reply_was_lost_is_released_after_a_change_of_the_user() {
+    let mut group = Group::new(HISTORY);
+    let client = group.connect(trusted());
+    let _kept = group.wait(client.lock(&LOCK, 1)).unwrap();
+    let holders = |group: &Group| group.member.read(|view| view.lock(&LOCK).holders().count());
+
+    group.clients[0].frames_left = Some(0);
+    group.clients[0].rights = Some(Rights::trusted("another program"));
+    let failure = group.wait(client.lock(&LOCK, 2)).unwrap_err();
+    assert_eq!(failure, Failure::Unknown(hamok::Unknown::UserChanged));
+
+    group.pass(100);
+    assert_eq!(holders(&group), 1);
+}

@@ -27,7 +27,7 @@ struct Packet<T> {
 }
 
 impl World {
-    /// Lets all connections share one slow link from now on.
+    /// Gives the only client a slow link from now on.
     pub(super) fn slow_down(&mut self) {
         self.slow_link = Some(SlowLink { up: Direction::new(), down: Direction::new() });
     }
@@ -41,6 +41,10 @@ impl World {
         let mut moved = self.to_gateways.len() + self.to_clients.len();
 
         for (id, input) in self.to_gateways.drain(..) {
+            // The buffer belongs to the socket, so the next connection does not wait behind it.
+            if let GatewayInput::Closed(_) = input {
+                *up = Direction::new();
+            }
             let bytes = if let GatewayInput::Received(_, frame) = &input { frame.len() } else { 0 };
             up.send(*now, id, bytes, input);
         }

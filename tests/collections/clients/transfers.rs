@@ -158,3 +158,16 @@ fn a_piece_or_an_acknowledgement_that_breaks_the_rules_ends_the_connection() {
         assert_eq!(world.goodbyes, expected, "case {number}");
     }
 }
+
+#[test]
+fn a_client_keeps_its_lease_if_its_link_slows_down_with_a_large_window() {
+    let mut world = World::new();
+    let client = world.client(1);
+    let request = world.call(client, SEAT.acquire(1)).unwrap();
+    world.call(client, BLOBS.set(1, large())).unwrap();
+
+    world.slow_down();
+    world.call(client, super::patient(BLOBS.set(2, large()))).unwrap();
+    assert_eq!(world.clients[client].goodbyes, [Goodbye::TimedOut]);
+    assert!(world.view(client).lock(&SEAT).fence(request).is_some());
+}
