@@ -228,9 +228,12 @@ fn a_lock_whose_reply_was_lost_is_released_after_a_change_of_the_user() {
 
     group.clients[0].frames_left = Some(0);
     group.clients[0].rights = Some(Rights::trusted("another program"));
-    let failure = group.wait(client.lock(&LOCK, 2)).unwrap_err();
-    assert_eq!(failure, Failure::Unknown(hamok::Unknown::UserChanged));
+    let mut second = hamok_app::Pending::new(async move { client.lock(&LOCK, 2).await });
+    group.pass(1);
+    assert_eq!(holders(&group), 2);
 
     group.pass(100);
+    let failure = second.try_take().unwrap().unwrap_err();
+    assert_eq!(failure, Failure::NotExecuted(NotExecuted::UserChanged));
     assert_eq!(holders(&group), 1);
 }
