@@ -20,7 +20,7 @@ const { HAMOK_WASM, HAMOK_SERVER_WASM } = process.env;
 // An engine that is not optimized is several times as large, and is only used during development.
 const effort = (wasm, highest) => (wasm.length < 5e6 ? highest : 1);
 const engine = pack('engine', HAMOK_WASM ?? compile('wasm'), (wasm) =>
-  compress(wasm, effort(wasm, 7)),
+  compress(wasm, effort(wasm, 8)),
 );
 const serverEngine = pack(
   'server',

@@ -5,10 +5,11 @@
 // needs the part calls that function with the modules of Node.js. So all entries share one copy of
 // each class, and a bundle in either format has no `require` of the wrong kind.
 
+import assert from 'node:assert';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
-import { build } from 'esbuild';
+import { build, transformSync } from 'esbuild';
 import { withLinesOnly } from './source-maps.mjs';
 
 /** In the part `node`, these imports lead to other parts. */
@@ -91,10 +92,25 @@ async function bundle(name, file, entry, { inject = [], engine, others = {} }) {
   return {
     name,
     file,
-    code: code.text + rest,
+    code: withoutIndentation(code.text + rest),
     map: map && withLinesOnly(map.text),
     builtins: [...builtins].sort(),
   };
+}
+
+/**
+ * Removes the indentation, and the comments of the bundler. The lines remain, and so does their source map.
+ *
+ * @param {string} code a part without its closing brackets
+ * @returns {string}
+ */
+function withoutIndentation(code) {
+  const result = code.replace(/^ +(\/\/ .*)?/gm, '');
+
+  /** @type {(part: string) => string} */
+  const minified = (part) => transformSync(`${part}})();`, { minifyWhitespace: true }).code;
+  assert(minified(result) === minified(code), 'a text with several lines has lost its indentation');
+  return result;
 }
 
 /** Empties the lines that contain only a comment. The declarations have those that matter to users. */
