@@ -163,7 +163,8 @@ struct Pair {
 impl Pair {
     fn new(is_limited: bool) -> Self {
         let (config, mut settings) = (config(), GatewaySettings::default());
-        (settings.lease_time, settings.max_waiting_bytes) = (20 * TICK, 20_000);
+        settings.lease_time = 20 * TICK;
+        settings.max_waiting_bytes = 20_000;
         let gateway = Gateway::new(settings, &config, TICK);
         let mut node = Node::new(config).expect("the configuration is valid");
         node.keep_history(2_000);

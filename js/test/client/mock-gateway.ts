@@ -128,8 +128,11 @@ export class Gateway {
     await turn();
     const calls = this.take('Call') as [string, unknown[]][];
     assert.equal(calls.length, 1);
-    await this.update(...messages, done(calls[0]![1][0], ...answer));
-    return calls[0]![1][4] as unknown[];
+
+    const [, call] = calls[0]!;
+    const [id, , , , method] = call;
+    await this.update(...messages, done(id, ...answer));
+    return method as unknown[];
   }
 
   /** Answers the calls that precede the first request that needs an owner. */
