@@ -136,6 +136,12 @@ impl Backend {
 
     fn on_client_event(&mut self, event: &ClientEvent) {
         self.client_log.on_event(self.shared.host.now(), event);
+        if let ClientEvent::Disconnected(_) = event {
+            for holding in self.shared.holdings() {
+                holding.state.get().may_have_run = true;
+            }
+        }
+
         let Some(interruption) = Interruption::of_event(event) else { return };
 
         // What the application begins after its first failure must not fail, too. So take both lists first.

@@ -30,6 +30,8 @@ pub(crate) enum Subject {
 pub(crate) struct State {
     /// The log entry of the request, once it is known.
     pub(crate) index: Option<Index>,
+    /// Whether a client has lost a connection on which it may have sent the request.
+    pub(crate) may_have_run: bool,
     /// The job of a claim, and the time until which no other worker can have it.
     pub(crate) attempt: Option<(JobReceipt, Duration)>,
     /// Whether the application has received the guard or begun the job.
@@ -89,7 +91,12 @@ impl Holding {
     pub(crate) fn interrupt(&self, interruption: Interruption) {
         self.state.update(|state| {
             if !state.is_taken {
-                state.failure = Some(interruption.not_executed());
+                let failure = if state.may_have_run {
+                    interruption.unknown()
+                } else {
+                    interruption.not_executed()
+                };
+                state.failure = Some(failure);
                 state.end_with(End::Release);
             } else if self.is_claim() || state.end.is_some() {
                 state.failure = Some(interruption.unknown());

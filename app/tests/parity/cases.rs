@@ -234,6 +234,17 @@ fn a_lock_whose_reply_was_lost_is_released_after_a_change_of_the_user() {
 
     group.pass(100);
     let failure = second.try_take().unwrap().unwrap_err();
-    assert_eq!(failure, Failure::NotExecuted(NotExecuted::UserChanged));
+    assert_eq!(failure, Failure::Unknown(hamok::Unknown::UserChanged));
     assert_eq!(holders(&group), 1);
+}
+
+#[test]
+fn a_lock_that_was_requested_offline_is_not_executed_after_a_change_of_the_user() {
+    let mut group = Group::new(HISTORY);
+    let client = group.connect(trusted());
+    group.offline(|group| group.pass(1));
+
+    group.clients[0].rights = Some(Rights::trusted("another program"));
+    let failure = group.wait(client.lock(&LOCK, 1)).unwrap_err();
+    assert_eq!(failure, Failure::NotExecuted(NotExecuted::UserChanged));
 }

@@ -169,6 +169,8 @@ export class ClientDriver implements Host, Recipients {
   }
 
   #onReport(report: Report): void {
+    if (report.type === 'Connected') this.#keeper.onConnected();
+    if (report.type === 'Disconnected') this.#keeper.onDisconnected();
     if (report.type === 'UserChanged') this.#keeper.onUserChanged();
     if (report.type === 'Refused' && this.#timeout !== undefined) this.#keeper.onRefused();
     deliver(report, this);

@@ -98,7 +98,8 @@ test('no call, retry or worker of one user continues as another one', async (t) 
   await gateway.runTimer(1000);
 
   const error = 'UserChanged not-executed';
-  assert.deepEqual(before, { published: error, sent: 'UserChanged unknown', worker: error });
+  const unknown = 'UserChanged unknown';
+  assert.deepEqual(before, { published: error, sent: unknown, worker: unknown });
   assert.deepEqual(offline, { unsent: error, first: error, behind: error });
   assert.deepEqual(reports, ['user-changed', 'reconnected', 'lease-lost']);
   const methods = (await gateway.calls()).map(({ method }) => method[0]);

@@ -63,13 +63,14 @@ async fn interrupt_with(next: &'static str, not_executed: NotExecuted, unknown: 
     let (work, lock, (writes, readiness, release, ())) = within("all work ends", all).await;
 
     let failure = Some(Failure::NotExecuted(not_executed));
-    for found in [work.err(), lock.err(), readiness.err()]
-        .into_iter()
-        .chain(writes.into_iter().map(Result::err))
-    {
-        assert_eq!(found, failure);
+    assert_eq!(readiness.err(), failure);
+    for write in writes {
+        assert_eq!(write.err(), failure);
     }
-    assert_eq!(release, Err(Failure::Unknown(unknown)));
+    // The group has got these requests.
+    for found in [work.err(), lock.err(), release.err()] {
+        assert_eq!(found, Some(Failure::Unknown(unknown)));
+    }
     assert_eq!(client.status().problem.is_some(), next == "refused");
 
     token.send_replace("ada");

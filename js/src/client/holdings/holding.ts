@@ -22,6 +22,8 @@ export class Holding {
   readonly task: Task;
   /** The log entry of its latest request. */
   index: Index | undefined;
+  /** Whether the client has lost a connection on which it may have sent the request. */
+  mayHaveRun = false;
   /** Is set once the application has the guard or the job. Returns nothing unless it may use them. */
   currentFence: (() => FenceValue | undefined) | undefined;
   /** Whether the application has released the lock, or wants no further job. */

@@ -5,7 +5,7 @@ import type { HamokError } from '../../error.js';
 import { assert } from '../assert.js';
 import type { Connection } from '../connection.js';
 import { closed, errorOf } from '../errors.js';
-import { notExecuted } from '../protocol/outcome.js';
+import { notExecuted, unknown } from '../protocol/outcome.js';
 import type { Index, WireVariant } from '../protocol/wire.js';
 import { SYNC } from '../requests/requests.js';
 import { Holding } from './holding.js';
@@ -17,6 +17,7 @@ export class Keeper {
   readonly #connection: Connection;
   /** The number of requests without a reply. */
   #unanswered = 0;
+  #isConnected = false;
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -52,10 +53,22 @@ export class Keeper {
     }
   }
 
+  onConnected(): void {
+    this.#isConnected = true;
+  }
+
+  onDisconnected(): void {
+    // A failed attempt to connect has sent no request.
+    if (!this.#isConnected) return;
+
+    this.#isConnected = false;
+    for (const holding of this.holdings.values()) holding.mayHaveRun = true;
+  }
+
   /** Ends the waits for locks and jobs. A request that the group has is released after the next connection. */
   onRefused(): void {
     for (const holding of this.holdings.values()) {
-      if (!holding.isHandedOut()) holding.cancel(errorOf(notExecuted('ClientRefused')));
+      if (!holding.isHandedOut()) interrupt(holding, 'ClientRefused');
     }
   }
 
@@ -63,7 +76,7 @@ export class Keeper {
   onUserChanged(): void {
     for (const holding of this.holdings.values()) {
       const isGuard = holding.kind === 'Lock' && holding.isHandedOut();
-      if (!isGuard) holding.cancel(errorOf(notExecuted('UserChanged')));
+      if (!isGuard) interrupt(holding, 'UserChanged');
     }
   }
 
@@ -116,6 +129,10 @@ export class Keeper {
     }
     return found;
   }
+}
+
+function interrupt(holding: Holding, reason: 'ClientRefused' | 'UserChanged'): void {
+  holding.cancel(errorOf(holding.mayHaveRun ? unknown(reason) : notExecuted(reason)));
 }
 
 function mayRequestAgain(error: HamokError): boolean {
