@@ -1,12 +1,15 @@
 //! `serve`: a member with a port for trusted clients.
 
+mod options;
+
 use std::future::ready;
 use std::io::{self, ErrorKind};
 
 use hamok_tokio::{ClientPort, Node, Rights, StartError, StopError, Tls};
 use tokio::sync::watch;
 
-use crate::arguments::{Serve, require_address};
+pub(crate) use self::options::Serve;
+use crate::arguments::require_address;
 use crate::exit::{Code, Failure, Result};
 use crate::probes::Probes;
 use crate::tokens::Tokens;
