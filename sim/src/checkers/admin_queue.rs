@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hamok::{AdminRequest, Envelope, Event, Identity, MemberRole, NodeId, Peer};
+use hamok::{AdminRequest, Envelope, Event, Identity, MemberChange, MemberRole, NodeId, Peer};
 
 use super::steps::{envelopes, events, is_quorum};
 use crate::observation::Step;
@@ -52,6 +52,21 @@ impl Waiting {
         texts.any(|text| format!(" {text} ").contains(&format!(" {words} ")))
     }
 
+    /// Returns whether a request only removes members. `own` are the pending ones of the leader.
+    pub(super) fn has_removal<'a>(&'a self, own: impl Iterator<Item = &'a AdminRequest>) -> bool {
+        let is_own = own.chain(&self.abandoned).any(|request| match request {
+            AdminRequest::Change(changes) => {
+                changes.iter().all(|change| matches!(change, MemberChange::Remove(_)))
+            }
+            AdminRequest::Leave => true,
+            AdminRequest::Join { .. } | AdminRequest::Transfer(_) | _ => false,
+        });
+
+        let mut received =
+            self.received.iter().filter_map(|(.., text)| text.strip_prefix("change "));
+        is_own || received.any(|changes| changes.split(' ').all(|change| change.starts_with('-')))
+    }
+
     /// Returns whether another node has requested a transfer, and has no answer yet.
     pub(super) fn has_received_transfer(&self) -> bool {
         self.received.iter().any(|(.., text)| text.starts_with("transfer"))
@@ -74,7 +89,7 @@ impl Waiting {
 
     /// Returns whether a request still waits, although no change was in progress for a whole round of heartbeats.
     ///
-    /// A lobby waits until each voter has replied or is silent. `patience` is the number of ticks for that.
+    /// A removal in a lobby waits until each voter has replied or is silent, for at most `patience` ticks.
     pub(super) fn is_neglected(
         &mut self,
         step: &Step<'_>,
@@ -123,4 +138,24 @@ fn round_of(envelope: &Envelope) -> u64 {
 
 fn drops(step: &Step<'_>) -> bool {
     events(step).any(|event| matches!(event, Event::EnvelopeDropped { .. }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_request_of_removals_may_wait_for_all_voters() {
+        let remove = MemberChange::Remove(NodeId::new(2));
+        let promote = MemberChange::Promote(NodeId::new(3));
+
+        for (request, may_wait) in [
+            (AdminRequest::Leave, true),
+            (AdminRequest::Change(vec![remove.clone()]), true),
+            (AdminRequest::Change(vec![remove, promote]), false),
+            (AdminRequest::Transfer(None), false),
+        ] {
+            assert_eq!(Waiting::default().has_removal([&request].into_iter()), may_wait);
+        }
+    }
 }

@@ -169,7 +169,10 @@ impl Administration {
             *node == step.node && it.needs_only_leader() && !it.is_postponed && !is_answered(*id)
         });
         let node = cluster.node(step.node);
-        let patience = if self.is_lobby { 2 * node.config.election_timeout.get() } else { 0 };
+        let own = self.pending.iter().filter(|((node, _), _)| *node == step.node);
+        let awaits_voters =
+            self.is_lobby && waiting.has_removal(own.map(|(_, asked)| &asked.request));
+        let patience = if awaits_voters { 2 * node.config.election_timeout.get() } else { 0 };
         if waiting.is_neglected(step, has_own, node.ticks, patience) {
             return Err("a request waits, although the leader is free and has a quorum".to_owned());
         }
