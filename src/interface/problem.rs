@@ -146,6 +146,8 @@ kinds! {
     LobbyClosed: "lobby_closed", Error;
     /// The lobby has ended.
     LobbyEnded: "lobby_ended", Error;
+    /// The servers of `hamok serve` accept different tokens of clients.
+    TokensDiffer: "tokens_differ", Warning;
 }
 
 impl ProblemKind {

@@ -40,6 +40,9 @@ pub enum Input {
     Command(Command),
     /// An input for the gateway of a server that [serves clients](crate::Settings::clients).
     Client(GatewayInput),
+    /// The digest of the tokens of clients, which the members compare. Only for `hamok serve`.
+    #[doc(hidden)]
+    TokenDigest(u32),
 }
 
 /// What the adapter must do for a server, or may show. Ignore the variants that a later version adds.
@@ -104,6 +107,7 @@ impl From<Input> for machine::Input {
             Input::Slept => Self::Slept,
             Input::Command(command) => Self::Command(command),
             Input::Client(input) => Self::Client(input),
+            Input::TokenDigest(digest) => Self::TokenDigest(digest),
         }
     }
 }

@@ -66,6 +66,9 @@ pub enum Input {
     /// A call on the lobby. The result is a [`LobbyReply`](Output::LobbyReply) with this id, after at most a
     /// [request timeout](hamok::Config::request_timeout). Like a request, it gets none if its node ends.
     Lobby(RequestId, LobbyCall),
+    /// The digest of the tokens of clients, which the members compare. Only for `hamok serve`.
+    #[doc(hidden)]
+    TokenDigest(u32),
 }
 
 /// What a player asks of its [lobby](hamok::manual::lobbies).

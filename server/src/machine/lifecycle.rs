@@ -243,6 +243,7 @@ impl<S: Slot> Lifecycle<S> {
                 self.checks.measured.certificates = certificates;
                 self.checks.measured.certificates_set_at = self.endpoint.network.context.clock;
             }
+            Input::TokenDigest(digest) => self.endpoint.network.token_digest = Some(digest),
             Input::Command(Command::Survey) => self.begin_survey(),
             Input::Command(Command::Stop) => self.close(Ok(())),
             Input::Command(Command::StopAfterTimeout) => self.stop_after_timeout(),

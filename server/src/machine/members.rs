@@ -29,6 +29,7 @@ pub struct MemberReport {
     pub clients: Option<u64>,
     /// The problems that it reports about itself.
     pub(crate) findings: Vec<Finding>,
+    pub(crate) token_digest: Option<u32>,
 }
 
 /// Combines the card of this server with the replies of the others.
@@ -56,6 +57,7 @@ pub(crate) fn reports<'a>(
             max_snapshot_bytes: condition.map(|condition| condition.max_snapshot_bytes),
             clients: condition.and_then(|condition| condition.clients),
             findings: condition.map_or_else(Vec::new, |condition| condition.findings.clone()),
+            token_digest: card.and_then(|card| card.profile.as_ref()?.token_digest),
         }
     };
     members.peers().map(report).collect()

@@ -131,6 +131,12 @@ impl Admin {
         self.repeat(|| transfer_leadership(to)).await
     }
 
+    /// Sets the digest of the tokens of clients, which the members compare. Only for `hamok serve`.
+    #[doc(hidden)]
+    pub fn set_token_digest(&self, digest: u32) {
+        self.driver.push(hamok_server::Input::TokenDigest(digest));
+    }
+
     pub(super) async fn image(&self, is_local: bool) -> Result<Box<Image>, Rejection> {
         if !is_local {
             self.repeat(sync).await?;

@@ -76,6 +76,8 @@ fn patience(kind: ProblemKind) -> u32 {
         ProblemKind::MemberMissing | ProblemKind::ServerNotJoined | ProblemKind::TooFewServers => {
             40
         }
+        // The tokens are replaced on one server after the other.
+        ProblemKind::TokensDiffer => 40,
         // A new server first receives all data.
         ProblemKind::MemberNotReady | ProblemKind::MembersChanging => 120,
         _ => 0,

@@ -8,6 +8,7 @@ mod outsiders;
 mod state;
 #[cfg(test)]
 mod tests;
+mod tokens;
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -33,6 +34,8 @@ pub(crate) struct Checks {
     pub(crate) measured: Measured,
     due: Duration,
     log: Log,
+    /// Release 0.1.2 cannot compare tokens, but its status shows what other members send. So this is sent, too.
+    different_tokens: Option<Finding>,
 }
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -46,7 +49,8 @@ impl Checks {
 
     /// Returns what the server reports about itself to others.
     pub(crate) fn condition(&self, facts: &Facts, clients: Option<u64>) -> Condition {
-        let findings = sorted(self.own_findings(facts).collect()).take(MAX_SENT).collect();
+        let all = self.own_findings(facts).chain(self.different_tokens.clone());
+        let findings = sorted(all.collect()).take(MAX_SENT).collect();
         Condition { max_snapshot_bytes: facts.max_snapshot_bytes, findings, clients }
     }
 
@@ -62,7 +66,9 @@ impl Checks {
         }
         for member in members {
             if member.peer != facts.status.identity.peer {
-                findings.extend_from_slice(&member.findings);
+                // This server has compared the tokens itself.
+                let is_new = |finding: &&Finding| !finding.is(ProblemKind::TokensDiffer);
+                findings.extend(member.findings.iter().filter(is_new).cloned());
             }
         }
 
@@ -76,6 +82,9 @@ impl Checks {
         members: &[MemberReport],
         network: &Network,
     ) -> Vec<Output> {
+        self.different_tokens =
+            tokens::case(members).map(|case| Finding::new(&case.problem, Some(&facts.address)));
+
         let cases = self.measured.cases(facts).chain(of_group(facts, members, network));
         self.due = facts.now + INTERVAL;
         self.log.lines(cases.collect(), facts.now, facts.election_timeout)
@@ -95,7 +104,10 @@ fn of_group(
     network: &Network,
 ) -> impl Iterator<Item = Case> {
     let cases = members::cases(facts, members, network).into_iter();
-    cases.chain(outsiders::cases(facts, network)).chain(state::cases(facts, members))
+    cases
+        .chain(outsiders::cases(facts, network))
+        .chain(state::cases(facts, members))
+        .chain(tokens::case(members))
 }
 
 fn sorted(mut findings: Vec<Finding>) -> impl Iterator<Item = Finding> {

@@ -293,3 +293,41 @@ fn only_the_gravest_problems_are_sent_above_the_limit() {
         assert!(sent[0].is(ProblemKind::CertificateExpired), "{sent:?}");
     }
 }
+
+#[test]
+fn only_the_members_that_report_their_tokens_are_compared() {
+    for (digests, expected) in [
+        ([Some(1), Some(1), Some(1)], ""),
+        ([Some(1), None, Some(1)], ""),
+        ([None, None, None], ""),
+        ([Some(2), Some(1), Some(2)], "TokensDiffer … one set at a and c, another at b;"),
+        ([None, Some(1), Some(2)], "one set at b, another at c;"),
+    ] {
+        let mut members = Scene::healthy().members;
+        for (member, digest) in members.iter_mut().zip(digests) {
+            member.token_digest = digest;
+        }
+        assert_cases(tokens::case(&members), expected, &format!("{digests:?}"));
+    }
+}
+
+#[test]
+fn different_tokens_are_sent_for_released_servers_and_listed_once_by_later_ones() {
+    let Scene { facts, mut members, network } = Scene::healthy();
+    members[0].token_digest = Some(1);
+    members[1].token_digest = Some(2);
+    let count = |findings: &[Finding]| {
+        findings.iter().filter(|finding| finding.is(ProblemKind::TokensDiffer)).count()
+    };
+
+    let mut checks = Checks::default();
+    checks.lines(&facts, &members, &network);
+    members[1].findings = checks.condition(&facts, None).findings;
+    assert_eq!(count(&members[1].findings), 1);
+    assert_eq!(count(&checks.findings(&facts, &members, &network)), 1);
+
+    members[1].token_digest = Some(1);
+    assert_eq!(count(&checks.findings(&facts, &members, &network)), 0);
+    checks.lines(&facts, &members, &network);
+    assert_eq!(count(&checks.condition(&facts, None).findings), 0);
+}

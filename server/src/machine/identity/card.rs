@@ -72,6 +72,9 @@ pub(crate) struct Profile {
     /// leads now. Follows after the address for clients.
     #[serde(skip)]
     pub(crate) vacated: Vec<NodeId>,
+    /// In a reply of `hamok serve`: the digest of its tokens. Follows after `vacated`. Releases up to 0.1.2 send none.
+    #[serde(skip)]
+    pub(crate) token_digest: Option<u32>,
 }
 
 /// How far a server follows its group.

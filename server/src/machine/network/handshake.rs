@@ -248,11 +248,16 @@ fn encode<T: Serialize>(message: &T, extension: Extension) -> Vec<u8> {
     let start = [MAGIC, &[VERSION]].concat();
     let mut frame = postcard::to_extend(&fields, start).expect("it is plain data");
     if let Some(profile) = profile {
-        if profile.client_address.is_some() || profile.has_trunks {
+        // A field is also sent if a later one is.
+        let sends_vacated = profile.has_trunks || profile.token_digest.is_some();
+        if profile.client_address.is_some() || sends_vacated {
             frame = postcard::to_extend(&profile.client_address, frame).expect("it is plain data");
         }
-        if profile.has_trunks {
+        if sends_vacated {
             frame = postcard::to_extend(&profile.vacated, frame).expect("it is plain data");
+        }
+        if profile.token_digest.is_some() {
+            frame = postcard::to_extend(&profile.token_digest, frame).expect("it is plain data");
         }
     }
 
@@ -305,8 +310,11 @@ fn decode<T: for<'a> Deserialize<'a>>(frame: &[u8]) -> Result<Decoded<T>, Handsh
                 postcard::take_from_bytes(rest).unwrap_or((None, &[]));
             profile.client_address = address.filter(|address| address.len() <= MAX_ADDRESS_BYTES);
 
+            let (vacated, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+            profile.vacated = vacated;
+            profile.token_digest = postcard::from_bytes(rest).unwrap_or_default();
+
             profile.has_trunks = features & HAS_TRUNKS != 0;
-            profile.vacated = postcard::from_bytes(rest).unwrap_or_default();
             extension.wants_trunk = features & WANTS_TRUNK != 0;
         }
     }
@@ -444,6 +452,16 @@ mod tests {
             assert!(frame.starts_with(released));
             let profile = decode::<()>(&frame).expect("it is valid").extension.profile;
             assert_eq!(profile.expect("it was sent").client_address.is_some(), arrives);
+        }
+    }
+
+    #[test]
+    fn the_digest_of_the_tokens_arrives_with_and_without_an_address_for_clients() {
+        for client_address in [None, Some("a:1".to_owned())] {
+            let sent = Profile { client_address, token_digest: Some(7), ..Profile::default() };
+            let frame =
+                encode(&(), Extension { profile: Some(sent.clone()), ..Extension::default() });
+            assert_eq!(decode::<()>(&frame).expect("it is valid").extension.profile, Some(sent));
         }
     }
 

@@ -25,6 +25,7 @@ pub(crate) struct Network {
     pub(crate) further_addresses: Vec<String>,
     pub(crate) invited: Vec<String>,
     pub(crate) cluster: String,
+    pub(crate) token_digest: Option<u32>,
     pub(crate) addresses: Addresses,
     pub(crate) players: Players,
     pub(crate) bypass: Bypass,
@@ -58,6 +59,7 @@ impl Network {
             further_addresses: Vec::new(),
             invited: Vec::new(),
             cluster,
+            token_digest: None,
             addresses: Addresses::default(),
             players: Players::default(),
             bypass: Bypass::default(),
@@ -97,6 +99,7 @@ impl Network {
             profile.progress = Some(progress);
             profile.condition.clone_from(&self.own.condition);
             profile.vacated = self.vacated();
+            profile.token_digest = self.token_digest;
         }
         card
     }
