@@ -56,6 +56,13 @@ impl<'a> Contents<'a> {
         self.collection.shape()
     }
 
+    /// Returns whether it is a map with an [index](crate::Map::build_index). For `hamok dump`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_index(self) -> bool {
+        self.collection.has_index()
+    }
+
     /// Iterates over the items in insertion order.
     pub fn items(self) -> impl Iterator<Item = Item> + use<'a> {
         self.collection.snapshot_slots().filter_map(move |slot| {

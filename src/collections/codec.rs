@@ -13,6 +13,7 @@ use self::sealed::Purpose;
 use super::cbor_tags::without_tags;
 use super::codec_errors::Unreadable;
 pub(super) use super::codec_errors::{EncodeError, ValueError};
+use super::converted_cbor::convert;
 use super::default_codec;
 use super::trace::trace;
 use crate::types::{HandleTypes, Shape, ValueForms};
@@ -62,6 +63,13 @@ pub trait Codec<T> {
     #[must_use]
     fn shape() -> Option<Shape> {
         None
+    }
+
+    /// Like `decode`, but converts nothing. This is for keys, which are found by their bytes, and for
+    /// checks that every reader accepts a value.
+    #[doc(hidden)]
+    fn decode_exact(bytes: &[u8]) -> Result<T, ValueError> {
+        Self::decode(bytes)
     }
 
     /// Like `encode_to`, but only checks what the purpose requires.
@@ -146,6 +154,9 @@ pub enum Postcard {}
 /// reordered, as with JSON. [Changing your types](crate::manual::changing_types) lists the rules.
 ///
 /// Each value is decoded once before it is stored, and refused if that fails.
+///
+/// TypeScript, Python and the command `hamok` write CBOR, too. A type reads each of their values that it
+/// [can hold](crate::manual::changing_types#values-from-other-languages), such as `1` as an `f64`.
 ///
 /// Values need more space than with [`Postcard`], mainly for the names. `Some(None)` is read as
 /// `None`, because a missing value and `null` have the same encoding.
@@ -245,7 +256,8 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
         let start = buffer.len();
         let extended = cbor4ii::serde::to_vec(core::mem::take(buffer), &value);
         *buffer = extended.map_err(|_| EncodeError::Unencodable)?;
-        if needs_check::<T>(purpose) && <Self as Codec<T>>::decode(&buffer[start..]).is_err() {
+        if needs_check::<T>(purpose) && <Self as Codec<T>>::decode_exact(&buffer[start..]).is_err()
+        {
             buffer.truncate(start);
             let (type_name, reason) = (type_name::<T>(), Unreadable::RejectedAsCbor);
             return Err(EncodeError::Unreadable { type_name, reason });
@@ -259,9 +271,14 @@ impl<T: Serialize + DeserializeOwned> Codec<T> for Cbor {
     }
 
     fn decode(bytes: &[u8]) -> Result<T, ValueError> {
+        Self::decode_exact(bytes)
+            .or_else(|error| convert(without_tags(bytes).as_deref().unwrap_or(bytes)).ok_or(error))
+    }
+
+    fn decode_exact(bytes: &[u8]) -> Result<T, ValueError> {
         let mut deserializer = cbor4ii::serde::Deserializer::new(SliceReader::new(bytes));
         let Ok(value) = T::deserialize(&mut deserializer) else {
-            return Self::decode(&without_tags(bytes).ok_or(ValueError::Malformed)?);
+            return Self::decode_exact(&without_tags(bytes).ok_or(ValueError::Malformed)?);
         };
         let mut reader = deserializer.into_inner();
         let Ok(rest) = reader.fill(usize::MAX);

@@ -161,7 +161,11 @@ impl fmt::Display for ValueError {
             }
             Self::LeftOver { bytes } => write!(f, "{bytes} bytes remain after the value"),
             Self::OtherShape { stored, expected } => {
-                write!(f, "the collection contains {stored}, not {expected}")
+                write!(f, "the collection contains {stored}, not {expected}")?;
+                if stored.as_str().ends_with("CBOR") {
+                    f.write_str("; give the handle the codec `Cbor`")?;
+                }
+                Ok(())
             }
             Self::Removed { reason, .. } => {
                 write!(f, "{reason}; `ValueError::Removed` contains the bytes of what was removed")

@@ -10,6 +10,7 @@ mod cbor_tags;
 mod codec;
 mod codec_errors;
 mod collection;
+mod converted_cbor;
 mod default_codec;
 pub(crate) mod emitter;
 mod encode_as;

@@ -55,7 +55,7 @@ pub(super) fn any_found(answer: Answer) -> Result<bool, Failure> {
 
 pub(super) fn all_keys<K, C: Codec<K>>(answer: Answer) -> Result<Vec<K>, Failure> {
     let AnswerData::Keys(keys) = answer.0 else { return Err(Failure::WrongReply) };
-    keys.iter().map(|key| Ok(C::decode(key)?)).collect()
+    keys.iter().map(|key| Ok(C::decode_exact(key)?)).collect()
 }
 
 pub(super) fn all_entries<K, V, C: Codec<K> + Codec<V>>(
@@ -102,5 +102,5 @@ pub(super) fn at_most_one<T>(mut items: Vec<T>) -> Result<Option<T>, Failure> {
 pub(super) fn decode_entry<K, V, C: Codec<K> + Codec<V>>(
     entry: &KeyValue,
 ) -> Result<(K, V), ValueError> {
-    Ok((C::decode(entry.key())?, C::decode(entry.value())?))
+    Ok((C::decode_exact(entry.key())?, C::decode(entry.value())?))
 }

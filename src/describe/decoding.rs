@@ -44,26 +44,29 @@ impl Type {
         }
     }
 
-    /// Decodes a value. Returns `None` if the bytes have another type, or if the type contains itself.
+    /// Decodes a value. Returns `None` if the bytes have another type, if the type contains itself, or if
+    /// the value would be far larger than its bytes.
     #[must_use]
     pub fn decode(&self, mut bytes: &[u8]) -> Option<Value> {
-        self.read(&mut bytes).filter(|_| bytes.is_empty())
+        let mut budget = Budget::of(bytes);
+        self.read(&mut bytes, &mut budget).filter(|_| bytes.is_empty())
     }
 
     /// Decodes the complete elements at the start of a tuple. Returns their text, which the text of
     /// the whole tuple begins with.
     pub(super) fn start_of_tuple(&self, mut bytes: &[u8]) -> String {
+        let mut budget = Budget::of(bytes);
         let mut text = String::new();
         if let Self::Compound("(", parts) = self {
             text.push('(');
             for (_, part) in parts {
-                let Some(element) = part.read(&mut bytes) else { break };
+                let Some(element) = part.read(&mut bytes, &mut budget) else { break };
                 text += &alloc::format!("{element}, ");
             }
         } else if matches!(self, Self::Simple(name) if name == "CBOR") {
             text.push('[');
             bytes = bytes.get(1..).unwrap_or_default();
-            while let Some(element) = self.read(&mut bytes) {
+            while let Some(element) = self.read(&mut bytes, &mut budget) {
                 text += &alloc::format!("{element}, ");
             }
         }
@@ -85,13 +88,38 @@ impl Type {
         Some(Self::Compound(open, parts))
     }
 
-    fn read(&self, bytes: &mut &[u8]) -> Option<Value> {
+    fn read(&self, bytes: &mut &[u8], budget: &mut Budget) -> Option<Value> {
+        budget.spend(Budget::PART)?;
         match self {
             Self::Unknown => None,
             Self::Text => Some(Value::Text(str::from_utf8(core::mem::take(bytes)).ok()?.into())),
             Self::Simple(name) => simple(name, bytes),
-            Self::Compound(open, parts) => compound(open, parts, bytes),
+            Self::Compound(open, parts) => compound(open, parts, bytes, budget),
         }
+    }
+}
+
+/// Limits the size of a decoded value. Names and `()` take no bytes, so a type such as `[[()]]` needs this.
+struct Budget(usize);
+
+impl Budget {
+    /// The cost of each part of a value. A name costs its length.
+    const PART: usize = 32;
+    const PER_BYTE: usize = 256;
+    const LEAST: usize = 16 << 10;
+
+    fn of(bytes: &[u8]) -> Self {
+        Self(bytes.len().saturating_mul(Self::PER_BYTE).max(Self::LEAST))
+    }
+
+    fn spend(&mut self, cost: usize) -> Option<()> {
+        self.0 = self.0.checked_sub(cost)?;
+        Some(())
+    }
+
+    fn copy(&mut self, name: &str) -> Option<String> {
+        self.spend(name.len())?;
+        Some(name.into())
     }
 }
 
@@ -106,44 +134,53 @@ fn word<'a>(text: &mut &'a str) -> &'a str {
     word
 }
 
-fn compound(open: &str, parts: &[(String, Type)], bytes: &mut &[u8]) -> Option<Value> {
+fn compound(
+    open: &str,
+    parts: &[(String, Type)],
+    bytes: &mut &[u8],
+    budget: &mut Budget,
+) -> Option<Value> {
     Some(match (open, parts) {
         ("Option<", _) if !take::<bool>(bytes)? => Value::Option(None),
-        ("Option<", [(_, content)]) => Value::Option(Some(Box::new(content.read(bytes)?))),
+        ("Option<", [(_, content)]) => Value::Option(Some(Box::new(content.read(bytes, budget)?))),
         ("Ascending<" | "Descending<", [(_, Type::Simple(name))]) => {
             sorted(open == "Descending<", name, bytes)?
         }
         ("[", [(_, element)]) => {
             let mut elements = Vec::new();
             for _ in 0..length(bytes)? {
-                elements.push(element.read(bytes)?);
+                elements.push(element.read(bytes, budget)?);
             }
             Value::List(elements)
         }
         ("Map<", [(_, key), (_, value)]) => {
             let mut entries = Vec::new();
             for _ in 0..length(bytes)? {
-                entries.push((key.read(bytes)?, value.read(bytes)?));
+                entries.push((key.read(bytes, budget)?, value.read(bytes, budget)?));
             }
             Value::Map(entries)
         }
         ("(", _) => {
             let mut elements = Vec::new();
             for (_, part) in parts {
-                elements.push(part.read(bytes)?);
+                elements.push(part.read(bytes, budget)?);
             }
             Value::Tuple(elements)
         }
         ("{", _) => {
             let mut fields = Vec::new();
             for (name, part) in parts {
-                fields.push((name.clone(), part.read(bytes)?));
+                fields.push((budget.copy(name)?, part.read(bytes, budget)?));
             }
             Value::Struct(fields)
         }
         ("enum {", _) => match parts.get(take::<usize>(bytes)?)? {
-            (name, Type::Simple(unit)) if unit.is_empty() => Value::Variant(name.clone(), None),
-            (name, part) => Value::Variant(name.clone(), Some(Box::new(part.read(bytes)?))),
+            (name, Type::Simple(unit)) if unit.is_empty() => {
+                Value::Variant(budget.copy(name)?, None)
+            }
+            (name, part) => {
+                Value::Variant(budget.copy(name)?, Some(Box::new(part.read(bytes, budget)?)))
+            }
         },
         _ => return None,
     })

@@ -4,6 +4,7 @@ mod bulk;
 mod changing_types;
 mod clients;
 mod conditions;
+mod conversions;
 mod ended_owners;
 mod expiry;
 mod format_versions;

@@ -55,7 +55,7 @@ impl Codec<i64> for Encoded {
     }
 
     fn decode(bytes: &[u8]) -> Result<i64, ValueError> {
-        hamok::Cbor::decode(bytes)
+        hamok::Cbor::decode_exact(bytes)
     }
 
     fn shape() -> Option<Shape> {

@@ -106,7 +106,7 @@ impl Types {
 
     pub(super) fn of_value<T, C: Codec<T>>() -> Self {
         let is_value = |bytes: &[u8]| {
-            C::is_safe_to_decode(bytes) && C::is_plain(bytes) && C::decode(bytes).is_ok()
+            C::is_safe_to_decode(bytes) && C::is_plain(bytes) && C::decode_exact(bytes).is_ok()
         };
         Self { is_value: Arc::new(is_value), ..Self::none() }
     }
@@ -135,7 +135,7 @@ fn is_key<K, C: Codec<K>>(bytes: &[u8]) -> bool {
     if !C::is_safe_to_decode(bytes) {
         return false;
     }
-    let Ok(key) = C::decode(bytes) else { return false };
+    let Ok(key) = C::decode_exact(bytes) else { return false };
 
     let mut again = Vec::new();
     let encoded = C::encode_for(Purpose::Find, &key, &mut again);

@@ -186,7 +186,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
     pub fn keys(
         &self,
     ) -> impl DoubleEndedIterator<Item = Result<K, ValueError>> + use<'a, K, V, C> {
-        self.decoded(|slot| C::decode(&slot.key))
+        self.decoded(|slot| C::decode_exact(&slot.key))
     }
 
     /// Iterates over the values, in the insertion order of their keys. O(n).
@@ -213,7 +213,7 @@ impl<'a, K, V, C: Codec<K> + Codec<V>> MapView<'a, K, V, C> {
 }
 
 fn entry<K, V, C: Codec<K> + Codec<V>>(slot: Slot) -> Result<(K, V), ValueError> {
-    Ok((C::decode(&slot.key)?, C::decode(&slot.value)?))
+    Ok((C::decode_exact(&slot.key)?, C::decode(&slot.value)?))
 }
 
 impl<K, V, C> Clone for MapView<'_, K, V, C> {

@@ -61,7 +61,7 @@ pub(super) fn entries<K, V, C: Codec<K> + Codec<V>>(
     answer: Answer,
 ) -> Result<Vec<(K, V)>, Failure> {
     let found = keys.iter().zip(values(answer)?).filter_map(|(key, value)| Some((key, value?)));
-    let entry = |(key, value): (&Bytes, Bytes)| Ok((C::decode(key)?, C::decode(&value)?));
+    let entry = |(key, value): (&Bytes, Bytes)| Ok((C::decode_exact(key)?, C::decode(&value)?));
     found.map(entry).collect()
 }
 
@@ -94,7 +94,7 @@ pub(super) fn keys_with_value<K, C: Codec<K>>(
     answer: Answer,
 ) -> Result<Vec<K>, Failure> {
     let found = keys.iter().zip(had_values(answer)?).filter(|(_, there)| *there);
-    found.map(|(key, _)| Ok(C::decode(key)?)).collect()
+    found.map(|(key, _)| Ok(C::decode_exact(key)?)).collect()
 }
 
 /// Returns whether the only key had a value.
@@ -109,7 +109,7 @@ pub(super) fn page_of_keys<K, C: Codec<K>>(answer: Answer) -> Result<Page<K>, Fa
     let RemoteAnswer::Keys { keys, next } = outcome(answer)? else {
         return Err(Failure::WrongReply);
     };
-    let items = keys.iter().map(|key| C::decode(key)).collect::<Result<_, _>>()?;
+    let items = keys.iter().map(|key| C::decode_exact(key)).collect::<Result<_, _>>()?;
     Ok(Page { items, next: next.map(Cursor) })
 }
 
@@ -119,8 +119,9 @@ pub(super) fn page_of_entries<K, V, C: Codec<K> + Codec<V>>(
     let RemoteAnswer::Entries { entries, next } = outcome(answer)? else {
         return Err(Failure::WrongReply);
     };
-    let entry =
-        |(key, value): &(Bytes, Bytes)| Ok::<_, ValueError>((C::decode(key)?, C::decode(value)?));
+    let entry = |(key, value): &(Bytes, Bytes)| {
+        Ok::<_, ValueError>((C::decode_exact(key)?, C::decode(value)?))
+    };
     let items = entries.iter().map(entry).collect::<Result<_, _>>()?;
     Ok(Page { items, next: next.map(Cursor) })
 }

@@ -164,10 +164,10 @@ impl<K, C: Codec<K>> Schedule<K, C> {
         if let ChangeKind::Schedule(change) = kind {
             return Some(match *change {
                 ScheduleChange::Executed { ref key } => {
-                    C::decode(key).map(|key| ScheduleEvent::Executed { key })
+                    C::decode_exact(key).map(|key| ScheduleEvent::Executed { key })
                 }
                 ScheduleChange::Failed { ref key, failure } => {
-                    C::decode(key).map(|key| ScheduleEvent::Failed { key, failure })
+                    C::decode_exact(key).map(|key| ScheduleEvent::Failed { key, failure })
                 }
             });
         }

@@ -57,7 +57,7 @@ impl<'a, K, C: Codec<K>> ScheduleView<'a, K, C> {
     /// Iterates over the keys, in the order in which they were first scheduled.
     pub fn keys(&self) -> impl Iterator<Item = Result<K, ValueError>> + use<'a, K, C> {
         let entries = self.schedule.into_iter().flat_map(CollectionRef::entries);
-        self.visible.all_details(entries.map(|entry| C::decode(entry.key())))
+        self.visible.all_details(entries.map(|entry| C::decode_exact(entry.key())))
     }
 }
 
