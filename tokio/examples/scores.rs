@@ -1,8 +1,8 @@
 //! The first program of `docs/getting_started.md`. The README shows a part of it.
 
-use hamok_tokio::{Map, Node, folder_name};
+use hamok_tokio::{Cbor, Map, Node, folder_name};
 
-const SCORES: Map<String, u64> = Map::new("scores");
+const SCORES: Map<String, u64, Cbor> = Map::new("scores");
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
