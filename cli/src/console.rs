@@ -1,7 +1,9 @@
 //! Results go to the standard output. Plans, questions and errors go to the standard error.
+//!
+//! All output passes through this file, which escapes control characters.
 
 use std::fmt::Display;
-use std::io::{self, ErrorKind, IsTerminal, StdinLock, Write, stderr, stdin, stdout};
+use std::io::{self, BufWriter, ErrorKind, IsTerminal, StdinLock, Write, stderr, stdin, stdout};
 
 use hamok_tokio::admin::AdminError;
 use serde_json::{Value, json};
@@ -18,8 +20,7 @@ pub(crate) struct Console {
 
 impl Console {
     pub(crate) fn note(self, text: impl Display) {
-        // A closed terminal must not interrupt the work.
-        let _ = writeln!(stderr(), "{text}");
+        note(text);
     }
 
     pub(crate) fn confirm(self, question: &str) -> Result<()> {
@@ -30,7 +31,7 @@ impl Console {
             self.note(question);
             return Err(Code::Refused.with("nothing has changed; pass --yes to confirm"));
         }
-        write!(stderr(), "{question} Type yes: ")?;
+        write!(stderr(), "{} Type yes: ", escape_lines(question))?;
         match stdin().lines().next().transpose()? {
             Some(answer) if answer.trim() == "yes" => Ok(()),
             Some(_) | None => Err(Code::Refused.with("not confirmed; nothing has changed")),
@@ -43,16 +44,78 @@ impl Console {
             self.note(shown);
             return Ok(Code::Done);
         }
-        unless_closed(writeln!(stdout(), "{shown}"))
+        unless_closed(writeln!(stdout(), "{}", escape_lines(shown)))
     }
 
     pub(crate) fn fail(self, Failure { code, text }: &Failure) -> Code {
-        self.note(format_args!("error: {text}"));
+        self.note(format_args!("error: {}", one_line(text)));
         if self.json {
             drop(self.result("", &json!({ "error": text, "code": *code as u8 })));
         }
         *code
     }
+}
+
+pub(crate) fn note(text: impl Display) {
+    // A closed terminal must not interrupt the work.
+    let _ = writeln!(stderr(), "{}", escape_lines(text));
+}
+
+/// Prints JSON Lines.
+pub(crate) fn print_lines(lines: impl IntoIterator<Item = Value>) -> io::Result<()> {
+    let mut output = BufWriter::new(stdout().lock());
+    for line in lines {
+        writeln!(output, "{}", one_line(&line.to_string()))?;
+    }
+    output.flush()
+}
+
+/// Prints a string without quotes. A script gets it unchanged.
+pub(crate) fn print_bare(text: &str) -> io::Result<()> {
+    if stdout().is_terminal() {
+        writeln!(stdout(), "{}", escape_lines(text))
+    } else {
+        writeln!(stdout(), "{text}")
+    }
+}
+
+/// Writes the log to the standard error, with one line per event.
+pub(crate) fn start_log() {
+    tracing_subscriber::fmt().with_ansi(false).with_writer(|| Log).init();
+}
+
+struct Log;
+
+impl Write for Log {
+    // The subscriber passes each event in one call.
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        let line = one_line(String::from_utf8_lossy(event).trim_end_matches('\n')) + "\n";
+        stderr().write_all(line.as_bytes())?;
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        stderr().flush()
+    }
+}
+
+/// Escapes all characters that control a terminal, end a line or reorder one. JSON keeps its meaning.
+pub(crate) fn one_line(text: &str) -> String {
+    let mut line = String::with_capacity(text.len());
+    for character in text.chars() {
+        if character.is_control()
+            || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+        {
+            line.push_str(&format!("\\u{:04x}", u32::from(character)));
+        } else {
+            line.push(character);
+        }
+    }
+    line
+}
+
+fn escape_lines(text: impl Display) -> String {
+    text.to_string().split('\n').map(one_line).collect::<Vec<_>>().join("\n")
 }
 
 /// Reads a backup from the standard input.
@@ -97,7 +160,7 @@ pub(crate) fn list(fields: &[&str], object: &Value) -> String {
 
 fn text_of(value: &Value) -> String {
     match value.as_str() {
-        Some(text) => text.replace(char::is_control, "?"),
+        Some(text) => one_line(text),
         None if value.is_null() => "-".into(),
         None => value.to_string(),
     }

@@ -1,19 +1,17 @@
 //! `inspect` and `dump`.
 
-use std::io::{self, BufWriter, Write, stdout};
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
-use hamok::backup::{Contents, Image, Outline};
-use hamok::describe::Type;
-use hamok::{CollectionKind, Shape, Ticks};
+use hamok::Shape;
+use hamok::backup::{Image, Outline};
 use hamok_tokio::admin::{self, AdminError, Inspection, Origin, Taken};
 use serde_json::{Value, json};
 
 use crate::arguments::is_stream;
-use crate::console::{Console, from_input, list, table, unless_closed};
+use crate::console::{Console, from_input, list, print_lines, table, unless_closed};
+use crate::dump::lines_of;
 use crate::exit::{Code, Result};
-use crate::readable::decode;
 
 /// The fields of [`describe`], in the order in which they are shown.
 pub(crate) const FIELDS: &[&str] = &[
@@ -94,41 +92,10 @@ pub(crate) fn dump(path: &Path, only: Option<&str>) -> Result {
     let Inspection { path, image, fault, .. } = read(path)?;
     let all = image.iter().flat_map(Image::collections);
     let selected: Vec<_> = all.filter(|it| only.is_none_or(|name| it.name() == name)).collect();
-    let mut output = BufWriter::new(stdout().lock());
-    let written = selected.iter().try_for_each(|it| write_items(*it, &mut output));
-    unless_closed(written.and_then(|()| output.flush()))?;
+    unless_closed(print_lines(selected.iter().copied().flat_map(lines_of)))?;
     match (fault, only.filter(|_| selected.is_empty())) {
         (Some(fault), _) => Err(AdminError::File { path: Some(path), fault }.into()),
         (None, Some(name)) => Err(Code::Usage.with(format!("there is no collection {name:?}"))),
         (None, None) => Ok(Code::Done),
     }
-}
-
-fn write_items(collection: Contents<'_>, output: &mut impl Write) -> io::Result<()> {
-    let shape = collection.shape().map_or("?", Shape::as_str);
-    let (key, value) = Type::of_contents(shape);
-    let is_record = collection.kind() == CollectionKind::Record;
-    let key = if is_record { Type::Text } else { key };
-    for item in collection.items() {
-        let mut line = json!({
-            "collection": collection.name(),
-            "kind": collection.kind().to_string(),
-            "index": item.index,
-            "key_hex": hex::encode(&item.key),
-            "value_hex": hex::encode(&item.value),
-        });
-        for (field, known) in [
-            ("key", decode(&key, &item.key)),
-            ("value", decode(&value, &item.value)),
-            ("ticks_left", item.time_left.map(Ticks::get).map(Value::from)),
-            ("owned", item.is_owned.then_some(true.into())),
-            ("job", item.job.map(|(id, state)| json!({ "id": id, "state": state }))),
-        ] {
-            if let Some(known) = known {
-                line[field] = known;
-            }
-        }
-        writeln!(output, "{line}")?;
-    }
-    Ok(())
 }

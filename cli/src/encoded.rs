@@ -1,13 +1,13 @@
-//! Keys and values of `get`, `set` and `watch`: JSON on the command line, and CBOR in the group.
+//! Keys and values of clients: JSON on the command line, and CBOR in the group.
 
 use cbor4ii::core::Value as Item;
+use cbor4ii::core::dec::Decode;
 use cbor4ii::core::enc::Encode;
-use cbor4ii::core::utils::BufWriter;
+use cbor4ii::core::utils::{BufWriter, SliceReader};
 use hamok::describe::Type;
 use hamok::{Cbor, Codec, EncodeError, Shape, TupleCodec, ValueError};
 use serde_json::Value;
 
-use crate::exit::{Code, Result};
 use crate::readable::decode;
 
 /// A key or a value in CBOR.
@@ -20,28 +20,27 @@ pub(crate) type Key = (Data, ());
 /// The codec that changes nothing, and shares maps with [`Cbor`].
 pub(crate) enum Encoded {}
 
+pub(crate) const OTHER_TYPES: &str = "the collection has other types than CBOR; read it with `hamok dump`, \
+    or create one with the codec `Cbor` in Rust, such as `Map<String, u64, Cbor>`";
+
 /// The greatest whole number that JavaScript writes as an integer.
 const MAX_SAFE_INTEGER: f64 = ((1_u64 << 53) - 1) as f64;
 
 impl Data {
-    /// Encodes an argument. It is a string unless it is JSON, or begins like JSON.
-    pub(crate) fn of_argument(what: &str, text: &str) -> Result<Self> {
-        match Self::of_json(what, text) {
-            Err(_) if !text.trim_start().starts_with(['[', '{', '"']) => Ok(Self::of(text.into())),
-            parsed => parsed,
-        }
+    pub(crate) fn of_text(text: &str) -> Self {
+        Self::of_value(text.into())
     }
 
-    pub(crate) fn of_json(what: &str, text: &str) -> Result<Self> {
-        serde_json::from_str(text)
-            .map(Self::of)
-            .map_err(|error| Code::Usage.with(format!("the {what} is not valid JSON: {error}")))
-    }
-
-    fn of(value: Value) -> Self {
+    pub(crate) fn of_value(value: Value) -> Self {
         let mut bytes = BufWriter::new(Vec::new());
         item(value).encode(&mut bytes).expect("it is written to memory");
         Self(bytes.into_inner())
+    }
+
+    /// Returns the string, if the data is nothing else.
+    pub(crate) fn as_text(&self) -> Option<&str> {
+        let text = <&str>::decode(&mut SliceReader::new(&self.0)).ok()?;
+        (Self::of_text(text).0 == self.0).then_some(text)
     }
 
     pub(crate) fn to_json(&self) -> Option<Value> {
@@ -65,8 +64,8 @@ fn item(value: Value) -> Item {
         Value::String(text) => Item::Text(text),
         Value::Number(number) => match (number.as_i128(), number.as_f64().unwrap_or(f64::NAN)) {
             (Some(whole), _) => Item::Integer(whole),
-            (None, it) if it.fract() == 0.0 && it.abs() <= MAX_SAFE_INTEGER => {
-                Item::Integer(it as i128)
+            (None, float) if float.fract() == 0.0 && float.abs() <= MAX_SAFE_INTEGER => {
+                Item::Integer(float as i128)
             }
             (None, float) => Item::Float(float),
         },
@@ -74,17 +73,19 @@ fn item(value: Value) -> Item {
         Value::Object(fields) => {
             let mut fields: Vec<_> = fields.into_iter().collect();
             fields.sort_by(|one, other| one.0.encode_utf16().cmp(other.0.encode_utf16()));
-            Item::Map(fields.into_iter().map(|(name, it)| (Item::Text(name), item(it))).collect())
+            Item::Map(
+                fields.into_iter().map(|(name, field)| (Item::Text(name), item(field))).collect(),
+            )
         }
     }
 }
 
 impl Codec<Data> for Encoded {
-    fn encode(data: &Data) -> std::result::Result<Vec<u8>, EncodeError> {
+    fn encode(data: &Data) -> Result<Vec<u8>, EncodeError> {
         Ok(data.0.clone())
     }
 
-    fn decode(bytes: &[u8]) -> std::result::Result<Data, ValueError> {
+    fn decode(bytes: &[u8]) -> Result<Data, ValueError> {
         Ok(Data(bytes.into()))
     }
 
@@ -94,11 +95,11 @@ impl Codec<Data> for Encoded {
 }
 
 impl Codec<Key> for Encoded {
-    fn encode(key: &Key) -> std::result::Result<Vec<u8>, EncodeError> {
+    fn encode(key: &Key) -> Result<Vec<u8>, EncodeError> {
         Self::encode(&key.0)
     }
 
-    fn decode(bytes: &[u8]) -> std::result::Result<Key, ValueError> {
+    fn decode(bytes: &[u8]) -> Result<Key, ValueError> {
         Ok((Data(bytes.into()), ()))
     }
 

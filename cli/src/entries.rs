@@ -1,6 +1,6 @@
 //! `get`, `set` and `watch`: a client of one map.
 
-use std::io::{self, BufWriter, Write, stdin, stdout};
+use std::io::{self, BufWriter, Write, stdout};
 use std::time::Duration;
 
 use hamok::clients::Goodbye;
@@ -13,6 +13,7 @@ use crate::arguments::{Prefix, Target, require_address};
 use crate::console::{Console, unless_closed};
 use crate::encoded::{Data, Encoded, Key};
 use crate::exit::{Code, Failure, Result};
+use crate::input::Syntax;
 use crate::tokens::Tokens;
 
 struct Connection {
@@ -26,7 +27,7 @@ struct Connection {
 const OTHER_TYPES: &str = "the map has other types than CBOR; give its handle in Rust the codec `Cbor`, or use `hamok dump`";
 
 pub(crate) async fn get(console: Console, target: &Target, key: &str) -> Result {
-    let encoded = Data::of_argument("key", key)?;
+    let encoded = Syntax::default().key("key", key)?;
     let connection = Connection::open(target).await?;
     let Some(value) = connection.call(connection.map.read((encoded.clone(), ()))).await? else {
         let key = encoded.to_json().unwrap_or_default();
@@ -46,11 +47,8 @@ pub(crate) async fn list(target: &Target, prefix: &Prefix) -> Result {
 }
 
 pub(crate) async fn set(console: Console, target: &Target, key: &str, value: &str) -> Result {
-    let key = Data::of_argument("key", key)?;
-    let value = match value {
-        "-" => Data::of_json("standard input", &io::read_to_string(stdin())?)?,
-        text => Data::of_argument("value", text)?,
-    };
+    let key = Syntax::default().key("key", key)?;
+    let value = Syntax::default().value("value", value)?;
     let connection = Connection::open(target).await?;
     let outcome = connection.call(connection.map.set((key.clone(), ()), &value)).await;
     // Otherwise the group would keep the old value for a retry.
@@ -139,7 +137,7 @@ impl Connection {
         }
         let mut start = Vec::new();
         for element in elements {
-            start.extend(Data::of_argument("prefix", element)?.0);
+            start.extend(Syntax::default().key("prefix", element)?.0);
         }
         let mut connection = Self::open(target).await?;
         if elements.is_empty() {

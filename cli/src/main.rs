@@ -5,20 +5,23 @@ mod connect;
 mod console;
 mod contents;
 mod copies;
+mod dump;
 mod encoded;
 mod entries;
 mod exit;
 mod group;
+mod input;
 mod probes;
 mod readable;
 mod serve;
 mod state;
 mod status;
+mod text;
 mod tls;
 mod tokens;
 
+use std::env;
 use std::process::ExitCode;
-use std::{env, io};
 
 use clap::Parser;
 
@@ -75,6 +78,6 @@ fn run(command: impl Future<Output = Result>) -> Result {
 }
 
 fn run_logged(command: impl Future<Output = Result>) -> Result {
-    tracing_subscriber::fmt().with_ansi(false).with_writer(io::stderr).init();
+    console::start_log();
     run(command)
 }

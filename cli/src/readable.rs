@@ -6,7 +6,7 @@ use cbor4ii::core::Value as Cbor;
 use cbor4ii::core::enc::Encode;
 use cbor4ii::core::utils::BufWriter;
 use hamok::describe::{Type, Value as Decoded};
-use serde_json::{Value, json};
+use serde_json::{Map as Object, Value};
 
 pub(crate) fn decode(known: &Type, bytes: &[u8]) -> Option<Value> {
     convert(known.decode(bytes)?)
@@ -28,45 +28,40 @@ fn convert(value: Decoded) -> Option<Value> {
         }
         Decoded::Tuple(values) | Decoded::List(values) => values.into_iter().map(convert).collect(),
         Decoded::Map(entries) => {
-            let pair = |(key, value)| Some(json!([convert(key)?, convert(value)?]));
+            let pair = |(key, value)| Some(Value::Array(vec![convert(key)?, convert(value)?]));
             entries.into_iter().map(pair).collect()
         }
         Decoded::Struct(fields) => {
             fields.into_iter().map(|(name, value)| Some((name, convert(value)?))).collect()
         }
-        Decoded::Variant(name, Some(content)) => Some(json!({ name: convert(*content)? })),
-        Decoded::Cbor(item, encoded) => match_cbor(&item, &mut &*encoded),
+        Decoded::Variant(name, Some(content)) => {
+            Some(Value::from_iter([(name, convert(*content)?)]))
+        }
+        Decoded::Cbor(item, encoded) => match_cbor(&item, &mut &*encoded, MAX_KEY_LEVELS),
     }
 }
 
 /// Converts a value to JSON, and removes its encoding from the start of the bytes.
 ///
 /// It compares part by part, since a decoded value has lost the sizes of its floats.
-fn match_cbor(value: &Cbor, bytes: &mut &[u8]) -> Option<Value> {
+fn match_cbor(value: &Cbor, bytes: &mut &[u8], key_levels: u8) -> Option<Value> {
     use cbor4ii::core::types::{Array, Map};
 
     let mut start = BufWriter::new(Vec::new());
     if let Cbor::Array(values) = value {
         Array::bounded(values.len(), &mut start).ok()?;
         *bytes = bytes.strip_prefix(start.buffer())?;
-        return values.iter().map(|value| match_cbor(value, bytes)).collect();
+        return values.iter().map(|value| match_cbor(value, bytes, key_levels)).collect();
     }
     if let Cbor::Map(entries) = value {
         Map::bounded(entries.len(), &mut start).ok()?;
         *bytes = bytes.strip_prefix(start.buffer())?;
-        let entries = entries.iter().map(|(key, value)| {
-            let key = match_cbor(key, bytes)?;
-            Some((
-                key.as_str().map_or_else(|| key.to_string(), str::to_owned),
-                match_cbor(value, bytes)?,
-            ))
-        });
-        return entries.collect();
+        return match_entries(entries, bytes, key_levels);
     }
     if let Cbor::Tag(tag, content) = value {
         let (_, head) = TAGS.iter().find(|(known, _)| known == tag)?;
         *bytes = bytes.strip_prefix(*head)?;
-        return match_cbor(content, bytes);
+        return match_cbor(content, bytes, key_levels);
     }
     let number = if let Cbor::Float(number) = value { Some(*number) } else { None };
     match number.filter(|_| bytes.first() == Some(&CBOR_F32)) {
@@ -77,10 +72,28 @@ fn match_cbor(value: &Cbor, bytes: &mut &[u8]) -> Option<Value> {
     number.map(float).or_else(|| serde_json::to_value(value).ok())
 }
 
+/// A key that is not a string becomes its JSON text.
+fn match_entries(entries: &[(Cbor, Cbor)], bytes: &mut &[u8], key_levels: u8) -> Option<Value> {
+    let mut object = Object::new();
+    for (key, value) in entries {
+        let key = match_cbor(key, bytes, key_levels.checked_sub(1)?)?;
+        let name = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
+
+        // An object would hide one of the keys `1` and `"1"`.
+        if object.insert(name, match_cbor(value, bytes, key_levels)?).is_some() {
+            return None;
+        }
+    }
+    Some(object.into())
+}
+
 /// JSON has no infinite numbers.
 fn float(number: f64) -> Value {
     if number.is_finite() { number.into() } else { number.to_string().into() }
 }
+
+/// How deeply keys may contain keys. Each level doubles the backslashes in their text.
+const MAX_KEY_LEVELS: u8 = 3;
 
 const CBOR_F32: u8 = 0xfa;
 

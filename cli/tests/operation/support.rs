@@ -97,7 +97,7 @@ pub(crate) fn wait_until(mut holds: impl FnMut() -> bool) {
 pub(crate) struct Ran {
     pub(crate) code: Option<i32>,
     pub(crate) output: String,
-    errors: String,
+    pub(crate) errors: String,
 }
 
 impl Ran {
