@@ -126,6 +126,8 @@ mod error;
 pub mod guest;
 pub mod health;
 mod hosted;
+#[doc(hidden)]
+pub mod http;
 mod limits;
 mod lobby;
 pub mod machine;

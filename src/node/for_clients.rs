@@ -69,6 +69,10 @@ impl Node {
         }
     }
 
+    pub(crate) fn is_stalled_by_disk(&mut self) -> bool {
+        self.engine().raft.is_stalled_by_disk()
+    }
+
     /// Returns the events that have arrived since the last call, whether or not the program has subscribed.
     pub(crate) fn take_emissions(&mut self) -> impl Iterator<Item = Emission> {
         self.engine().requests.for_clients.drain(..).filter_map(unwrapped)

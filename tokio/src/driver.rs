@@ -208,7 +208,7 @@ impl Driver {
             return drop(tokio::spawn(operators::run(admin, self.cluster.clone(), visits)));
         };
         #[cfg(feature = "clients")]
-        let client_tls = self.clients.as_ref().and_then(crate::clients::Port::tls);
+        let client_tls = self.clients.as_ref().and_then(crate::clients::Port::validities);
         #[cfg(not(feature = "clients"))]
         let client_tls = None;
         let monitor = Monitor::new(start.address, start.folder, start.tls, client_tls);

@@ -166,6 +166,8 @@ pub use crate::stores::PostgresStore;
 #[cfg(feature = "redis")]
 pub use crate::stores::RedisStore;
 pub use crate::stores::RemoteStore;
+#[cfg(feature = "clients")]
+pub use crate::tls::clients::PortCertificate;
 pub use crate::tls::{Tls, TlsError};
 #[cfg(feature = "clients")]
 pub use hamok::clients::{AtMost, ClientEvent, Rights};

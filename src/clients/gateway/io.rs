@@ -29,6 +29,12 @@ pub enum GatewayInput {
     CheckUnavailable(u64),
     /// Replaces the addresses at which clients reach the servers of the group, each as `host:port`.
     Advertise(Vec<String>),
+    /// The connection is the health check of a load balancer. The result is [`Readiness`](GatewayOutput::Readiness).
+    Probed(u64),
+    /// The handshake of the transport has failed, for this reason. The connection may have ended already.
+    ///
+    /// Its only effect is a [`Notice`](GatewayOutput::Notice), unless there are too many.
+    HandshakeFailed(u64, String),
 }
 
 /// An output of a [`Gateway`](super::Gateway).
@@ -50,6 +56,8 @@ pub enum GatewayOutput {
     Limit(u64, ReadLimit),
     /// Log this line, with the address of the connection.
     Notice(u64, Notice),
+    /// Respond to a [probe](GatewayInput::Probed) with whether the node can serve clients, and end the connection.
+    Readiness(u64, bool),
 }
 
 /// What an adapter reads from a connection. Beyond that, it closes the connection.
@@ -68,8 +76,8 @@ pub struct ReadLimit {
 }
 
 impl ReadLimit {
-    /// The longest request that opens a WebSocket, with its headers.
-    pub const HANDSHAKE_BYTES: u64 = 16 << 10;
+    /// The longest request that opens a WebSocket: 32 KiB of headers, and 4 KiB for the path and what proxies add.
+    pub const HANDSHAKE_BYTES: u64 = 36 << 10;
 
     /// The limit of a new connection. It includes the handshake of WebSocket.
     pub const ANONYMOUS: Self = Self {

@@ -1,6 +1,7 @@
 //! The state machine that serves clients beside the node of a member.
 //!
 //! - A connection: `admission.rs` checks its token, `access.rs` has what it may do, and `sweep.rs` has its timeouts.
+//!   `handshakes.rs` answers probes, and reports failed handshakes.
 //! - From clients: `receive.rs` handles their frames, and `calls.rs` and `pings.rs` make their requests.
 //! - To clients: `changes.rs`, `follows.rs`, `resuming.rs`, `holdings.rs` and `relays.rs` provide the data.
 //!   `updates.rs` decides when it is sent.
@@ -18,6 +19,7 @@ mod contents;
 mod details;
 mod follows;
 mod gaps;
+mod handshakes;
 mod holdings;
 mod inbox;
 mod io;
@@ -127,6 +129,10 @@ pub struct Gateway {
     /// The bytes of `work` at which the memory of limited clients is measured again.
     next_memory_check: u64,
     notices: NoticeRate,
+    /// Separate, so that a port scanner cannot keep denials out of the log.
+    handshake_notices: NoticeRate,
+    /// The connections that wait for the readiness of the node.
+    probes: Vec<ConnectionId>,
     /// The addresses that clients learn.
     advertised: Vec<String>,
     /// For encoding messages and frames.
@@ -238,6 +244,8 @@ impl Gateway {
             work: Work::default(),
             next_memory_check: 0,
             notices: NoticeRate::default(),
+            handshake_notices: NoticeRate::default(),
+            probes: Vec::new(),
             advertised: Vec::new(),
             buffer: Vec::new(),
             shapes: Arc::default(),
@@ -268,6 +276,10 @@ impl Gateway {
             }
             GatewayInput::Advertise(addresses) => self.advertise(addresses),
             GatewayInput::Disconnect(user) => self.disconnect_user(user),
+            GatewayInput::Probed(number) => self.probes.extend(self.ids.get(&number)),
+            GatewayInput::HandshakeFailed(number, reason) => {
+                self.on_handshake_failed(number, &reason)
+            }
         }
     }
 
@@ -324,6 +336,7 @@ impl Gateway {
             self.sweep(node);
         }
         self.check_tokens();
+        self.answer_probes(node);
 
         let serving = node.serving();
         self.version = serving.state.members().version();

@@ -5,9 +5,10 @@ use core::fmt;
 use core::mem::take;
 use core::time::Duration;
 
-/// A line for the log of a server: a token was refused, or a client was denied something.
+/// A line for the log of a server: a handshake has failed, a token was refused, or a client was denied something.
 ///
-/// A gateway emits ten at once, and then one per second. [`Display`](fmt::Display) escapes control characters.
+/// A gateway emits ten at once, and then one per second. Failed handshakes are counted separately.
+/// [`Display`](fmt::Display) escapes control characters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Notice {

@@ -47,7 +47,10 @@ pub struct Client {
 const SHUTDOWN_TIME: Duration = Duration::from_secs(5);
 
 impl Client {
-    /// Connects to one of the [ports for clients](crate::ClientPort) at these addresses, each as `host:port`.
+    /// Connects to one of the [ports for clients](crate::ClientPort) at these addresses.
+    ///
+    /// An address is `host:port`, or a URL such as `wss://example.com/hamok`. Addresses without a scheme use TLS if
+    /// [`tls`](Connect::tls) is called, or any URL has `wss`.
     ///
     /// List all members that serve clients, or a name or a load balancer that leads to them. The client also
     /// learns the addresses that members [advertise](crate::ClientPort::advertise), and tries those last.
@@ -116,9 +119,9 @@ impl IntoFuture for Connect {
     type Output = Result<Client, ConnectError>;
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
-    fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async {
-            self.check()?;
+    fn into_future(mut self) -> Self::IntoFuture {
+        Box::pin(async move {
+            self.prepare()?;
             Client::start(self).await
         })
     }

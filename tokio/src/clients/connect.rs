@@ -6,13 +6,14 @@ use std::{fmt, io};
 
 use futures_util::future::BoxFuture;
 use hamok::clients::{Goodbye, MAX_TOKEN_BYTES};
-use hamok_server::address::{shown, split};
+use hamok_server::address::shown;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
 use tokio_websockets::ClientBuilder;
 
 use super::socket::{self, Socket, Transport};
+use super::target::{Target, without_query};
 use crate::tls::{self, TlsError};
 
 /// The settings of a client. Returned by [`Client::connect`](crate::Client::connect). Await it to connect.
@@ -24,6 +25,7 @@ pub struct Connect {
     pub(super) timeout: Duration,
     pub(super) stuck_after: Option<Duration>,
     tls: Option<TlsConnector>,
+    allows_unencrypted: bool,
 }
 
 /// Why [`Client::connect`](crate::Client::connect) has failed.
@@ -32,7 +34,7 @@ pub struct Connect {
 pub enum ConnectError {
     /// The list of addresses is empty.
     NoAddresses,
-    /// This address does not consist of a host and a port.
+    /// This address is neither a host and a port, nor a URL with `ws` or `wss`.
     InvalidAddress(String),
     /// The token has more than [`MAX_TOKEN_BYTES`] bytes.
     TokenTooLong,
@@ -48,6 +50,8 @@ pub enum ConnectError {
     TimedOut(Vec<(String, Goodbye)>),
     /// The system has no thread or no random numbers for the client.
     System(io::Error),
+    /// A URL has `wss`, but [`Connect::tls`] was not called, and the system has no certificates of authorities.
+    NoAuthorities,
 }
 
 impl Connect {
@@ -59,6 +63,7 @@ impl Connect {
             timeout: Duration::from_secs(30),
             stuck_after: None,
             tls: None,
+            allows_unencrypted: false,
         }
     }
 
@@ -83,13 +88,22 @@ impl Connect {
 
     /// Encrypts the connections, and accepts the servers whose certificates these authorities have signed.
     ///
-    /// Without it, the client only connects to loopback addresses, so that nobody can read its token.
+    /// Without it, a URL with `wss` uses the authorities of the system. A URL with `ws` is never encrypted.
     ///
     /// # Errors
     /// If `authority` does not consist of certificates in the PEM format.
     pub fn tls(mut self, authority: impl AsRef<[u8]>) -> Result<Self, TlsError> {
         self.tls = Some(tls::clients::connector(authority.as_ref())?);
         Ok(self)
+    }
+
+    /// Lets the client connect to any address without TLS. Everyone who can read the traffic gets its token.
+    ///
+    /// By default, such connections only go to loopback. This setting never turns TLS off, also not for the addresses
+    /// that the client learns.
+    pub fn allow_unencrypted(mut self) -> Self {
+        self.allows_unencrypted = true;
+        self
     }
 
     /// Sets how long the first connection may take. Default: 30 s. Later, the client reconnects without a limit.
@@ -104,14 +118,41 @@ impl Connect {
         self
     }
 
-    pub(super) fn check(&self) -> Result<(), ConnectError> {
-        if let Some(invalid) = self.addresses.iter().find(|address| split(address).is_none()) {
-            return Err(ConnectError::InvalidAddress(shown(invalid).into()));
+    /// Checks the settings, and loads the authorities of the system if a URL needs them.
+    pub(super) fn prepare(&mut self) -> Result<(), ConnectError> {
+        for address in &self.addresses {
+            let Some(target) = Target::parse(address, false) else {
+                return Err(ConnectError::InvalidAddress(shown(address).into()));
+            };
+            if target.is_encrypted && self.tls.is_none() {
+                self.tls =
+                    Some(tls::clients::system_connector().ok_or(ConnectError::NoAuthorities)?);
+            }
         }
+
         if self.token.len() > MAX_TOKEN_BYTES {
             return Err(ConnectError::TokenTooLong);
         }
         if self.addresses.is_empty() { Err(ConnectError::NoAddresses) } else { Ok(()) }
+    }
+
+    /// Returns an address as a server would advertise it, so that the client does not learn it a second time.
+    pub(super) fn as_advertised(&self, address: &str) -> String {
+        match Target::parse_url(address) {
+            Some(target) if !target.has_path && target.is_encrypted == self.tls.is_some() => {
+                target.host_and_port
+            }
+            Some(_) | None => address.to_owned(),
+        }
+    }
+
+    /// Returns where the address at this position leads. The configured addresses precede the learned ones.
+    pub(super) fn target_at(&self, position: usize, address: &str) -> Option<Target> {
+        match self.addresses.get(position) {
+            Some(configured) => Target::parse(configured, self.tls.is_some()),
+            // An advertised URL could turn TLS off.
+            None => Target::parse_address(address, self.tls.is_some()),
+        }
     }
 
     pub(super) async fn next_token(&self, caller: Option<Handle>) -> io::Result<String> {
@@ -121,11 +162,14 @@ impl Connect {
     }
 
     /// Opens a connection. `turn` selects the first of the targets of a name, so that clients spread over them.
-    pub(super) async fn open(&self, address: &str, turn: usize) -> io::Result<Socket> {
+    pub(super) async fn open(&self, server: &Target, turn: usize) -> io::Result<Socket> {
+        let address = &server.host_and_port;
         let mut targets: Vec<SocketAddr> = lookup_host(address).await?.collect();
-        if self.tls.is_none() && targets.iter().any(|target| !target.ip().is_loopback()) {
+        let may_be_public = server.is_encrypted || self.allows_unencrypted;
+        if !may_be_public && targets.iter().any(|target| !target.ip().is_loopback()) {
             return Err(io::Error::other(
-                "without TLS, a client only connects to loopback; call `tls`",
+                "without TLS, a client only connects to loopback; call `tls`, or `allow_unencrypted` in a \
+                 trusted network",
             ));
         }
 
@@ -134,12 +178,13 @@ impl Connect {
         let stream = TcpStream::connect(&*targets).await?;
         stream.set_nodelay(true)?;
         let stream: Box<dyn Transport> = match &self.tls {
-            Some(connector) => Box::new(tls::clients::connect(connector, address, stream).await?),
-            None => Box::new(stream),
+            Some(connector) if server.is_encrypted => {
+                Box::new(tls::clients::connect(connector, address, stream).await?)
+            }
+            Some(_) | None => Box::new(stream),
         };
 
-        let builder =
-            ClientBuilder::new().uri(&format!("ws://{address}/")).map_err(io::Error::other)?;
+        let builder = ClientBuilder::new().uri(&server.url).map_err(io::Error::other)?;
         let failed = |error| {
             io::Error::other(format!(
                 "{error}; check that this is the port for clients, and whether it uses TLS"
@@ -152,7 +197,8 @@ impl Connect {
 /// Does not show the token.
 impl fmt::Debug for Connect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let addresses: Vec<_> = self.addresses.iter().map(|address| shown(address)).collect();
+        let addresses: Vec<_> =
+            self.addresses.iter().map(|address| shown(without_query(address))).collect();
         f.debug_struct("Connect").field("addresses", &addresses).finish_non_exhaustive()
     }
 }
@@ -164,7 +210,8 @@ impl fmt::Display for ConnectError {
             Self::InvalidAddress(address) => {
                 write!(
                     f,
-                    "invalid address {address:?}; write a host and a port, such as `server1:7501`"
+                    "invalid address {address:?}; write a host and a port, such as `server1:7501`, or a URL \
+                     such as `wss://example.com/hamok`"
                 )
             }
             Self::TokenTooLong => write!(f, "{}", Goodbye::TokenTooLong),
@@ -174,6 +221,10 @@ impl fmt::Display for ConnectError {
                 failures.iter().try_for_each(|(address, reason)| write!(f, "; {address}: {reason}"))
             }
             Self::System(error) => write!(f, "cannot start the client: {error}"),
+            Self::NoAuthorities => f.write_str(
+                "the system has no certificates of authorities; install them, or give the client the \
+                 authority of the server",
+            ),
         }
     }
 }

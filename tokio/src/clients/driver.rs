@@ -20,6 +20,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::connect::{Connect, ConnectError};
 use super::hooks::Hooks;
 use super::socket::{self, Outgoing, Progress};
+use super::target::{Target, without_query};
 use crate::platform;
 
 pub(super) struct Driver {
@@ -28,7 +29,7 @@ pub(super) struct Driver {
     hooks: Arc<Hooks>,
     wakeup: Arc<Wakeup>,
     arrived: UnboundedReceiver<ClientInput>,
-    /// The configured addresses, and then the learned ones.
+    /// The configured addresses without their queries, and then the learned ones.
     addresses: Vec<String>,
     connection: Option<Connection>,
     /// The last failure of each address since the client was last ready.
@@ -81,7 +82,8 @@ impl Driver {
         let (arrivals, arrived) = unbounded_channel();
         let hooks = Arc::new(Hooks::new(ended));
         let wakeup = Arc::<Wakeup>::default();
-        let client = Client::with_addresses(settings.addresses.clone(), seed);
+        let known = settings.addresses.iter().map(|address| settings.as_advertised(address));
+        let client = Client::with_addresses(known.collect(), seed);
 
         Self {
             runner: ClientRunner::new(
@@ -93,7 +95,11 @@ impl Driver {
             hooks,
             wakeup,
             arrived,
-            addresses: settings.addresses.clone(),
+            addresses: settings
+                .addresses
+                .iter()
+                .map(|address| without_query(address).into())
+                .collect(),
             connection: None,
             failures: BTreeMap::new(),
             start: Some(Start { started, deadline: os::now().saturating_add(settings.timeout) }),
@@ -152,22 +158,28 @@ impl Driver {
             }
             ClientOutput::Connect { connection, address } => self.connect(connection, address),
             ClientOutput::TokenNeeded(connection) => self.renew_token(connection),
-            ClientOutput::Addresses(addresses) => self.addresses = addresses,
+            ClientOutput::Addresses(addresses) => self.learn(&addresses),
             ClientOutput::Close(reason) => self.on_closed(reason),
             ClientOutput::Ready => self.on_ready(),
             _ => {}
         }
     }
 
+    fn learn(&mut self, all: &[String]) {
+        let configured = self.shared.settings.addresses.len();
+        self.addresses.truncate(configured);
+        self.addresses.extend_from_slice(&all[configured..]);
+    }
+
     fn connect(&mut self, number: u64, position: usize) {
         self.turn = self.turn.wrapping_add(1);
         let turn = self.turn;
         let shared = Arc::clone(&self.shared);
-        let address = self.addresses[position].clone();
+        let target = shared.settings.target_at(position, &self.addresses[position]);
         let (sender, frames) = unbounded_channel();
 
         let task = tokio::spawn(async move {
-            let ended = shared.serve(number, &address, turn, frames).await;
+            let ended = shared.serve(number, target, turn, frames).await;
             shared
                 .pass(ClientInput::Closed(number, ended.unwrap_or_else(|error| error.to_string())));
         });
@@ -252,13 +264,14 @@ impl Shared {
     async fn serve(
         &self,
         number: u64,
-        address: &str,
+        target: Option<Target>,
         turn: usize,
         frames: UnboundedReceiver<Outgoing>,
     ) -> io::Result<String> {
+        let target = target.ok_or_else(|| io::Error::other("the advertised address is invalid"))?;
         let token = self.next_token().await?;
         // In a box, since the task would otherwise keep the memory of the handshake.
-        let socket = Box::pin(self.settings.open(address, turn)).await?;
+        let socket = Box::pin(self.settings.open(&target, turn)).await?;
         self.pass(ClientInput::Opened(number, token));
 
         let report = |progress| {

@@ -6,16 +6,17 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
-use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
+use std::{io, mem};
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Either, select};
 use hamok::Bytes;
 use hamok::clients::{GatewayInput, ReadLimit};
 use hamok_server::Input;
+use hamok_server::http::Request;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -26,10 +27,10 @@ use super::socket::{self, Outgoing, Progress, Socket, Transport};
 use super::upgrade;
 use crate::inbox::Inbox;
 use crate::sockets::{Accepted, accept};
-use crate::tls::{self, Tls};
+use crate::tls::clients::PortTls;
 
 pub(super) struct Listener {
-    pub(super) tls: Option<Tls>,
+    pub(super) tls: Option<PortTls>,
     inbox: Arc<Inbox>,
     /// Completes with the next connection. It owns the socket, and is `None` once the port is closed.
     acceptor: Mutex<Option<BoxFuture<'static, Accepted>>>,
@@ -51,6 +52,8 @@ struct Connection {
     limit: ReadLimit,
     /// Lets its task move to the thread of the node. `None` once it is admitted.
     on_trusted: Option<oneshot::Sender<()>>,
+    /// Set while a probe waits for the gateway.
+    on_readiness: Option<oneshot::Sender<bool>>,
 }
 
 /// The most connections on the thread of the node.
@@ -59,7 +62,7 @@ const MAX_ENDED: usize = 1024;
 
 impl Listener {
     /// Call it in the runtime of the node.
-    pub(super) fn new(socket: TcpListener, tls: Option<Tls>, inbox: Arc<Inbox>) -> Self {
+    pub(super) fn new(socket: TcpListener, tls: Option<PortTls>, inbox: Arc<Inbox>) -> Self {
         Self {
             tls,
             inbox,
@@ -82,6 +85,7 @@ impl Listener {
                 frames: sender,
                 limit: ReadLimit::ANONYMOUS,
                 on_trusted: Some(on_trusted),
+                on_readiness: None,
             };
             self.connections().open.insert(id, connection);
 
@@ -102,6 +106,15 @@ impl Listener {
     pub(super) fn admit(&self, id: u64, limit: ReadLimit) {
         if let Some(connection) = self.connections().open.get_mut(&id) {
             connection.admit(limit);
+        }
+    }
+
+    pub(super) fn answer_probe(&self, id: u64, is_ready: bool) {
+        if let Some(connection) = self.connections().open.get_mut(&id)
+            && let Some(task) = connection.on_readiness.take()
+        {
+            // The connection may have ended.
+            let _ = task.send(is_ready);
         }
     }
 
@@ -158,11 +171,16 @@ impl Listener {
         stream: TcpStream,
         mut frames: UnboundedReceiver<Outgoing>,
     ) {
+        let mut incomplete = Vec::new();
         // In a box, since the task would otherwise keep the memory of the handshake.
         let opened = tokio::select! {
-            opened = Box::pin(self.handshake(stream)) => opened,
+            opened = Box::pin(self.handshake(id, stream, &mut incomplete)) => opened,
             _ = frames.recv() => Err(io::ErrorKind::TimedOut.into()),
         };
+        // A connection that sends nothing is the TCP check of a load balancer.
+        if !incomplete.is_empty() {
+            self.pass(GatewayInput::HandshakeFailed(id, "the request is incomplete".into()));
+        }
 
         let report = |progress| match progress {
             Progress::Received(frame) => self.pass(GatewayInput::Received(id, frame)),
@@ -180,14 +198,58 @@ impl Listener {
         }
     }
 
-    async fn handshake(&self, stream: TcpStream) -> io::Result<Socket> {
+    /// Opens a WebSocket, or else responds and fails. `incomplete` contains the request until all of it has arrived.
+    async fn handshake(
+        &self,
+        id: u64,
+        stream: TcpStream,
+        incomplete: &mut Vec<u8>,
+    ) -> io::Result<Socket> {
+        let mut stream = upgrade::limit(self.encrypt(id, stream).await?);
+        let request = upgrade::read_request(&mut stream, incomplete).await?;
+        let received = mem::take(incomplete);
+
+        let response = match request {
+            Request::Upgrade { key, length } => {
+                return upgrade::accept(stream, &key, &received[length..]).await;
+            }
+            Request::Probe(probe) => probe.response(self.is_ready(id).await),
+            Request::Invalid { reason, response } => {
+                self.pass(GatewayInput::HandshakeFailed(id, reason.into()));
+                response
+            }
+        };
+        socket::end_with(stream, response.as_bytes()).await?;
+        Err(io::Error::other("the request has not opened a WebSocket"))
+    }
+
+    async fn encrypt(&self, id: u64, stream: TcpStream) -> io::Result<Box<dyn Transport>> {
         stream.set_nodelay(true)?;
         let stream = Movable::new(stream);
-        let stream: Box<dyn Transport> = match &self.tls {
-            Some(tls) => Box::new(tls::clients::accept(tls, stream).await?),
-            None => Box::new(stream),
-        };
-        upgrade::accept(stream).await
+        let Some(tls) = &self.tls else { return Ok(Box::new(stream)) };
+
+        let accepted = tls.accept(stream).await;
+        // Only the errors of TLS have this kind. The check of a load balancer may disconnect at any point.
+        if let Err(error) = &accepted
+            && error.kind() == io::ErrorKind::InvalidData
+        {
+            let reason = format!(
+                "{error}; the other side must use TLS 1.2 or 1.3, and trust the certificate"
+            );
+            self.pass(GatewayInput::HandshakeFailed(id, reason));
+        }
+        Ok(Box::new(accepted?))
+    }
+
+    async fn is_ready(&self, id: u64) -> bool {
+        let (sender, readiness) = oneshot::channel();
+        match self.connections().open.get_mut(&id) {
+            Some(connection) => connection.on_readiness = Some(sender),
+            None => return false,
+        }
+
+        self.pass(GatewayInput::Probed(id));
+        readiness.await.unwrap_or(false)
     }
 
     fn pass(&self, input: GatewayInput) {
@@ -227,8 +289,13 @@ mod tests {
             let mut limit = ReadLimit::ANONYMOUS;
             let (sender, mut trusted) = oneshot::channel();
             let from = ([127, 0, 0, 1], 1).into();
-            let mut connection =
-                Connection { from, frames: unbounded_channel().0, limit, on_trusted: Some(sender) };
+            let mut connection = Connection {
+                from,
+                frames: unbounded_channel().0,
+                limit,
+                on_trusted: Some(sender),
+                on_readiness: None,
+            };
 
             limit.unanswered_bytes = unanswered_bytes;
             connection.admit(limit);

@@ -10,6 +10,7 @@ mod listener;
 mod movable;
 mod port;
 mod socket;
+mod target;
 mod upgrade;
 
 pub use self::client::Client;

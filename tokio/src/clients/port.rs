@@ -8,6 +8,7 @@ use std::{fmt, io};
 use futures_util::{FutureExt, TryFutureExt};
 use hamok::clients::{GatewayOutput, GatewaySettings, Rights};
 use hamok_server::address::shown;
+use socket2::SockRef;
 use subtle::ConstantTimeEq;
 use tokio::net::{TcpListener, lookup_host};
 use tokio::runtime::Handle;
@@ -17,7 +18,8 @@ use super::listener::Listener;
 use crate::error::StartError;
 use crate::inbox::Inbox;
 use crate::threads::NodeThread;
-use crate::tls::Tls;
+use crate::tls::clients::{PortCertificate, PortTls};
+use crate::tls::{CurrentValidities, Tls};
 
 /// Where and how a server serves [clients](hamok::manual::clients). Pass it to
 /// [`Builder::clients`](crate::Builder::clients).
@@ -29,7 +31,8 @@ pub struct ClientPort {
     pub(crate) advertised: Option<String>,
     address: String,
     check: Check,
-    tls: Option<Tls>,
+    tls: Option<PortTls>,
+    allows_unencrypted: bool,
 }
 
 /// The open port. It closes when it is dropped.
@@ -38,6 +41,10 @@ pub(crate) struct Port {
     checks: Checks,
     _thread: NodeThread,
 }
+
+/// The most connections that wait to be accepted. After a restart, all clients connect at once, and a full queue
+/// delays each further one by a second or more. The system reduces this number to its own limit.
+const BACKLOG: i32 = 65_535;
 
 impl ClientPort {
     /// Listens at `address`, and trusts the clients that present this token.
@@ -81,6 +88,7 @@ impl ClientPort {
             address: address.into(),
             check: Arc::new(move |token| check(token).map_err(|_| Unavailable).boxed()),
             tls: None,
+            allows_unencrypted: false,
         }
     }
 
@@ -95,9 +103,24 @@ impl ClientPort {
 
     /// Encrypts the connections with the certificate of `tls`. Clients need no certificate.
     ///
-    /// Without it, the port only listens on loopback addresses. It may be the [`Tls`] of the node.
+    /// It may be the [`Tls`] of the node. Without TLS, the port only listens on loopback addresses by default.
     pub fn tls(mut self, tls: Tls) -> Self {
-        self.tls = Some(tls);
+        self.tls = Some(PortTls::OfNode(tls));
+        self
+    }
+
+    /// Encrypts the connections with a certificate for this port only, in place of [`tls`](ClientPort::tls).
+    pub fn certificate(mut self, certificate: PortCertificate) -> Self {
+        self.tls = Some(PortTls::Own(certificate));
+        self
+    }
+
+    /// Lets a port without TLS listen on any address, [behind a proxy](hamok::manual::clients#behind-a-proxy) that
+    /// ends TLS.
+    ///
+    /// Everyone who can read the traffic from the proxy gets the tokens. A port with a certificate still requires TLS.
+    pub fn allow_unencrypted(mut self) -> Self {
+        self.allows_unencrypted = true;
         self
     }
 
@@ -114,16 +137,23 @@ impl Port {
         inbox: &Arc<Inbox>,
         caller: Option<&Handle>,
     ) -> Result<Option<Self>, StartError> {
-        let Some(ClientPort { address, check, tls, .. }) = port else { return Ok(None) };
+        let Some(ClientPort { address, check, tls, allows_unencrypted, .. }) = port else {
+            return Ok(None);
+        };
         let failed = |error| StartError::Listen { address: shown(&address).into(), error };
         let targets: Vec<SocketAddr> = lookup_host(&address).await.map_err(failed)?.collect();
-        if tls.is_none() && targets.iter().any(|target| !target.ip().is_loopback()) {
-            let text = "without TLS, clients can only connect on loopback; call `ClientPort::tls`";
+        let may_be_public = tls.is_some() || allows_unencrypted;
+        if !may_be_public && targets.iter().any(|target| !target.ip().is_loopback()) {
+            let text = "without TLS, clients can only connect on loopback; call `ClientPort::tls`, \
+                or `ClientPort::allow_unencrypted` behind a proxy that ends TLS";
             return Err(failed(io::Error::new(io::ErrorKind::PermissionDenied, text)));
         }
 
         let socket =
             TcpListener::bind(&*targets).await.and_then(TcpListener::into_std).map_err(failed)?;
+        // The standard backlog is short. Except on Windows, a second call replaces it.
+        SockRef::from(&socket).listen(BACKLOG).map_err(failed)?;
+
         let thread = NodeThread::start("hamok-clients").await.map_err(StartError::Thread)?;
         let socket = {
             let _entered = thread.runtime.enter();
@@ -137,8 +167,9 @@ impl Port {
         Ok(Some(Self { listener, checks, _thread: thread }))
     }
 
-    pub(crate) fn tls(&self) -> Option<Tls> {
-        self.listener.tls.clone()
+    pub(crate) fn validities(&self) -> Option<CurrentValidities> {
+        let tls = self.listener.tls.clone()?;
+        Some(Box::new(move || tls.validities()))
     }
 
     pub(crate) fn carry_out(&mut self, output: GatewayOutput) {
@@ -151,6 +182,7 @@ impl Port {
             GatewayOutput::Authenticate(id, token) => self.checks.begin(id, token),
             GatewayOutput::CancelCheck(id) => self.checks.cancel(id),
             GatewayOutput::Limit(id, limit) => self.listener.admit(id, limit),
+            GatewayOutput::Readiness(id, is_ready) => self.listener.answer_probe(id, is_ready),
             GatewayOutput::Notice(id, notice) => {
                 let from = self.listener.address_of(id).map(tracing::field::display);
                 tracing::warn!(from, "{notice}");
@@ -178,7 +210,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_address_is_free_at_once_even_if_the_thread_of_the_port_is_busy() {
+    async fn while_its_thread_is_busy_a_port_queues_connections_and_frees_its_address_at_once() {
         // This socket does not listen. It keeps the system from giving the port to another test.
         let reserved = tokio::net::TcpSocket::new_v4().expect("a socket can be created");
         reserved.set_reuseaddr(true).expect("it has this option");
@@ -190,8 +222,15 @@ mod tests {
 
         let (_release, released) = std::sync::mpsc::channel::<()>();
         port._thread.runtime.spawn(async move { released.recv() });
-        drop(port);
 
+        let limit = std::fs::read_to_string("/proc/sys/net/core/somaxconn").expect("Linux has it");
+        let target = address.parse().expect("it is an IP address");
+        for _ in 0..limit.trim().parse::<u32>().expect("it is a number").min(1500) {
+            std::net::TcpStream::connect_timeout(&target, std::time::Duration::from_secs(10))
+                .expect("the backlog has room");
+        }
+
+        drop(port);
         std::net::TcpListener::bind(&address).expect("the address is free");
     }
 }

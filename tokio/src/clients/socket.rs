@@ -95,8 +95,15 @@ pub(super) async fn run(
     }
 }
 
+/// Sends the last bytes of a connection that has not become a WebSocket.
+pub(super) async fn end_with(mut stream: Limited, response: &[u8]) -> io::Result<()> {
+    stream.write_all(response).await?;
+    timeout(CLOSE_TIME, discard_rest(&mut stream)).await??;
+    Ok(())
+}
+
 /// Returns the part of a socket that limits the bytes that arrive.
-pub(super) fn reader(socket: &mut Socket) -> &mut Reader {
+fn reader(socket: &mut Socket) -> &mut Reader {
     let (_, reader) = socket.get_mut().reader_mut().get_mut();
     reader
 }

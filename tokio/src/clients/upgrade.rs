@@ -1,53 +1,53 @@
-//! The server's side of the handshake of WebSocket.
-//!
-//! The library panics if the method or the path of a request is not valid for the crate `http`. The protocol ignores
-//! the path, so the library always gets `GET /`.
+//! The server's side of the handshake of WebSocket. [`Request`] has its rules.
 
 use std::io::{self, Cursor};
 
 use hamok::clients::ReadLimit;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use hamok_server::http::Request;
+use tokio::io::AsyncReadExt;
 use tokio_websockets::{Limits, ServerBuilder};
 
-use super::socket::{self, Socket, Transport};
+use super::socket::{self, Limited, Socket, Transport};
 
-/// Answers the request of a client. The socket has what the request has left of [`ReadLimit::ANONYMOUS`].
-pub(super) async fn accept(stream: Box<dyn Transport>) -> io::Result<Socket> {
-    let mut stream = socket::limit(stream, ReadLimit::HANDSHAKE_BYTES);
-    let (put_back, reader) = stream.reader_mut().get_mut();
-
-    let mut method = [0; 4];
-    reader.read_exact(&mut method).await?;
-    if method != *b"GET " {
-        // To close a socket with unread bytes would reset its connection.
-        skip_path(reader).await?;
-        stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await?;
-        return Err(io::Error::other("the request does not begin with GET"));
-    }
-    let rest = skip_path(reader).await?;
-    *put_back = Cursor::new([b"GET /", &rest[..]].concat());
-
-    let limit = ReadLimit::ANONYMOUS;
-    let server =
-        ServerBuilder::new().limits(Limits::default().max_payload_len(Some(limit.frame_bytes)));
-    let (_, mut socket) = server.accept(stream).await.map_err(io::Error::other)?;
-
-    let reader = socket::reader(&mut socket);
-    let used = ReadLimit::HANDSHAKE_BYTES - reader.limit();
-    reader.set_limit(limit.unanswered_bytes.unwrap_or(u64::MAX).saturating_sub(used));
-    Ok(socket)
+/// Limits what the request and the first frames may have together.
+pub(super) fn limit(stream: Box<dyn Transport>) -> Limited {
+    socket::limit(stream, ReadLimit::ANONYMOUS.unanswered_bytes.unwrap_or(u64::MAX))
 }
 
-/// Reads up to a space or a control character. Returns the bytes that were read from there on.
-async fn skip_path(reader: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(1024);
-    while reader.read_buf(&mut bytes).await? > 0 {
-        if let Some(end) = bytes.iter().position(|byte| *byte <= b' ') {
-            return Ok(bytes.split_off(end));
+/// Adds to `received` until that contains a request.
+pub(super) async fn read_request(
+    stream: &mut Limited,
+    received: &mut Vec<u8>,
+) -> io::Result<Request> {
+    // After a read of the whole stream, it would ignore the bytes that `accept` puts back.
+    let (_, reader) = stream.reader_mut().get_mut();
+    received.reserve(1024);
+
+    loop {
+        let searched = received.len();
+        if reader.read_buf(received).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        bytes.clear();
+        if let Some(request) = Request::parse(received, searched) {
+            return Ok(request);
+        }
     }
-    Err(io::ErrorKind::UnexpectedEof.into())
+}
+
+/// Responds to the request with this key. `rest` has arrived after the request.
+pub(super) async fn accept(mut stream: Limited, key: &str, rest: &[u8]) -> io::Result<Socket> {
+    // The library panics at some paths, and refuses more than 64 headers. So it only gets what it needs.
+    let request = format!(
+        "GET / HTTP/1.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
+         Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: {key}\r\n\r\n"
+    );
+    let (put_back, _) = stream.reader_mut().get_mut();
+    *put_back = Cursor::new([request.as_bytes(), rest].concat());
+
+    let limits = Limits::default().max_payload_len(Some(ReadLimit::ANONYMOUS.frame_bytes));
+    let server = ServerBuilder::new().limits(limits);
+    let (_, socket) = server.accept(stream).await.map_err(io::Error::other)?;
+    Ok(socket)
 }
 
 #[cfg(test)]
@@ -59,15 +59,34 @@ mod tests {
 
     async fn is_accepted(request: &[u8]) -> bool {
         let stream = tokio::io::join(Cursor::new(request.to_vec()), tokio::io::sink());
-        accept(Box::new(stream)).await.is_ok()
+        let mut stream = limit(Box::new(stream));
+        let Ok(Request::Upgrade { key, .. }) = read_request(&mut stream, &mut Vec::new()).await
+        else {
+            return false;
+        };
+
+        accept(stream, &key, &[]).await.expect("the library accepts each valid key");
+        true
+    }
+
+    #[test]
+    fn a_request_may_arrive_in_any_parts() {
+        let bytes = format!("GET /{REST}frame\n\n").into_bytes();
+        let expected = "GET /".len() + REST.len();
+
+        for searched in 0..expected {
+            assert!(Request::parse(&bytes[..searched], 0).is_none());
+            let request = Request::parse(&bytes, searched);
+            assert!(matches!(request, Some(Request::Upgrade { length, .. }) if length == expected));
+        }
     }
 
     #[tokio::test]
     async fn any_path_is_accepted_within_the_limit() {
-        for path in ["/", "/<b>", "/a`b", "/?q=\"x\"", "http://[", "/é", &"/".repeat(16_000)] {
+        for path in ["/", "/<b>", "/a`b", "/?q=\"x\"", "http://[", "/é", &"/".repeat(36_000)] {
             assert!(is_accepted(format!("GET {path}{REST}").as_bytes()).await, "{path}");
         }
-        for start in ["G#T /", "\r\nGET /<b>", &format!("GET {}", "/".repeat(17_000))] {
+        for start in ["G#T /", "\r\nGET /<b>", &format!("GET {}", "/".repeat(37_000))] {
             assert!(!is_accepted(format!("{start}{REST}").as_bytes()).await, "{start}");
         }
     }

@@ -10,7 +10,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::group::GroupStatus;
 use super::{disk, gauges};
-use crate::tls::{Role, Tls, Validity};
+use crate::tls::{CurrentValidities, Role, Tls, Validity};
 
 pub(crate) struct Monitor {
     /// The address of the node.
@@ -19,8 +19,8 @@ pub(crate) struct Monitor {
     due: Duration,
     folder: Option<PathBuf>,
     tls: Option<Tls>,
-    /// That of the port for clients.
-    client_tls: Option<Tls>,
+    /// Those of the port for clients.
+    client_tls: Option<CurrentValidities>,
     measurement: Option<JoinHandle<Option<DiskSpace>>>,
 }
 
@@ -31,7 +31,7 @@ impl Monitor {
         address: String,
         folder: Option<PathBuf>,
         tls: Option<Tls>,
-        client_tls: Option<Tls>,
+        client_tls: Option<CurrentValidities>,
     ) -> Self {
         Self { address, due: Duration::ZERO, folder, tls, client_tls, measurement: None }
     }
@@ -70,7 +70,7 @@ impl Monitor {
         let mut certificates: Vec<Certificate> = in_use.iter().map(certificate).collect();
 
         // The port checks no certificates, so it uses no authority.
-        let of_port = self.client_tls.as_ref().map(Tls::validities).unwrap_or_default();
+        let of_port = self.client_tls.as_ref().map(|current| current()).unwrap_or_default();
         for validity in of_port.iter() {
             if matches!(validity.role, Role::Own | Role::Intermediate) && !in_use.contains(validity)
             {

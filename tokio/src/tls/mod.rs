@@ -19,6 +19,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::TLS13;
 use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
@@ -54,6 +55,9 @@ struct Endpoints {
     validities: Arc<[Validity]>,
 }
 
+/// Returns the validities of the certificates that a port presents now.
+pub(crate) type CurrentValidities = Box<dyn Fn() -> Arc<[Validity]> + Send>;
+
 /// What is known about the other side of an accepted connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
@@ -78,8 +82,8 @@ impl Access {
 pub enum TlsError {
     /// A PEM text does not contain what it should.
     Pem {
-        /// The text: `"certificate of the authority"`, `"certificate of the node"`, `"private key"` or
-        /// `"authority of the operators"`.
+        /// The text: `"certificate of the authority"`, `"certificate of the node"`, `"private key"`,
+        /// `"certificate of the port"` or `"authority of the operators"`.
         expected: &'static str,
         /// The reason. It contains no part of the text.
         error: PemError,
@@ -128,12 +132,12 @@ impl Tls {
         let clients =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
         let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_safe_default_protocol_versions()
+            .with_protocol_versions(&[&TLS13])
             .map_err(TlsError::Certificate)?
             .with_webpki_verifier(servers.build().map_err(TlsError::Authority)?)
             .with_client_cert_resolver(own.clone());
         let server = ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
+            .with_protocol_versions(&[&TLS13])
             .map_err(TlsError::Certificate)?
             .with_client_cert_verifier(clients.build().map_err(TlsError::Authority)?)
             .with_cert_resolver(own);
@@ -173,7 +177,7 @@ impl Tls {
         };
         let both = members.roots.iter().chain(&operators.roots).cloned().collect();
         let server = ServerConfig::builder_with_provider(provider())
-            .with_safe_default_protocol_versions()
+            .with_protocol_versions(&[&TLS13])
             .map_err(TlsError::Certificate)?
             .with_client_cert_verifier(verifier(both)?)
             .with_cert_resolver(Arc::clone(&before.cert_resolver));

@@ -225,7 +225,7 @@ async fn an_endless_header_ends_the_connection() {
     let places = Places::new(1);
     let (_nodes, ports) = start(&places).await;
     let mut stream = TcpStream::connect(&ports[0]).await.expect("it listens");
-    let (begun, header) = (Instant::now(), format!("GET / HTTP/1.1\r\nX: {}", "a".repeat(17_000)));
+    let (begun, header) = (Instant::now(), format!("GET / HTTP/1.1\r\nX: {}", "a".repeat(37_000)));
     drop(stream.write_all(header.as_bytes()).await);
     drop(within("it is closed", stream.read_to_end(&mut Vec::new())).await);
     assert!(begun.elapsed() < Duration::from_secs(4), "it has waited for the rest");

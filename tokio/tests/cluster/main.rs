@@ -16,6 +16,8 @@ mod locks;
 #[path = "../support/log.rs"]
 mod log;
 mod paused_time;
+#[cfg(feature = "clients")]
+mod port_for_clients;
 #[path = "../support/ports.rs"]
 mod ports;
 mod readers;
