@@ -1,12 +1,13 @@
 //! The command line.
 
-use std::env;
 use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Parser, Subcommand, value_parser};
+use clap::{Args, Parser, Subcommand};
 
+use crate::data::DataCommand;
 use crate::exit::{CODES, Code, Result};
+use crate::lock::Lock;
 use crate::serve::Serve;
 
 /// Runs, uses, backs up, recovers and administers groups of hamok servers
@@ -27,34 +28,13 @@ pub(crate) struct Arguments {
 pub(crate) enum Command {
     /// Run a server with a port for trusted clients. SIGTERM stops it; SIGHUP reads its tokens and certificates again
     Serve(Serve),
-    /// Print the value of a key as JSON, or all entries of a map as JSON Lines
-    Get {
-        #[command(flatten)]
-        target: Target,
-        /// JSON, or else a string
-        #[arg(allow_negative_numbers = true, conflicts_with = "elements")]
-        key: Option<String>,
-        #[command(flatten)]
-        prefix: Prefix,
-    },
-    /// Set the value of a key in a map
-    Set {
-        #[command(flatten)]
-        target: Target,
-        /// JSON, or else a string
-        #[arg(allow_negative_numbers = true)]
-        key: String,
-        /// JSON, or else a string; - reads JSON from standard input
-        #[arg(allow_negative_numbers = true)]
-        value: String,
-    },
-    /// Print the entries of a map, and then its changes, as JSON Lines
-    Watch {
-        #[command(flatten)]
-        target: Target,
-        #[command(flatten)]
-        prefix: Prefix,
-    },
+    #[command(flatten)]
+    Data(DataCommand),
+    /// Run a command while holding a lock, and end the command if the lock is lost
+    Lock(Lock),
+    #[cfg(unix)]
+    #[command(hide = true)]
+    LockWatchdog,
     /// Check a data folder or a backup, and show its group, members and collections
     Inspect {
         /// A data folder, a backup, or - for a backup on standard input
@@ -155,26 +135,9 @@ pub(crate) enum Command {
     },
 }
 
-/// A map, and how a client reaches it.
-#[derive(Args)]
-pub(crate) struct Target {
-    /// The servers' ports for clients, separated by commas, such as 127.0.0.1:7501
-    pub(crate) addresses: String,
-    /// The name of the map
-    pub(crate) map: String,
-    #[command(flatten)]
-    pub(crate) token_file: TokenFile,
-    /// For TLS: the certificate of the servers' authority
-    #[arg(long, env = "HAMOK_CA", hide_env_values = true, value_name = "FILE")]
-    pub(crate) ca: Option<PathBuf>,
-    /// Wait up to this time for the connection, and again for each result
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
-    pub(crate) timeout: u32,
-}
-
 #[derive(Args)]
 pub(crate) struct TokenFile {
-    /// A file with one token per line. A client uses the first [default: hamok.tokens, which `serve` creates]
+    /// A file with one token per line, or - for standard input. A client uses the first [default: the token in HAMOK_TOKEN, or else hamok.tokens, which `serve` creates]
     #[arg(
         long = "token-file",
         env = "HAMOK_TOKEN_FILE",
@@ -182,13 +145,6 @@ pub(crate) struct TokenFile {
         value_name = "FILE"
     )]
     pub(crate) path: Option<PathBuf>,
-}
-
-#[derive(Args)]
-pub(crate) struct Prefix {
-    /// Only keys that are arrays of two to four elements, and begin with this one. Repeat it for the next element
-    #[arg(long = "prefix", value_name = "ELEMENT", allow_negative_numbers = true)]
-    pub(crate) elements: Vec<String>,
 }
 
 #[derive(Subcommand)]
@@ -233,7 +189,7 @@ pub(crate) enum Change {
 
 #[derive(Args)]
 pub(crate) struct Server {
-    /// The address of any server, such as 127.0.0.1:7401
+    /// The address of any server, such as 127.0.0.1:7401. Optional if HAMOK_ADDRESS is set
     pub(crate) address: String,
     #[command(flatten)]
     pub(crate) access: Access,
@@ -256,19 +212,6 @@ pub(crate) struct Access {
 }
 
 impl Command {
-    /// Returns the arguments that are data of the user, and so may be any text.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the other commands have no data")]
-    pub(crate) fn data(&self) -> Vec<&String> {
-        match self {
-            Self::Get { target, key, prefix } => {
-                prefix.elements.iter().chain(key).chain([&target.map]).collect()
-            }
-            Self::Set { target, key, value } => vec![&target.map, key, value],
-            Self::Watch { target, prefix } => prefix.elements.iter().chain([&target.map]).collect(),
-            _ => Vec::new(),
-        }
-    }
-
     /// Refuses a host without a port, before it is taken for a file or an unknown member.
     pub(crate) fn check_addresses(&self) -> Result<()> {
         match self {
@@ -289,11 +232,12 @@ impl Command {
                 reused.iter().try_for_each(|it| require_address(it))?;
                 folders.iter().try_for_each(|it| refuse_address(it))
             }
+            #[cfg(unix)]
+            Self::LockWatchdog => Ok(()),
             // They check their address when they connect.
             Self::Serve(_)
-            | Self::Get { .. }
-            | Self::Set { .. }
-            | Self::Watch { .. }
+            | Self::Data(_)
+            | Self::Lock(_)
             | Self::Status { .. }
             | Self::Members { .. }
             | Self::Transfer { .. }
@@ -346,6 +290,13 @@ fn limit(text: &str) -> std::result::Result<Limit, &'static str> {
     if text == "none" {
         return Ok(Limit(None));
     }
+    let bytes = bytes(text).or(Err(
+        "expected a whole number with an optional kB, MB, GB, KiB, MiB or GiB, or `none`",
+    ))?;
+    Ok(Limit(Some(bytes)))
+}
+
+pub(crate) fn bytes(text: &str) -> std::result::Result<u64, &'static str> {
     let (number, unit) =
         text.split_at(text.find(|it: char| !it.is_ascii_digit()).unwrap_or(text.len()));
     let power = |units: [&str; 4]| {
@@ -355,35 +306,7 @@ fn limit(text: &str) -> std::result::Result<Limit, &'static str> {
     let factor = factor.or(power(["B", "KiB", "MiB", "GiB"]).map(|power| 1024_u64.pow(power)));
     let bytes =
         number.parse().ok().zip(factor).and_then(|(number, factor)| factor.checked_mul(number));
-    bytes
-        .map(Some)
-        .map(Limit)
-        .ok_or("expected a whole number with an optional kB, MB, GB, KiB, MiB or GiB, or `none`")
-}
-
-/// Refuses an argument that contains a key or a password, before an error can quote it.
-pub(crate) fn refuse_secrets(data: &[&String]) -> Result<()> {
-    let is_secret = |text: &str| {
-        // The second form is the first one in Base64, as in a secret of Kubernetes.
-        ["-----BEGIN", "LS0tLS1CRUdJT"].iter().any(|start| text.contains(start))
-            || text.contains("hamoks:") && text.contains("key=")
-            || text.split_once("://").is_some_and(|(_, rest)| rest.contains(['@', '?']))
-    };
-    let all: Vec<String> = env::args_os().map(|it| it.to_string_lossy().into()).collect();
-    // The name of a collection or a cluster may be any text.
-    let is_name = |at: usize| {
-        let follows = |option: &&str| all[at - 1] == *option || all[at].starts_with(option);
-        ["--collection", "--cluster"].iter().any(follows)
-            || ["clear", "drop"].contains(&&*all[at - 1])
-            || data.iter().any(|it| **it == all[at].trim_start_matches("--prefix="))
-    };
-    let Some(at) = (1..all.len()).find(|&at| is_secret(&all[at]) && !is_name(at)) else {
-        return Ok(());
-    };
-    Err(Code::Usage.with(format!(
-        "argument {at} is a PEM text, a URL or an invitation, and is not shown; pass the path of a file, \
-         or an address such as 127.0.0.1:7401"
-    )))
+    bytes.ok_or("expected a whole number with an optional kB, MB, GB, KiB, MiB or GiB")
 }
 
 /// Whether a path stands for the standard input or output. `./-` does not.

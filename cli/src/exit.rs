@@ -2,7 +2,10 @@
 
 use std::io;
 
+use hamok::{NameTooLong, Refusal, ValueError, ViewError};
 use hamok_tokio::admin::{AdminError, FileFault, Rejection};
+
+use crate::encoded::OTHER_TYPES;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Code {
@@ -14,17 +17,21 @@ pub(crate) enum Code {
     Refused = 5,
     BadFile = 6,
     NotFound = 7,
+    LockLost = 8,
+    NotExecutable = 126,
+    NoProgram = 127,
 }
 
 pub(crate) const CODES: &str = "Exit codes:
   0  done; the group is healthy
   1  a file cannot be read or written, or a port cannot be opened
   2  wrong arguments
-  3  the group works, but is degraded
+  3  the group works, but is degraded; import: existing data or a limit has kept items out
   4  the server cannot be reached, or its group does not work
   5  refused or not confirmed; nothing has changed
   6  a file is truncated, damaged, foreign, empty or too new
-  7  get: the map does not have the key";
+  7  the key or the failed job does not exist, or the queue is empty
+  8  lock: the lock was lost. Otherwise a started command determines the code";
 
 pub(crate) struct Failure {
     pub(crate) code: Code,
@@ -47,6 +54,44 @@ impl Failure {
     /// Names the stream that has failed.
     pub(crate) fn at(self, stream: &str) -> Self {
         self.code.with(format!("{stream}: {}", self.text))
+    }
+
+    /// Adds how many of several changes were made before this failure.
+    pub(crate) fn after(self, done: usize, total: usize) -> Self {
+        if done == 0 {
+            return self;
+        }
+        // `Refused` would promise that nothing has changed.
+        Code::Unavailable.with(format!("stopped after {done} of {total}: {}", self.text))
+    }
+}
+
+impl From<hamok::Failure> for Failure {
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the command's calls have no other failures"
+    )]
+    fn from(failure: hamok::Failure) -> Self {
+        use hamok::Failure::{NotExecuted, Refused, Unknown};
+        match failure {
+            Refused(Refusal::OtherShape) => Code::Refused.with(OTHER_TYPES),
+            Refused(_) | NotExecuted(_) => Code::Refused.with(failure),
+            Unknown(_) => Code::Unavailable.with(failure),
+            other => Code::Failed.with(other),
+        }
+    }
+}
+
+impl From<ViewError> for Failure {
+    fn from(error: ViewError) -> Self {
+        let has_other_types = matches!(error, ViewError::Value(ValueError::OtherShape { .. }));
+        if has_other_types { Code::Refused.with(OTHER_TYPES) } else { Code::Refused.with(error) }
+    }
+}
+
+impl From<NameTooLong> for Failure {
+    fn from(error: NameTooLong) -> Self {
+        Code::Usage.with(error)
     }
 }
 

@@ -1,19 +1,23 @@
 //! The command `hamok`. It parses arguments, asks and prints; `hamok_tokio` does the work.
 
 mod arguments;
+mod command_line;
 mod connect;
+mod connection;
 mod console;
 mod contents;
 mod copies;
+mod data;
 mod dump;
 mod encoded;
-mod entries;
 mod exit;
 mod group;
 mod input;
+mod lock;
 mod probes;
 mod readable;
 mod serve;
+mod signals;
 mod state;
 mod status;
 mod text;
@@ -23,30 +27,32 @@ mod tokens;
 use std::env;
 use std::process::ExitCode;
 
-use clap::Parser;
-
-use crate::arguments::{Arguments, Command, is_stream, refuse_secrets};
+use crate::arguments::{Arguments, Command, is_stream};
 use crate::console::Console;
 use crate::exit::Result;
 
 fn main() -> ExitCode {
-    let parsed = Arguments::try_parse();
-    let data = parsed.as_ref().map(|it| it.command.data()).unwrap_or_default();
-    if let Err(failure) = refuse_secrets(&data) {
-        let has = |word| env::args_os().any(|argument| argument == word);
-        let console =
-            Console { json: has("--json"), yes: false, pipes_backup: has("backup") && has("-") };
-        return ExitCode::from(console.fail(&failure) as u8);
-    }
-    let Arguments { command, json, yes } = parsed.unwrap_or_else(|error| error.exit());
+    let Arguments { command, json, yes } = match command_line::parse() {
+        Ok(arguments) => arguments,
+        Err(failure) => {
+            let has = |word| env::args_os().any(|argument| argument == word);
+            let console = Console {
+                json: has("--json"),
+                yes: false,
+                pipes_backup: has("backup") && has("-"),
+            };
+            return ExitCode::from(console.fail(&failure) as u8);
+        }
+    };
+
     let pipes_backup = matches!(&command, Command::Backup { file, .. } if is_stream(file));
     let console = Console { json, yes, pipes_backup };
     let result = command.check_addresses().and_then(|()| match command {
         Command::Serve(options) => run_logged(serve::serve(&options)),
-        Command::Get { target, key: Some(key), .. } => run(entries::get(console, &target, &key)),
-        Command::Get { target, key: None, prefix } => run(entries::list(&target, &prefix)),
-        Command::Set { target, key, value } => run(entries::set(console, &target, &key, &value)),
-        Command::Watch { target, prefix } => run_logged(entries::watch(&target, &prefix)),
+        Command::Data(command) => run(command.run(console)),
+        Command::Lock(lock) => run(lock.run()),
+        #[cfg(unix)]
+        Command::LockWatchdog => run(lock::watchdog()),
         Command::Inspect { path } => contents::inspect(console, &path),
         Command::Dump { path, collection } => contents::dump(&path, collection.as_deref()),
         Command::Backup { source, file, local, access } => {

@@ -22,7 +22,7 @@ impl Codec<Bytes> for Raw {
     }
 }
 
-fn start() -> Result<(TempDir, Node, String)> {
+pub(crate) fn start() -> Result<(TempDir, Node, String)> {
     const TOKEN: &str = "0123456789abcdef";
     let (root, [address, clients]) = (TempDir::new()?, addresses());
     fs::write(root.path().join("hamok.tokens"), TOKEN)?;

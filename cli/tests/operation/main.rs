@@ -6,16 +6,21 @@
 
 mod certificates;
 mod client_protocol;
+mod data;
 mod drills;
 mod entries;
+mod environment;
 mod files;
+mod lock;
 #[path = "../../../tokio/tests/support/log.rs"]
 mod log;
 mod members;
 mod monitoring;
 mod online;
+mod other_systems;
 mod permissions;
 mod pipes;
+mod pop;
 mod problems;
 mod recovery;
 mod released;

@@ -1,4 +1,4 @@
-//! The flags, the JSON fields and the metrics of release 0.1.2 remain. There may be more of each.
+//! The flags, the JSON fields, the exit codes and the metrics of release 0.1.2 remain. There may be more of each.
 
 use std::collections::BTreeSet;
 
@@ -36,6 +36,40 @@ fn flags_remain() -> Result {
         }
     }
     Ok(())
+}
+
+#[test]
+fn the_output_and_the_exit_codes_of_clients_remain() {
+    with_server(
+        r#"A=127.0.0.1:7501; : >empty
+        check() {
+            prints Stored. hamok set $A $1 ada -7
+            prints '{"key":"ada","old":-7,"value":"x"}' hamok --json set --timeout 30 $A $1 ada x
+            echo '{"a": [1.5]}' | hamok set --token-file hamok.tokens $A,$A $1 '["a",-1]' -
+            prints '"x"' hamok get $A $1 ada
+            prints '{"key":"ada","value":"x"}' hamok get $A $1 ada --json --yes
+            array='{"key":["a",-1],"value":{"a":[1.5]}}'
+            prints '{"key":"ada","value":"x"}'$'\n'"$array" hamok get $A $1
+            prints "$array" hamok get --prefix a --prefix -1 $A $1
+            prints '' hamok get $A $1 --prefix='x://y?'
+            prints '{"code":7,"error":"the map \"'$1'\" has no key -1"}' exits 7 hamok get $A $1 -1 --json
+            hamok set -- $A $1 --key --value
+            hamok set $A $1 - 1
+
+            exits 1 hamok get $A $1 --token-file missing
+            exits 2 hamok set $A $1 ada
+            exits 2 hamok get $A $1 ada --prefix a
+            exits 2 hamok get $A $1 --timeout 0
+            exits 3 hamok status 127.0.0.1:7401 --voters 3
+            exits 4 hamok get 127.0.0.1:7502 $1 --timeout 1
+            exits 5 hamok collections 127.0.0.1:7401 clear $1
+            exits 6 hamok get $A $1 --token-file empty
+        }
+        HAMOK_URL=127.0.0.1:7502 HAMOK_ADDRESS=127.0.0.1:7402; check room:17
+        unset HAMOK_URL HAMOK_ADDRESS; check scores
+        exits 2 hamok get localhost scores
+        exits 2 hamok status"#,
+    );
 }
 
 /// The fields that describe a file, with their types. A field without a type is null in this test.

@@ -30,6 +30,7 @@ pub(crate) const CHAPTER: &str = concat!(
     include_str!("../../../docs/maintenance.md"),
     include_str!("../../../docs/backups.md"),
     include_str!("../../../docs/recovery.md"),
+    include_str!("../../../docs/data_commands.md"),
 );
 
 /// A process that is being started shares the locks and sockets of all servers in this one.
@@ -162,6 +163,22 @@ pub(crate) fn script(shell: &str, commands: &str) -> Option<Ran> {
     command.arg("240").args(shell.split(' ')).args(["-c", &text]);
     command.arg(programs).current_dir(&root).env("TMPDIR", root.path()).env("no_proxy", "*");
     can(&format!("{shell} -c 'curl --version && openssl version'")).then(|| run(&mut command))
+}
+
+/// Runs a script that must succeed, with a group of one whose addresses are in the environment.
+#[track_caller]
+pub(crate) fn with_server(commands: &str) {
+    let setup = r#"
+        SEEDS=127.0.0.1:7401; start 1; healthy 1 1
+        export HAMOK_URL=127.0.0.1:7501 HAMOK_ADDRESS=127.0.0.1:7401
+        prints() { printed=$("${@:2}"); [ "$printed" = "$1" ]; }
+        await() { until "$@"; do [ $SECONDS -lt 100 ]; sleep 0.1; done; }
+        exec 9>&2; BASH_XTRACEFD=9; set -x
+        "#;
+    // A script in the background would ignore SIGINT.
+    if let Some(ran) = script("env --default-signal bash", &[setup, commands].concat()) {
+        ran.ends(0, "");
+    }
 }
 
 /// Copies a data folder that a release has recorded.

@@ -1,0 +1,118 @@
+//! The connection of a subcommand to the ports for clients.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, value_parser};
+use hamok::Call;
+use hamok::clients::Goodbye;
+use hamok_tokio::{Client, ConnectError};
+
+use crate::arguments::{TokenFile, require_address};
+use crate::exit::{Code, Failure, Result};
+use crate::tokens::Tokens;
+
+pub(crate) struct Connection {
+    pub(crate) client: Client,
+    addresses: String,
+    timeout: Duration,
+}
+
+/// How a client reaches its group.
+#[derive(Args)]
+pub(crate) struct Servers {
+    /// The servers' ports for clients, separated by commas, such as 127.0.0.1:7501 or wss://example.com/hamok. Optional if HAMOK_URL is set
+    addresses: String,
+    #[command(flatten)]
+    token_file: TokenFile,
+    /// For TLS: the certificate of the servers' authority
+    #[arg(long, env = "HAMOK_CA", hide_env_values = true, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// Wait up to this time for the connection, and again for each result
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
+    timeout: u32,
+}
+
+impl Connection {
+    /// Connects, does the work, and closes the session, so that the group keeps no result for a retry.
+    pub(crate) async fn run<T>(
+        servers: &Servers,
+        work: impl AsyncFnOnce(&Self) -> Result<T>,
+    ) -> Result<T> {
+        let connection = Self::open(servers).await?;
+        let result = work(&connection).await;
+        connection.client.shutdown().await;
+        result
+    }
+
+    /// Makes one call on a new connection.
+    pub(crate) async fn call_once<R>(servers: &Servers, call: Call<R>) -> Result<R> {
+        Self::run(servers, async |connection| connection.call(call).await).await
+    }
+
+    /// Connects for reads, which need no session. For changes, use [`Self::run`].
+    pub(crate) async fn open(servers: &Servers) -> Result<Self> {
+        let addresses = servers.addresses.split(',');
+        for address in addresses.clone() {
+            // The library checks URLs.
+            if !address.contains("://") {
+                require_address(address)?;
+            }
+        }
+
+        let tokens = Tokens::read(servers.token_file.path.as_deref())?;
+        let timeout = Duration::from_secs(servers.timeout.into());
+        let mut connect = Client::connect(addresses).token(tokens.first()).timeout(timeout);
+        if let Some(ca) = &servers.ca {
+            connect = connect
+                .tls(crate::tls::read("ca", ca)?)
+                .map_err(|error| Code::BadFile.with(format!("--ca {}: {error}", ca.display())))?;
+        }
+
+        let client = connect.await.map_err(not_connected)?;
+        Ok(Self { client, addresses: servers.addresses.clone(), timeout })
+    }
+
+    /// Retries a call until the timeout. It takes effect at most once.
+    pub(crate) async fn call<R>(&self, call: Call<R>) -> Result<R> {
+        Ok(self.outcome(call).await??)
+    }
+
+    /// Like [`Self::call`], but leaves all failures except the timeout to the caller.
+    pub(crate) async fn outcome<R>(
+        &self,
+        call: Call<R>,
+    ) -> Result<std::result::Result<R, hamok::Failure>> {
+        self.in_time(self.client.retry(call)).await
+    }
+
+    pub(crate) async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T> {
+        self.client.timeout(self.timeout, work).await.ok_or_else(|| {
+            Code::Unavailable.with(
+                "no result in time, but a change may still take effect; run `hamok status`, or \
+                 raise --timeout to read a large collection",
+            )
+        })
+    }
+
+    /// Returns the failure for servers that refuse the client after it had connected.
+    pub(crate) fn refused(&self, reason: Goodbye) -> Failure {
+        not_connected(ConnectError::Refused { address: self.addresses.clone(), reason })
+    }
+}
+
+fn not_connected(error: ConnectError) -> Failure {
+    match error {
+        ConnectError::Refused { reason: Goodbye::Unauthorized, .. } => Code::Refused
+            .with(format!("{error}; pass the right file as --token-file, or check HAMOK_TOKEN")),
+        ConnectError::Refused { .. } => Code::Refused.with(error),
+        // The library names its method.
+        ConnectError::TimedOut(_) => {
+            Code::Unavailable.with(error.to_string().replace("call `tls`", "pass --ca"))
+        }
+        ConnectError::NoAddresses
+        | ConnectError::InvalidAddress(_)
+        | ConnectError::TokenTooLong => Code::Usage.with(error),
+        ConnectError::System(_) | _ => Code::Failed.with(error),
+    }
+}

@@ -1,0 +1,73 @@
+//! `watch`.
+
+use std::io;
+
+use clap::Args;
+use hamok::MapEvent;
+use hamok_tokio::Missed;
+use serde_json::{Value, json};
+
+use super::selection::{Prefix, Selection};
+use super::{Target, entry};
+use crate::connection::Connection;
+use crate::console::{Console, print_lines, start_log, unless_closed};
+use crate::encoded::{Data, Key};
+use crate::exit::{Code, Result};
+
+#[derive(Args)]
+pub(crate) struct Watch {
+    #[command(flatten)]
+    target: Target,
+    #[command(flatten)]
+    prefix: Prefix,
+}
+
+impl Watch {
+    pub(super) async fn run(self, console: Console) -> Result {
+        start_log();
+        let mut selection = Selection::new(&self.target, &self.prefix)?;
+        let connection = Connection::open(&self.target.servers).await?;
+        selection.follow(console, &connection).await?;
+
+        let mut changes = connection.client.changes(&selection.map);
+        let mut next = Some(Err(Missed::Restored));
+        while let Some(item) = next {
+            let written = match item {
+                Ok(change) => print_lines(line_of(change, changes.index().get(), &selection)),
+                // A stream of the whole map begins with this if only prefixes are followed.
+                Err(Missed::NotFollowed) => Ok(()),
+                Err(Missed::Refused(reason)) => return Err(connection.refused(reason)),
+                Err(_) => {
+                    let entries = changes.catch_up(|view| selection.entries(view))?;
+                    print_contents(&entries, changes.index().get())
+                }
+            };
+            if written.is_err() {
+                return unless_closed(written);
+            }
+            next = changes.next().await;
+        }
+        Err(Code::Unavailable.with("the client has stopped"))
+    }
+}
+
+fn print_contents(entries: &[(Key, Data)], index: u64) -> io::Result<()> {
+    let first = json!({ "event": "contents", "index": index, "entries": entries.len() });
+    let line = || json!({ "event": "entry", "index": index });
+    let lines = entries.iter().map(|(key, value)| entry(line(), key, value));
+    print_lines([first].into_iter().chain(lines))
+}
+
+fn line_of(change: MapEvent<Key, Data>, index: u64, selection: &Selection) -> Option<Value> {
+    let line = |event| json!({ "event": event, "index": index });
+    let if_selected =
+        |event, key, value| selection.includes(&key).then(|| entry(line(event), &key, &value));
+    match change {
+        MapEvent::Insert { key, value } => if_selected("insert", key, value),
+        MapEvent::Update { key, new, .. } => if_selected("update", key, new),
+        MapEvent::Remove { key, value } => if_selected("remove", key, value),
+        MapEvent::Expired { key, value } => if_selected("expired", key, value),
+        MapEvent::Clear | MapEvent::Dropped => Some(line("clear")),
+        _ => None,
+    }
+}

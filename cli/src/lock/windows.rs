@@ -1,0 +1,41 @@
+//! The command of `lock` and its children, as a tree of processes.
+
+use std::io;
+use std::process::{self, Child, Command, ExitStatus};
+
+use crate::exit::Result;
+use crate::signals::Signal;
+
+pub(super) struct Processes;
+
+impl Processes {
+    pub(super) fn new() -> Result<Self> {
+        Ok(Self)
+    }
+
+    pub(super) fn spawn(&mut self, command: &mut Command) -> io::Result<Child> {
+        command.spawn()
+    }
+
+    /// The console sends Ctrl-C to all of its processes.
+    pub(super) fn forward(&self, _: Signal) {}
+
+    /// The console stops no process.
+    pub(super) fn resume(&self) {}
+
+    /// Ends the command with its children, if it still runs.
+    pub(super) async fn end(self, child: &mut Child) {
+        if let Ok(Some(_)) = child.try_wait() {
+            return;
+        }
+
+        let id = child.id().to_string();
+        let _ = Command::new("taskkill").args(["/F", "/T", "/PID", &id]).output();
+        let _ = child.kill();
+        let _ = child.wait();
+    }
+}
+
+pub(super) fn exit_like(status: ExitStatus) -> ! {
+    process::exit(status.code().unwrap_or(1))
+}
