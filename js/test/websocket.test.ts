@@ -11,7 +11,7 @@ import { type AddressInfo, type Server, connect, createServer } from 'node:net';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { WebSocketServer } from 'ws';
-import { ClientSocket } from '../src/node/websocket.js';
+import { ClientSocket, type HttpRequest } from '../src/node/websocket.js';
 
 const CONTINUATION = 0;
 const TEXT = 1;
@@ -159,17 +159,27 @@ function ours({ isLimited = false } = {}): Serve {
         frameBytes: 4096,
         unansweredBytes: Infinity,
         otherMessages: Infinity,
-        handshakeBytes: 4096,
       };
       const ofLimited = isLimited ? { unansweredBytes: 16 * maxBytes, otherMessages: 200 } : {};
-      const socket = new ClientSocket(stream, limit, (message) => {
-        if (!message) return;
-        received.push(digest(message));
-        if (received.length > 1) return;
-        socket.nextLimit = { ...limit, ...ofLimited, frameBytes: maxBytes };
-        socket.send(greeting, () => {});
+      const socket = new ClientSocket(stream, limit, {
+        parse: findRequest,
+        onProbe() {},
+        onFailedHandshake() {},
+        onClosed() {},
+        onMessage(message) {
+          received.push(digest(message));
+          if (received.length > 1) return;
+          socket.nextLimit = { ...limit, ...ofLimited, frameBytes: maxBytes };
+          socket.send(greeting, () => {});
+        },
       });
     });
+}
+
+/** Stands for the parser of the engine, which `servers/port.test.ts` tests. */
+function findRequest(bytes: Uint8Array, searched: number): HttpRequest | undefined {
+  const end = Buffer.from(bytes).indexOf('\r\n\r\n', Math.max(0, searched - 3));
+  return end < 0 ? undefined : { type: 'upgrade', key: 'a', length: end + 4 };
 }
 
 function theirs({ greeting, maxBytes }: Script, received: string[]): Server {

@@ -59,7 +59,7 @@ const SIMULATOR: &[&[&str]] = &[
 /// The same for the server.
 const SERVER: &[&[&str]] = &[
     &["limits"],
-    &["address", "disk"],
+    &["address", "disk", "http"],
     &["error", "lobby", "os"],
     &["settings"],
     &["machine"],

@@ -33,6 +33,8 @@ impl Engine {
             "anonymousLimit" => {
                 return Ok(crate::server::describe_limit(hamok::clients::ReadLimit::ANONYMOUS));
             }
+            #[cfg(feature = "server")]
+            "httpRequest" => return crate::server::parse_request(&mut from),
             "nextToken" => return self.remote_calls.next_token(&mut from),
             "step" => return self.step_node(&mut from),
             "slept" => {

@@ -1,4 +1,10 @@
-import { itemsOf, optionsOf, requireFunction, requireObject } from '../collections/arguments.js';
+import {
+  itemsOf,
+  optionalFlag,
+  optionsOf,
+  requireFunction,
+  requireObject,
+} from '../collections/arguments.js';
 import { Collection, nothing } from '../collections/collection.js';
 import { HamokEmitter, type HamokEmitterConfig } from '../collections/emitter.js';
 import { HamokJobs, type HamokJobsConfig } from '../collections/jobs.js';
@@ -23,15 +29,17 @@ import { Call, type Transaction, type TransactionResult, callOf } from '../trans
 import { ClientDriver } from './driver.js';
 import type { Subject } from './follows.js';
 import { ALL_KEYS, keyOf } from './protocol/keys.js';
-import { isSafeUrl } from './protocol/urls.js';
+import { isAllowedUrl } from './protocol/urls.js';
 import type { ClientSocket } from './socket.js';
 import { type Store, createStore } from './store.js';
 import type { Endpoints } from './transport.js';
 
 /** The options of a {@link HamokClient}. */
 export interface HamokClientConfig {
-  /** The ports for clients of the servers, such as `wss://a.example.com:7501`. `ws:` is only for loopback. */
+  /** The ports for clients of the servers, such as `wss://a.example.com:7501`, or a proxy: `wss://example.com/hamok`. */
   urls: readonly string[];
+  /** Accepts `ws:` beyond loopback. Everyone who can read the traffic then gets the token. */
+  allowUnencrypted?: boolean | undefined;
   /** What the servers check. A function is called for each connection, and before the rights expire. */
   token: string | (() => string | Promise<string>);
   /** By default the global `WebSocket`. Before Node.js 22, pass that of the package `ws`. */
@@ -248,17 +256,19 @@ function endpointsOf(config: HamokClientConfig): Endpoints {
   const { token, WebSocket = globalThis.WebSocket } = config;
 
   const urls = itemsOf('urls', config.urls);
+  const allowUnencrypted = optionalFlag('allowUnencrypted', config.allowUnencrypted);
+  const servers = { urls, allowUnencrypted };
   if (urls.length === 0) throw invalidUrl(undefined);
   for (const url of urls) {
-    if (!isSafeUrl(url)) throw invalidUrl(url);
+    if (!isAllowedUrl(url, servers)) throw invalidUrl(url);
   }
 
   if (typeof token !== 'string') requireFunction('a token that is no string', token);
-  return { urls, token, Socket: requireFunction('the option WebSocket', WebSocket) };
+  return { ...servers, token, Socket: requireFunction('the option WebSocket', WebSocket) };
 }
 
 function invalidUrl(url: string | undefined): HamokError {
-  return invalid('each URL', 'wss://, or ws:// on loopback', url);
+  return invalid('each URL', 'wss://, or ws:// on loopback or with allowUnencrypted', url);
 }
 
 function subjectOf(target: Followable): Subject {
@@ -277,4 +287,4 @@ function snapshotOf(target: Iterable<unknown>): unknown {
   return [...target];
 }
 
-const OPTIONS = ['urls', 'token', 'WebSocket', 'requestTimeoutInMs'];
+const OPTIONS = ['urls', 'token', 'WebSocket', 'requestTimeoutInMs', 'allowUnencrypted'];

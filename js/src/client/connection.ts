@@ -41,7 +41,7 @@ export class Connection {
   #isClosed = false;
 
   constructor(endpoints: Endpoints, onReport: (report: Report) => void) {
-    this.machine = new Machine(endpoints.urls, DEFAULT_TIMEOUT, drawBelow);
+    this.machine = new Machine(endpoints, DEFAULT_TIMEOUT, drawBelow);
     this.#transport = new Transport(endpoints, (input) => this.#accept(input));
     this.#onReport = onReport;
     this.stepSoon();

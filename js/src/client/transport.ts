@@ -4,11 +4,11 @@ import { nothing } from '../collections/collection.js';
 import { messageOf } from '../error.js';
 import { assert } from './assert.js';
 import type { ClientInput } from './machine/io.js';
+import type { Servers } from './protocol/urls.js';
 import type { ClientSocket } from './socket.js';
 import { type TokenSource, Tokens } from './tokens.js';
 
-export interface Endpoints {
-  readonly urls: readonly string[];
+export interface Endpoints extends Servers {
   readonly token: TokenSource;
   readonly Socket: new (url: string) => ClientSocket;
 }

@@ -1,16 +1,16 @@
 // The port for clients. It only moves frames: the gateway in `engine/src/server/clients.rs` decides.
 
 import { type Socket, createServer } from 'node:net';
-import { type SecureContext, TLSSocket, createSecureContext } from 'node:tls';
+import { TLSSocket } from 'node:tls';
 import type { Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { HamokError } from '../index.js';
-import type { ClientPortConfig } from './config.js';
+import type { ClientPortConfig, PortTlsConfig } from './config.js';
 import { Rights } from './rights.js';
 import { listen, split } from './sockets.js';
-import { validitiesOfPort } from './tls.js';
+import { PortCertificate } from './tls.js';
 import { TypeChecks } from './value-check.js';
-import { ClientSocket, type ReadLimit } from './websocket.js';
+import { ClientSocket, type HttpRequest, type ReadLimit } from './websocket.js';
 
 /** The load of the port for clients, and counts since the start of the server. */
 export interface ClientStatus {
@@ -42,16 +42,22 @@ interface Connection {
 
 /** Anybody can make checks fail, which must not flood the log. */
 const REPORT_INTERVAL = 1000;
+const MAX_ENDED = 1024;
+
+/** After a restart, all clients connect at once. The system reduces this number to its own limit. */
+const BACKLOG = 65_535;
 
 /** @internal */
 export class ClientPort {
-  /** Those of the certificates, for the warnings of the engine. */
-  readonly validities: Value[][];
-  readonly #listener = createServer({ noDelay: true }, (socket) => this.#accept(socket));
+  readonly #listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
+    this.#accept(socket),
+  );
   readonly #open = new Map<number, Connection>();
+  /** The addresses of the latest connections that have ended. The gateway may still have a notice about them. */
+  readonly #ended = new Map<number, string>();
   /** The calls of `authorize` whose results the gateway waits for, by their connections. */
   readonly #checks = new Map<number, Promise<unknown>>();
-  readonly #context: SecureContext | undefined;
+  #certificate: PortCertificate | undefined;
   #lastId = 0;
   #nextReport = 0;
 
@@ -60,29 +66,26 @@ export class ClientPort {
     private readonly driver: Driver,
     private readonly report: (problem: HamokError) => void,
   ) {
-    const { tls } = config;
-    try {
-      this.#context = tls
-        ? createSecureContext({
-            cert: Buffer.from(tls.cert),
-            key: Buffer.from(tls.key),
-            // Earlier versions let a client repeat the handshake without a limit.
-            minVersion: 'TLSv1.3',
-          })
-        : undefined;
-    } catch (error) {
-      const message = `OpenSSL refuses \`clients.tls\`: ${(error as Error).message}`;
-      throw new HamokError('InvalidConfig', message);
-    }
-    this.validities = tls ? validitiesOfPort(tls.cert) : [];
+    if (config.tls) this.#certificate = new PortCertificate(config.tls);
     // A client repeats a connection that could not be accepted.
     this.#listener.on('error', () => {});
   }
 
+  /** Those of the current certificates, for the warnings of the engine. */
+  get validities(): Value[][] {
+    return this.#certificate?.validities ?? [];
+  }
+
   async listen(): Promise<void> {
     const { host, port } = split(this.config.listen);
-    const advice = this.#context ? undefined : 'set `clients.tls`, or listen on loopback';
-    await listen(this.#listener, host, [port, port], advice);
+    const mayBePublic = this.#certificate !== undefined || this.config.allowUnencrypted === true;
+    const advice =
+      'set `clients.tls`, or listen on loopback; behind a proxy that ends TLS, set `clients.allowUnencrypted`';
+    await listen(this.#listener, host, [port, port], mayBePublic ? undefined : advice, BACKLOG);
+  }
+
+  replaceCertificate(tls: PortTlsConfig): void {
+    this.#certificate = new PortCertificate(tls);
   }
 
   carryOut([kind, number, content]: Value[]): void {
@@ -99,6 +102,9 @@ export class ClientPort {
       case 'limit':
         if (connection) connection.socket.nextLimit = limitOf(content);
         break;
+      case 'readiness':
+        connection?.socket.answerProbe(content as boolean);
+        break;
       case 'authenticate':
         void this.#authenticate(id, content as string);
         break;
@@ -109,7 +115,7 @@ export class ClientPort {
         this.#warn((content as string[])[1]!);
         break;
       case 'notice': {
-        const from = connection?.address ?? 'a closed connection';
+        const from = connection?.address ?? this.#ended.get(id) ?? 'a closed connection';
         this.report(new HamokError('Warning', `${content as string}; from ${from}`));
         break;
       }
@@ -140,17 +146,35 @@ export class ClientPort {
     const address = addressOf(plain);
     const limit = limitOf(this.driver.ask('anonymousLimit'));
 
-    const secureContext = this.#context;
+    const secureContext = this.#certificate?.context;
     const stream = secureContext ? new TLSSocket(plain, { isServer: true, secureContext }) : plain;
-    const socket = new ClientSocket(stream, limit, (message) => {
-      if (message) return this.#pass('received', id, message);
-      this.#open.delete(id);
-      this.#pass('closed', id);
+    const socket = new ClientSocket(stream, limit, {
+      parse: (bytes, searched) => this.#parse(bytes, searched),
+      onProbe: () => this.#pass('probed', id),
+      onFailedHandshake: (reason) => this.#pass('failed', id, reason),
+      onMessage: (message) => this.#pass('received', id, message),
+      onClosed: () => this.#onClosed(id, address),
     });
     this.#open.set(id, { socket, address, types: new TypeChecks() });
 
     // So the limits of the gateway include the handshakes.
     this.#pass('opened', id);
+  }
+
+  #parse(bytes: Uint8Array, searched: number): HttpRequest | undefined {
+    // An engine that has failed throws at each question.
+    if (!this.driver.isRunning) return undefined;
+
+    const described = this.driver.ask('httpRequest', bytes, searched);
+    return described === undefined ? undefined : requestOf(described);
+  }
+
+  #onClosed(id: number, address: string): void {
+    this.#open.delete(id);
+    this.#ended.set(id, address);
+    if (this.#ended.size > MAX_ENDED) this.#ended.delete(this.#ended.keys().next().value!);
+
+    this.#pass('closed', id);
   }
 
   async #authenticate(id: number, token: string): Promise<void> {
@@ -202,9 +226,24 @@ export class ClientPort {
 }
 
 function limitOf(described: Value): ReadLimit {
-  const [handshakeBytes, frameBytes, unansweredBytes = Infinity, otherMessages = Infinity] =
-    described as [number, number, number | undefined, number | undefined];
-  return { handshakeBytes, frameBytes, unansweredBytes, otherMessages };
+  const [frameBytes, unansweredBytes = Infinity, otherMessages = Infinity] = described as [
+    number,
+    number | undefined,
+    number | undefined,
+  ];
+  return { frameBytes, unansweredBytes, otherMessages };
+}
+
+function requestOf(described: Value): HttpRequest {
+  const [type, first, second] = described as [HttpRequest['type'], string, Value];
+  switch (type) {
+    case 'upgrade':
+      return { type, key: first, length: second as number };
+    case 'probe':
+      return { type, ifReady: first, ifNotReady: second as string };
+    case 'invalid':
+      return { type, reason: first, response: second as string };
+  }
 }
 
 function addressOf({ remoteAddress, remoteFamily, remotePort }: Socket): string {

@@ -58,8 +58,13 @@ export interface ClientPortConfig {
    * times at once.
    */
   authorize(token: string): Rights | undefined | Promise<Rights | undefined>;
-  /** The certificate and key for `wss:`. Without them, the port only listens on loopback. */
-  tls?: Pick<TlsConfig, 'cert' | 'key'> | undefined;
+  /** The certificate and key for `wss:`. Without them, the port only listens on loopback by default. */
+  tls?: PortTlsConfig | undefined;
+  /**
+   * Lets a port without `tls` listen on any address, behind a proxy that ends TLS. Everyone who can read the traffic
+   * from the proxy gets the tokens.
+   */
+  allowUnencrypted?: boolean | undefined;
   /** How long a silent client keeps what it owns. Default 15,000. */
   leaseTimeInMs?: number | undefined;
   /** The most connections. Default 20,000. */
@@ -69,6 +74,9 @@ export interface ClientPortConfig {
   /** The same for all clients together. Default 256 MiB. */
   maxTotalWaitingBytes?: number | undefined;
 }
+
+/** The certificate of the port for clients, with its issuers, and its key. Any authority may have signed it. */
+export type PortTlsConfig = Pick<TlsConfig, 'cert' | 'key'>;
 
 /** Certificates in the PEM format. All servers need one that the same authority has signed. */
 export interface TlsConfig {
@@ -116,6 +124,8 @@ function gatewayOf(port: ClientPortConfig, require: (holds: boolean, text: strin
   require(typeof port.listen === 'string', '`clients.listen` must be a host and a port');
   require(typeof port.authorize === 'function', '`clients.authorize` must be a function');
   require(!port.tls || Boolean(port.tls.cert && port.tls.key), '`clients.tls` needs cert and key');
+  const isFlag = typeof (port.allowUnencrypted ?? false) === 'boolean';
+  require(isFlag, '`clients.allowUnencrypted` must be true or false');
   return LIMITS.map((name) => {
     const value = port[name] ?? 1;
     require(Number.isInteger(value) && value > 0, `\`clients.${name}\` must be a positive integer`);

@@ -4,7 +4,7 @@ import type { Adapter, Driver } from '../engine/driver.js';
 import type { Value } from '../engine/values.js';
 import { Hamok, HamokError, type HamokJoinOptions } from '../index.js';
 import { ClientPort, type ClientStatus } from './clients.js';
-import { type ServerConfig, settingsOf } from './config.js';
+import { type PortTlsConfig, type ServerConfig, settingsOf } from './config.js';
 import { Connections } from './connections.js';
 import { serverEngine } from './engine.js';
 import { Folder } from './folder.js';
@@ -20,6 +20,13 @@ export interface HamokServer extends Hamok {
    * revoke rights, let `authorize` refuse the token, and then call this on each server.
    */
   disconnectUser(user: string): void;
+  /**
+   * Replaces `clients.tls` for all new connections. Existing connections continue.
+   *
+   * @throws A `HamokError` with the code `InvalidConfig` if the port has no TLS, or the new certificate cannot be
+   * used. The former one then stays in use.
+   */
+  replacePortCertificate(tls: PortTlsConfig): void;
 }
 
 /**
@@ -191,8 +198,10 @@ export class Server implements Adapter {
 
   /** Passes the engine what it needs to warn of certificates and of a full disk, until the server closes. */
   async #measure(): Promise<void> {
-    const validities = this.#validities();
-    while (this.listener.listening && (validities.length > 0 || this.#folder)) {
+    while (this.listener.listening) {
+      const validities = this.#validities();
+      if (validities.length === 0 && !this.#folder) return;
+
       const now = Math.floor(Date.now() / 1000);
       if (validities.length > 0)
         this.driver.input(['certificates', validities.map((it) => [...it, now])]);
@@ -244,6 +253,14 @@ class ServerNode extends Hamok implements HamokServer {
 
   disconnectUser(user: string): void {
     this.#driver.input(['client', 'disconnect', requireText(user)]);
+  }
+
+  replacePortCertificate(tls: PortTlsConfig): void {
+    const server = servers.get(this);
+    if (!server?.clients || !server.config.clients?.tls) {
+      throw new HamokError('InvalidConfig', 'the server was started without `clients.tls`');
+    }
+    server.clients.replaceCertificate(tls);
   }
 
   override start(): void {

@@ -75,6 +75,7 @@ export async function listen(
   host: string,
   [first, last]: [number, number],
   advice: string | undefined,
+  backlog?: number,
 ): Promise<net.Server> {
   try {
     const { address } = await lookup(host);
@@ -83,7 +84,7 @@ export async function listen(
     }
     for (let port = first; ; port++) {
       try {
-        await once(server.listen({ host: address, port, exclusive: true }), 'listening');
+        await once(server.listen({ host: address, port, backlog, exclusive: true }), 'listening');
         return server;
       } catch (error) {
         if (port >= last) throw error;

@@ -1,15 +1,29 @@
-import { X509Certificate } from 'node:crypto';
+import { X509Certificate, constants, createPrivateKey } from 'node:crypto';
 import { isIP } from 'node:net';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import type { Value } from '../engine/values.js';
 import { HamokError } from '../index.js';
-import type { TlsConfig } from './config.js';
+import type { PortTlsConfig, TlsConfig } from './config.js';
 import { type Certificate, certificatesIn, keyIn, refusal, toPem } from './pem.js';
 
 /** The trust settings of OpenSSL that allow a certificate to verify servers and clients, in DER. */
 const TRUSTED = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
 
 const CERTIFICATE_BLOCK = /-----BEGIN [\w ]*CERTIFICATE-----[^-]*-----END [\w ]*-----/g;
+
+/** Many proxies offer at most TLS 1.2. As in rustls, it has only ciphers with forward secrecy and AEAD. */
+const PORT_OPTIONS: SecureContextOptions = {
+  minVersion: 'TLSv1.2',
+  ciphers: [
+    'TLS_AES_256_GCM_SHA384',
+    'TLS_CHACHA20_POLY1305_SHA256',
+    'TLS_AES_128_GCM_SHA256',
+    'ECDHE+AESGCM',
+    'ECDHE+CHACHA20',
+  ].join(':'),
+  // Otherwise a client could repeat the handshake without a limit.
+  secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+};
 
 /** The checked certificates of a server. */
 export class Certificates {
@@ -64,8 +78,30 @@ export class Certificates {
   }
 }
 
+/** The checked certificate of the port for clients. */
+export class PortCertificate {
+  readonly context: SecureContext;
+  readonly validities: Value[][];
+
+  constructor(config: PortTlsConfig) {
+    try {
+      const cert = Buffer.from(config.cert);
+      const key = Buffer.from(config.key);
+      this.context = createSecureContext({ cert, key, ...PORT_OPTIONS });
+
+      // OpenSSL only compares them if they have the same algorithm.
+      if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) {
+        throw new Error('the key does not belong to the first certificate');
+      }
+    } catch (error) {
+      throw invalid(`OpenSSL refuses \`clients.tls\`: ${(error as Error).message}`);
+    }
+    this.validities = validitiesOfPort(config.cert);
+  }
+}
+
 /** Takes a chain that OpenSSL has accepted for the port for clients. That skips what it cannot read. */
-export function validitiesOfPort(chain: TlsConfig['cert']): Value[][] {
+function validitiesOfPort(chain: TlsConfig['cert']): Value[][] {
   const blocks = Buffer.from(chain).toString().match(CERTIFICATE_BLOCK) ?? [];
 
   const validities: Value[][] = [];

@@ -22,8 +22,23 @@ export interface ReadLimit {
   readonly unansweredBytes: number;
   /** The most pings, pongs and fragments in a second, which the gateway does not get. */
   readonly otherMessages: number;
-  /** The size of the request that opens the connection. */
-  readonly handshakeBytes: number;
+}
+
+/** What a connection asks for. `server/src/http.rs` has the rules. */
+export type HttpRequest =
+  | { type: 'upgrade'; key: string; length: number }
+  | { type: 'probe'; ifReady: string; ifNotReady: string }
+  | { type: 'invalid'; reason: string; response: string };
+
+/** What a connection needs of its port. */
+export interface SocketOwner {
+  /** Returns `undefined` if it needs more bytes. `searched` is their number in the last call. */
+  parse(bytes: Uint8Array, searched: number): HttpRequest | undefined;
+  /** It must lead to {@link ClientSocket.answerProbe}. */
+  onProbe(): void;
+  onFailedHandshake(reason: string): void;
+  onMessage(message: Uint8Array): void;
+  onClosed(): void;
 }
 
 /** One connection of a client. */
@@ -31,7 +46,10 @@ export class ClientSocket {
   /** It applies from the next {@link send} on. */
   nextLimit: ReadLimit;
   #limit: ReadLimit;
-  #stage: 'handshake' | 'open' | 'closed' = 'handshake';
+  #stage: 'handshake' | 'responding' | 'open' | 'closed' = 'handshake';
+  /** How much of the request has arrived. */
+  #requestBytes = 0;
+  #probe: Extract<HttpRequest, { type: 'probe' }> | undefined;
   /** What the client may still send. */
   #budget: number;
   #sideFrames = { second: 0, count: 0 };
@@ -40,18 +58,26 @@ export class ClientSocket {
   /** The beginning of a message that has several frames. */
   #fragments: ByteWriter | undefined;
 
-  /** `report` gets each message, and then `undefined` at the end. */
   constructor(
     private readonly socket: Socket,
     limit: ReadLimit,
-    private readonly report: (message?: Uint8Array) => void,
+    private readonly owner: SocketOwner,
   ) {
     this.nextLimit = limit;
     this.#limit = limit;
     this.#budget = limit.unansweredBytes;
 
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
-    for (const event of ['error', 'end', 'close']) socket.on(event, () => this.close());
+    socket.on('error', (error) => this.#onError(error));
+    socket.on('close', () => this.close());
+    socket.on('end', () => {
+      // A probe may end its side before it reads the response.
+      if (this.#stage !== 'responding') this.close();
+    });
+  }
+
+  answerProbe(isReady: boolean): void {
+    if (this.#probe) this.#endWith(isReady ? this.#probe.ifReady : this.#probe.ifNotReady);
   }
 
   send(message: Uint8Array, onWritten: () => void): void {
@@ -66,11 +92,31 @@ export class ClientSocket {
     const stage = this.#stage;
     if (stage === 'closed') return;
     [this.#stage, this.#pending, this.#fragments] = ['closed', undefined, undefined];
-    this.report();
-    if (stage === 'handshake' || !socket.writable) return void socket.destroy();
+
+    // A connection that sends nothing is the TCP check of a load balancer.
+    if (stage === 'handshake' && this.#requestBytes > 0) {
+      this.owner.onFailedHandshake('the request is incomplete');
+    }
+    this.owner.onClosed();
+
+    if (stage !== 'open' || !socket.writable) return void socket.destroy();
     this.#write(CLOSE, Uint8Array.of(code >> 8, code & 0xff));
-    socket.end();
-    setTimeout(() => socket.destroy(), CLOSE_TIME).unref();
+    this.#endWith('');
+  }
+
+  /** To destroy a socket with unread bytes would reset it, and the other side might miss the last ones. */
+  #endWith(response: string): void {
+    this.socket.end(response);
+    setTimeout(() => this.socket.destroy(), CLOSE_TIME).unref();
+  }
+
+  #onError({ code }: NodeJS.ErrnoException): void {
+    // Only the errors of TLS count. The check of a load balancer may disconnect at any point.
+    if (this.#stage === 'handshake' && code?.startsWith('ERR_SSL_')) {
+      const advice = 'the other side must use TLS 1.2 or 1.3, and trust the certificate';
+      this.owner.onFailedHandshake(`${code}; ${advice}`);
+    }
+    this.close();
   }
 
   #onData(chunk: Buffer): void {
@@ -93,31 +139,33 @@ export class ClientSocket {
 
   /** Returns the number of bytes that it has used. */
   #readHandshake(bytes: Buffer): number {
-    const { handshakeBytes } = this.#limit;
-    const end = bytes.subarray(0, handshakeBytes).indexOf('\r\n\r\n');
-    if (end < 0) {
-      if (bytes.length >= handshakeBytes) this.close();
-      return 0;
+    if (this.#stage === 'responding') return bytes.length;
+
+    const request = this.owner.parse(bytes, this.#requestBytes);
+    this.#requestBytes = bytes.length;
+    if (!request) return 0;
+
+    if (request.type === 'upgrade') {
+      this.#upgrade(request.key);
+      return request.length;
     }
 
-    const [request, ...lines] = bytes.toString('latin1', 0, end).split('\r\n');
-    const header = (name: string) =>
-      lines
-        .find((it) => it.toLowerCase().startsWith(`${name}:`))
-        ?.slice(name.length + 1)
-        .trim();
-    const key = header('sec-websocket-key');
-    const isUpgrade =
-      request!.startsWith('GET ') && header('upgrade')?.toLowerCase() === 'websocket';
-    if (!isUpgrade || !key || header('sec-websocket-version') !== '13') {
-      this.socket.write('HTTP/1.1 400 Bad Request\r\nSec-WebSocket-Version: 13\r\n\r\n');
-      return (this.close(), 0);
+    this.#stage = 'responding';
+    if (request.type === 'probe') {
+      this.#probe = request;
+      this.owner.onProbe();
+    } else {
+      this.owner.onFailedHandshake(request.reason);
+      this.#endWith(request.response);
     }
+    return bytes.length;
+  }
+
+  #upgrade(key: string): void {
     const proof = createHash('sha1').update(`${key}${KEY_SUFFIX}`).digest('base64');
     const headers = `Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ${proof}`;
     this.socket.write(`HTTP/1.1 101 Switching Protocols\r\n${headers}\r\n\r\n`);
     this.#stage = 'open';
-    return end + 4;
   }
 
   /** Returns the number of bytes that it has used. It checks the length before the content arrives. */
@@ -154,7 +202,7 @@ export class ClientSocket {
     const fragments = isFinal ? this.#fragments : (this.#fragments ?? new ByteWriter());
     fragments?.append(content);
     this.#fragments = isFinal ? undefined : fragments;
-    if (isFinal) this.report(fragments?.content() ?? content);
+    if (isFinal) this.owner.onMessage(fragments?.content() ?? content);
   }
 
   #write(type: number, content: Uint8Array, onWritten?: () => void): void {

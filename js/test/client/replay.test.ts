@@ -59,7 +59,7 @@ class Replay {
   #pieces: Record<'sent' | 'received', Uint8Array[]> = { sent: [], received: [] };
 
   constructor(seed: number) {
-    this.machine = new Machine(['wss://a:1', 'wss://b:1'], 50 * TICK, drawOf(seed));
+    this.machine = new Machine({ urls: ['wss://a:1', 'wss://b:1'] }, 50 * TICK, drawOf(seed));
   }
 
   step([now, inputs, expected, next, until, view]: Step): void {

@@ -135,10 +135,20 @@ test('a learned address has no less TLS than the configured ones', async (t) => 
       urls: ['ws://127.0.0.1:1', 'wss://a.invalid'],
       learned: ['wss://127.0.0.1:2', 'wss://b.invalid:2'],
     },
+    {
+      urls: ['ws://a.invalid/hamok?a=1'],
+      allowUnencrypted: true,
+      learned: ['ws://127.0.0.1:2', 'ws://b.invalid:2'],
+    },
+    {
+      urls: ['ws://[2001:db8::1]/hamok', 'wss://a.invalid/hamok'],
+      allowUnencrypted: true,
+      learned: ['wss://127.0.0.1:2', 'wss://b.invalid:2'],
+    },
   ];
 
-  for (const { urls, learned } of cases) {
-    const gateway = new Gateway(t, { urls });
+  for (const { urls, allowUnencrypted, learned } of cases) {
+    const gateway = new Gateway(t, { urls, allowUnencrypted });
     await gateway.admit('ada');
     await gateway.send(['Addresses', ['127.0.0.1:3']], ['Addresses', advertised], LOST);
     for (let step = 0; step < 20; step++) await gateway.runTimer(30_000);

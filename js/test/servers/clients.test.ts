@@ -259,9 +259,6 @@ scenario('the port limits frames, unanswered bytes and the time of a check', [],
     socket.on('data', (chunk) => (reply += chunk.toString())).write(request);
     return new Promise<string>((end) => socket.on('close', () => end(reply)));
   };
-  const upgrade = 'GET / HTTP/1.1\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n';
-  assert.match(await replyTo('GET / HTTP/1.1\r\n\r\n'), /^HTTP\/1.1 400/);
-  assert.equal(await replyTo(`${upgrade}Sec-WebSocket-Key: ${'a'.repeat(17_000)}\r\n\r\n`), '');
 
   assert.match(await (await hanging).ended, /Unavailable/);
   assert(server.problems.some(({ message }) => /over 5 ?s/.test(message)));

@@ -7,6 +7,7 @@ use hamok::clients::{
     AtMost, GatewayInput, GatewayOutput, GatewaySettings, GatewayStatus, ReadLimit, Rights,
 };
 use hamok::{Cbor, Codec};
+use hamok_server::http::Request;
 
 use crate::calls::{with_expiry, with_job_options};
 use crate::error::Error;
@@ -32,6 +33,8 @@ pub(super) fn input(from: &mut Arguments, mail: &Mail) -> Result<GatewayInput, E
         "sent" => GatewayInput::Sent(from.number()?),
         "opened" => GatewayInput::Opened(from.number()?),
         "closed" => GatewayInput::Closed(from.number()?),
+        "probed" => GatewayInput::Probed(from.number()?),
+        "failed" => GatewayInput::HandshakeFailed(from.number()?, from.text()?),
         "disconnect" => GatewayInput::Disconnect(from.text()?),
         "unavailable" => GatewayInput::CheckUnavailable(from.number()?),
         "authenticated" => {
@@ -56,18 +59,24 @@ pub(super) fn carry_out(output: GatewayOutput, mail: &Mail) {
         GatewayOutput::CancelCheck(id) => list!["cancel", id],
         GatewayOutput::Limit(id, limit) => list!["limit", id, describe_limit(limit)],
         GatewayOutput::Notice(id, notice) => list!["notice", id, notice.to_string()],
+        GatewayOutput::Readiness(id, is_ready) => list!["readiness", id, is_ready],
         _ => return,
     };
     send(mail, output);
 }
 
 pub(crate) fn describe_limit(limit: ReadLimit) -> Value {
-    list![
-        ReadLimit::HANDSHAKE_BYTES,
-        limit.frame_bytes,
-        limit.unanswered_bytes,
-        limit.other_messages
-    ]
+    list![limit.frame_bytes, limit.unanswered_bytes, limit.other_messages]
+}
+
+/// Takes the arguments of [`Request::parse`].
+pub(crate) fn parse_request(from: &mut Arguments) -> Result<Value, Error> {
+    Ok(match Request::parse(&from.bytes()?, from.small()?) {
+        None => Value::Nothing,
+        Some(Request::Upgrade { key, length }) => list!["upgrade", key, length],
+        Some(Request::Probe(probe)) => list!["probe", probe.response(true), probe.response(false)],
+        Some(Request::Invalid { reason, response }) => list!["invalid", reason, response],
+    })
 }
 
 pub(super) fn describe_status(status: GatewayStatus) -> Value {

@@ -16,7 +16,7 @@ use hamok_server::guest::{GuestOutput, Relay};
 use hamok_server::health::{Certificate, CertificateRole, DiskSpace};
 use hamok_server::{Command, Input, Level, Output, Server, Settings};
 
-pub(crate) use self::clients::describe_limit;
+pub(crate) use self::clients::{describe_limit, parse_request};
 use crate::clock::Clock;
 use crate::config::set_fields;
 use crate::error::{Error, describe};

@@ -4,7 +4,7 @@
 // random address, so that the clients of a failed member spread over all others.
 
 import { assert } from '../assert.js';
-import { advertisedUrl } from '../protocol/urls.js';
+import { type Servers, advertisedUrl } from '../protocol/urls.js';
 
 /** Returns a random whole number below the bound, or 0 if the bound is 0. */
 export type DrawBelow = (bound: number) => number;
@@ -15,6 +15,7 @@ interface Address {
 }
 
 export class Addresses {
+  readonly #servers: Servers;
   readonly #configured: readonly Address[];
   #learned: readonly Address[] = [];
   /** It is empty if the next attempt draws a new order. */
@@ -22,8 +23,9 @@ export class Addresses {
   /** That of the latest attempt. */
   #current: Address | undefined;
 
-  constructor(urls: readonly string[]) {
-    this.#configured = urls.map((url) => ({ url }));
+  constructor(servers: Servers) {
+    this.#servers = servers;
+    this.#configured = servers.urls.map((url) => ({ url }));
   }
 
   get count(): number {
@@ -32,13 +34,12 @@ export class Addresses {
 
   /** Replaces the learned addresses. */
   learn(advertised: readonly string[]): void {
-    const configured = this.#configured.map(({ url }) => url);
     const former = this.#learned;
 
     const learned: Address[] = [];
     for (const hostAndPort of new Set(advertised.slice(0, MAX_ADDRESSES))) {
-      const url = advertisedUrl(hostAndPort, configured);
-      if (url === undefined || configured.includes(url)) continue;
+      const url = advertisedUrl(hostAndPort, this.#servers);
+      if (url === undefined || this.#servers.urls.includes(url)) continue;
       learned.push(former.find((address) => address.url === url) ?? { url });
     }
 

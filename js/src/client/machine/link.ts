@@ -8,6 +8,7 @@
 
 import { assert } from '../assert.js';
 import type { Goodbye } from '../protocol/messages.js';
+import type { Servers } from '../protocol/urls.js';
 import { Addresses, type DrawBelow } from './addresses.js';
 import type { ClientOutput } from './io.js';
 
@@ -44,8 +45,8 @@ export class Link {
   #longestGreeting = 0;
   readonly #drawBelow: DrawBelow;
 
-  constructor(urls: readonly string[], drawBelow: DrawBelow) {
-    this.addresses = new Addresses(urls);
+  constructor(servers: Servers, drawBelow: DrawBelow) {
+    this.addresses = new Addresses(servers);
     this.#drawBelow = drawBelow;
   }
 

@@ -14,6 +14,7 @@ import type { ToClient, UpdateMessage } from '../protocol/messages.js';
 import { MAX_TOKEN_BYTES, VERSION, VERSIONS, messagesOf } from '../protocol/messages.js';
 import type { Explanation } from '../protocol/outcome.js';
 import { type Ticks, malformed, variant } from '../protocol/wire.js';
+import type { Servers } from '../protocol/urls.js';
 import type { DrawBelow } from './addresses.js';
 import { Calls } from './calls.js';
 import type { ClientInput } from './io.js';
@@ -54,8 +55,8 @@ export class Machine {
   readonly #refusals = new Refusals();
   #wasReady = false;
 
-  constructor(urls: readonly string[], defaultTimeout: number, drawBelow: DrawBelow) {
-    this.#link = new Link(urls, drawBelow);
+  constructor(servers: Servers, defaultTimeout: number, drawBelow: DrawBelow) {
+    this.#link = new Link(servers, drawBelow);
     this.#defaultTimeout = defaultTimeout;
   }
 

@@ -1,19 +1,26 @@
 // The URLs to which a client may send its token.
 
-/** Returns whether the network cannot read what is sent to this URL. */
-export function isSafeUrl(url: string): boolean {
-  return URL_WITH_TLS.test(url) || LOOPBACK_URL.test(url);
+/** Where a program lets its client connect. */
+export interface Servers {
+  readonly urls: readonly string[];
+  readonly allowUnencrypted?: boolean;
 }
 
-/** Returns the URL of an advertised address, if that is safe. It has TLS if any configured URL has. */
-export function advertisedUrl(address: string, configured: readonly string[]): string | undefined {
+/** Returns whether the network cannot read what is sent to this URL, or the program accepts that it can. */
+export function isAllowedUrl(url: string, { allowUnencrypted }: Servers): boolean {
+  return URL_WITH_TLS.test(url) || (allowUnencrypted ? URL_WITHOUT_TLS : LOOPBACK_URL).test(url);
+}
+
+/** Returns the URL of an advertised address, if that is allowed. It has TLS if any configured URL has. */
+export function advertisedUrl(address: string, servers: Servers): string | undefined {
   if (!HOST_AND_PORT.test(address)) return undefined;
 
-  const hasTls = configured.some((url) => URL_WITH_TLS.test(url));
+  const hasTls = servers.urls.some((url) => URL_WITH_TLS.test(url));
   const url = `${hasTls ? 'wss' : 'ws'}://${address}`;
-  return isSafeUrl(url) ? url : undefined;
+  return isAllowedUrl(url, servers) ? url : undefined;
 }
 
 const URL_WITH_TLS = /^wss:\/\/./;
-const LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?(\/|$)/;
+const URL_WITHOUT_TLS = /^ws:\/\/./;
+const LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?([/?]|$)/;
 const HOST_AND_PORT = /^([\w.-]+|\[[\da-f:.]+\]):\d+$/i;
