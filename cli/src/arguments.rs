@@ -7,6 +7,7 @@ use clap::{Args, Parser, Subcommand};
 
 use crate::data::DataCommand;
 use crate::exit::{CODES, Code, Result};
+use crate::import::Import;
 use crate::lock::Lock;
 use crate::serve::Serve;
 
@@ -48,6 +49,8 @@ pub(crate) enum Command {
         #[arg(long, value_name = "NAME")]
         collection: Option<String>,
     },
+    /// Add the maps, queues and records of a dump to a running group. Repeat it if it was interrupted
+    Import(Import),
     /// Save all collections to a file, without stopping anything
     Backup {
         /// The address of a server, or a data folder (write ./NAME if its name looks like an address)
@@ -237,6 +240,7 @@ impl Command {
             // They check their address when they connect.
             Self::Serve(_)
             | Self::Data(_)
+            | Self::Import(_)
             | Self::Lock(_)
             | Self::Status { .. }
             | Self::Members { .. }

@@ -86,8 +86,10 @@ fn doubt_about(text: &str) -> Option<&'static str> {
 
 fn json(role: Role, what: &str, text: &str) -> Result<Data> {
     let value: Value = text.parse().map_err(|error| {
-        Code::Usage
-            .with(format!("the {what} is not valid JSON: {error}; for a string, pass --string"))
+        Code::Usage.with(format!(
+            "the {what} is not valid JSON: {error}; JSON needs double quotes, and has no comments and \
+             no NaN; for a string, pass --string"
+        ))
     })?;
     let written = Written::scan(text);
 

@@ -12,6 +12,7 @@ mod dump;
 mod encoded;
 mod exit;
 mod group;
+mod import;
 mod input;
 mod lock;
 mod probes;
@@ -55,6 +56,7 @@ fn main() -> ExitCode {
         Command::LockWatchdog => run(lock::watchdog()),
         Command::Inspect { path } => contents::inspect(console, &path),
         Command::Dump { path, collection } => contents::dump(&path, collection.as_deref()),
+        Command::Import(options) => run(import::import(console, &options)),
         Command::Backup { source, file, local, access } => {
             copies::backup(console, &source, &file, local, &access)
         }

@@ -23,6 +23,11 @@ fn restore_at_other_addresses() {
 }
 
 #[test]
+fn a_dropped_map_is_imported() {
+    drill("Dump and import", r#"{"level":7}"#);
+}
+
+#[test]
 fn two_of_three_disks_are_lost() {
     drill("Recover from a lost majority", ADA);
 }

@@ -11,6 +11,7 @@ mod drills;
 mod entries;
 mod environment;
 mod files;
+mod import;
 mod lock;
 #[path = "../../../tokio/tests/support/log.rs"]
 mod log;
@@ -30,3 +31,4 @@ mod seeded;
 mod serve;
 mod state;
 mod support;
+mod values;

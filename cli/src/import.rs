@@ -1,0 +1,372 @@
+//! `import`: adds the maps, queues and records of a dump to a running group.
+//!
+//! An import is idempotent, so the same command completes one that was interrupted.
+
+use std::fs::File;
+use std::io::{IsTerminal, stdin};
+use std::iter::empty;
+use std::path::PathBuf;
+
+use clap::Args;
+use hamok::{Call, Codec, Collection, EncodeError, Field, Map, NotExecuted, Queue, Record};
+use hamok::{Transaction, UncheckedRecord, ValueError};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::arguments::is_stream;
+use crate::connection::{Connection, Servers};
+use crate::console::{Console, note, table};
+use crate::dump::{self, Dump, Dumped, Item};
+use crate::exit::{Code, Failure, Result};
+
+#[derive(Args)]
+pub(crate) struct Import {
+    #[command(flatten)]
+    servers: Servers,
+    /// The output of `hamok dump`, or - for standard input
+    file: PathBuf,
+    /// Import only this collection
+    #[arg(long, value_name = "NAME")]
+    collection: Option<String>,
+    /// Overwrite the keys and fields that exist, and clear each queue first
+    #[arg(long)]
+    replace: bool,
+}
+
+/// The import of one collection.
+struct Transfer<'a> {
+    connection: &'a Connection,
+    dumped: &'a Dumped,
+    replace: bool,
+    /// The items that the report does not count yet.
+    rest: &'a [Item],
+    report: Report,
+}
+
+#[derive(Default, Serialize)]
+struct Report {
+    collection: String,
+    kind: String,
+    imported: usize,
+    /// The items that the group already had.
+    present: usize,
+    skipped: usize,
+    reasons: Vec<Skipped>,
+    /// Whether it has skipped an item that an import can take.
+    #[serde(skip)]
+    is_incomplete: bool,
+}
+
+#[derive(Serialize)]
+struct Skipped {
+    reason: String,
+    items: usize,
+    first_line: Option<usize>,
+}
+
+/// The codec that changes nothing, and states no types.
+enum Raw {}
+
+/// The response of the group. The `Result` around it fails if there is none.
+type Outcome<T> = std::result::Result<T, hamok::Failure>;
+
+pub(crate) async fn import(console: Console, options: &Import) -> Result {
+    let dump = options.read()?;
+    if options.replace {
+        let names = dump.iter().filter(|(_, dumped)| KINDS.contains(&&*dumped.kind));
+        let names: Vec<_> = names.map(|(name, _)| name).collect();
+        console.note(format!(
+            "This will overwrite existing keys and fields, and clear the queues, in {names:?}."
+        ));
+        console.confirm("Replace this data?")?;
+    }
+
+    let reports = Connection::run(&options.servers, async |connection: &Connection| {
+        let mut reports = Vec::new();
+        for (name, dumped) in &dump {
+            let report =
+                Report { collection: name.clone(), kind: dumped.kind.clone(), ..Report::default() };
+            let transfer = Transfer {
+                connection,
+                dumped,
+                replace: options.replace,
+                rest: &dumped.items,
+                report,
+            };
+            let stopped =
+                format!("the import has stopped in {name:?}, and the same command continues it");
+            reports.push(transfer.run().await.map_err(|failure| failure.at(&stopped))?);
+        }
+        Ok(reports)
+    })
+    .await?;
+
+    let rows: Vec<Value> = reports.iter().map(|report| json!(report)).collect();
+    let text = table(&["collection", "kind", "imported", "present", "skipped"], &rows);
+    console.result(text, &json!({ "collections": rows }))?;
+    Ok(if reports.iter().any(|report| report.is_incomplete) { Code::Degraded } else { Code::Done })
+}
+
+impl Import {
+    fn read(&self) -> Result<Dump> {
+        let mut dump = if !is_stream(&self.file) {
+            let read = File::open(&self.file).map_err(Failure::from).and_then(dump::read);
+            read.map_err(|failure| failure.at(&self.file.to_string_lossy()))?
+        } else if stdin().is_terminal() {
+            return Err(
+                Code::Usage.with("the standard input is a terminal; pipe a dump into the command")
+            );
+        } else {
+            dump::read(stdin().lock()).map_err(|failure| failure.at("standard input"))?
+        };
+
+        if let Some(only) = &self.collection {
+            dump.retain(|name, _| name == only);
+            if dump.is_empty() {
+                return Err(Code::Usage.with(format!("there is no collection {only:?}")));
+            }
+        }
+        Ok(dump)
+    }
+}
+
+impl Transfer<'_> {
+    async fn run(mut self) -> Result<Report> {
+        let name = self.report.collection.clone();
+        let written = match &*self.dumped.kind {
+            "map" => self.map(Map::named(name)?).await,
+            "queue" => self.queue(Queue::named(name)?).await,
+            "record" => self.record(Record::named(name)?).await,
+            _ => {
+                let reason = "only maps, queues and records are imported; see `hamok restore`";
+                self.report.skip(self.rest.len() + self.dumped.owned, reason, None);
+                self.report.print_reasons();
+                return Ok(self.report);
+            }
+        };
+
+        match written {
+            Err(failure) if failure.code == Code::Refused => {
+                self.leave_out(self.rest.len(), &failure.text)
+            }
+            other => other?,
+        }
+        if self.dumped.owned > 0 {
+            self.report.skip(
+                self.dumped.owned,
+                "an owned entry ends with its process or lease",
+                None,
+            );
+        }
+        self.report.print_reasons();
+        Ok(self.report)
+    }
+
+    async fn map(&mut self, map: Map<Vec<u8>, Vec<u8>, Raw>) -> Result<()> {
+        self.create(&map, map.create(empty::<(Vec<u8>, Vec<u8>)>())).await?;
+        while self.dumped.has_index && self.connection.call(map.build_index()).await? {}
+
+        let replace = self.replace;
+        let call = |item: &Item| {
+            let map = item.time_left.map_or(map.clone(), |time| map.clone().expires_after(time));
+            if replace {
+                map.set(&item.key, &item.value)
+            } else {
+                map.insert(&item.key, &item.value)
+            }
+        };
+        self.write(&map, call, |existing| existing).await
+    }
+
+    async fn record(&mut self, record: Record<()>) -> Result<()> {
+        if self.rest.iter().any(|item| str::from_utf8(&item.key).is_err()) {
+            return Err(Code::Refused.with("the name of a field is not UTF-8"));
+        }
+
+        let fields: &UncheckedRecord = &record;
+        let replace = self.replace;
+        let call = |item: &Item| {
+            let field = Field::<Vec<u8>, Raw>::named(String::from_utf8_lossy(&item.key).into());
+            if replace {
+                fields.set(&field, &item.value)
+            } else {
+                fields.insert(&field, &item.value)
+            }
+        };
+        self.write(&record, call, |existing| existing).await
+    }
+
+    async fn queue(&mut self, queue: Queue<Vec<u8>, Raw>) -> Result<()> {
+        self.create(&queue, queue.create(empty::<Vec<u8>>())).await?;
+        if self.replace {
+            self.connection.call(queue.clear()).await?;
+        } else {
+            self.report.present = self.count_present(&queue).await?;
+            self.rest = &self.rest[self.report.present..];
+        }
+        self.write(&queue, |item| queue.push(&item.value), |()| None).await
+    }
+
+    /// Returns how many values an earlier import has pushed.
+    async fn count_present(&self, queue: &Queue<Vec<u8>, Raw>) -> Result<usize> {
+        self.connection.call(queue.follow()).await?;
+        let present = self.connection.client.read(|view| {
+            let stored = view.queue(queue);
+            let mut pairs = stored.iter().zip(self.rest);
+            let begins_alike = pairs.all(|(value, item)| value.as_ref() == Ok(&item.value));
+            begins_alike.then_some(stored.len().min(self.rest.len()))
+        });
+        self.connection.call(queue.unfollow()).await?;
+
+        present.ok_or_else(|| {
+            Code::Refused.with("the queue contains other values; pass --replace to clear it")
+        })
+    }
+
+    /// Records or compares the types in a separate command, since they do not fit beside the largest values.
+    async fn create(&self, collection: &impl Collection, create: Call<bool>) -> Result<()> {
+        let Some(shape) = &self.dumped.shape else {
+            let name = collection.name();
+            note(format!(
+                "warning: the dump has no types for {name:?}, so they are neither checked nor recorded"
+            ));
+            return Ok(());
+        };
+        match self.connection.outcome(self.with_shape(collection, create)).await? {
+            Ok(_) => Ok(()),
+            Err(hamok::Failure::Refused(hamok::Refusal::OtherShape)) => Err(Code::Refused.with(format!(
+                "the collection has other types than {:?}; drop it first with `hamok collections`", shape.as_str()
+            ))),
+            Err(failure) => Err(failure.into()),
+        }
+    }
+
+    /// Writes the remaining items in their order. `existing` returns the value that a call has found.
+    async fn write<R>(
+        &mut self,
+        collection: &impl Collection,
+        call: impl Fn(&Item) -> Call<R>,
+        existing: fn(R) -> Option<Vec<u8>>,
+    ) -> Result<()> {
+        let mut most = BATCH_ITEMS;
+        while !self.rest.is_empty() {
+            let batch = first_batch(self.rest, most);
+            match self.execute(collection, batch.iter().map(&call).collect()).await? {
+                Ok(results) => {
+                    for result in results {
+                        self.count(existing(result));
+                    }
+                    most = BATCH_ITEMS.min(most + 1);
+                }
+                // The servers may have lower limits than the defaults.
+                Err(failure) if exceeds_limit(&failure) && batch.len() > 1 => {
+                    most = batch.len() / 2
+                }
+                // A queue must have no gap.
+                Err(failure) if exceeds_limit(&failure) && self.dumped.kind != "queue" => {
+                    self.leave_out(1, "the item exceeds `max_entry_bytes` of the servers");
+                }
+                Err(failure) => return Err(failure.into()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Executes all calls, or none.
+    async fn execute<R>(
+        &self,
+        collection: &impl Collection,
+        mut calls: Vec<Call<R>>,
+    ) -> Result<Outcome<Vec<R>>> {
+        // The largest values do not fit into a transaction.
+        if calls.len() == 1 {
+            let outcome =
+                self.connection.outcome(self.with_shape(collection, calls.remove(0))).await?;
+            return Ok(outcome.map(|result| vec![result]));
+        }
+
+        let mut transaction = Transaction::new();
+        let parts: Vec<_> = calls.into_iter().map(|call| transaction.add(call)).collect();
+        let outcome =
+            self.connection.outcome(self.with_shape(collection, transaction.commit())).await?;
+        Ok(outcome.and_then(|results| {
+            let results = results.map_err(|_| hamok::Failure::WrongReply)?;
+            parts.into_iter().map(|part| results.get(part)).collect()
+        }))
+    }
+
+    fn with_shape<R>(&self, collection: &impl Collection, call: Call<R>) -> Call<R> {
+        match &self.dumped.shape {
+            Some(shape) => call.with_shape(collection, shape.clone()),
+            None => call,
+        }
+    }
+
+    /// Counts the next item, whose call has found this value.
+    fn count(&mut self, existing: Option<Vec<u8>>) {
+        match existing.filter(|_| !self.replace) {
+            None => self.report.imported += 1,
+            Some(value) if value == self.rest[0].value => self.report.present += 1,
+            Some(_) => {
+                return self
+                    .leave_out(1, "the group has another value; pass --replace to overwrite it");
+            }
+        }
+        self.rest = &self.rest[1..];
+    }
+
+    fn leave_out(&mut self, count: usize, reason: &str) {
+        self.report.skip(count, reason, self.rest.first().map(|item| item.line));
+        self.report.is_incomplete = true;
+        self.rest = &self.rest[count..];
+    }
+}
+
+impl Report {
+    fn skip(&mut self, items: usize, reason: &str, first_line: Option<usize>) {
+        self.skipped += items;
+        match self.reasons.iter_mut().find(|skipped| skipped.reason == reason) {
+            Some(skipped) => skipped.items += items,
+            None => self.reasons.push(Skipped { reason: reason.into(), items, first_line }),
+        }
+    }
+
+    fn print_reasons(&self) {
+        for Skipped { reason, items, first_line } in &self.reasons {
+            let place =
+                first_line.map(|line| format!(", first in line {line}")).unwrap_or_default();
+            note(format!("skipped {items} of {:?}{place}: {reason}", self.collection));
+        }
+    }
+}
+
+impl Codec<Vec<u8>> for Raw {
+    fn encode(bytes: &Vec<u8>) -> std::result::Result<Vec<u8>, EncodeError> {
+        Ok(bytes.clone())
+    }
+
+    fn decode(bytes: &[u8]) -> std::result::Result<Vec<u8>, ValueError> {
+        Ok(bytes.into())
+    }
+}
+
+/// Returns at least one item.
+fn first_batch(items: &[Item], most: usize) -> &[Item] {
+    let mut bytes = 0;
+    for (count, item) in items.iter().enumerate() {
+        bytes += item.key.len() + item.value.len();
+        if count == most || bytes > BATCH_BYTES {
+            return &items[..count.max(1)];
+        }
+    }
+    items
+}
+
+fn exceeds_limit(failure: &hamok::Failure) -> bool {
+    use NotExecuted::{TooLarge, TooManyItems};
+    matches!(failure, hamok::Failure::NotExecuted(TooLarge { .. } | TooManyItems { .. }))
+}
+
+const KINDS: [&str; 3] = ["map", "queue", "record"];
+const BATCH_ITEMS: usize = 500;
+const BATCH_BYTES: usize = 256 << 10;
