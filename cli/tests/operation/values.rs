@@ -298,3 +298,14 @@ fn no_control_character_is_printed() -> Result {
     }
     Ok(())
 }
+
+#[test]
+fn no_control_character_is_logged() {
+    let commands = r#"
+        file=$'a\r\nb'; echo 0123456789abcdef >"$file"
+        SEEDS=127.0.0.1:7401; start 1 --token-file "$file"; logged 1 'ready for clients'
+        echo short >"$file"; kill -HUP $!; logged 1 ERROR"#;
+    if let Some(ran) = script("bash", commands) {
+        assert_printable(&ran.ends(0, r"a\u000d\u000ab"));
+    }
+}
