@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::BoolishValueParser;
 use clap::{Args, value_parser};
 use hamok::Call;
 use hamok::clients::Goodbye;
@@ -25,9 +26,12 @@ pub(crate) struct Servers {
     addresses: String,
     #[command(flatten)]
     token_file: TokenFile,
-    /// For TLS: the certificate of the servers' authority
+    /// For TLS: the certificate of the servers' authority [default for wss://: those of the system]
     #[arg(long, env = "HAMOK_CA", hide_env_values = true, value_name = "FILE")]
     ca: Option<PathBuf>,
+    /// Connect without TLS beyond loopback. The network can then read the token and the data
+    #[arg(long, env = "HAMOK_ALLOW_UNENCRYPTED", value_parser = BoolishValueParser::new())]
+    allow_unencrypted: bool,
     /// Wait up to this time for the connection, and again for each result
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
     timeout: u32,
@@ -68,6 +72,9 @@ impl Connection {
                 .tls(crate::tls::read("ca", ca)?)
                 .map_err(|error| Code::BadFile.with(format!("--ca {}: {error}", ca.display())))?;
         }
+        if servers.allow_unencrypted {
+            connect = connect.allow_unencrypted();
+        }
 
         let client = connect.await.map_err(not_connected)?;
         Ok(Self { client, addresses: servers.addresses.clone(), timeout })
@@ -106,13 +113,17 @@ fn not_connected(error: ConnectError) -> Failure {
         ConnectError::Refused { reason: Goodbye::Unauthorized, .. } => Code::Refused
             .with(format!("{error}; pass the right file as --token-file, or check HAMOK_TOKEN")),
         ConnectError::Refused { .. } => Code::Refused.with(error),
-        // The library names its method.
-        ConnectError::TimedOut(_) => {
-            Code::Unavailable.with(error.to_string().replace("call `tls`", "pass --ca"))
-        }
+        ConnectError::TimedOut(_) => Code::Unavailable.with(with_flags(&error)),
+        ConnectError::NoAuthorities => Code::Failed.with(format!("{error} as --ca")),
         ConnectError::NoAddresses
         | ConnectError::InvalidAddress(_)
         | ConnectError::TokenTooLong => Code::Usage.with(error),
         ConnectError::System(_) | _ => Code::Failed.with(error),
     }
+}
+
+/// Replaces the methods that an error of the library names.
+fn with_flags(error: &ConnectError) -> String {
+    let text = error.to_string().replace("call `tls`", "pass --ca");
+    text.replace("`allow_unencrypted`", "--allow-unencrypted")
 }
