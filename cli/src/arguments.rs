@@ -273,7 +273,7 @@ pub(crate) fn require_address(text: &str) -> Result<()> {
 }
 
 /// Whether a text is certainly a host.
-fn is_host(text: &str) -> bool {
+pub(crate) fn is_host(text: &str) -> bool {
     text == "localhost" || text.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 

@@ -5,7 +5,7 @@ use std::{env, process};
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 
-use crate::arguments::{Arguments, is_address};
+use crate::arguments::{Arguments, is_address, is_host};
 use crate::console::note;
 use crate::exit::{Code, Result};
 
@@ -61,7 +61,10 @@ fn with_address(mut words: Vec<OsString>) -> Result<Vec<OsString>> {
 }
 
 fn names_server(text: &OsStr) -> bool {
-    text.to_string_lossy().trim().split(',').any(|part| part.contains("://") || is_address(part))
+    text.to_string_lossy()
+        .trim()
+        .split(',')
+        .any(|part| part.contains("://") || is_address(part) || is_host(part))
 }
 
 fn refuse_shared_input(matches: &ArgMatches) -> Result<()> {

@@ -4,7 +4,7 @@ use std::thread;
 
 use clap::Args;
 use hamok::Queue;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::oneshot;
 
 use super::output::Format;
@@ -63,23 +63,25 @@ impl Pop {
         let result = self.pop(console, &connection, &queue, &mut signals).await;
         connection.client.shutdown().await;
 
-        if let Some(signal) = signals.last() {
-            if let Err(failure) = result {
-                // The standard output may be blocked.
-                Console { json: false, ..console }.fail(&failure);
-            }
-            signal.exit();
-        }
-        result
+        let Some(signal) = signals.last() else { return result.map(|_| Code::Done) };
+        let failure = match result {
+            // Ctrl-C also ends the reader.
+            Ok(value) => Code::Failed.with(format!("interrupted after printing {}", shown(&value))),
+            Err(failure) => failure,
+        };
+        // The standard output may be blocked.
+        Console { json: false, ..console }.fail(&failure);
+        signal.exit()
     }
 
+    /// Removes and prints a value.
     async fn pop(
         &self,
         console: Console,
         connection: &Connection,
         queue: &DataQueue,
         signals: &mut Signals,
-    ) -> Result {
+    ) -> Result<Data> {
         let value = match connection.call(queue.pop()).await {
             Ok(Some(value)) => value,
             Ok(None) => {
@@ -97,7 +99,7 @@ impl Pop {
             printed = self.print(console, &value) => printed,
         };
         match printed {
-            Ok(()) => Ok(Code::Done),
+            Ok(()) => Ok(value),
             Err(failure) => Err(put_back(connection, queue, &value, failure).await),
         }
     }
@@ -124,10 +126,15 @@ async fn put_back(
         return code.with(format!("{text}; the value is back in the queue, at its end"));
     };
 
-    let mut object = json!({});
-    value.add_to(&mut object, "value");
+    let object = shown(value);
     Code::Unavailable.with(format!(
         "{text}; cannot return the value to the queue: {}; this may be its only copy: {object}",
         second.text
     ))
+}
+
+fn shown(value: &Data) -> Value {
+    let mut object = json!({});
+    value.add_to(&mut object, "value");
+    object
 }

@@ -1,5 +1,7 @@
 //! `lock`: runs a command while this process holds a lock.
 
+#[cfg(unix)]
+mod groups;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
 mod processes;
@@ -67,7 +69,7 @@ impl Lock {
         let mut child =
             processes.spawn(&mut self.command(fence)).map_err(|error| self.not_started(&error))?;
 
-        let end = self.supervise(&mut child, &processes, &guard, &mut signals).await;
+        let end = self.supervise(&mut child, &mut processes, &guard, &mut signals).await;
         // The next holder must not meet a process of this one.
         processes.end(&mut child).await;
         drop(guard);
@@ -109,7 +111,7 @@ impl Lock {
     async fn supervise(
         &self,
         child: &mut Child,
-        processes: &Processes,
+        processes: &mut Processes,
         guard: &LockGuard,
         signals: &mut Signals,
     ) -> Result<End> {
@@ -125,7 +127,7 @@ impl Lock {
 
             tokio::select! {
                 signal = signals.next() => processes.forward(signal),
-                () = sleep(POLL_INTERVAL) => processes.resume(),
+                () = sleep(POLL_INTERVAL) => processes.poll(),
             }
         }
     }

@@ -12,21 +12,19 @@ use std::process::{self, Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal as OsSignal, WaitId, WaitIdOptions};
-use rustix::process::{getpgid, getpgrp, getpid, getppid, waitid};
-use rustix::process::{kill_process_group, test_kill_process_group};
+use rustix::process::{getpgid, getpgrp, getpid, getppid, kill_process_group, waitid};
 use rustix::termios::{tcgetpgrp, tcsetpgrp};
 use signal_hook::consts::{SIGTSTP, SIGTTIN, SIGTTOU};
 use tokio::time::sleep;
 
 use super::POLL_INTERVAL;
+use super::groups::{Groups, parse_id};
 use crate::exit::{Code, Failure, Result};
 use crate::signals::{Signal, Signals};
 
 pub(super) struct Processes {
     watchdog: Child,
-    group: Pid,
-    /// A command such as `timeout` moves to a new group, which has the id of its process.
-    command: Option<Pid>,
+    groups: Groups,
 }
 
 /// The time between SIGTERM and SIGKILL. By default, a guard ends about 7 s before its lock passes on.
@@ -36,7 +34,7 @@ impl Processes {
     pub(super) fn new() -> Result<Self> {
         let watchdog = start_watchdog()
             .map_err(|error| Failure::from(error).at("cannot start the watchdog"))?;
-        Ok(Self { group: Pid::from_child(&watchdog), watchdog, command: None })
+        Ok(Self { groups: Groups::new(Pid::from_child(&watchdog)), watchdog })
     }
 
     pub(super) fn spawn(&mut self, command: &mut Command) -> io::Result<Child> {
@@ -45,37 +43,27 @@ impl Processes {
             drop(tokio::signal::unix::signal(number.into())?);
         }
 
-        let child = command.process_group(self.group.as_raw_pid()).spawn()?;
-        self.command = Some(Pid::from_child(&child));
+        let child = command.process_group(self.groups.first.as_raw_pid()).spawn()?;
+        self.groups.command = Some(Pid::from_child(&child));
         self.write_to_watchdog(&format!("{}\n", child.id()));
         Ok(child)
     }
 
-    pub(super) fn forward(&self, signal: Signal) {
+    pub(super) fn forward(&mut self, signal: Signal) {
         if let Some(signal) = OsSignal::from_named_raw(signal.0) {
-            send(self.groups(), signal);
+            self.groups.send(signal);
         }
     }
 
-    /// Continues the group if its terminal has stopped it.
-    ///
-    /// The group gets the terminal only when it uses it, since a pager in the same pipeline may need it.
-    pub(super) fn resume(&self) {
-        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        let Ok(Some(status)) = waitid(WaitId::Pid(self.group), options) else { return };
-        let can_continue = match status.stopping_signal() {
-            Some(SIGTTIN | SIGTTOU) => pass_terminal(self.group),
-            Some(SIGTSTP) => true,
-            Some(_) | None => false,
-        };
-        if can_continue {
-            let _ = kill_process_group(self.group, OsSignal::CONT);
-        }
+    /// Is called regularly while the command runs.
+    pub(super) fn poll(&mut self) {
+        self.groups.forget_empty();
+        self.resume();
     }
 
     /// Ends all processes that still run.
     pub(super) async fn end(mut self, child: &mut Child) {
-        send(self.groups(), OsSignal::TERM);
+        self.groups.send(OsSignal::TERM);
         self.write_to_watchdog("\n");
 
         let deadline = Instant::now() + GRACE;
@@ -83,18 +71,30 @@ impl Processes {
             // An ended process stays in its group until its parent has waited for it.
             let _ = self.watchdog.try_wait();
             let _ = child.try_wait();
-            if self.groups().all(|group| test_kill_process_group(group).is_err()) {
+            if self.groups.are_empty() {
                 return;
             }
             sleep(POLL_INTERVAL).await;
         }
 
-        send(self.groups(), OsSignal::KILL);
+        self.groups.send(OsSignal::KILL);
         let _ = child.wait();
     }
 
-    fn groups(&self) -> impl Iterator<Item = Pid> {
-        [self.group].into_iter().chain(self.command)
+    /// Continues the group if its terminal has stopped it.
+    ///
+    /// The group gets the terminal only when it uses it, since a pager in the same pipeline may need it.
+    fn resume(&self) {
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        let Ok(Some(status)) = waitid(WaitId::Pid(self.groups.first), options) else { return };
+        let can_continue = match status.stopping_signal() {
+            Some(SIGTTIN | SIGTTOU) => pass_terminal(self.groups.first),
+            Some(SIGTSTP) => true,
+            Some(_) | None => false,
+        };
+        if can_continue {
+            let _ = kill_process_group(self.groups.first, OsSignal::CONT);
+        }
     }
 
     fn write_to_watchdog(&mut self, line: &str) {
@@ -118,25 +118,23 @@ pub(crate) async fn watchdog() -> Result {
     writeln!(stdout())?;
 
     let mut lines = stdin().lines().map_while(io::Result::ok);
-    // The group 1 would mean all processes.
-    let id = lines.next().and_then(|line| line.parse().ok()).filter(|id| *id > 1);
-    let command = id.and_then(Pid::from_raw);
+    let mut groups = Groups::new(getpid());
+    groups.command = lines.next().and_then(|line| parse_id(&line));
     let is_dismissed = lines.next().is_some();
     if let Some(group) = parent_group {
         pass_terminal(group);
     }
 
-    match command {
-        _ if is_dismissed => {}
-        Some(command) => {
-            let groups = [command, getpid()];
-            send(groups, OsSignal::TERM);
-            sleep(GRACE).await;
-            send(groups, OsSignal::KILL);
-        }
-        // `lock` may have been killed just after it started the command.
-        None => send([getpid()], OsSignal::KILL),
+    if is_dismissed {
+        return Ok(Code::Done);
     }
+
+    // Without the first line, the command has at most just started.
+    if groups.command.is_some() {
+        groups.send(OsSignal::TERM);
+        sleep(GRACE).await;
+    }
+    groups.send(OsSignal::KILL);
     Ok(Code::Done)
 }
 
@@ -149,14 +147,6 @@ fn start_watchdog() -> io::Result<Child> {
     // It writes a line once it catches signals.
     watchdog.stdout.take().expect("it is piped").read_exact(&mut [0])?;
     Ok(watchdog)
-}
-
-/// Sends a signal to groups, which may be empty or stopped.
-fn send(groups: impl IntoIterator<Item = Pid>, signal: OsSignal) {
-    for group in groups {
-        let _ = kill_process_group(group, signal);
-        let _ = kill_process_group(group, OsSignal::CONT);
-    }
 }
 
 /// Moves a group to the foreground, if this process is in the foreground. Returns whether it did.

@@ -18,10 +18,10 @@ impl Processes {
     }
 
     /// The console sends Ctrl-C to all of its processes.
-    pub(super) fn forward(&self, _: Signal) {}
+    pub(super) fn forward(&mut self, _: Signal) {}
 
     /// The console stops no process.
-    pub(super) fn resume(&self) {}
+    pub(super) fn poll(&mut self) {}
 
     /// Ends the command with its children, if it still runs.
     pub(super) async fn end(self, child: &mut Child) {

@@ -2,12 +2,13 @@
 
 use crate::support::*;
 
-/// `tree` starts a child that ignores SIGTERM. Both hold a lock on the file `alive`.
+/// `tree` starts children that ignore SIGTERM, one in another process group. All hold a lock on the file `alive`.
 const TREE: &str = r#"
     cat >tree <<'END'
         exec 5>alive; flock 5
         trap 'touch terminated; exit' TERM
-        (trap '' TERM; touch started; sleep 120) &
+        timeout 120 sh -c "trap '' TERM; touch started; sleep 120" &
+        (trap '' TERM; sleep 120) &
         wait
 END
     "#;

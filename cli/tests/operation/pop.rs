@@ -1,4 +1,4 @@
-//! `pop` loses no value without an error that says so.
+//! `pop` loses no value without an error that reports it.
 
 use crate::support::*;
 

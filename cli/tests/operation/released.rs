@@ -57,6 +57,7 @@ fn the_output_and_the_exit_codes_of_clients_remain() {
             hamok set $A $1 - 1
 
             exits 1 hamok get $A $1 --token-file missing
+            exits 2 hamok get localhost $1
             exits 2 hamok set $A $1 ada
             exits 2 hamok get $A $1 ada --prefix a
             exits 2 hamok get $A $1 --timeout 0
@@ -67,7 +68,6 @@ fn the_output_and_the_exit_codes_of_clients_remain() {
         }
         HAMOK_URL=127.0.0.1:7502 HAMOK_ADDRESS=127.0.0.1:7402; check room:17
         unset HAMOK_URL HAMOK_ADDRESS; check scores
-        exits 2 hamok get localhost scores
         exits 2 hamok status"#,
     );
 }
