@@ -1,11 +1,15 @@
-//! What operators and players pass to a program: backups, frames of operators, and invitations.
+//! What people and other programs pass to a server: backups, frames of operators, invitations, HTTP and CBOR.
 //!
 //! The first byte of the input selects a [`Decoder`].
 
+use std::collections::BTreeMap;
+
 use hamok::backup::{Image, Item};
-use hamok::{Bootstrap, Config, GroupId, Incarnation, Node, NodeId, Peer, Stored};
+use hamok::{Bootstrap, Cbor, Codec, Config, GroupId, Incarnation, Node, NodeId, Peer, Stored};
 use hamok_server::Invitation;
+use hamok_server::http::Request;
 use hamok_tokio::admin::{Restoration, decode_status, inspect_stream, reencode_request};
+use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::allocations::peak;
@@ -22,6 +26,19 @@ pub enum Decoder {
     Operator,
     /// The text of an invitation.
     Invitation,
+    /// The HTTP request at the port for clients.
+    Http,
+    /// A value in CBOR from another language, which the codec may have to convert.
+    Value,
+}
+
+/// Has each kind of type to which the codec converts.
+#[derive(Serialize, Deserialize)]
+enum Value {
+    A(f32, f64, u8, i128),
+    B { bytes: Vec<u8>, unit: (), text: Option<String> },
+    C(BTreeMap<i32, Value>),
+    D,
 }
 
 /// Passes the input to its decoder.
@@ -37,6 +54,8 @@ pub fn run(input: &[u8]) {
         Decoder::FileInBackup => check_file(bytes),
         Decoder::Operator => check_frame(bytes),
         Decoder::Invitation => check_invitation(&String::from_utf8_lossy(bytes)),
+        Decoder::Http => check_http(bytes),
+        Decoder::Value => check_value(bytes),
     }
 }
 
@@ -140,8 +159,36 @@ fn check_invitation(text: &str) {
     }
 }
 
+fn check_http(bytes: &[u8]) {
+    let whole = Request::parse(bytes, 0);
+    if let Some(Request::Upgrade { key, length }) = &whole {
+        assert!(key.bytes().all(|byte| byte.is_ascii_graphic()), "{key:?} could add a header");
+        assert!(Request::parse(&bytes[..length - 1], 0).is_none(), "it has ended earlier");
+    }
+
+    let half = bytes.len() / 2;
+    if Request::parse(&bytes[..half], 0).is_none() {
+        assert_eq!(format!("{:?}", Request::parse(bytes, half)), format!("{whole:?}"));
+    }
+}
+
+fn check_value(bytes: &[u8]) {
+    let decoded: Result<Value, _> = Cbor::decode(bytes);
+    // The encoder refuses a value that is nested too deeply.
+    let Ok(Ok(encoded)) = decoded.map(|value| Cbor::encode(&value)) else { return };
+
+    let again: Value = Cbor::decode(&encoded).expect("the codec reads what it writes");
+    assert_eq!(Cbor::encode(&again).ok(), Some(encoded));
+}
+
 /// In the order of their codes.
-const DECODERS: [Decoder; 4] =
-    [Decoder::Backup, Decoder::FileInBackup, Decoder::Operator, Decoder::Invitation];
+const DECODERS: [Decoder; 6] = [
+    Decoder::Backup,
+    Decoder::FileInBackup,
+    Decoder::Operator,
+    Decoder::Invitation,
+    Decoder::Http,
+    Decoder::Value,
+];
 /// The first block of a backup that was taken from a group, at the time 0.
 const TAKEN: &[u8] = &[0, 0];

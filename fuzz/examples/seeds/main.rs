@@ -56,6 +56,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     let invitation = b"hamok:192.0.2.1:7401,[::1]:7401,\n a%20b%C3%A9/5f0c83a1d4e6b792";
     write_for_admin(Decoder::Invitation, "invitation", &[invitation])?;
+    write_foreign_inputs()?;
     Ok(())
 }
 
@@ -106,6 +107,17 @@ fn write_frames_of_operators() -> io::Result<()> {
         write_for_admin(Decoder::Operator, name, &[FOR_OPERATORS, frame])?;
     }
     Ok(())
+}
+
+fn write_foreign_inputs() -> io::Result<()> {
+    let upgrade = b"GET / HTTP/1.1\r\nUpgrade: websocket\r\n\
+        Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: a\r\n\r\n";
+    write_for_admin(Decoder::Http, "upgrade", &[upgrade])?;
+
+    // {"C": {"1": {"A": [1, 2, 3.0, 4]}, "2": {"B": {"bytes": h'05', "unit": null}}}}
+    let numbers = b"\xa1\x61C\xa2\x611\xa1\x61A\x84\x01\x02\xf9\x42\x00\x04";
+    let fields = b"\x612\xa1\x61B\xa2\x65bytes\x41\x05\x64unit\xf6";
+    write_for_admin(Decoder::Value, "value", &[numbers, fields])
 }
 
 fn write_for_admin(decoder: Decoder, name: &str, parts: &[&[u8]]) -> io::Result<()> {
