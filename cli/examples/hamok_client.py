@@ -1,4 +1,6 @@
-"""A client for hamok, written from docs/client_protocol.md. Needs Python 3.11, websockets and cbor2.
+"""A client for hamok, written from docs/client_protocol.md. Needs Python 3.11, and these packages:
+
+    pip install 'websockets>=15.0' 'cbor2>=5.4'
 
 Run it as a command (see --help), or import it:
 
@@ -10,27 +12,49 @@ Run it as a command (see --help), or import it:
 
 import argparse
 import asyncio
-import io
 import itertools
 import json
 import logging
+import os
 import random
 import re
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from importlib import metadata
 from pathlib import Path
 from ssl import SSLContext, create_default_context
-from typing import Any, Self
+from typing import Any
+from urllib.parse import urlsplit
 
-import cbor2
-from websockets.asyncio.client import ClientConnection, connect
-from websockets.exceptions import WebSocketException
+OLDEST_VERSIONS = {"websockets": (15, 0), "cbor2": (5, 4)}
+
+try:
+    for package, oldest in OLDEST_VERSIONS.items():
+        with suppress(metadata.PackageNotFoundError):  # A bundled program may have no metadata.
+            installed = metadata.version(package)
+            if tuple(map(int, re.findall(r"\d+", installed))) < oldest:
+                raise ImportError(f"{package} {installed} is too old")
+
+    from typing import Self
+
+    import cbor2
+    from websockets.asyncio.client import ClientConnection, connect
+    from websockets.exceptions import WebSocketException
+except ImportError as cause:
+    needed = " ".join(f"'{name}>={major}.{minor}'" for name, (major, minor) in OLDEST_VERSIONS.items())
+    advice = f"{cause}; use Python 3.11 or later, and run: pip install {needed}"
+    if __name__ == "__main__":
+        sys.exit(f"error: {advice}")
+    raise ImportError(advice) from cause
 
 Variant = list[Any]  # ["Name", field, ...]
 Shapes = Sequence[tuple[str, str]]
+Decode = Callable[[bytes], Any]
 MAP_SHAPE = "CBOR => CBOR"
 TEMPORARY = ("Busy", "NoGroup", "NoLeader", "TimedOut")
+# References (25, 29) can expand a few bytes to gigabytes. Long fractions (4, 5, 30) take quadratic time.
+COSTLY_TAGS = {4, 5, 25, 29, 30}
 log = logging.getLogger("hamok")
 
 
@@ -60,6 +84,13 @@ class OutcomeUnknown(HamokError):
     summary = "the command may or may not take effect"
 
 
+class Unprintable(Exception):
+    """Data that JSON cannot express."""
+
+    def __init__(self, data: bytes) -> None:
+        self.data = data
+
+
 def encode(value: Any) -> bytes:
     """Encodes a key or a value with the same bytes as the other clients."""
 
@@ -73,6 +104,34 @@ def encode(value: Any) -> bytes:
     return cbor2.dumps(normalize(value))
 
 
+def decode_printable(data: bytes) -> Any:
+    """Decodes a key or a value if `json.dumps` can print it, in proportion to its size."""
+    with suppress(Exception):  # The decoders of tags raise many kinds of errors.
+        if COSTLY_TAGS.isdisjoint(tags_in(data)):
+            value = cbor2.loads(data)
+            json.dumps([[value]], default=repr)  # An event nests the value further.
+            return value
+    raise Unprintable(data)
+
+
+def tags_in(data: bytes) -> Iterator[int]:
+    position = 0
+    while position < len(data):
+        major, argument = divmod(data[position], 32)
+        position += 1
+        if argument == 31:  # An item of indefinite length begins or ends.
+            continue
+        if argument >= 24:
+            end = position + 2 ** (argument - 24)
+            argument = int.from_bytes(data[position:end])
+            position = end
+
+        if major in (2, 3):  # Skips the contents of a string.
+            position += argument
+        elif major == 6:
+            yield argument
+
+
 def tuple_prefix(first: Sequence[Any], length: int) -> bytes:
     """Returns the prefix of the keys that have `length` elements and begin with `first`."""
     padding = length - len(first)
@@ -80,31 +139,53 @@ def tuple_prefix(first: Sequence[Any], length: int) -> bytes:
 
 
 def messages_in(frame: bytes) -> Iterator[Variant]:
-    stream = io.BytesIO(frame)
-    while stream.tell() < len(frame):
-        message = cbor2.load(stream)
+    # Decodes them as one array, since cbor2 5.8 reads beyond the end of an item in a stream.
+    for message in cbor2.loads(b"\x9f" + frame + b"\xff"):
         if message[0] == "Bye":
             raise Disconnected(message[1])
         yield message
 
 
+def url_of(address: str, has_tls: bool, allow_unencrypted: bool) -> str:
+    """Checks HOST:PORT or a URL. Errors do not quote it, since it may contain a password."""
+    url = address if "://" in address else f"{'wss' if has_tls else 'ws'}://{address}/"
+    invalid = HamokError(["InvalidAddress", "expected HOST:PORT, or a URL such as wss://HOST/PATH"])
+    try:
+        parts = urlsplit(url)
+        if parts.scheme not in ("ws", "wss") or not parts.hostname or parts.port == 0:
+            raise invalid
+        parts.hostname.encode("idna")
+    except ValueError:
+        raise invalid from None
+    if "@" in parts.netloc or re.search(r"[#\s]", url):
+        raise invalid
+
+    is_loopback = re.fullmatch(r"localhost|::1|127(\.\d+){3}", parts.hostname)
+    if parts.scheme == "ws" and not is_loopback and not allow_unencrypted:
+        risk = f"without TLS, others could read the token on its way to {parts.hostname}"
+        remedy = "use wss://, or in a trusted network allow_unencrypted (--allow-unencrypted)"
+        raise HamokError(["Transport", f"{risk}; {remedy}"])
+    return parts.geturl()
+
+
 class LocalCopy:
     """A followed map or prefix. Read `events` regularly: it buffers each change without a limit."""
 
-    def __init__(self) -> None:
+    def __init__(self, decode: Decode = cbor2.loads) -> None:
+        self._decode = decode
         self.entries: dict[bytes, bytes] = {}
         self.events: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
         self.is_followed = False
 
     def get(self, key: Any, default: Any = None) -> Any:
         value = self.entries.get(encode(key))
-        return default if value is None else cbor2.loads(value)
+        return default if value is None else self._decode(value)
 
     def _emit(self, event: str, index: int, key: bytes, value: bytes) -> None:
         entry: dict[str, Any] = {"key_hex": key.hex(), "value_hex": value.hex()}
-        with suppress(cbor2.CBORError):  # One bad value must not stop the updates.
-            found = cbor2.loads(key)
-            entry = {"key": tuple(found) if isinstance(found, list) else found, "value": cbor2.loads(value)}
+        with suppress(Exception):  # One bad value must not stop the updates.
+            found = self._decode(key)
+            entry = {"key": tuple(found) if isinstance(found, list) else found, "value": self._decode(value)}
         self.events.put_nowait({"event": event, "index": index, **entry})
 
     def _replace(self, index: int, items: list[Variant]) -> None:
@@ -134,17 +215,31 @@ class LocalCopy:
 
 
 class Client:
-    """Reconnects to any of the servers by itself. Connecting and each call may take `timeout` seconds."""
+    """Reconnects to any of the servers by itself. Connecting and each call may take `timeout` seconds.
 
-    def __init__(self, servers: list[str], token: str, tls: SSLContext | None = None, timeout: float = 30):
-        self._addresses = random.sample(servers, len(servers))
-        self._token, self._tls, self._timeout = token, tls, timeout
+    A server is HOST:PORT, or a URL such as wss://example.com/hamok. Without `tls`, such a URL uses the
+    authorities of the system. A connection without TLS needs loopback, or `allow_unencrypted`.
+    """
+
+    def __init__(
+        self,
+        servers: list[str],
+        token: str,
+        tls: SSLContext | None = None,
+        timeout: float = 30,
+        *,
+        allow_unencrypted: bool = False,
+        decode: Decode = cbor2.loads,
+    ):
+        has_tls = tls is not None or any(server.lower().startswith("wss://") for server in servers)
+        self._urls = [url_of(server, has_tls, allow_unencrypted) for server in servers]
+        random.shuffle(self._urls)
+        self._token = token
+        self._tls = tls
+        self._timeout = timeout
+        self._decode = decode
+
         self._socket: ClientConnection | None = None  # Set while calls may be sent.
-        for host in (address.rpartition(":")[0].strip("[]") for address in self._addresses if not tls):
-            if not re.fullmatch(r"localhost|::1|127(\.\d+){3}", host):
-                raise HamokError(
-                    ["Transport", f"without TLS, others could read the token on its way to {host}"]
-                )
         self._ready = asyncio.Event()
         self._last_failure = "no server has responded"
         self._group: int | None = None
@@ -176,18 +271,20 @@ class Client:
     async def get(self, name: str, key: Any, default: Any = None) -> Any:
         """Returns the value of a key, or `default`. The read is linearizable."""
         answer = await self.read(["Map", name, ["Get", [encode(key)]]], [(name, MAP_SHAPE)])
-        return cbor2.loads(answer[1][0][1]) if answer[1] else default
+        return self._decode(answer[1][0][1]) if answer[1] else default
 
     async def set(self, name: str, key: Any, value: Any) -> Any:
         """Writes an entry. Returns the former value, or None."""
         answer = await self._change(name, MAP_SHAPE, ["Map", ["Set", [[encode(key), encode(value)]]]])
-        return cbor2.loads(answer[1][0][1]) if answer[1] else None
+        return self._decode(answer[1][0][1]) if answer[1] else None
 
     async def add(self, name: str, key: Any, number: int = 1) -> int:
         """Adds to an integer, and returns the sum. A missing key counts as 0."""
         command = ["Map", ["AddCbor", encode(key), number, [-(2**63), 2**63 - 1]]]
         entries = (await self._change(name, MAP_SHAPE, command))[1]
-        total = cbor2.loads(entries[0][1]) if entries else None
+        total = None
+        with suppress(Unprintable):  # The error shows a value that is not an integer.
+            total = decode_printable(entries[0][1]) if entries else None
         if type(total) is not int:
             raise NotExecuted(["NotAnInteger", total] if entries else ["Overflow"])
         return total
@@ -203,7 +300,7 @@ class Client:
 
     async def follow(self, name: str, prefix: bytes = b"") -> LocalCopy:
         """Returns a copy of a map, or of its keys with a prefix."""
-        copy = self._copies.setdefault((name, prefix), LocalCopy())
+        copy = self._copies.setdefault((name, prefix), LocalCopy(self._decode))
         await self._repeat(["Follow", [name, prefix], ["Map"], True])
         if not copy.is_followed:
             raise NotExecuted(["OtherShape"])
@@ -296,14 +393,15 @@ class Client:
 
     async def _stay_connected(self) -> Disconnected:
         """Tries the servers in turn. Returns only if the first connection is rejected."""
-        failures, addresses = 0, itertools.cycle(self._addresses)
+        failures = 0
+        urls = itertools.cycle(self._urls)
         while True:
-            address, rounds = next(addresses), min(failures // len(self._addresses), 7)
-            url = f"{'wss' if self._tls else 'ws'}://{address}/"
+            url = next(urls)
+            rounds = min(failures // len(self._urls), 7)
             try:
                 await self._connect(url, step_time=min(2 << rounds, 8))
             except (Disconnected, OSError, WebSocketException, cbor2.CBORError, LookupError) as error:
-                self._last_failure = f"{address}: {str(error) or type(error).__name__}"
+                self._last_failure = f"{urlsplit(url).netloc}: {str(error) or type(error).__name__}"
                 if isinstance(error, Disconnected) and error.reason[0] in ("Unauthorized", "Incompatible"):
                     if self._group is None:
                         return error
@@ -318,7 +416,9 @@ class Client:
 
     async def _connect(self, url: str, step_time: float) -> None:
         options: dict[str, Any] = {"compression": None, "ping_interval": None, "proxy": None}
-        socket = await connect(url, ssl=self._tls, open_timeout=step_time, max_size=64 << 20, **options)
+        if self._tls and url.startswith("wss:"):
+            options["ssl"] = self._tls
+        socket = await connect(url, open_timeout=step_time, max_size=64 << 20, **options)
         try:
             await socket.send(cbor2.dumps(["Hello", [1], self._token]))
             async with asyncio.timeout(step_time):
@@ -386,24 +486,45 @@ def json_or_text(text: str) -> Any:
     return text
 
 
+def read_token(file: str | None) -> str:
+    """Returns the first token of the file, or else of HAMOK_TOKEN, or else of hamok.tokens."""
+    text = os.environ.get("HAMOK_TOKEN")
+    if file or not text:
+        data = sys.stdin.buffer.read() if file == "-" else Path(file or "hamok.tokens").read_bytes()
+        text = data.decode(json.detect_encoding(data), errors="replace")
+
+    lines = map(str.strip, text.replace("\ufeff", "").splitlines())
+    return next((line for line in lines if line and not line.startswith("#")), "")
+
+
 async def main() -> None:
     parser = argparse.ArgumentParser(description="Reads, writes or watches a map of hamok.")
     parser.add_argument("action", choices=["get", "set", "add", "watch"])
-    parser.add_argument("addresses", help="HOST:PORT of each server, separated by commas")
+    parser.add_argument("addresses", help="HOST:PORT or the URL of each server, separated by commas")
     parser.add_argument("map")
     parser.add_argument("data", nargs="*", type=json_or_text, help="KEY and VALUE: JSON, or else a string")
-    parser.add_argument("--token-file", type=Path, default="hamok.tokens")
+    parser.add_argument("--token-file", help="or - for standard input (default: HAMOK_TOKEN or hamok.tokens)")
     parser.add_argument("--ca", help="for TLS: the certificate of the servers' authority")
+    parser.add_argument("--allow-unencrypted", action="store_true", help="no TLS beyond loopback")
     args = parser.parse_intermixed_args()
     if len(args.data) not in {"get": [1], "set": [2], "add": [1, 2], "watch": [0, 1]}[args.action]:
         parser.error("expected get KEY, set KEY VALUE, add KEY [INTEGER] or watch [KEY]")
-    lines = map(str.strip, args.token_file.read_text().splitlines())
-    token = next((line for line in lines if line and not line.startswith("#")), "")
-    tls = create_default_context(cafile=args.ca) if args.ca else None
-    async with Client(args.addresses.split(","), token, tls) as client:
+
+    async with Client(
+        args.addresses.split(","),
+        read_token(args.token_file),
+        create_default_context(cafile=args.ca) if args.ca else None,
+        allow_unencrypted=args.allow_unencrypted,
+        decode=decode_printable,
+    ) as client:
         if args.action != "watch":
-            print(json.dumps(await getattr(client, args.action)(args.map, *args.data), default=repr))
+            try:
+                result = await getattr(client, args.action)(args.map, *args.data)
+            except Unprintable as value:
+                result = {"value_hex": value.data.hex()}
+            print(json.dumps(result, default=repr))  # It escapes all but printable ASCII.
             return
+
         copy = await client.follow(args.map, encode(args.data[0]) if args.data else b"")
         while (event := await copy.events.get())["event"] != "unfollowed":
             print(json.dumps(event, separators=(",", ":"), default=repr), flush=True)
