@@ -11,6 +11,7 @@ use hamok_tokio::{Client, ConnectError};
 
 use crate::arguments::{TokenFile, require_address};
 use crate::exit::{Code, Failure, Result};
+use crate::files::Files;
 use crate::tokens::Tokens;
 
 pub(crate) struct Connection {
@@ -69,7 +70,7 @@ impl Connection {
         let mut connect = Client::connect(addresses).token(tokens.first()).timeout(timeout);
         if let Some(ca) = &servers.ca {
             connect = connect
-                .tls(crate::tls::read("ca", ca)?)
+                .tls(crate::tls::read(&mut Files::default(), "ca", ca)?)
                 .map_err(|error| Code::BadFile.with(format!("--ca {}: {error}", ca.display())))?;
         }
         if servers.allow_unencrypted {

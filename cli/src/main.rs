@@ -11,6 +11,7 @@ mod data;
 mod dump;
 mod encoded;
 mod exit;
+mod files;
 mod group;
 mod import;
 mod input;

@@ -1,27 +1,50 @@
-//! The file of `--token-file`. Errors never quote its contents.
+//! The tokens of clients, from a file, standard input or the environment. Errors never quote them.
 
-use std::fs;
-use std::io::{ErrorKind, Write};
+use std::collections::BTreeSet;
+use std::env;
+use std::ffi::OsString;
+use std::io::{Read, stdin};
 use std::path::Path;
 
+use ring::digest::{Context, SHA256};
 use subtle::ConstantTimeEq;
 
+use crate::arguments::is_stream;
 use crate::exit::{Code, Result};
+use crate::files::Files;
 
 /// At least one token.
 pub(crate) struct Tokens(Vec<String>);
 
-const DEFAULT_FILE: &str = "hamok.tokens";
+pub(crate) const DEFAULT_FILE: &str = "hamok.tokens";
+const VARIABLE: &str = "HAMOK_TOKEN";
 
 /// Any web page can connect to loopback and guess, so even there a token must be long.
 const LENGTHS: std::ops::RangeInclusive<usize> = 16..=8192;
 
 impl Tokens {
-    /// Reads this file, or else the default one.
+    /// Reads this file, or else the variable, or else the default file.
     pub(crate) fn read(file: Option<&Path>) -> Result<Self> {
+        Self::load(&mut Files::default(), file)
+    }
+
+    /// Like [`read`](Self::read), with the contents in `files`.
+    pub(crate) fn load(files: &mut Files, file: Option<&Path>) -> Result<Self> {
+        if file.is_some_and(is_stream) {
+            let mut bytes = Vec::new();
+            stdin().read_to_end(&mut bytes)?;
+            return Self::parse(&bytes).map_err(|failure| failure.at("standard input"));
+        }
+        if file.is_none()
+            && let Some(text) = variable()
+        {
+            let tokens = Self::parse(text.as_encoded_bytes());
+            return tokens.map_err(|failure| Code::Usage.with(failure.text).at(VARIABLE));
+        }
+
         let path = file.unwrap_or(DEFAULT_FILE.as_ref());
         // A path is only shown once it names a file, since a token may have been pasted in its place.
-        let text = fs::read_to_string(path).map_err(|error| {
+        let bytes = files.read(path).map_err(|error| {
             Code::Failed.with(match file {
                 Some(_) => format!(
                     "cannot read the file of --token-file or HAMOK_TOKEN_FILE: {error}; pass the path of \
@@ -29,61 +52,11 @@ impl Tokens {
                 ),
                 None => format!(
                     "cannot read {DEFAULT_FILE}: {error}; run this in the folder in which `hamok serve` \
-                     has created that file, or pass --token-file"
+                     has created that file, or pass --token-file, or set {VARIABLE}"
                 ),
             })
         })?;
-        let bad = |text: &str| Code::BadFile.with(format!("{}: {text}", path.display()));
-        let mut tokens = Vec::new();
-        for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim))
-        {
-            if line.is_empty() || line.starts_with('#') {
-                continue;
-            }
-            if !LENGTHS.contains(&line.len()) || !line.bytes().all(|it| it.is_ascii_graphic()) {
-                return Err(bad(&format!(
-                    "line {number} is not a token of 16 to 8,192 ASCII characters without spaces; \
-                     `openssl rand -hex 32` makes one"
-                )));
-            }
-            tokens.push(line.into());
-        }
-        if tokens.is_empty() { Err(bad("the file has no token")) } else { Ok(Self(tokens)) }
-    }
-
-    /// Writes a random token to the default file, unless that exists. Only its owner can read it.
-    pub(crate) fn create_default() -> Result<()> {
-        if Path::new(DEFAULT_FILE).exists() {
-            return Ok(());
-        }
-        let create = || {
-            let mut token = [0; 32];
-            getrandom::fill(&mut token).map_err(|it| std::io::Error::other(it.to_string()))?;
-            let mut file = tempfile::NamedTempFile::new_in(".")?;
-            writeln!(file, "{}", hex::encode(token))?;
-            file.as_file().sync_all()?;
-
-            let mut unnamed = Some(file);
-            hamok_server::os::retry_while_held(|| {
-                let file = unnamed.take().expect("a failed attempt returns the file");
-                // Servers that start together in one folder must end up with the same token.
-                file.persist_noclobber(DEFAULT_FILE).map_err(|failed| {
-                    unnamed = Some(failed.file);
-                    failed.error
-                })
-            })
-        };
-        match create() {
-            Ok(_) => {
-                tracing::info!("created {DEFAULT_FILE}; clients and other servers need its token")
-            }
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            Err(error) => {
-                let text = format!("cannot create {DEFAULT_FILE}: {error}; pass --token-file");
-                return Err(Code::Failed.with(text));
-            }
-        }
-        Ok(())
+        Self::parse(&bytes).map_err(|failure| failure.at(&path.display().to_string()))
     }
 
     pub(crate) fn first(&self) -> &str {
@@ -97,4 +70,44 @@ impl Tokens {
     pub(crate) fn contains(&self, token: &str) -> bool {
         self.0.iter().any(|known| known.as_bytes().ct_eq(token.as_bytes()).into())
     }
+
+    /// Returns the same number for the same tokens, in any order. Servers of all versions compare it.
+    pub(crate) fn digest(&self) -> u32 {
+        let mut hash = Context::new(&SHA256);
+        for token in BTreeSet::from_iter(&self.0) {
+            hash.update(token.as_bytes());
+            hash.update(b"\n");
+        }
+        u32::from_be_bytes(*hash.finish().as_ref().first_chunk().expect("it has 32 bytes"))
+    }
+
+    fn parse(bytes: &[u8]) -> Result<Self> {
+        let text = crate::text::decode(bytes)?;
+
+        let mut tokens = Vec::new();
+        for (number, line) in (1..).zip(text.lines()) {
+            // Each of several joined files may begin with a byte order mark.
+            let line = line.trim_start_matches('\u{feff}').trim();
+            if line.is_empty() || line.starts_with('#') {
+                continue;
+            }
+            if !LENGTHS.contains(&line.len()) || !line.bytes().all(|byte| byte.is_ascii_graphic()) {
+                return Err(Code::BadFile.with(format!(
+                    "line {number} is not a token of 16 to 8,192 ASCII characters without spaces; \
+                     `openssl rand -hex 32` makes one"
+                )));
+            }
+            tokens.push(line.into());
+        }
+
+        if tokens.is_empty() {
+            return Err(Code::BadFile.with("it has no token"));
+        }
+        Ok(Self(tokens))
+    }
+}
+
+/// Returns the tokens in the environment. An empty variable counts as unset.
+pub(crate) fn variable() -> Option<OsString> {
+    env::var_os(VARIABLE).filter(|text| !text.is_empty())
 }

@@ -1,17 +1,25 @@
 //! `serve`: a member with a port for trusted clients.
 
 mod options;
+mod reloading;
+mod settings;
+mod signals;
+mod token_file;
 
 use std::future::ready;
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 
-use hamok_tokio::{ClientPort, Node, Rights, StartError, StopError, Tls};
+use hamok_tokio::{Builder, ClientPort, Node, PortCertificate, Rights, StartError, StopError, Tls};
 use tokio::sync::watch;
 
 pub(crate) use self::options::Serve;
+use self::reloading::{Reloader, Watch};
+use self::signals::{Signal, Signals};
 use crate::arguments::require_address;
 use crate::exit::{Code, Failure, Result};
+use crate::files::Files;
 use crate::probes::Probes;
+use crate::tls;
 use crate::tokens::Tokens;
 
 /// All tokens have the same user, so a client keeps its session and its lease when its token is replaced.
@@ -21,44 +29,50 @@ const NEEDS_TLS: &str =
     "without TLS, a server only listens on loopback; pass --ca, --cert and --key";
 
 pub(crate) async fn serve(options: &Serve) -> Result {
-    let Serve { address, listen, seeds, data, clients, http, cluster, .. } = options;
+    let Serve { address, listen, seeds, clients, http, .. } = options;
     let optional = [listen, http, &options.advertise_clients].into_iter().flatten();
     for address in [address, clients].into_iter().chain(seeds).chain(optional) {
         require_address(address)?;
     }
 
-    let (mut signals, tls) = (Signals::new()?, certificates(options)?);
-    if options.token_file.path.is_none() {
-        Tokens::create_default()?;
-    }
-    let (tokens, current) = watch::channel(Tokens::read(options.token_file.path.as_deref())?);
+    let mut watches = Vec::new();
+    let tls = certificates(options, &mut watches)?;
+    let certificate = port_certificate(options, &mut watches)?;
+    let token_file = token_file::prepare(options)?;
+    let mut files = Files::default();
+    let tokens = watch::Sender::new(Tokens::load(&mut files, token_file.as_deref())?);
+
+    // Until here, Ctrl-C ends a read that waits for a pipe.
+    let signals = Signals::new()?;
     let probes = match http {
         Some(http) => Some(Probes::listen(http).await?),
         None => None,
     };
-    let mut port = ClientPort::with_check(clients, move |token| {
-        ready(current.borrow().contains(&token).then(|| Rights::trusted(USER)))
-    });
-    if let Some(advertised) = &options.advertise_clients {
-        port = port.advertise(advertised);
-    }
-    let mut builder = Node::builder(address).seeds(seeds).data_dir(data).cluster(cluster);
-    if let Some(listen) = listen {
-        builder = builder.listen(listen);
-    }
-    if let Some(tls) = &tls {
-        (builder, port) = (builder.tls(tls.clone()), port.tls(tls.clone()));
-    }
-    let node = builder.clients(port).start().await.map_err(|it| not_started(it, options))?;
+    let port = client_port(options, tokens.subscribe(), tls.clone(), certificate);
+    let builder = options.settings.apply(member(options, tls), port);
+    let node = builder.start().await.map_err(|error| not_started(error, options))?;
+
     // Probes and metrics must also work while the node is not ready.
-    probes.map(|probes| tokio::spawn(probes.serve(node.clone())));
-    let url = format!("{}://{clients}", if tls.is_some() { "wss" } else { "ws" });
-    tokio::spawn(announce(node.clone(), url));
+    if let Some(probes) = probes {
+        tokio::spawn(probes.serve(node.clone()));
+    }
+    tokio::spawn(announce(node.clone(), url(options)));
+
+    node.admin().set_token_digest(tokens.borrow().digest());
+    let running = node.clone();
+    watches.push(Watch::new("tokens", files, move |files| {
+        replace_tokens(&running, &tokens, Tokens::load(files, token_file.as_deref())?);
+        Ok(())
+    }));
+    run(&node, signals, &Reloader::start(watches)?).await
+}
+
+async fn run(node: &Node, mut signals: Signals, reloader: &Reloader) -> Result {
     let stopped = loop {
         tokio::select! {
             signal = signals.next() => match signal {
                 Signal::Stop => break node.shutdown().await,
-                Signal::Reload => reload(&node, options, tls.as_ref(), &tokens),
+                Signal::Reload => reloader.reload_now(),
             },
             stopped = node.stopped() => break stopped,
         }
@@ -84,28 +98,97 @@ async fn announce(node: Node, url: String) {
     }
 }
 
-fn certificates(options: &Serve) -> Result<Option<Tls>> {
-    let (Some(ca), Some(cert), Some(key)) = (&options.ca, &options.cert, &options.key) else {
-        return Ok(None);
-    };
-    let tls = crate::tls::load(ca, cert, key)?;
-    options.operators.iter().try_fold(tls, |tls, it| crate::tls::with_operators(tls, it)).map(Some)
+fn url(options: &Serve) -> String {
+    let has_certificate = options.cert.is_some() || options.clients_cert.is_some();
+    let scheme = if has_certificate && !options.unencrypted_clients { "wss" } else { "ws" };
+    format!("{scheme}://{}", options.clients)
 }
 
-fn reload(node: &Node, options: &Serve, tls: Option<&Tls>, tokens: &watch::Sender<Tokens>) {
-    match certificates(options) {
-        Ok(new) => tls.iter().zip(new).for_each(|(tls, new)| tls.replace(&new)),
-        Err(failure) => tracing::error!("keeping the former certificates: {}", failure.text),
+fn member(options: &Serve, tls: Option<Tls>) -> Builder {
+    let Serve { address, seeds, data, cluster, .. } = options;
+    let mut builder = Node::builder(address).seeds(seeds).cluster(cluster);
+    builder = if options.in_memory { builder.in_memory() } else { builder.data_dir(data) };
+    if let Some(listen) = &options.listen {
+        builder = builder.listen(listen);
     }
-    match Tokens::read(options.token_file.path.as_deref()) {
-        Ok(new) => {
-            let former = tokens.send_replace(new);
-            if !tokens.borrow().includes(&former) {
-                node.disconnect_user(USER);
-            }
-            tracing::info!("read the tokens again");
+
+    match tls {
+        Some(tls) => builder.tls(tls),
+        None if options.unencrypted_members => builder.allow_unencrypted(),
+        None => builder,
+    }
+}
+
+fn client_port(
+    options: &Serve,
+    tokens: watch::Receiver<Tokens>,
+    tls: Option<Tls>,
+    certificate: Option<PortCertificate>,
+) -> ClientPort {
+    let mut port = ClientPort::with_check(&options.clients, move |token| {
+        ready(tokens.borrow().contains(&token).then(|| Rights::trusted(USER)))
+    });
+    if let Some(advertised) = &options.advertise_clients {
+        port = port.advertise(advertised);
+    }
+
+    match (certificate, tls) {
+        _ if options.unencrypted_clients => port.allow_unencrypted(),
+        (Some(certificate), _) => port.certificate(certificate),
+        (None, Some(tls)) => port.tls(tls),
+        (None, None) => port,
+    }
+}
+
+fn certificates(options: &Serve, watches: &mut Vec<Watch>) -> Result<Option<Tls>> {
+    let (Some(ca), Some(cert), Some(key)) =
+        (options.ca.clone(), options.cert.clone(), options.key.clone())
+    else {
+        return Ok(None);
+    };
+    let operators = options.operators.clone();
+    let load = move |files: &mut Files| {
+        let loaded = tls::load(files, &ca, &cert, &key)?;
+        match &operators {
+            Some(authority) => tls::with_operators(files, loaded, authority),
+            None => Ok(loaded),
         }
-        Err(failure) => tracing::error!("keeping the former tokens: {}", failure.text),
+    };
+    watched("certificates", load, Tls::replace, watches).map(Some)
+}
+
+fn port_certificate(options: &Serve, watches: &mut Vec<Watch>) -> Result<Option<PortCertificate>> {
+    let (Some(cert), Some(key)) = (options.clients_cert.clone(), options.clients_key.clone())
+    else {
+        return Ok(None);
+    };
+    let load = move |files: &mut Files| tls::load_for_port(files, &cert, &key);
+    watched("certificate for clients", load, PortCertificate::replace, watches).map(Some)
+}
+
+/// Loads a value, and adds the watch that replaces it in all its clones.
+fn watched<T: Clone + Send + 'static>(
+    name: &'static str,
+    load: impl Fn(&mut Files) -> Result<T> + Send + 'static,
+    replace: fn(&T, &T),
+    watches: &mut Vec<Watch>,
+) -> Result<T> {
+    let mut files = Files::default();
+    let value = load(&mut files)?;
+
+    let in_use = value.clone();
+    watches.push(Watch::new(name, files, move |files| {
+        replace(&in_use, &load(files)?);
+        Ok(())
+    }));
+    Ok(value)
+}
+
+fn replace_tokens(node: &Node, tokens: &watch::Sender<Tokens>, new: Tokens) {
+    let former = tokens.send_replace(new);
+    node.admin().set_token_digest(tokens.borrow().digest());
+    if !tokens.borrow().includes(&former) {
+        node.disconnect_user(USER);
     }
 }
 
@@ -113,10 +196,15 @@ fn reload(node: &Node, options: &Serve, tls: Option<&Tls>, tokens: &watch::Sende
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other errors need no advice")]
 fn not_started(error: StartError, options: &Serve) -> Failure {
     match &error {
-        StartError::Unencrypted { address } => Code::Usage.with(format!("{address}: {NEEDS_TLS}")),
+        StartError::Unencrypted { address } => Code::Usage.with(format!("{address}: {NEEDS_TLS}, or --unencrypted-members if only the servers can reach it")),
+StartError::Config(error) => Code::Usage.with(settings::explain(*error)),
+StartError::NoSeeds => Code::Usage.with("--max-servers is more than 1, so pass --seeds"),
         StartError::Listen { address, error: cause } => {
             if cause.kind() == ErrorKind::PermissionDenied && cause.raw_os_error().is_none() {
-                return Code::Usage.with(format!("{address}: {NEEDS_TLS}"));
+                return Code::Usage.with(format!(
+                    "{address}: {NEEDS_TLS}, or --clients-cert and --clients-key, or \
+                     --unencrypted-clients behind a proxy that ends TLS"
+                ));
             }
             let of_members = if options.listen.is_some() { "--listen" } else { "--address" };
             let flag = if *address == options.clients { "--clients" } else { of_members };
@@ -132,63 +220,5 @@ fn not_started(error: StartError, options: &Serve) -> Failure {
         }
         StartError::FolderInUse { .. } | StartError::Conflict(_) => Code::Refused.with(error),
         _ => Code::Failed.with(error),
-    }
-}
-
-enum Signal {
-    Stop,
-    #[cfg_attr(not(unix), expect(dead_code, reason = "only Unix has SIGHUP"))]
-    Reload,
-}
-
-/// SIGTERM, SIGINT and SIGHUP. Those that arrive during the start are handled after it.
-#[cfg(unix)]
-struct Signals([tokio::signal::unix::Signal; 3]);
-
-#[cfg(unix)]
-impl Signals {
-    fn new() -> io::Result<Self> {
-        use tokio::signal::unix::{SignalKind as Kind, signal};
-        Ok(Self([signal(Kind::terminate())?, signal(Kind::interrupt())?, signal(Kind::hangup())?]))
-    }
-
-    async fn next(&mut self) -> Signal {
-        let [terminate, interrupt, hangup] = &mut self.0;
-        tokio::select! {
-            _ = terminate.recv() => Signal::Stop,
-            _ = interrupt.recv() => Signal::Stop,
-            _ = hangup.recv() => Signal::Reload,
-        }
-    }
-}
-
-/// The events of the console. A logoff is not among them, since a service gets that of every user.
-#[cfg(windows)]
-struct Signals {
-    ctrl_c: tokio::signal::windows::CtrlC,
-    ctrl_break: tokio::signal::windows::CtrlBreak,
-    close: tokio::signal::windows::CtrlClose,
-    shutdown: tokio::signal::windows::CtrlShutdown,
-}
-
-#[cfg(windows)]
-impl Signals {
-    fn new() -> io::Result<Self> {
-        use tokio::signal::windows::{ctrl_break, ctrl_c, ctrl_close, ctrl_shutdown};
-        Ok(Self {
-            ctrl_c: ctrl_c()?,
-            ctrl_break: ctrl_break()?,
-            close: ctrl_close()?,
-            shutdown: ctrl_shutdown()?,
-        })
-    }
-
-    async fn next(&mut self) -> Signal {
-        tokio::select! {
-            _ = self.ctrl_c.recv() => Signal::Stop,
-            _ = self.ctrl_break.recv() => Signal::Stop,
-            _ = self.close.recv() => Signal::Stop,
-            _ = self.shutdown.recv() => Signal::Stop,
-        }
     }
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::settings::Settings;
 use crate::arguments::TokenFile;
 
 #[derive(Args)]
@@ -11,6 +12,9 @@ pub(crate) struct Serve {
     /// The data folder, which is created if it does not exist
     #[arg(long, value_name = "FOLDER", default_value = "hamok-data")]
     pub(crate) data: PathBuf,
+    /// Use no data folder. The data is lost unless a majority of the servers keeps running
+    #[arg(long, conflicts_with_all = ["data", "create_token"])]
+    pub(crate) in_memory: bool,
     /// Where other servers and operators reach this one
     #[arg(long, default_value = "127.0.0.1:7401")]
     pub(crate) address: String,
@@ -28,6 +32,9 @@ pub(crate) struct Serve {
     pub(crate) advertise_clients: Option<String>,
     #[command(flatten)]
     pub(crate) token_file: TokenFile,
+    /// Create the file of --token-file with a random token if it does not exist. Its default is then hamok.tokens in the data folder
+    #[arg(long)]
+    pub(crate) create_token: bool,
     /// The local address for /live, /ready and /metrics, without TLS [default: none]
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) http: Option<String>,
@@ -47,4 +54,18 @@ pub(crate) struct Serve {
     /// For TLS: the certificate of the operators' authority
     #[arg(long, value_name = "FILE", requires = "ca")]
     pub(crate) operators: Option<PathBuf>,
+    /// For TLS: the certificate of the port for clients [default: that of --cert]
+    #[arg(long, value_name = "FILE", requires = "clients_key")]
+    pub(crate) clients_cert: Option<PathBuf>,
+    /// For TLS: the private key of the port for clients
+    #[arg(long, value_name = "FILE", requires = "clients_cert")]
+    pub(crate) clients_key: Option<PathBuf>,
+    /// Serve clients without TLS on any address, for a proxy that ends TLS. Tokens and data are readable on that network
+    #[arg(long, conflicts_with_all = ["clients_cert", "clients_key"])]
+    pub(crate) unencrypted_clients: bool,
+    /// Accept other servers without TLS on any address. Everyone who reaches that port can read and change all data
+    #[arg(long, conflicts_with_all = ["ca", "cert", "key", "operators"])]
+    pub(crate) unencrypted_members: bool,
+    #[command(flatten)]
+    pub(crate) settings: Settings,
 }

@@ -128,6 +128,55 @@ fn an_error_names_the_file_the_cause_and_the_remedy() -> Result {
     Ok(())
 }
 
+#[test]
+fn the_certificates_of_the_manual_pass_strict_verification() {
+    let commands = "
+        cd tls; verify() { openssl verify -x509_strict -CAfile $1.crt -purpose $3 $2.crt; }
+        verify servers server sslserver; verify servers server sslclient; verify operators alice sslclient
+
+        new servers; sign server servers; exits 2 verify servers server sslserver
+        authority servers -key servers.key; verify servers server sslserver";
+    passes("bash", &[certificate_recipe(), commands].concat());
+}
+
+/// `presents PORT FILE` checks the certificate of a port.
+const RENEWAL: &str = r#"
+    SEEDS=127.0.0.1:7401; cd tls; HOST='-addext subjectAltName=IP:127.0.0.1'
+    presents() { openssl s_client -connect 127.0.0.1:$1 </dev/null 2>&1 | openssl x509 | cmp - $2; }
+"#;
+
+#[test]
+fn a_key_and_its_certificate_are_replaced_one_after_the_other_without_a_signal() {
+    let commands = "
+        authority public; sign port public $HOST; sign next-port public $HOST; sign next-server servers $HOST
+        start 1 --ca servers.crt --cert server.crt --key server.key --clients-cert port.crt --clients-key port.key
+        logged 1 'ready for clients at wss://'; cp port.crt first.crt
+
+        cp next-server.key server.key; head -c 300 next-port.crt >port.crt
+        logged 1 'keeping the former certificates: .*does not belong'
+        logged 1 'keeping the former certificate for clients: --clients-cert port.crt.*truncated'
+        presents 7401 server.crt; presents 7501 first.crt
+
+        cp next-server.crt server.crt; cp next-port.crt port.crt; cp next-port.key port.key
+        until presents 7401 next-server.crt && presents 7501 next-port.crt; do sleep 0.2; done
+        hamok set 127.0.0.1:7501 scores ada 7 --ca public.crt";
+    passes("bash", &[certificate_recipe(), RENEWAL, commands].concat());
+}
+
+#[test]
+fn a_certificate_is_renewed_while_its_key_and_the_tokens_come_from_pipes() {
+    let commands = "
+        mkfifo key; cat server.key >key & openssl rand -hex 32 >tokens
+        start 1 --ca servers.crt --cert server.crt --key key --token-file <(cat tokens)
+        logged 1 'ready for clients'; kill -HUP ${PIDS[1]}; logged 1 'read the certificates again'
+
+        sign next servers $HOST -key server.key; mv next.crt server.crt
+        until presents 7501 server.crt; do sleep 0.2; done
+        hamok set 127.0.0.1:7501 scores ada 7 --ca servers.crt --token-file tokens
+        stop 1; exits 1 grep keeping 1.log";
+    passes("bash", &[certificate_recipe(), RENEWAL, commands].concat());
+}
+
 /// `openssl x509 -req` wrote such certificates before its version 3.2.
 const VERSION_1: &str = "\
 -----BEGIN CERTIFICATE-----

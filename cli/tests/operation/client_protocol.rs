@@ -157,9 +157,7 @@ fn the_client_of_rust_exchanges_the_bytes_of_the_example() -> Result {
 #[test]
 fn the_client_in_python_continues_while_each_server_is_killed() {
     let commands = r#"
-        export PYTHONPATH=CLI/examples PYTHONDONTWRITEBYTECODE=1
         fresh; ALL=127.0.0.1:7501,127.0.0.1:7502,127.0.0.1:7503
-        client="python3 -m hamok_client"
         $client get $ALL players ada | grep -x '{"level": 7}'
         $client set $ALL players '["b", 1]' '{"b": 0.1, "aa": 2.0}'
         hamok get $ALL players '["b", 1]' | grep -x '{"aa":2,"b":0.1}'
@@ -178,19 +176,13 @@ fn the_client_in_python_continues_while_each_server_is_killed() {
             until grep "\"value\":$(<count)}" $file; do sleep 0.1; done
             grep -oP '"value":\K\d+' $file | diff - <(seq $(<count))
         done"#;
-    if can("python3 -c 'import cbor2, websockets.asyncio.client; from typing import Self'")
-        && let Some(ran) =
-            script("bash", &commands.replace("CLI", concat!("'", env!("CARGO_MANIFEST_DIR"), "'")))
-    {
-        ran.ends(0, "");
-    }
+    with_python("bash", commands);
 }
 
 #[test]
 fn the_client_in_python_leaves_no_result_unless_it_is_killed() {
     // Each `set` returns the value before it. Only the last client, whose result is the small one, is killed.
     let commands = r#"
-        export PYTHONPATH=CLI/examples PYTHONDONTWRITEBYTECODE=1
         fresh
         for size in 50000 50000 1000; do
             python3 -m hamok_client set 127.0.0.1:7501 texts a "\"$(printf "%${size}s")\"" >/dev/null
@@ -199,10 +191,77 @@ fn the_client_in_python_leaves_no_result_unless_it_is_killed() {
 
         kept() { curl -s 127.0.0.1:8401/metrics | grep -oP '^hamok_client_result_bytes \K\d+'; }
         until [ $(kept) -ge 1000 ] && [ $(kept) -lt 2000 ]; do sleep 0.1; done"#;
-    if can("python3 -c 'import cbor2, websockets.asyncio.client; from typing import Self'")
-        && let Some(ran) =
-            script("bash", &commands.replace("CLI", concat!("'", env!("CARGO_MANIFEST_DIR"), "'")))
-    {
-        ran.ends(0, "");
+    with_python("bash", commands);
+}
+
+#[test]
+fn the_client_in_python_prints_any_value_with_each_supported_version() {
+    // `.ci/setup` installs further versions into the folders of this variable.
+    with_python(
+        "bash",
+        r#"
+        SEEDS=127.0.0.1:7401; start 1; healthy 1 1; URL=ws://127.0.0.1:7501/a/path
+        python3 CLI/tests/operation/hard_values.py $URL
+        for packages in none ${HAMOK_PYTHON_PACKAGES:+"$HAMOK_PYTHON_PACKAGES"/*}; do
+            PYTHONPATH=CLI/examples:$packages; : >printed
+            $client watch $URL values >>printed &
+            until [ $(wc -l <printed) = 12 ]; do kill -0 $!; sleep 0.1; done; kill $!
+            for key in 0 2 10; do $client get $URL values $key >>printed; done
+            grep -Fx '"\u001b[2J\u007f\u009b\u202e\n"' printed; grep -Fx '{"value_hex": "8200"}' printed
+            exits 1 env LC_ALL=C grep '[^ -~]' printed
+        done
+        exits 1 $client add $URL values 2 2>errors; grep '^error: .*NotAnInteger' errors"#,
+    );
+}
+
+#[test]
+fn the_client_in_python_names_the_versions_that_it_needs() {
+    with_python(
+        "bash",
+        r#"
+        mkdir websockets-14.2.dist-info; echo 'Version: 14.2' >websockets-14.2.dist-info/METADATA
+        exits 1 $client --help 2>errors; grep '^error: websockets 14.2 is too old' errors
+        grep -F "$(grep -o 'pip install.*' errors)" CLI/examples/hamok_client.py"#,
+    );
+}
+
+#[test]
+fn the_client_in_python_needs_a_setting_to_send_its_token_unencrypted() {
+    with_python(
+        "unshare --net bash",
+        r#"
+        ip link set lo up; ip address add 192.0.2.1 dev lo
+        hamok serve --clients 192.0.2.1:7501 --unencrypted-clients & healthy 1 1
+        fails() { exits 1 $client get $1 scores ada 2>errors; grep "^error: .*$2" errors; }
+        fails 192.0.2.1:7501 --allow-unencrypted; fails ws://192.0.2.1:7501/127.0.0.1:1 --allow-unencrypted
+        fails http://127.0.0.1 InvalidAddress
+        fails ws://ada:hunter2@127.0.0.1 InvalidAddress; exits 1 grep hunter2 errors
+
+        sed 's/$/ \r/' hamok.tokens | iconv -t UTF-16 >saved; TOKEN=$(<hamok.tokens); rm hamok.tokens
+        $client set ws://192.0.2.1:7501/hamok scores ada 7 --allow-unencrypted --token-file - <saved
+        HAMOK_TOKEN=$TOKEN $client get 192.0.2.1:7501 scores ada --allow-unencrypted | grep -x 7"#,
+    );
+}
+
+#[test]
+fn the_client_in_python_verifies_the_certificates_of_the_manual_strictly() {
+    // Python sets this flag by itself from 3.13 on.
+    let commands = r#"
+        SEEDS=127.0.0.1:7401; start 1 --clients-cert tls/server.crt --clients-key tls/server.key; healthy 1 1
+        python3 -c 'import asyncio, ssl, hamok_client as client
+tls = ssl.create_default_context(cafile="tls/servers.crt")
+tls.verify_flags |= ssl.VERIFY_X509_STRICT
+client.create_default_context = lambda cafile: tls
+asyncio.run(client.main())' set 127.0.0.1:7501 scores ada 7 --ca tls/servers.crt
+        SSL_CERT_FILE=tls/servers.crt $client get wss://127.0.0.1:7501/hamok scores ada | grep -x 7"#;
+    with_python("bash", &[certificate_recipe(), commands].concat());
+}
+
+#[track_caller]
+fn with_python(shell: &str, commands: &str) {
+    let setup = "export PYTHONPATH=CLI/examples PYTHONDONTWRITEBYTECODE=1; client='python3 -m hamok_client'\n";
+    let folder = concat!("'", env!("CARGO_MANIFEST_DIR"), "'");
+    if can("python3 -c 'import cbor2, websockets.asyncio.client; from typing import Self'") {
+        passes(shell, &[setup, commands].concat().replace("CLI", folder));
     }
 }

@@ -65,15 +65,47 @@ fn a_server_that_cannot_start_names_the_flag_and_no_secret() -> Result {
     serve("--seeds server1", 2, "such as server1:7401");
     serve("--advertise-clients server1", 2, "such as server1:");
     serve("--ca file", 2, "--cert");
+    serve("--clients-cert file", 2, "--clients-key");
+    serve("--clients-cert short --clients-key hunter2", 1, "the file of --clients-key:");
+    serve("--clients-cert a --clients-key b --unencrypted-clients", 2, "cannot be used with");
+    serve("--cert a --unencrypted-members", 2, "cannot be used with");
+    serve("--election-timeout 20", 2, "with a unit");
+    serve("--election-timeout 99years", 2, "too long");
+    serve("--max-snapshot-bytes 4", 2, "add a unit");
+    serve("--newest-version 99", 2, "--newest-version");
+    serve("--data short --create-token", 1, "cannot create short/hamok.tokens");
     assert_eq!(files_in(root.path())?.len(), 1);
     serve("--clients 0.0.0.0:0", 2, "pass --ca, --cert and --key");
     serve("--listen 0.0.0.0:0", 2, "pass --ca, --cert and --key");
+    serve("--max-servers 3", 2, "pass --seeds");
+    serve("--election-timeout 100ms", 2, "must be more than 100ms");
+    serve("--election-timeout 3s --lock-timeout 5s", 2, "twice --election-timeout");
+    serve("--remove-after 100ms", 2, "--remove-after must");
+    serve("--max-entry-bytes 17MiB", 2, "--max-entry-bytes must");
+    serve("--max-message-bytes 17MiB", 2, "must be at most");
+    serve("--snapshot-chunk-bytes 17MiB", 2, "must be at most");
     serve(&format!("--clients {taken}"), 1, "change --clients");
     serve(&format!("--address {taken}"), 1, "change --address");
     serve(&format!("--http {taken}"), 1, "change --http");
     let _running = alone(&root.path().join("used"))?;
     serve("--data used", 5, "another process uses");
     Ok(())
+}
+
+#[test]
+fn each_port_is_only_unencrypted_beyond_loopback_with_its_own_flag() {
+    let commands = r#"
+        ip link set lo up; ip address add 192.0.2.1 dev lo
+        serve="hamok serve --listen 0.0.0.0:7401 --clients 192.0.2.1:7501"
+        exits 2 $serve --unencrypted-members 2>errors; grep -e --unencrypted-clients errors
+        exits 2 $serve --unencrypted-clients 2>errors; grep -e --unencrypted-members errors
+        $serve --unencrypted-clients --unencrypted-members & healthy 1 1; kill $!; wait $!
+
+        $serve --unencrypted-clients --ca tls/servers.crt --cert tls/server.crt --key tls/server.key 2>1.log &
+        logged 1 'ready for clients at ws://192.0.2.1:7501'
+        until curl -fsS 192.0.2.1:7501; do sleep 0.2; done
+        exits 4 hamok status 127.0.0.1:7401 2>errors; grep TLS errors"#;
+    passes("unshare --net bash", &[certificate_recipe(), commands].concat());
 }
 
 #[test]

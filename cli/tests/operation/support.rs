@@ -24,6 +24,7 @@ pub(crate) const HAMOK: &str = env!("CARGO_BIN_EXE_hamok");
 pub(crate) const CHAPTER: &str = concat!(
     include_str!("../../../docs/operation.md"),
     include_str!("../../../docs/deployment.md"),
+    include_str!("../../../docs/serve.md"),
     include_str!("../../../docs/capacity.md"),
     include_str!("../../../docs/monitoring.md"),
     include_str!("../../../docs/troubleshooting.md"),
@@ -176,9 +177,22 @@ pub(crate) fn with_server(commands: &str) {
         exec 9>&2; BASH_XTRACEFD=9; set -x
         "#;
     // A script in the background would ignore SIGINT.
-    if let Some(ran) = script("env --default-signal bash", &[setup, commands].concat()) {
+    passes("env --default-signal bash", &[setup, commands].concat());
+}
+
+/// Runs a [`script`] that must succeed.
+#[track_caller]
+pub(crate) fn passes(shell: &str, commands: &str) {
+    let report = r#"trap 'echo "failed: $BASH_COMMAND" >&2' ERR; "#;
+    if let Some(ran) = script(shell, &[report, commands].concat()) {
         ran.ends(0, "");
     }
+}
+
+/// Returns the commands of the manual that create the folder `tls`.
+pub(crate) fn certificate_recipe() -> &'static str {
+    let drill = commands_of("Certificates").trim_start_matches("fresh\n");
+    drill.split_inclusive("cd ..\n").next().expect("the drill has commands")
 }
 
 /// Copies a data folder that a release has recorded.
