@@ -11,7 +11,6 @@ use core::fmt;
 use core::marker::PhantomData;
 
 use super::codec::{EncodeError, ValueError};
-use super::collection::Collection;
 use crate::commands::{Answer, AnswerData, Refusal, RemoteOutcome, StoreError};
 use crate::interface::{ExpectedTypes, NotExecuted, Outcome, Problem, Reply, Request, Unknown};
 use crate::types::{Bytes, HandleTypes, Sequence, SessionId, Shape, Ticks};
@@ -159,15 +158,6 @@ impl<R> Call<R> {
     pub(super) fn with_types(mut self, types: HandleTypes) -> Self {
         if let Ok(request) = &mut self.request {
             request.types = ExpectedTypes::OfHandle(Some(types));
-        }
-        self
-    }
-
-    /// States the types of a collection, for a program that only has their shape. For `hamok import`.
-    #[doc(hidden)]
-    pub fn with_shape(mut self, collection: &impl Collection, shape: Shape) -> Self {
-        if let Ok(request) = &mut self.request {
-            request.types = ExpectedTypes::Stated([(collection.handle().to_name(), shape)].into());
         }
         self
     }

@@ -7,9 +7,9 @@ use super::codec::EncodeError;
 use super::results::{flag, nothing};
 use crate::commands::{CollectionCommand, CollectionKind, Operation, Query};
 use crate::interface::Follow;
-use crate::interface::{NodeRequest, Request, RequestKind};
+use crate::interface::{ExpectedTypes, NodeRequest, Request, RequestKind};
 use crate::types::Bytes;
-use crate::types::{Name, NameTooLong, Ticks};
+use crate::types::{Name, NameTooLong, Shape, Ticks};
 
 /// Methods of every collection handle: [`Map`](crate::Map), [`Queue`](crate::Queue),
 /// [`Jobs`](crate::Jobs), [`Leases`](crate::Leases), [`Record`](crate::Record), [`Emitter`](crate::Emitter),
@@ -163,6 +163,17 @@ impl Handle {
             self.request(RequestKind::NodeRequest(NodeRequest::Follow { follow, kind, is_wanted })),
             nothing,
         )
+    }
+}
+
+impl<R> Call<R> {
+    /// States the types of a collection, for a program that only has their shape. For `hamok import`.
+    #[doc(hidden)]
+    pub fn with_shape(mut self, collection: &impl Collection, shape: Shape) -> Self {
+        if let Ok(request) = &mut self.request {
+            request.types = ExpectedTypes::Stated([(collection.handle().to_name(), shape)].into());
+        }
+        self
     }
 }
 
