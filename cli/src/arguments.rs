@@ -1,142 +1,11 @@
-//! The command line.
+//! The parts of the command line that subcommands share.
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Subcommand};
 
-use crate::data::DataCommand;
-use crate::exit::{CODES, Code, Result};
-use crate::import::Import;
-use crate::lock::Lock;
-use crate::serve::Serve;
-
-/// Runs, uses, backs up, recovers and administers groups of hamok servers
-#[derive(Parser)]
-#[command(name = "hamok", version, after_help = CODES)]
-pub(crate) struct Arguments {
-    #[command(subcommand)]
-    pub(crate) command: Command,
-    /// Print the result or the error as JSON
-    #[arg(long, global = true)]
-    pub(crate) json: bool,
-    /// Confirm without a question
-    #[arg(long, global = true)]
-    pub(crate) yes: bool,
-}
-
-#[derive(Subcommand)]
-pub(crate) enum Command {
-    /// Run a server with a port for trusted clients. SIGTERM stops it; SIGHUP reads its tokens and certificates again
-    Serve(Serve),
-    #[command(flatten)]
-    Data(DataCommand),
-    /// Run a command while holding a lock, and end the command if the lock is lost
-    Lock(Lock),
-    #[cfg(unix)]
-    #[command(hide = true)]
-    LockWatchdog,
-    /// Check a data folder or a backup, and show its group, members and collections
-    Inspect {
-        /// A data folder, a backup, or - for a backup on standard input
-        path: PathBuf,
-    },
-    /// Print the contents of a data folder or a backup as JSON Lines
-    Dump {
-        /// A data folder, a backup, or - for a backup on standard input
-        path: PathBuf,
-        /// Print only this collection
-        #[arg(long, value_name = "NAME")]
-        collection: Option<String>,
-    },
-    /// Add the maps, queues and records of a dump to a running group. Repeat it if it was interrupted
-    Import(Import),
-    /// Save all collections to a file, without stopping anything
-    Backup {
-        /// The address of a server, or a data folder (write ./NAME if its name looks like an address)
-        source: PathBuf,
-        /// The file to write, or - for standard output; the result then goes to standard error
-        file: PathBuf,
-        /// Save what this server has in memory, even if its group has no majority
-        #[arg(long)]
-        local: bool,
-        #[command(flatten)]
-        access: Access,
-    },
-    /// Write the folder of the first server of a new group. Run it on one server only
-    Restore {
-        /// A backup, or - for standard input
-        file: PathBuf,
-        /// The data folder to write
-        folder: PathBuf,
-        /// Set existing data in the folder aside
-        #[arg(long)]
-        replace: bool,
-        /// Leave this collection out. Repeat it for several
-        #[arg(long, value_name = "COLLECTION")]
-        without: Vec<String>,
-    },
-    /// Start a new group from the newest folder, after a majority is lost for good. Run it on one server only
-    Recover {
-        /// All surviving data folders
-        #[arg(required = true)]
-        folders: Vec<PathBuf>,
-        /// The address of a member at which an unrelated program now answers
-        #[arg(long, value_name = "ADDRESS")]
-        reused: Vec<String>,
-        /// Leave this collection out. Repeat it for several
-        #[arg(long, value_name = "COLLECTION")]
-        without: Vec<String>,
-    },
-    /// Show the leader, the members, the spare voters and all problems
-    Status {
-        #[command(flatten)]
-        server: Server,
-        /// Wait up to this time until the group is healthy
-        #[arg(long, value_name = "SECONDS", default_value_t = 0)]
-        wait: u64,
-        /// Count the group as degraded while it has fewer voters
-        #[arg(long, value_name = "COUNT", default_value_t = 1)]
-        voters: usize,
-        /// Exit with 0 as soon as all members are ready, despite other errors. For a rolling restart that fixes them
-        #[arg(long)]
-        only_members: bool,
-    },
-    /// List the members, or remove, promote or demote one
-    Members {
-        #[command(flatten)]
-        server: Server,
-        #[command(subcommand)]
-        change: Option<Change>,
-    },
-    /// Make another voter the leader
-    Transfer {
-        #[command(flatten)]
-        server: Server,
-        /// Its address or id [default: the most up-to-date voter]
-        member: Option<String>,
-    },
-    /// List the collections with their sizes, or clear or drop one
-    Collections {
-        #[command(flatten)]
-        server: Server,
-        #[command(subcommand)]
-        removal: Option<Removal>,
-    },
-    /// Show the size of the state and its limit, or change the limit
-    Limit {
-        #[command(flatten)]
-        server: Server,
-        /// The new limit, such as 500000000, 500MB or 2GiB, or none
-        #[arg(value_parser = limit)]
-        bytes: Option<Limit>,
-    },
-    /// Make one server take a snapshot, which then replaces its log
-    Snapshot {
-        #[command(flatten)]
-        server: Server,
-    },
-}
+use crate::exit::{Code, Result};
 
 #[derive(Args)]
 pub(crate) struct TokenFile {
@@ -214,44 +83,6 @@ pub(crate) struct Access {
     pub(crate) key: Option<PathBuf>,
 }
 
-impl Command {
-    /// Refuses a host without a port, before it is taken for a file or an unknown member.
-    pub(crate) fn check_addresses(&self) -> Result<()> {
-        match self {
-            Self::Backup { source, local, .. } => match source.to_str() {
-                Some(text) if !is_address(text) && !text.contains('/') && !source.exists() => {
-                    if *local || is_host(text) {
-                        return require_address(text);
-                    }
-                    Err(Code::Failed.with(format!(
-                        "there is no folder {text}; the address of a server needs a port, such as {text}:7401"
-                    )))
-                }
-                Some(_) | None => Ok(()),
-            },
-            Self::Inspect { path } | Self::Dump { path, .. } => refuse_address(path),
-            Self::Restore { file, .. } => refuse_address(file),
-            Self::Recover { folders, reused, .. } => {
-                reused.iter().try_for_each(|it| require_address(it))?;
-                folders.iter().try_for_each(|it| refuse_address(it))
-            }
-            #[cfg(unix)]
-            Self::LockWatchdog => Ok(()),
-            // They check their address when they connect.
-            Self::Serve(_)
-            | Self::Data(_)
-            | Self::Import(_)
-            | Self::Lock(_)
-            | Self::Status { .. }
-            | Self::Members { .. }
-            | Self::Transfer { .. }
-            | Self::Collections { .. }
-            | Self::Limit { .. }
-            | Self::Snapshot { .. } => Ok(()),
-        }
-    }
-}
-
 /// Whether a text consists of a host and a port.
 pub(crate) fn is_address(text: &str) -> bool {
     text.rsplit_once(':').is_some_and(|(host, port)| {
@@ -277,20 +108,7 @@ pub(crate) fn is_host(text: &str) -> bool {
     text == "localhost" || text.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
 }
 
-/// Explains why a path that names a server cannot be read.
-fn refuse_address(path: &Path) -> Result<()> {
-    let names_server =
-        |text: &&str| is_host(text) || text.rsplit_once(':').is_some_and(|it| is_host(it.0));
-    let Some(text) = path.to_str().filter(names_server).filter(|_| !path.exists()) else {
-        return Ok(());
-    };
-    Err(Code::Failed.with(format!(
-        "there is no file or folder {text}, and this subcommand takes no address; to read the data of \
-         a server, first save it with `hamok backup HOST:PORT FILE`"
-    )))
-}
-
-fn limit(text: &str) -> std::result::Result<Limit, &'static str> {
+pub(crate) fn limit(text: &str) -> std::result::Result<Limit, &'static str> {
     if text == "none" {
         return Ok(Limit(None));
     }

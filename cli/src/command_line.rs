@@ -5,9 +5,10 @@ use std::{env, process};
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 
-use crate::arguments::{Arguments, is_address, is_host};
+use crate::arguments::{is_address, is_host};
 use crate::console::note;
 use crate::exit::{Code, Result};
+use crate::subcommands::Arguments;
 
 /// Exits if the arguments are wrong, or ask for help.
 pub(crate) fn parse() -> Result<Arguments> {

@@ -22,6 +22,7 @@ mod serve;
 mod signals;
 mod state;
 mod status;
+mod subcommands;
 mod text;
 mod tls;
 mod tokens;
@@ -29,9 +30,10 @@ mod tokens;
 use std::env;
 use std::process::ExitCode;
 
-use crate::arguments::{Arguments, Command, is_stream};
+use crate::arguments::is_stream;
 use crate::console::Console;
 use crate::exit::Result;
+use crate::subcommands::{Arguments, Command};
 
 fn main() -> ExitCode {
     let Arguments { command, json, yes } = match command_line::parse() {

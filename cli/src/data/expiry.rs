@@ -6,7 +6,7 @@ use clap::Args;
 use hamok::{Collection, Ticks};
 use serde_json::json;
 
-use super::{DataMap, Target};
+use super::target::{DataMap, Target};
 use crate::connection::Connection;
 use crate::console::Console;
 use crate::exit::Result;

@@ -7,18 +7,14 @@ mod output;
 mod queues;
 mod reads;
 mod selection;
+mod target;
 mod watch;
 mod writes;
 
-use clap::{Args, Subcommand};
-use hamok::Map;
-use serde_json::Value;
+use clap::Subcommand;
 
-use crate::connection::Servers;
 use crate::console::Console;
-use crate::encoded::{Data, Encoded, Key};
-use crate::exit::{Code, Failure, Result};
-use crate::input::Syntax;
+use crate::exit::Result;
 
 #[derive(Subcommand)]
 pub(crate) enum DataCommand {
@@ -52,19 +48,6 @@ pub(crate) enum DataCommand {
     Retry(jobs::Retry),
 }
 
-/// A map, and how a client reaches it.
-#[derive(Args)]
-struct Target {
-    #[command(flatten)]
-    servers: Servers,
-    /// The name of the map
-    map: String,
-    #[command(flatten)]
-    syntax: Syntax,
-}
-
-type DataMap = Map<Key, Data, Encoded>;
-
 impl DataCommand {
     pub(crate) async fn run(self, console: Console) -> Result {
         match self {
@@ -84,26 +67,4 @@ impl DataCommand {
             Self::Retry(retry) => retry.run(console).await,
         }
     }
-}
-
-impl Target {
-    fn map(&self) -> Result<DataMap> {
-        Ok(Map::named(self.map.clone())?)
-    }
-
-    fn key(&self, text: &str) -> Result<Key> {
-        Ok((self.syntax.key("key", text)?, ()))
-    }
-
-    fn missing(&self, key: &Key) -> Failure {
-        let key = key.0.to_json().unwrap_or_default();
-        Code::NotFound.with(format!("the map {:?} has no key {key}", self.map))
-    }
-}
-
-/// Adds the fields `key` and `value` to an object.
-fn entry(mut object: Value, key: &Key, value: &Data) -> Value {
-    key.0.add_to(&mut object, "key");
-    value.add_to(&mut object, "value");
-    object
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::output::Format;
 use super::selection::{Prefix, Selection};
-use super::{Target, entry};
+use super::target::{Target, entry};
 use crate::connection::Connection;
 use crate::console::{Console, print_lines, unless_closed};
 use crate::exit::{Code, Result};

@@ -6,7 +6,7 @@
 use clap::Args;
 use hamok::{Cbor, Collection, Denial, MapPrefix, NotExecuted, TupleCodec, ViewError};
 
-use super::{DataMap, Target};
+use super::target::{DataMap, Target};
 use crate::connection::Connection;
 use crate::console::Console;
 use crate::encoded::{Data, Encoded, Key};

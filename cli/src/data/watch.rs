@@ -8,7 +8,7 @@ use hamok_tokio::Missed;
 use serde_json::{Value, json};
 
 use super::selection::{Prefix, Selection};
-use super::{Target, entry};
+use super::target::{Target, entry};
 use crate::connection::Connection;
 use crate::console::{Console, print_lines, start_log, unless_closed};
 use crate::encoded::{Data, Key};

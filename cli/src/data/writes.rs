@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::expiry::Lifetime;
 use super::selection::{Prefix, Selection};
-use super::{DataMap, Target, entry};
+use super::target::{DataMap, Target, entry};
 use crate::connection::Connection;
 use crate::console::Console;
 use crate::encoded::{Data, Encoded, Key};

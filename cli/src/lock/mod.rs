@@ -16,9 +16,9 @@ use hamok::{Cbor, Fence};
 use hamok_tokio::LockGuard;
 use tokio::time::{sleep, timeout};
 
-use self::processes::Processes;
 #[cfg(unix)]
 pub(crate) use self::processes::watchdog;
+use self::processes::{POLL_INTERVAL, Processes};
 use crate::connection::{Connection, Servers};
 use crate::exit::{Code, Failure, Result};
 use crate::signals::{Signal, Signals};
@@ -42,9 +42,6 @@ enum End {
     /// A signal has arrived before the command started.
     Interrupted(Signal),
 }
-
-/// How often the state of the command is checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Lock {
     /// Returns only if the exit code is not that of the command.

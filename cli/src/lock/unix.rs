@@ -17,7 +17,6 @@ use rustix::termios::{tcgetpgrp, tcsetpgrp};
 use signal_hook::consts::{SIGTSTP, SIGTTIN, SIGTTOU};
 use tokio::time::sleep;
 
-use super::POLL_INTERVAL;
 use super::groups::{Groups, parse_id};
 use crate::exit::{Code, Failure, Result};
 use crate::signals::{Signal, Signals};
@@ -27,6 +26,8 @@ pub(super) struct Processes {
     groups: Groups,
 }
 
+/// How often the state of the command is checked.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The time between SIGTERM and SIGKILL. By default, a guard ends about 7 s before its lock passes on.
 const GRACE: Duration = Duration::from_secs(2);
 

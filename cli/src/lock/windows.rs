@@ -2,11 +2,15 @@
 
 use std::io;
 use std::process::{self, Child, Command, ExitStatus};
+use std::time::Duration;
 
 use crate::exit::Result;
 use crate::signals::Signal;
 
 pub(super) struct Processes;
+
+/// How often the state of the command is checked.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Processes {
     pub(super) fn new() -> Result<Self> {
