@@ -83,6 +83,18 @@ pub mod group {}
 pub mod operation {}
 
 #[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/serve.md")]
+pub mod serve {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/data_commands.md")]
+pub mod data_commands {}
+
+#[doc = include_str!("rustdoc_links.md")]
+#[doc = include_str!("../../docs/proxies.md")]
+pub mod proxies {}
+
+#[doc = include_str!("rustdoc_links.md")]
 #[doc = include_str!("../../docs/deployment.md")]
 pub mod deployment {}
 
