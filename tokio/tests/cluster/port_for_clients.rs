@@ -1,9 +1,9 @@
 //! The port for clients, as proxies and load balancers use it.
 
-use std::io;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::Instant;
+use std::{env, io};
 
 use hamok_tokio::hamok::clients::{Gateway, GatewayInput, GatewayOutput, GatewaySettings};
 use hamok_tokio::hamok::{Bootstrap, Config, Incarnation, NodeId, sync};
@@ -40,7 +40,7 @@ async fn each_request_has_its_response_and_its_line_in_the_log() -> Result {
 #[tokio::test]
 async fn the_same_holds_with_tls_12_and_rsa() -> Result {
     let Ok(output) = Command::new("openssl").args(["genpkey", "-algorithm", "RSA"]).output() else {
-        assert!(std::env::var_os("HAMOK_REQUIRE_ALL").is_none(), "install openssl");
+        assert!(env::var_os("HAMOK_REQUIRE_ALL").is_none(), "install openssl");
         return Ok(io::Write::write_all(&mut io::stderr(), b"skipped: RSA; install openssl\n")?);
     };
 
@@ -192,6 +192,35 @@ async fn a_certificate_for_another_host_is_refused_and_the_error_has_no_query() 
         connect.tls(&issued.root)?.timeout(2 * SECOND).await.expect_err("it is for localhost");
     let text = error.to_string();
     assert!(text.contains("not valid for name") && !text.contains("hunter2"), "{text}");
+    Ok(())
+}
+
+/// It runs itself as the client, since only a new process can safely get another environment.
+#[tokio::test]
+async fn without_an_authority_a_url_uses_those_of_the_system() -> Result {
+    if let Ok(url) = env::var("URL_OF_TEST") {
+        println!("{:?}", Client::connect([url]).await.map(|_| "connected"));
+        return Ok(());
+    }
+
+    let issued = Issued::new()?;
+    let address = reserve_address();
+    let _node = serve(ClientPort::new(&address, "").certificate(issued.load()?)).await;
+    let folder = tempfile::tempdir()?;
+    let file = folder.path().join("authorities");
+
+    for (authorities, expected) in [(&*issued.root, r#"Ok("connected")"#), ("", "NoAuthorities")] {
+        std::fs::write(&file, authorities)?;
+        let mut client = Command::new(env::current_exe()?);
+        client.args(["a_url_uses_those_of_the_system", "--nocapture"]);
+        client
+            .env("URL_OF_TEST", url_of(&address))
+            .env("SSL_CERT_FILE", &file)
+            .env_remove("SSL_CERT_DIR");
+
+        let output = tokio::task::spawn_blocking(move || client.output()).await??;
+        assert!(String::from_utf8_lossy(&output.stdout).contains(expected), "{output:?}");
+    }
     Ok(())
 }
 
