@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use hamok::{Cbor, Collection, Map};
 use hamok_tokio::{Client, admin};
+use rustls::NamedGroup;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::support::*;
 
-const PAGE: &str = include_str!("../../../docs/proxies.md");
+const PAGE: &str = "../docs/proxies.md";
 const CLIENTS: usize = 500;
 const WRITERS: usize = CLIENTS / 2;
 const LIMIT: Duration = Duration::from_secs(20);
@@ -26,10 +27,11 @@ const NEWS: Map<String, u64, Cbor> = Map::new("news");
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn all_clients_return_through_nginx_and_lose_no_write() -> Result {
-    assert!(PAGE.contains(&format!("back within {} s", LIMIT.as_secs())));
+    assert!(fs::read_to_string(PAGE)?.contains(&format!("back within {} s", LIMIT.as_secs())));
     if !can("nginx -v && openssl version") {
         return Ok(());
     }
+    prefer_cheap_handshakes();
     let site = Site { root: TempDir::new()?, host: host() };
     let mut servers = site.start_servers()?;
     let _nginx = site.start_nginx()?;
@@ -53,6 +55,14 @@ async fn all_clients_return_through_nginx_and_lose_no_write() -> Result {
     sleep(OUTAGE).await;
     let _servers = site.start_servers()?;
     fleet.expect_back("all servers restart", writes).await
+}
+
+/// All clients share one thread, on which P-384 without optimization would take most of the measured time.
+#[allow(deprecated, reason = "hamok-tokio uses the same provider")]
+fn prefer_cheap_handshakes() {
+    let mut provider = rustls::crypto::ring::default_provider();
+    provider.kx_groups.sort_by_key(|group| group.name() != NamedGroup::X25519);
+    provider.install_default().expect("no other test installs one");
 }
 
 /// The folder and the loopback address of the servers and of nginx.
@@ -86,7 +96,8 @@ impl Site {
         let recipe = certificate_recipe().replace("127.0.0.1", &self.host);
         run(Command::new("bash").args(["-ec", &recipe]).current_dir(&self.root)).ends(0, "");
 
-        let block = PAGE.split("```").find_map(|block| block.strip_prefix("nginx\n"));
+        let page = fs::read_to_string(PAGE)?;
+        let block = page.split("```").find_map(|block| block.strip_prefix("nginx\n"));
         let mut text = block.ok_or("the page has no configuration")?.to_owned();
         let mut replace = |old: &str, new: &str| {
             assert!(text.contains(old), "{old}");
@@ -174,30 +185,34 @@ impl Fleet {
     async fn connect(site: &Site) -> Result<Self> {
         let url = format!("wss://{}:8443/hamok", site.host);
         let authority = fs::read(site.root.path().join("tls/servers.crt"))?;
-        let mut connecting = JoinSet::new();
-        for _ in 0..CLIENTS {
-            connecting.spawn(Client::connect([&url]).token(TOKEN).tls(&authority)?.into_future());
+        let mut connecting = Vec::new();
+        for number in 0..CLIENTS {
+            let connect = Client::connect([&url]).token(TOKEN).tls(&authority)?;
+            connecting.push(tokio::spawn(async move {
+                let client = connect.timeout(Duration::from_secs(120)).await.expect("it connects");
+                if number >= WRITERS {
+                    client.retry(NEWS.follow()).await.expect("it follows");
+                }
+                client
+            }));
         }
 
         let mut clients = Vec::new();
-        for client in connecting.join_all().await {
-            clients.push(client?);
-        }
-        for follower in &clients[WRITERS..] {
-            follower.retry(NEWS.follow()).await?;
+        for client in connecting {
+            clients.push(client.await?);
         }
         Ok(Self { clients, count: 0 })
     }
 
     /// Returns once one write is acknowledged, so that a failure interrupts the others.
-    async fn begin_writes(&mut self) -> Result<JoinSet<()>> {
+    async fn begin_writes(&mut self) -> Result<JoinSet<Client>> {
         let mut writes = self.write();
         writes.join_next().await.transpose()?;
         Ok(writes)
     }
 
     /// Each write returns the value before it, which shows a lost or a repeated write.
-    fn write(&mut self) -> JoinSet<()> {
+    fn write(&mut self) -> JoinSet<Client> {
         let former = self.count;
         self.count += 1;
 
@@ -206,23 +221,24 @@ impl Fleet {
             writes.spawn(async move {
                 let old = client.retry(COUNTS.set(key, former + 1)).await.expect("it is executed");
                 assert_eq!(old.unwrap_or(0), former, "the count of writer {key}");
+                client
             });
         }
         writes
     }
 
-    /// A writer is back when a new write is acknowledged, and a follower when it has a new change.
-    async fn expect_back(&mut self, failure: &str, interrupted: JoinSet<()>) -> Result {
+    /// A writer is back when a new write is acknowledged, and a follower when it has the news of the first writer.
+    async fn expect_back(&mut self, failure: &str, interrupted: JoinSet<Client>) -> Result {
         let begun = Instant::now();
         let mut returning = self.write();
         let news = self.count;
-        let publisher = self.clients[0].clone();
-        tokio::spawn(async move { publisher.retry(NEWS.set("latest", news)).await });
         for follower in self.clients[WRITERS..].iter().cloned() {
             returning.spawn(async move {
+                let mut changes = follower.changes(&NEWS);
                 while follower.read(|view| view.map(&NEWS).get("latest")).ok() != Some(Some(news)) {
-                    sleep(Duration::from_millis(100)).await;
+                    assert!(changes.next().await.is_some(), "a follower has stopped");
                 }
+                follower
             });
         }
 
@@ -230,7 +246,10 @@ impl Fleet {
         while let Ok(Some(result)) =
             timeout(LIMIT.saturating_sub(begun.elapsed()), returning.join_next()).await
         {
-            result?;
+            let client = result?;
+            if times.is_empty() {
+                tokio::spawn(async move { client.retry(NEWS.set("latest", news)).await });
+            }
             times.push(begun.elapsed());
         }
         assert_eq!(times.len(), CLIENTS, "{failure}: the clients that are back after {LIMIT:?}");
