@@ -58,7 +58,7 @@ async fn all_clients_return_through_nginx_and_lose_no_write() -> Result {
 }
 
 /// All clients share one thread, on which P-384 without optimization would take most of the measured time.
-#[allow(deprecated, reason = "hamok-tokio uses the same provider")]
+#[expect(deprecated, reason = "hamok-tokio uses the same provider")]
 fn prefer_cheap_handshakes() {
     let mut provider = rustls::crypto::ring::default_provider();
     provider.kx_groups.sort_by_key(|group| group.name() != NamedGroup::X25519);
