@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Run a server with a port for trusted clients. SIGTERM stops it; SIGHUP reads its tokens and certificates again
-    Serve(Serve),
+    Serve(Box<Serve>),
     #[command(flatten)]
     Data(DataCommand),
     /// Run a command while holding a lock, and end the command if the lock is lost
