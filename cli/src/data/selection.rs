@@ -19,11 +19,23 @@ pub(super) struct Selection {
     /// The server also sends long strings that do not begin with `text`.
     strings: Vec<MapPrefix<Key, Data, Encoded>>,
     text: String,
+    /// Whether the prefix is a string, and not other JSON.
+    is_text: bool,
+    strings_are: Strings,
+}
+
+/// Release 0.1.2 selects only arrays, so the scripts that use arrays must get no further keys.
+#[derive(Clone, Copy, PartialEq)]
+enum Strings {
+    /// By `--string`.
+    Selected,
+    SelectedWithoutArrays,
+    LeftOut,
 }
 
 #[derive(Args)]
 pub(super) struct Prefix {
-    /// Only strings that begin with this text, and arrays of two to four elements that begin with this element. Repeat it for the next element
+    /// Only arrays of two to four elements that begin with this element, or else strings that begin with this text. Repeat it for the next element
     #[arg(long = "prefix", value_name = "PREFIX", allow_negative_numbers = true)]
     pub(super) elements: Vec<String>,
 }
@@ -39,8 +51,16 @@ impl Selection {
         if elements.len() > 4 {
             return Err(Code::Usage.with("a prefix has at most four elements"));
         }
-        let mut selection =
-            Self { map: target.map()?, arrays: vec![], strings: vec![], text: String::new() };
+        let strings_are =
+            if target.syntax.string { Strings::Selected } else { Strings::SelectedWithoutArrays };
+        let mut selection = Self {
+            map: target.map()?,
+            arrays: vec![],
+            strings: vec![],
+            text: String::new(),
+            strings_are,
+            is_text: false,
+        };
         if elements.is_empty() {
             return Ok(selection);
         }
@@ -55,9 +75,19 @@ impl Selection {
 
         if let [element] = elements.as_slice() {
             // `2026` is a number, and also the beginning of the string "2026-01".
-            selection.add_strings(Data(start).as_text().unwrap_or(element));
+            let start = Data(start);
+            selection.is_text = start.as_text().is_some();
+            selection.add_strings(start.as_text().unwrap_or(element));
         }
         Ok(selection)
+    }
+
+    /// Does not guess that a number means a text. Deleting the arrays of user 1 must not delete the string "10".
+    pub(super) fn for_deletion(mut self) -> Self {
+        if !self.is_text {
+            self.strings_are = Strings::LeftOut;
+        }
+        self
     }
 
     /// Loads the entries, and keeps them up to date.
@@ -78,16 +108,36 @@ impl Selection {
             }
             outcome?;
         }
+
+        let matches = connection.client.read(|view| self.matches(view))?;
+        let strings = matches.iter().filter(|(key, _)| key.0.as_text().is_some()).count();
+        if self.strings_are == Strings::SelectedWithoutArrays && strings < matches.len() {
+            self.strings_are = Strings::LeftOut;
+        }
+        if self.strings_are == Strings::LeftOut && strings > 0 {
+            console.note(format_args!(
+                "note: this leaves out the strings that begin with {:?}, {strings} in all; --string selects them",
+                self.text
+            ));
+        }
         Ok(())
     }
 
     /// Returns whether a key that the client has received is selected.
     pub(super) fn includes(&self, key: &Key) -> bool {
-        key.0.as_text().is_none_or(|text| text.starts_with(&self.text))
+        let Some(text) = key.0.as_text() else { return true };
+        self.strings_are != Strings::LeftOut && text.starts_with(&self.text)
     }
 
     /// Returns a whole map in insertion order. Otherwise it returns the arrays, and then the sorted strings.
     pub(super) fn entries(&self, view: &hamok::Node) -> Result<Vec<(Key, Data)>> {
+        let mut entries = self.matches(view)?;
+        entries.retain(|(key, _)| self.includes(key));
+        Ok(entries)
+    }
+
+    /// Also returns the strings that are left out.
+    fn matches(&self, view: &hamok::Node) -> Result<Vec<(Key, Data)>> {
         let map = view.map(&self.map);
         let mut entries = Vec::new();
         if self.arrays.is_empty() {
@@ -100,7 +150,7 @@ impl Selection {
         for prefix in self.arrays.iter().chain(&self.strings) {
             for entry in map.with_prefix(prefix)? {
                 let (key, value) = entry.map_err(ViewError::Value)?;
-                if self.includes(&key) {
+                if key.0.as_text().is_none_or(|text| text.starts_with(&self.text)) {
                     entries.push((key, value));
                 }
             }

@@ -139,7 +139,7 @@ impl Delete {
                 "the prefix is empty; `hamok collections ADDRESS clear MAP` removes all entries",
             ));
         }
-        let mut selection = Selection::new(&self.target, &self.prefix)?;
+        let mut selection = Selection::new(&self.target, &self.prefix)?.for_deletion();
 
         Connection::run(&self.target.servers, async |connection| {
             let entries = selection.read(console, connection).await?;

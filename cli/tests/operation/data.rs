@@ -149,3 +149,17 @@ fn failed_jobs_of_the_default_codec_are_listed_and_retried() -> Result {
     assert_eq!(hamok(&root, &format!("jobs {at} none")).ends(0, "").output, "");
     Ok(())
 }
+
+#[test]
+fn a_prefix_that_selects_arrays_only_reports_strings() {
+    with_server(
+        r#"for key in '["a",1]' ab '[1,"cart"]' 10x; do hamok set m $key 0; done
+        prints '{"key":["a",1],"value":0}' hamok get m --prefix a 2>notes
+        grep -e '1 in all; --string' notes
+        prints 2 hamok count m --prefix a --string
+
+        prints 1 hamok delete m --prefix 1 --yes
+        prints 0 hamok delete m --prefix 1 --yes 2>notes; grep -e --string notes
+        prints 1 hamok delete m --prefix 1 --yes --string"#,
+    );
+}
