@@ -1,13 +1,14 @@
 //! The connection of a subcommand to the ports for clients.
 
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, value_parser};
 use hamok::Call;
 use hamok::clients::Goodbye;
 use hamok_tokio::{Client, ConnectError};
+use tokio::time::sleep;
 
 use crate::arguments::{TokenFile, require_address};
 use crate::exit::{Code, Failure, Result};
@@ -17,7 +18,7 @@ use crate::tokens::Tokens;
 pub(crate) struct Connection {
     pub(crate) client: Client,
     addresses: String,
-    timeout: Duration,
+    timeout: Option<Duration>,
 }
 
 /// How a client reaches its group.
@@ -33,10 +34,14 @@ pub(crate) struct Servers {
     /// Connect without TLS beyond loopback. The network can then read the token and the data
     #[arg(long, env = "HAMOK_ALLOW_UNENCRYPTED", value_parser = BoolishValueParser::new())]
     allow_unencrypted: bool,
-    /// Wait up to this time for the connection, and again for each result
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = value_parser!(u32).range(1..))]
-    timeout: u32,
+    /// Wait up to this time for the connection, and again for each result [default: 10, and up to 600 for a result while the group responds]
+    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u32).range(1..))]
+    timeout: Option<u32>,
 }
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+const LONGEST_TRANSFER: Duration = Duration::from_secs(600);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Connection {
     /// Connects, does the work, and closes the session, so that the group keeps no result for a retry.
@@ -66,8 +71,10 @@ impl Connection {
         }
 
         let tokens = Tokens::read(servers.token_file.path.as_deref())?;
-        let timeout = Duration::from_secs(servers.timeout.into());
-        let mut connect = Client::connect(addresses).token(tokens.first()).timeout(timeout);
+        let timeout = servers.timeout.map(|seconds| Duration::from_secs(seconds.into()));
+        let mut connect = Client::connect(addresses)
+            .token(tokens.first())
+            .timeout(timeout.unwrap_or(DEFAULT_TIMEOUT));
         if let Some(ca) = &servers.ca {
             connect = connect
                 .tls(crate::tls::read(&mut Files::default(), "ca", ca)?)
@@ -95,12 +102,30 @@ impl Connection {
     }
 
     pub(crate) async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T> {
-        self.client.timeout(self.timeout, work).await.ok_or_else(|| {
+        let result = tokio::select! {
+            biased;
+            result = self.client.timeout(self.timeout.unwrap_or(LONGEST_TRANSFER), work) => result,
+            () = self.group_is_silent(), if self.timeout.is_none() => None,
+        };
+        result.ok_or_else(|| {
             Code::Unavailable.with(
                 "no result in time, but a change may still take effect; run `hamok status`, or \
                  raise --timeout to read a large collection",
             )
         })
+    }
+
+    /// Completes once the group has not responded for the default timeout.
+    ///
+    /// The probe waits behind a large value, and its own timeout does not pass while that makes progress.
+    async fn group_is_silent(&self) {
+        let mut responded_at = Instant::now();
+        while responded_at.elapsed() < DEFAULT_TIMEOUT {
+            sleep(PROBE_INTERVAL).await;
+            if self.client.call(hamok::sync()).await.is_ok() {
+                responded_at = Instant::now();
+            }
+        }
     }
 
     /// Returns the failure for servers that refuse the client after it had connected.

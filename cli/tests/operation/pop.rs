@@ -35,3 +35,19 @@ fn an_interrupted_pop_returns_its_value_or_shows_it() {
         grep -q 'only copy: {"value":"0*-end"}' errors"#,
     );
 }
+
+#[test]
+fn a_slow_link_extends_the_default_timeout_but_a_stopped_group_does_not() {
+    let commands = r#"ip link set lo up mtu 1500
+        SEEDS=127.0.0.1:7401; start 1; healthy 1 1; export HAMOK_URL=127.0.0.1:7501
+        for _ in 1 2; do printf %0450000d 0 | hamok push q - --string; done
+        tc qdisc add dev lo root tbf rate 256kbit burst 4kb latency 2s
+        [ $(hamok pop q --raw | wc -c) = 450001 ]
+
+        hamok pop q 2>errors &
+        until [ $(hamok count q) = 0 ]; do sleep 0.2; done
+        kill -9 ${PIDS[1]}; exits 4 wait $!; grep 'may be lost' errors"#;
+    if can("tc -V") {
+        passes("unshare --map-root-user --net bash", commands);
+    }
+}
