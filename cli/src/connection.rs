@@ -1,5 +1,6 @@
 //! The connection of a subcommand to the ports for clients.
 
+use std::future::ready;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ use tokio::time::sleep;
 use crate::arguments::{TokenFile, require_address};
 use crate::exit::{Code, Failure, Result};
 use crate::files::Files;
-use crate::tokens::Tokens;
+use crate::tokens::first_token;
 
 pub(crate) struct Connection {
     pub(crate) client: Client,
@@ -70,10 +71,10 @@ impl Connection {
             }
         }
 
-        let tokens = Tokens::read(servers.token_file.path.as_deref())?;
+        let token = first_token(servers.token_file.path.clone())?;
         let timeout = servers.timeout.map(|seconds| Duration::from_secs(seconds.into()));
         let mut connect = Client::connect(addresses)
-            .token(tokens.first())
+            .token_from(move || ready(Ok(token())))
             .timeout(timeout.unwrap_or(DEFAULT_TIMEOUT));
         if let Some(ca) = &servers.ca {
             connect = connect

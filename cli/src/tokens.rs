@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::env;
 use std::ffi::OsString;
 use std::io::{Read, stdin};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ring::digest::{Context, SHA256};
 use subtle::ConstantTimeEq;
@@ -24,11 +24,6 @@ const LENGTHS: std::ops::RangeInclusive<usize> = 16..=8192;
 
 impl Tokens {
     /// Reads this file, or else the variable, or else the default file.
-    pub(crate) fn read(file: Option<&Path>) -> Result<Self> {
-        Self::load(&mut Files::default(), file)
-    }
-
-    /// Like [`read`](Self::read), with the contents in `files`.
     pub(crate) fn load(files: &mut Files, file: Option<&Path>) -> Result<Self> {
         if file.is_some_and(is_stream) {
             let mut bytes = Vec::new();
@@ -57,10 +52,6 @@ impl Tokens {
             })
         })?;
         Self::parse(&bytes).map_err(|failure| failure.at(&path.display().to_string()))
-    }
-
-    pub(crate) fn first(&self) -> &str {
-        &self.0[0]
     }
 
     pub(crate) fn includes(&self, other: &Self) -> bool {
@@ -105,6 +96,21 @@ impl Tokens {
         }
         Ok(Self(tokens))
     }
+}
+
+/// Returns a function for the token of a client. It reads the file again, so that a long command survives a rotation.
+pub(crate) fn first_token(file: Option<PathBuf>) -> Result<impl Fn() -> String> {
+    let mut files = Files::default();
+    let Tokens(at_start) = Tokens::load(&mut files, file.as_deref())?;
+
+    Ok(move || {
+        if files.can_change()
+            && let Ok(Tokens(present)) = Tokens::load(&mut files.read_again(), file.as_deref())
+        {
+            return present[0].clone();
+        }
+        at_start[0].clone()
+    })
 }
 
 /// Returns the tokens in the environment. An empty variable counts as unset.

@@ -132,7 +132,7 @@ impl Lock {
     fn lost(&self, consequence: &str) -> Failure {
         Code::LockLost.with(format!(
             "the group has not confirmed the lock {:?} in time, so the command {consequence}; \
-             run `hamok status`",
+             check the token, and run `hamok status`",
             self.name
         ))
     }

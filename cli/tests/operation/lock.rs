@@ -90,3 +90,14 @@ fn the_command_reads_the_terminal_and_returns_it() {
         prints $'a\nb\nc' cat one two three"#,
     );
 }
+
+#[test]
+fn a_command_keeps_its_lock_while_the_token_is_rotated() {
+    with_server(
+        r#"hamok lock l -- sh -c 'touch started; until [ -e done ]; do sleep 0.1; done' &
+        await test -e started
+        echo second-token-012345 >hamok.tokens; logged 1 'read the tokens again'
+        # Without a connection, the guard would end after 8 s.
+        sleep 9; touch done; wait $!"#,
+    );
+}
