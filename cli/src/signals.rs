@@ -1,8 +1,10 @@
-//! The signals that would end `pop` or `lock` before it has cleaned up.
+//! The signals that end a subcommand. `pop` and `lock` catch them in order to clean up.
 
 use std::future::poll_fn;
 use std::task::{Context, Poll, Waker};
 use std::{io, process};
+
+use crate::exit::Result;
 
 pub(crate) struct Signals {
     listeners: Vec<(Signal, Listener)>,
@@ -75,6 +77,19 @@ impl Signal {
             let _ = signal_hook::low_level::emulate_default_handler(self.0);
         }
         process::exit(128 + self.0)
+    }
+}
+
+/// Lets a signal end a stream also in the first process of a container, which gets only the signals that it catches.
+pub(crate) async fn until_signal(stream: impl Future<Output = Result>) -> Result {
+    if process::id() != 1 {
+        return stream.await;
+    }
+
+    let mut signals = Signals::catch()?;
+    tokio::select! {
+        result = stream => result,
+        signal = signals.next() => signal.exit(),
     }
 }
 

@@ -15,6 +15,7 @@ use clap::Subcommand;
 
 use crate::console::Console;
 use crate::exit::Result;
+use crate::signals::until_signal;
 
 #[derive(Subcommand)]
 pub(crate) enum DataCommand {
@@ -58,11 +59,11 @@ impl DataCommand {
             Self::Expire(expire) => expire.run(console).await,
             Self::Ttl(ttl) => ttl.run(console).await,
             Self::Count(count) => count.run(console).await,
-            Self::Watch(watch) => watch.run(console).await,
+            Self::Watch(watch) => until_signal(watch.run(console)).await,
             Self::Push(push) => push.run(console).await,
             Self::Pop(pop) => pop.run(console).await,
             Self::Publish(publish) => publish.run(console).await,
-            Self::Subscribe(subscribe) => subscribe.run(console).await,
+            Self::Subscribe(subscribe) => until_signal(subscribe.run(console)).await,
             Self::Jobs(list) => list.run().await,
             Self::Retry(retry) => retry.run(console).await,
         }

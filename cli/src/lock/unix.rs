@@ -5,14 +5,14 @@
 //! watchdog. If the pipe closes between them, `lock` was killed, and the watchdog ends the command.
 
 use std::env;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read, Write, stdin, stdout};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{self, Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal as OsSignal, WaitId, WaitIdOptions};
-use rustix::process::{getpgid, getpgrp, getpid, getppid, kill_process_group, waitid};
+use rustix::process::{getpgrp, getpid, kill_process_group, waitid};
 use rustix::termios::{tcgetpgrp, tcsetpgrp};
 use signal_hook::consts::{SIGTSTP, SIGTTIN, SIGTTOU};
 use tokio::time::sleep;
@@ -30,6 +30,8 @@ pub(super) struct Processes {
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The time between SIGTERM and SIGKILL. By default, a guard ends about 7 s before its lock passes on.
 const GRACE: Duration = Duration::from_secs(2);
+/// The variable with the group to which the watchdog returns the terminal, or 0.
+const PARENT_GROUP: &str = "HAMOK_PARENT_GROUP";
 
 impl Processes {
     pub(super) fn new() -> Result<Self> {
@@ -113,7 +115,7 @@ pub(super) fn exit_like(status: ExitStatus) -> ! {
 
 /// Runs the watchdog.
 pub(crate) async fn watchdog() -> Result {
-    let parent_group = getpgid(getppid()).ok();
+    let parent_group = env::var(PARENT_GROUP).ok().and_then(|id| Pid::from_raw(id.parse().ok()?));
     // The signals that the group gets are for the command.
     let _signals = Signals::catch()?;
     writeln!(stdout())?;
@@ -142,6 +144,7 @@ pub(crate) async fn watchdog() -> Result {
 fn start_watchdog() -> io::Result<Child> {
     let mut command = Command::new(env::current_exe()?);
     command.arg("lock-watchdog").process_group(0);
+    command.env(PARENT_GROUP, Pid::as_raw(own_group()).to_string());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut watchdog = command.spawn()?;
 
@@ -153,5 +156,14 @@ fn start_watchdog() -> io::Result<Child> {
 /// Moves a group to the foreground, if this process is in the foreground. Returns whether it did.
 fn pass_terminal(group: Pid) -> bool {
     let Ok(terminal) = File::open("/dev/tty") else { return false };
-    tcgetpgrp(&terminal) == Ok(getpgrp()) && tcsetpgrp(&terminal, group).is_ok()
+    let is_in_foreground = own_group().is_some_and(|own| tcgetpgrp(&terminal) == Ok(own));
+    is_in_foreground && tcsetpgrp(&terminal, group).is_ok()
+}
+
+/// In a container, the group may be outside the namespace. Its id is then 0, which a `Pid` cannot hold.
+fn own_group() -> Option<Pid> {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let is_outside =
+        status.lines().any(|line| line.starts_with("NSpgid:") && line.ends_with("\t0"));
+    if is_outside { None } else { Some(getpgrp()) }
 }

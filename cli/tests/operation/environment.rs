@@ -53,3 +53,19 @@ fn an_unencrypted_connection_beyond_loopback_needs_the_flag() {
         ran.ends(0, "");
     }
 }
+
+#[test]
+fn a_subcommand_can_be_the_first_process_of_a_container() {
+    if !can("unshare --map-root-user --pid --fork true") {
+        return;
+    }
+    with_server(
+        r#"first='unshare --map-root-user --pid --fork --kill-child hamok'
+        prints ran $first lock l -- echo ran
+        for stream in watch subscribe; do
+            $first $stream $stream >$stream 2>&1 &
+            await grep -E 'contents|Subscribed' $stream
+            pkill -P $!; exits 143 wait $!
+        done"#,
+    );
+}
