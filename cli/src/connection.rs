@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, value_parser};
-use hamok::Call;
 use hamok::clients::Goodbye;
+use hamok::{Call, Collection};
 use hamok_tokio::{Client, ConnectError};
 use tokio::time::sleep;
 
@@ -100,6 +100,18 @@ impl Connection {
         call: Call<R>,
     ) -> Result<std::result::Result<R, hamok::Failure>> {
         self.in_time(self.client.retry(call)).await
+    }
+
+    /// Loads a collection with its jobs or deadlines.
+    pub(crate) async fn follow_with_details(&self, collection: &impl Collection) -> Result<()> {
+        self.call(collection.follow()).await?;
+        if self.client.read(|view| view.has_details(collection)) {
+            return Ok(());
+        }
+        Err(Code::Refused.with(
+            "the server does not send its jobs and deadlines; that needs a token without limited \
+             rights, and a server of release 0.1.3 or later",
+        ))
     }
 
     pub(crate) async fn in_time<T>(&self, work: impl Future<Output = T>) -> Result<T> {

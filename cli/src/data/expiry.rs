@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use hamok::{Collection, Ticks};
+use hamok::Ticks;
 use serde_json::json;
 
 use super::target::{DataMap, Target};
@@ -69,7 +69,7 @@ impl Ttl {
 
         // Only the followers of a whole map get its deadlines.
         let connection = Connection::open(&self.target.servers).await?;
-        connection.call(map.follow()).await?;
+        connection.follow_with_details(&map).await?;
         let left = connection.client.read(|view| match view.map(&map).get(&key)? {
             Some(_) => Ok(view.map(&map).time_left(&key)?),
             None => Err(self.target.missing(&key)),

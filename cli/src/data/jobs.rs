@@ -47,7 +47,7 @@ impl List {
     pub(super) async fn run(self) -> Result {
         let jobs = UntypedJobs::named(self.queue)?;
         let connection = Connection::open(&self.servers).await?;
-        load(&connection, &jobs).await?;
+        connection.follow_with_details(&jobs).await?;
 
         let lines: Vec<Value> = connection.client.read(|view| {
             let known = type_of_values(view, jobs.name());
@@ -82,7 +82,7 @@ impl Retry {
     }
 
     async fn select(&self, connection: &Connection, jobs: &UntypedJobs) -> Result<Vec<JobId>> {
-        load(connection, jobs).await?;
+        connection.follow_with_details(jobs).await?;
         let failed: BTreeSet<JobId> =
             connection.client.read(|view| view.jobs(jobs).failed().map(|job| job.id).collect());
         connection.call(jobs.unfollow()).await?;
@@ -103,17 +103,6 @@ impl Codec<Vec<u8>> for Untyped {
     fn decode(bytes: &[u8]) -> std::result::Result<Vec<u8>, ValueError> {
         Ok(bytes.into())
     }
-}
-
-async fn load(connection: &Connection, jobs: &UntypedJobs) -> Result<()> {
-    connection.call(jobs.follow()).await?;
-    if connection.client.read(|view| view.has_details(jobs)) {
-        return Ok(());
-    }
-    Err(Code::Refused.with(
-        "the server does not send its jobs; that needs a token without limited rights, and a \
-         server of release 0.1.3 or later",
-    ))
 }
 
 /// A view reports the stored shape only to a handle that has another one.

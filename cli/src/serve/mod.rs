@@ -196,9 +196,11 @@ fn replace_tokens(node: &Node, tokens: &watch::Sender<Tokens>, new: Tokens) {
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other errors need no advice")]
 fn not_started(error: StartError, options: &Serve) -> Failure {
     match &error {
-        StartError::Unencrypted { address } => Code::Usage.with(format!("{address}: {NEEDS_TLS}, or --unencrypted-members if only the servers can reach it")),
-StartError::Config(error) => Code::Usage.with(settings::explain(*error)),
-StartError::NoSeeds => Code::Usage.with("--max-servers is more than 1, so pass --seeds"),
+        StartError::Unencrypted { address } => Code::Usage.with(format!(
+            "{address}: {NEEDS_TLS}, or --unencrypted-members if only the servers can reach it"
+        )),
+        StartError::Config(error) => Code::Usage.with(settings::explain(*error)),
+        StartError::NoSeeds => Code::Usage.with("--max-servers is more than 1, so pass --seeds"),
         StartError::Listen { address, error: cause } => {
             if cause.kind() == ErrorKind::PermissionDenied && cause.raw_os_error().is_none() {
                 return Code::Usage.with(format!(

@@ -11,6 +11,8 @@ use tokio::net::{TcpStream, lookup_host};
 use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
 use tokio_websockets::ClientBuilder;
+use tokio_websockets::Error::Upgrade;
+use tokio_websockets::upgrade::Error::DidNotSwitchProtocols;
 
 use super::socket::{self, Socket, Transport};
 use super::target::{Target, without_query};
@@ -185,13 +187,19 @@ impl Connect {
         };
 
         let builder = ClientBuilder::new().uri(&server.url).map_err(io::Error::other)?;
-        let failed = |error| {
-            io::Error::other(format!(
-                "{error}; check that this is the port for clients, and whether it uses TLS"
-            ))
-        };
-        Ok(builder.connect_on(socket::limit(stream, u64::MAX)).await.map_err(failed)?.0)
+        Ok(builder.connect_on(socket::limit(stream, u64::MAX)).await.map_err(failed_upgrade)?.0)
     }
+}
+
+fn failed_upgrade(error: tokio_websockets::Error) -> io::Error {
+    let advice = if matches!(error, Upgrade(DidNotSwitchProtocols(500..))) {
+        "the proxy may have no ready server; check the status of the group"
+    } else if matches!(error, Upgrade(DidNotSwitchProtocols(300..=399 | 401..))) {
+        "check that this is the port for clients, or else the path and the rules of the proxy"
+    } else {
+        "check that this is the port for clients, and whether it uses TLS"
+    };
+    io::Error::other(format!("{error}; {advice}"))
 }
 
 /// Does not show the token.
@@ -230,3 +238,16 @@ impl fmt::Display for ConnectError {
 }
 
 impl std::error::Error for ConnectError {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_status_of_a_proxy_selects_the_advice() {
+        for (status, advice) in [(502, "no ready server"), (404, "the path"), (400, "TLS")] {
+            let text = failed_upgrade(Upgrade(DidNotSwitchProtocols(status))).to_string();
+            assert!(text.contains(advice), "{text}");
+        }
+    }
+}
