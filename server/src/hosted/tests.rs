@@ -6,6 +6,7 @@ use hamok::{
     AdminRefusal, ChangeRefusal, Failure, Lock, Map, MemberChange, NotExecuted, ProblemKind,
     Severity, Ticks, change_members, transfer_leadership,
 };
+use hamok_app::Pending;
 
 use super::testing::{GUEST, Party};
 use crate::{Handle, LobbyError, LobbyStatus, Quit, RecoverError, Server};
@@ -147,6 +148,21 @@ fn all_players_leave_at_once() {
         let mut party = Party::new(&homes);
         assert_eq!(party.call_all(&[0, 1, 2, 3], quit), [Quit::Left; 4], "{homes:?}");
     }
+}
+
+#[test]
+fn without_guests_a_voter_does_not_wait_for_one_that_leaves_slowly() {
+    let mut party = Party::new(&["open", "open", GUEST]);
+    party.wait(|party| party.votes(1));
+
+    // This player announces that it leaves, and then pauses, as if it waited for a guard.
+    let mut slow = Pending::new(leave(party.node(1)));
+    assert_eq!(slow.try_take(), None);
+    party.run_for(1);
+
+    assert_eq!(party.call(2, leave), Ok(()));
+    assert_eq!(party.call(0, leave), Ok(()));
+    party.wait(|_| slow.try_take() == Some(Ok(())));
 }
 
 #[test]

@@ -285,7 +285,9 @@ fn way_out(situation: &Situation<'_>) -> Result<Exit, AdminRefusal> {
         return Ok(Exit::Last);
     }
 
-    let earlier = rules.leaving.iter().take_while(|id| **id != mesh.me().id);
+    // Without learners, no voter needs to stay. This one may not have announced anything, and has wound down.
+    let announced = if members.learners().next().is_some() { &rules.leaving[..] } else { &[] };
+    let earlier = announced.iter().take_while(|id| **id != mesh.me().id);
     if mesh.other_voters().all(|voter| earlier.clone().any(|id| *id == voter.id)) {
         return Err(AdminRefusal::Change(ChangeRefusal::NoVoterLeft));
     }

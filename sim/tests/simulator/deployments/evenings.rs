@@ -35,6 +35,9 @@ fn evenings_that_have_failed_pass() {
     for seed in [&invitation_of_departed_player[..], &no_survivor_with_data, &others].concat() {
         evening(70_000_000 + seed);
     }
+
+    let announcement_without_learners = 81_004_353;
+    evening(announcement_without_learners);
 }
 
 /// Parts of lines in a trace.
