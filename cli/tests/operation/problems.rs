@@ -128,7 +128,9 @@ fn all_advice_names_commands_that_exist() -> Result {
     // The arguments before `--help` must be valid.
     hamok(&root, "members ADDRESS evict --help").ends(2, "");
     for line in lines {
-        assert_eq!(hamok(&root, &format!("{line} --help")).code, Some(0), "{line}");
+        // After `--`, the flag would be an argument of the user's program.
+        let own = line.split(" -- ").next().unwrap_or_default();
+        assert_eq!(hamok(&root, &format!("{own} --help")).code, Some(0), "{line}");
     }
     Ok(())
 }
