@@ -6,10 +6,9 @@ use hamok::{
     AdminRefusal, ChangeRefusal, Failure, Lock, Map, MemberChange, NotExecuted, ProblemKind,
     Severity, Ticks, change_members, transfer_leadership,
 };
-use hamok_app::Pending;
 
 use super::testing::{GUEST, Party};
-use crate::{Handle, LobbyError, LobbyStatus, Quit, RecoverError, Server};
+use crate::{Handle, LobbyError, LobbyStatus, Pending, Quit, RecoverError, Server};
 
 const ONLINE: Map<u64, ()> = Map::new("online").owned();
 const LAST_VOTER: Failure =
