@@ -124,7 +124,9 @@ async fn seeds_may_be_spelled_differently() {
             let node = started.clone();
             calls.push(tokio::spawn(async move {
                 tokio::time::sleep(Duration::from_millis(number * 5)).await;
-                node.call(JOBS.push(number)).await
+                // The default timeout would end just when the group forms.
+                let timeout = node.ticks(Duration::from_secs(20));
+                node.call(JOBS.push(number).with_timeout(timeout)).await
             }));
         }
         nodes.push(started);
@@ -134,16 +136,11 @@ async fn seeds_may_be_spelled_differently() {
     }
     assert_eq!(nodes[0].members().len(), 3);
 
-    let mut executed = 0;
     for call in calls {
-        match within("a call ends", call).await.expect("it does not panic") {
-            Ok(_) => executed += 1,
-            Err(Failure::NotExecuted(_)) => {}
-            Err(failure) => panic!("{failure}"),
-        }
+        within("a call ends", call).await.expect("it does not panic").expect("it is executed");
     }
     nodes[0].retry(hamok_tokio::hamok::sync()).await.expect("a leader replies");
-    assert_eq!(nodes[0].read(|view| view.queue(&JOBS).len()), executed);
+    assert_eq!(nodes[0].read(|view| view.queue(&JOBS).len()), 60);
 }
 
 #[tokio::test]
