@@ -92,8 +92,10 @@ impl fmt::Display for Refusal {
                 f.write_str("the transaction contains a command that cannot be part of it")
             }
             Self::ScheduleFull => f.write_str("the schedule has too many transactions"),
-            Self::OtherShape => f.write_str("the collection contains other types; use those that `hamok inspect` shows, and the \
-                 codec `Cbor` in Rust to share it with other languages or the command"),
+            Self::OtherShape => f.write_str(
+                "the collection contains other types; use those that `hamok inspect` shows, and the \
+                 codec `Cbor` in Rust to share it with other languages or the command",
+            ),
             Self::ProcessEnded => f.write_str("the group removes what this process has owned"),
             Self::LeaseEnded => f.write_str("the lease has ended"),
             Self::TooManyLeases => f.write_str("too many leases are open"),
