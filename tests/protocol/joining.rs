@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use hamok::{
-    Admission, Bootstrap, Config, Event, JoinRefusal, MemberChange, Membership, Ticks,
-    change_members,
+    Admission, Bootstrap, Config, Event, Input, JoinRefusal, MemberChange, Membership, NodeId,
+    Outcome, Ticks, change_members,
 };
 
 use crate::support::group::{Addresses, Group, config, ends, join};
@@ -39,6 +39,34 @@ fn a_new_voter_takes_the_seat_of_an_ended_one_whose_last_replies_arrive_late() {
 
     let members = group.status(leader).configuration;
     assert!(!members.contains(peer), "{members}");
+}
+
+#[test]
+fn a_removal_reports_its_own_index_although_a_node_is_admitted_in_the_step_of_its_commit() {
+    let mut group = Group::settled(3, |_| {});
+    let leader = group.leader();
+    let removed = group.status(group.follower()).identity.peer;
+    group.set_link(move |envelope| {
+        let is_verification = envelope.kind() == "HelloReply" && ends(envelope) == (4, leader);
+        Some(if is_verification { 100 } else { 0 })
+    });
+    group.start(config(4, join(leader)));
+    group.run(5);
+    let (_, verification) = group.in_transit.pop_last().expect("the node has asked to join");
+
+    let removal = group.request(leader, change_members([MemberChange::Remove(removed.id)]));
+    group.process_until(|group| !group.status(leader).configuration.contains(removed));
+    let index = group.status(leader).configuration_index;
+    group.set_link(move |envelope| Some(if ends(envelope).1 == leader { 200 } else { 0 }));
+    group.settle();
+    let (_, acknowledgement) = group.in_transit.pop_last().expect("the other voter has replied");
+
+    group.set_link(|_| Some(0));
+    group.step(leader, [acknowledgement, verification].map(Input::Receive));
+    let members = group.status(leader).configuration;
+    assert!(members.members().any(|(peer, _)| peer.id == NodeId::new(4)), "{members}");
+    let (_, reply) = group.reply(removal);
+    assert!(matches!(reply.outcome(), Outcome::Done { index: at, .. } if *at == index), "{reply}");
 }
 
 #[test]

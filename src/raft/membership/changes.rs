@@ -36,9 +36,10 @@ impl Leader {
                 Some(AdminOutcome::Done(core.configurations.index()))
             }
             Ok(target) => {
-                self.admin.running.push(requester);
-                let target = self.with_waiting_removals(core, changes, target);
+                let mut requesters = Vec::from([requester]);
+                let target = self.with_waiting_removals(core, changes, target, &mut requesters);
                 self.append_configuration(core, target);
+                self.admin.running = requesters;
                 None
             }
         }
@@ -74,6 +75,7 @@ impl Leader {
         core: &Core,
         mut merged: Vec<MemberChange>,
         mut target: Configuration,
+        requesters: &mut Vec<AdminRequester>,
     ) -> Configuration {
         for (requester, task) in core::mem::take(&mut self.admin.waiting) {
             if let Task::Change(changes) = &task
@@ -83,7 +85,7 @@ impl Leader {
                 && let Ok(checked) = self.checked_change(core, &both)
             {
                 (merged, target) = (both, checked);
-                self.admin.running.push(requester);
+                requesters.push(requester);
             } else {
                 self.admin.waiting.push((requester, task));
             }
@@ -151,6 +153,11 @@ impl Leader {
 
     /// Appends a configuration. It is in force at once (Raft §6).
     pub(super) fn append_configuration(&mut self, core: &mut Core, configuration: Configuration) {
+        // The previous change may have been committed in this step, and this one may undo it.
+        if !core.configurations.configuration().is_joint() {
+            self.answer_change_requesters(core);
+        }
+
         core.counters.changes_started += 1;
         self.round_at_change = self.round;
         let others = core.configurations.others();

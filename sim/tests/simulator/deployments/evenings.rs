@@ -24,7 +24,7 @@ fn each_kind_of_event_occurs() {
     panic!("no evening contains {missing:?}");
 }
 
-/// Tests in `hamok-server` have the causes, since the run of a seed changes with the code.
+/// Tests of the core and of `hamok-server` have the causes, since the run of a seed changes with the code.
 #[test]
 fn evenings_that_have_failed_pass() {
     let invitation_of_departed_player = [808, 2862, 4517, 4631, 4914];
@@ -38,6 +38,9 @@ fn evenings_that_have_failed_pass() {
 
     let announcement_without_learners = 81_004_353;
     evening(announcement_without_learners);
+
+    let admission_in_the_step_of_the_removal = 82_001_606;
+    evening(admission_in_the_step_of_the_removal);
 }
 
 /// Parts of lines in a trace.
