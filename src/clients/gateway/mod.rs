@@ -4,7 +4,7 @@
 //!   `handshakes.rs` answers probes, and reports failed handshakes.
 //! - From clients: `receive.rs` handles their frames, and `calls.rs` and `pings.rs` make their requests.
 //! - To clients: `changes.rs`, `follows.rs`, `resuming.rs`, `holdings.rs` and `relays.rs` provide the data.
-//!   `updates.rs` decides when it is sent.
+//!   `updates.rs` and `batch.rs` decide when it is sent.
 //! - `limited.rs`, `backlog.rs`, `users.rs` and `memory.rs` restrict limited clients. `work.rs` counts what steps cost.
 //! - `reads.rs`, `pops.rs` and `results.rs` keep results within the memory that `room.rs` counts.
 
@@ -12,6 +12,7 @@ mod access;
 mod admission;
 mod arrivals;
 mod backlog;
+mod batch;
 mod calls;
 mod changes;
 mod connection;
@@ -58,6 +59,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::arrivals::Arrivals;
+use self::batch::Batch;
 use self::connection::Connection;
 use self::holdings::Holdings;
 pub use self::io::{GatewayInput, GatewayOutput, ReadLimit};
@@ -139,13 +141,6 @@ pub struct Gateway {
     buffer: Vec<u8>,
     /// The shapes of the last call, whose memory the next one can mostly share.
     shapes: Arc<[(Name, Shape)]>,
-}
-
-/// The connections that only have changes. They get their updates together.
-#[derive(Debug, Default)]
-struct Batch {
-    connections: Vec<ConnectionId>,
-    due_at: Duration,
 }
 
 /// The limits of a [`Gateway`].

@@ -6,8 +6,6 @@
 //! An update is *sealed* between two steps of the node. So its changes, contents, holdings and replies all
 //! describe the same moment.
 
-use core::time::Duration;
-
 use super::access::Tier;
 use super::connection::{Connection, Stage, Turn};
 use super::queue::NextFrame;
@@ -70,10 +68,7 @@ impl Gateway {
     }
 
     pub(super) fn send_updates(&mut self, node: &Serving<'_>) {
-        if self.batch.due_at <= self.now && !self.batch.connections.is_empty() {
-            self.due.extend(self.batch.connections.drain(..));
-            self.batch.due_at = self.now + BATCH_INTERVAL;
-        }
+        self.batch.release(self.now, &mut self.due);
 
         while let Some(&(until, id)) = self.paused.first()
             && until <= self.now
@@ -303,8 +298,6 @@ impl Gateway {
         }
     }
 }
-
-const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The least work for a frame.
 const CONNECTION_WORK: u64 = 1 << 10;
