@@ -137,6 +137,10 @@ impl Host for ClientHost {
         self.platform.task()
     }
 
+    fn may_be_limited(&self) -> bool {
+        locked(&self.client).may_be_limited()
+    }
+
     fn on_call(&self, failure: Option<&Failure>, duration: Duration) {
         self.platform.on_call(failure, duration);
     }

@@ -34,6 +34,12 @@ pub trait Host: Send + Sync + RefUnwindSafe + 'static {
         false
     }
 
+    /// Whether the process may be a client with limited rights. Only for this crate.
+    #[doc(hidden)]
+    fn may_be_limited(&self) -> bool {
+        false
+    }
+
     /// Receives the failure and the duration of each call of the application.
     fn on_call(&self, _failure: Option<&Failure>, _duration: Duration) {}
 

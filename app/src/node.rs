@@ -301,7 +301,8 @@ impl AppNode {
     /// Executes jobs like [`work`](AppNode::work). When `stop` completes, it finishes the current job
     /// and returns.
     ///
-    /// `stop` is only polled between jobs.
+    /// `stop` is only polled between jobs. If the worker has already claimed its next job, it gives that job back, and
+    /// the attempt does not count. It waits up to two seconds for that.
     ///
     /// # Errors
     /// Like `work`.

@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use hamok::{
-    ClaimedJob, Codec, Collection, Failure, Fence, JobReceipt, Jobs, NotExecuted, Unknown,
+    ClaimedJob, Codec, Collection, Failure, Fence, JobClaim, JobReceipt, Jobs, NotExecuted, Unknown,
 };
 
+use crate::ending::RELEASE_TIME;
 use crate::holding::{End, Holding, Subject};
 use crate::keeper::Held;
 use crate::observation::{Activity, Observed, Progress};
@@ -50,10 +51,13 @@ where
 {
     let mut stop = pin!(stop);
     let worked = async {
-        loop {
+        let queue = Jobs::named(jobs.name().to_owned()).expect("the name has the right length");
+        let mut next = NextJob { shared, queue, claim: None };
+        let mut is_stopping = false;
+        while !is_stopping {
             let observed = Observed::begin(|| Activity::Job(jobs.name().to_owned()));
-            let Some(next) = unless(&mut stop, next_job(shared, jobs.name())).await else { break };
-            let (held, receipt) = next.inspect_err(|failure| observed.fail(failure))?;
+            let Some(taken) = unless(&mut stop, next.take()).await else { break };
+            let (held, receipt) = taken.inspect_err(|failure| observed.fail(failure))?;
 
             let end = attempt(&held, &jobs, receipt, &mut execute, &observed).await;
             observed.report(|| match &end {
@@ -61,9 +65,18 @@ where
                 End::Fail { reason, .. } => Progress::Attempted(Err(reason.clone())),
                 End::Release => Progress::Lost,
             });
+
+            // The rights of a limited client may permit no further claim until the last one has ended.
+            let may_claim = end == End::Complete && !shared.host.may_be_limited();
             held.end(end);
+            is_stopping = stop.as_mut().now_or_never().is_some();
+            if may_claim && !is_stopping {
+                next.claim_now();
+            }
             held.removed().await.inspect_err(|failure| observed.fail(failure))?;
         }
+
+        next.release().await;
         Ok(())
     };
     match worked.await {
@@ -74,22 +87,61 @@ where
     }
 }
 
-async fn next_job(shared: &Arc<Shared>, name: &str) -> Result<(Held, JobReceipt), Failure> {
-    let jobs = Jobs::named(name.to_owned()).expect("the name has the right length");
-    loop {
-        let claim = jobs.claim(1, shared.settings.ticks(shared.attempt_time()));
-        let subject = Subject::Jobs(jobs.clone());
-        let held = Held::request(shared, subject, claim, |claim| Some(claim.index())).await?;
+/// The claim of a worker, until the worker begins its job.
+struct NextJob<'a> {
+    shared: &'a Arc<Shared>,
+    queue: Jobs<()>,
+    claim: Option<Held>,
+}
+
+impl NextJob<'_> {
+    /// Lets the claim share a commit with the completion of the last job. Does nothing if the node is stopping.
+    fn claim_now(&mut self) {
+        self.claim = self.request().now_or_never().and_then(Result::ok);
+    }
+
+    async fn request(&self) -> Result<Held, Failure> {
+        let claim = self.queue.claim(1, self.shared.settings.ticks(self.shared.attempt_time()));
+        let subject = Subject::Jobs(self.queue.clone());
+        Held::request(self.shared, subject, claim, |claim| Some(claim.index())).await
+    }
+
+    /// Waits for a job. It replaces a claim that ends without one.
+    async fn take(&mut self) -> Result<(Held, JobReceipt), Failure> {
         loop {
+            let Some(held) = &self.claim else {
+                self.claim = Some(self.request().await?);
+                continue;
+            };
+
             let changed = held.state.changed();
             if !held.touch() {
-                break held.removed().await?;
+                held.removed().await?;
+                self.claim = None;
+                continue;
             }
+
             let attempt = held.state.get().attempt;
             match attempt {
-                Some((receipt, _)) if held.take() => return Ok((held, receipt)),
+                Some((receipt, _)) if held.take() => {
+                    return Ok((self.claim.take().expect("it has the job"), receipt));
+                }
                 Some(_) | None => changed.await,
             }
+        }
+    }
+
+    /// Returns the job that the claim may have. If the process ended before that, the job would lose an attempt.
+    async fn release(self) {
+        let Some(held) = self.claim else { return };
+        held.end(End::Release);
+
+        let index = held.state.get().index;
+        let is_waiting = index.is_some_and(|index| {
+            self.shared.inspect(|node| node.jobs(&self.queue).is_waiting(JobClaim::at(index)))
+        });
+        if !is_waiting {
+            self.shared.timeout(RELEASE_TIME, held.removed()).await;
         }
     }
 }

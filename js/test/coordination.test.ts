@@ -155,6 +155,33 @@ test('jobs are counted by state', async (t) => {
   assert.deepEqual(jobs.counts(), { failed: 1, running: 2, ready: 3, delayed: 4, blocked: 5 });
 });
 
+test('a completion and the next claim share a commit, and keep the order of the jobs', async (t) => {
+  const group = await Group.of(t, 3);
+  const jobs = jobsOn(group.followers[0]);
+  for (const value of ['a', 'b']) await group.run(jobs.push(value, { orderingKey: 'ada' }));
+  await group.run(jobs.push('c'));
+
+  const begun: string[] = [];
+  const running: number[] = [];
+  jobs.on('completed', () => running.push(jobs.counts().running));
+  void jobs.work(({ value }) => begun.push(value));
+  await group.until(() => running.length === 3);
+  assert.deepEqual(begun, ['a', 'b', 'c']);
+  assert.deepEqual(running, [1, 1, 0]);
+});
+
+test('a worker that is stopped during a completion gives its next job back', async (t) => {
+  const group = await Group.of(t, 3);
+  const jobs = jobsOn(group.followers[0]);
+  for (const value of ['a', 'b']) await group.run(jobs.push(value));
+
+  const stop = new AbortController();
+  jobsOn(group.leader).on('completed', () => stop.abort());
+  await group.run(jobs.work(() => {}, { signal: stop.signal }));
+  const left = [...jobs].map(({ value, state, attempts }) => [value, state, attempts]);
+  assert.deepEqual(left, [['b', 'ready', 0]]);
+});
+
 test('concurrency limits the jobs at a time, and close lets them finish', async (t) => {
   const group = await Group.of(t, 3);
   const [a, b] = group.each(jobsOn);

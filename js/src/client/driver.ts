@@ -131,6 +131,11 @@ export class ClientDriver implements Host, Recipients {
     this.#keeper.holdings.get(taskId)?.cancel(error);
   }
 
+  withCompletion(taskId: number, claim: () => void): void {
+    const holding = this.#keeper.holdings.get(taskId);
+    if (holding) holding.claimNext = claim;
+  }
+
   afterWaiting(action: () => void, after?: Promise<void>, failed?: Task['failed']): void {
     if (!after && !this.#lastWaiting) {
       action();

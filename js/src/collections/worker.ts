@@ -20,7 +20,10 @@ export class Worker {
   readonly #lost: Set<string>;
   readonly #context = currentContext();
   #isStopped = false;
-  #task = 0;
+  /** The task that waits for a job, or executes one. */
+  #task: number | undefined;
+  /** The ends of the tasks. A task that completes its job may still run beside the next one. */
+  readonly #ends: Promise<void>[] = [];
 
   constructor(driver: Host, jobsId: string, lost: Set<string>) {
     this.#driver = driver;
@@ -30,13 +33,35 @@ export class Worker {
 
   /** Takes no further job. */
   stop(): void {
-    if (!this.#isStopped) this.#driver.command(['end', this.#task]);
+    if (!this.#isStopped && this.#task !== undefined) this.#driver.command(['end', this.#task]);
     this.#isStopped = true;
   }
 
   async run(execute: Execute): Promise<void> {
-    do await this.#next(execute);
-    while (!this.#isStopped && this.#driver.isRunning);
+    do {
+      this.#claim(execute);
+      while (this.#ends.length > 0) await this.#ends.shift();
+    } while (this.#mayClaim());
+  }
+
+  #mayClaim(): boolean {
+    return !this.#isStopped && this.#driver.isRunning;
+  }
+
+  #claim(execute: Execute): void {
+    const end = this.#next(execute);
+    // It may fail while `run` still waits for the previous task.
+    end.catch(() => undefined);
+    this.#ends.push(end);
+  }
+
+  #endJob(task: number, result: string | true, execute: Execute): void {
+    this.#driver.command(['jobEnded', task, result]);
+    if (result !== true) return;
+
+    this.#driver.withCompletion(task, () => {
+      if (this.#task === task && this.#mayClaim()) this.#claim(execute);
+    });
   }
 
   #next(execute: Execute): Promise<void> {
@@ -63,8 +88,8 @@ export class Worker {
       }
       isRunning = false;
       // The engine may confirm the attempt again, but the job may have returned without its work.
-      const ended = ['jobEnded', task, isInterrupted ? LOST : result];
-      this.#driver.afterWaiting(() => this.#driver.command(ended));
+      const ended = isInterrupted ? LOST : result;
+      this.#driver.afterWaiting(() => this.#endJob(task, ended, execute));
     };
     let task = 0;
     return new Promise((resolve, reject) => {
@@ -74,10 +99,15 @@ export class Worker {
           if (isRunning) interrupt();
           this.#remember(attempt, report[0] === true);
         },
-        // Without a job, it was stopped, or the node closes.
-        done: () => ((this.#isStopped ||= attempt === ''), resolve(execution)),
+        done: () => {
+          if (this.#task === task) this.#task = undefined;
+          // Without a job, it was stopped, or the node closes.
+          this.#isStopped ||= attempt === '';
+          resolve(execution);
+        },
         failed: (error) => {
-          this.#isStopped = true;
+          if (this.#task === task) this.#task = undefined;
+          this.stop();
           if (isRunning) interrupt();
           if (error.code === 'Stopped' || error.code === 'Closed') resolve();
           else reject(error);

@@ -62,6 +62,7 @@ type HostFields =
   'tickInMs' | 'maxEntryBytes' | 'receivers' | 'nextTask' | 'isRunning' | 'isWindingDown';
 type HostMethods =
   | 'requireOpen'
+  | 'withCompletion'
   | 'ticks'
   | 'timeout'
   | 'ask'
@@ -166,6 +167,11 @@ export class Driver {
   /** Runs an action once the engine has the calls that were made so far, or they have failed. */
   afterWaiting(action: () => void): void {
     this.#backlog.afterWaiting(this.#lastTask, action);
+  }
+
+  /** Lets the next claim of a worker share a commit with the completion that its task has just got. */
+  withCompletion(_task: number, claim: () => void): void {
+    claim();
   }
 
   /** Stops for good, and closes the storage. */

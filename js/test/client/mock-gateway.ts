@@ -11,9 +11,9 @@ export type Message = [string, ...unknown[]];
 
 const LEASE = 9;
 export const bytes = cbor.any.encode;
-export const welcome = (group = 1, version = 1): Message => [
+export const welcome = (group = 1, version = 1, window = 16): Message => [
   'Welcome',
-  [version, group, 50e6, 50, 300, 16, 1000, 1000],
+  [version, group, 50e6, 50, 300, window, 1000, 1000],
 ];
 export const done = (id: unknown, ...answer: unknown[]): Message => [
   'Reply',
@@ -33,6 +33,9 @@ export class Gateway {
   readonly urls: string[] = [];
   /** What the client has sent, and the test has not taken. */
   received: Message[] = [];
+  /** The number of frames that it has sent. */
+  frames = 0;
+  window = 16;
   now = 0;
   slept = 0;
   lease: number | null = null;
@@ -48,6 +51,7 @@ export class Gateway {
       (callback: () => void) => void (this.#timer = callback),
     );
     const send = (frame: Uint8Array) => {
+      this.frames += 1;
       for (const from = new Reader(frame); from.at < frame.length;)
         this.received.push(any.read(from) as Message);
     };
@@ -78,7 +82,7 @@ export class Gateway {
   async connect(group = 1): Promise<void> {
     await this.runTimer(this.reasons.length > 0 ? 30_000 : 0);
     await this.open();
-    await this.frame(new Uint8Array(bytes(welcome(group))).buffer);
+    await this.frame(new Uint8Array(bytes(welcome(group, 1, this.window))).buffer);
   }
 
   /** Accepts the next attempt with version 2, and sends the first update. */

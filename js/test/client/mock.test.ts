@@ -144,6 +144,35 @@ test('a worker extends its attempt, and stops once the group refuses that', asyn
   assert.deepEqual((await gateway.answer(['Flag', true]))[2], ['Jobs', ['Release', 7]]);
 });
 
+for (const [name, window, stops, expected] of [
+  [
+    'a worker sends its next claim in the frame of its completion',
+    17,
+    false,
+    ['Complete', 'Claim'],
+  ],
+  ['a worker that may be limited waits for its completion', 16, false, ['Complete']],
+  ['a worker that is stopping claims nothing', 17, true, ['Complete']],
+] as const) {
+  test(name, async (t) => {
+    const gateway = new Gateway(t);
+    gateway.window = window;
+    const stop = new AbortController();
+    const jobs = gateway.client.createJobs({ jobsId: 'jobs' });
+    void jobs.work(() => stops && stop.abort(), { signal: stop.signal });
+    await gateway.openLease();
+    await gateway.update();
+
+    // An attempt with 20 TTLs begins without a pong.
+    const before = gateway.frames;
+    const job = [1, bytes('x'), 1, 6000];
+    await gateway.answer(['Index', 7], ['Holdings', 'jobs', ['Claims', 'CBOR', [[7, [job]]]]]);
+    const calls = await gateway.calls();
+    const commands = calls.map(({ method }) => (method[2] as [string, Message])[1][0]);
+    assert.deepEqual([commands, gateway.frames - before], [expected, 1]);
+  });
+}
+
 test('a request whose reply was lost is released, and the end of a lease is reported', async (t) => {
   const gateway = new Gateway(t);
   const errors: string[] = [];

@@ -11,6 +11,11 @@
 //!
 //! The proof needs no update, so it also holds for an *early* pong, which overtakes one. But an attempt of a job can
 //! end while its lease continues. Only the ordinary pong proves that the holdings are as recent as its ping.
+//!
+//! **New jobs.** A delayed update may contain an attempt that has expired, so a new job waits for the next pong. A
+//! *long* attempt need not wait while the last ordinary pong gives certainty. That pong's ping was sent at *s*, before
+//! the update was sealed. So an attempt with the time *L* left in that update lasts until *s* + *L*/1.3. A worker begins
+//! within 7*T*/13 on its clock, and stops after *L*/2. For *L* ≥ 14*T*, that is before *s* + *L*/1.3.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -52,6 +57,9 @@ struct ClockReading {
     group_time: Ticks,
 }
 
+/// The time that a long attempt has left, in times of the lease.
+const LONG_ATTEMPT: u64 = 20;
+
 impl Certainty {
     /// Returns when the next ping is due.
     pub(super) fn ping_if_due(
@@ -73,6 +81,19 @@ impl Certainty {
     pub(super) fn ping_at_once(&mut self) -> PingId {
         self.next_ping_at = Duration::ZERO;
         self.last_ping.next()
+    }
+
+    /// Returns the earliest deadline with which a new job in the update of `moment` needs no further pong.
+    pub(super) fn safe_deadline(
+        &self,
+        now: Duration,
+        moment: &Moment,
+        tick: Duration,
+    ) -> Option<u64> {
+        let lease_time = self.lease_time?;
+        let is_recent = now < self.clock?.sent_at + certain_for(lease_time, tick);
+        let long = lease_time.get().saturating_mul(LONG_ATTEMPT);
+        is_recent.then_some(moment.time.get().saturating_add(long))
     }
 
     pub(super) fn unanswered_since(&self) -> Option<Duration> {
@@ -123,8 +144,7 @@ impl Certainty {
 
     /// The early pong of a later ping may have arrived first.
     fn extend(&mut self, sent_at: Duration, time: Ticks, tick: Duration) {
-        let certain = Ticks::new(time.get().saturating_mul(7) / 13);
-        self.until = self.until.max(sent_at + duration(certain, tick));
+        self.until = self.until.max(sent_at + certain_for(time, tick));
         self.lease_time = Some(time);
     }
 
@@ -148,4 +168,8 @@ impl Certainty {
         self.clock = None;
         self.forget_pings();
     }
+}
+
+fn certain_for(time: Ticks, tick: Duration) -> Duration {
+    duration(Ticks::new(time.get().saturating_mul(7) / 13), tick)
 }

@@ -192,15 +192,17 @@ impl Mirror {
         }
     }
 
-    /// Ends an update.
+    /// Ends an update. New jobs whose deadlines are before `safe_deadline` wait for a pong.
     pub(super) fn complete(
         &mut self,
         lease: Option<Index>,
+        safe_deadline: Option<u64>,
         certainty: &mut Certainty,
         outbox: &mut Outbox,
     ) {
         self.end_contents(outbox);
         self.was_detailed.clear();
+        self.update_served(safe_deadline, certainty);
 
         for (claim, visibility) in self.served.iter_mut() {
             if let Visibility::AfterPong(ping) = *visibility
@@ -217,11 +219,30 @@ impl Mirror {
         }
         let me = Identity::of_client(lease.unwrap_or(Index::ZERO));
         while let Some(name) = self.changed.pop_first() {
-            self.write_anew(&name, me, certainty);
+            self.write_anew(&name, me);
         }
 
         let mut budget = u64::MAX;
         self.collections.free_discarded(&mut budget);
+    }
+
+    /// Forgets the claims that have ended, and lets those with new jobs wait for their pong.
+    fn update_served(&mut self, safe_deadline: Option<u64>, certainty: &mut Certainty) {
+        for name in self.changed.iter() {
+            let claims = self.holdings.get(name).map_or(&[][..], claims);
+            let is_held = |index: Index| claims.iter().any(|held| held.claim.0 == index);
+            self.served.retain(|claim, _| claim.queue != *name || is_held(claim.index));
+
+            for HeldClaim { claim, jobs } in claims {
+                let Some(deadline) = jobs.iter().map(|job| job.deadline).min() else { continue };
+                let key = Claim { queue: name.clone(), index: claim.0 };
+                if !self.served.contains_key(&key) {
+                    let is_safe = safe_deadline.is_some_and(|safe| deadline >= safe);
+                    let ping = if is_safe { certainty.renewed } else { certainty.ping_at_once() };
+                    self.served.insert(key, Visibility::AfterPong(ping));
+                }
+            }
+        }
     }
 
     /// Gives an entry a new version. Its lifetime is a detail.
@@ -239,7 +260,7 @@ impl Mirror {
     }
 
     /// Replaces a lock or a job queue.
-    fn write_anew(&mut self, name: &Name, me: Identity, certainty: &mut Certainty) {
+    fn write_anew(&mut self, name: &Name, me: Identity) {
         let kind = self.collections.get(name).map(CollectionRef::kind);
         if kind == Some(CollectionKind::Jobs) && self.followed.detailed.contains(name) {
             self.remove_own_claims(name);
@@ -250,9 +271,7 @@ impl Mirror {
         let held = self.holdings.get(name).cloned();
         self.write_lock(name, me, held.as_ref().map_or(&[], requests));
         if let Some(Held::Claims(shape, claims)) = &held {
-            self.write_claims(name, me, shape.as_ref(), claims, certainty);
-        } else {
-            self.served.retain(|claim, _| claim.queue != *name);
+            self.write_claims(name, me, shape.as_ref(), claims);
         }
     }
 
@@ -292,22 +311,11 @@ impl Mirror {
         me: Identity,
         shape: Option<&Shape>,
         claims: &[HeldClaim],
-        certainty: &mut Certainty,
     ) {
-        let is_held = |index: Index| claims.iter().any(|held| held.claim.0 == index);
-        self.served.retain(|claim, _| claim.queue != *name || is_held(claim.index));
-
         let target = Target { name, kind: CollectionKind::Jobs, shape };
         for HeldClaim { claim, jobs } in claims {
-            let mut shown = &jobs[..];
-            if !jobs.is_empty() {
-                let key = Claim { queue: name.clone(), index: claim.0 };
-                let after_next_pong = || Visibility::AfterPong(certainty.ping_at_once());
-                let visibility = *self.served.get_or_insert_with(key, after_next_pong);
-                if visibility != Visibility::Shown {
-                    shown = &[];
-                }
-            }
+            let visibility = self.served.get(&Claim { queue: name.clone(), index: claim.0 });
+            let shown = if visibility == Some(&Visibility::Shown) { &jobs[..] } else { &[] };
             self.edit(target, claim.0, |queue| jobs::store(queue, me, *claim, shown));
         }
     }
@@ -447,6 +455,10 @@ fn report_granted_requests(held: &Held, outbox: &mut Outbox) {
 
 fn requests(held: &Held) -> &[HeldRequest] {
     if let Held::Requests(requests) = held { requests } else { &[] }
+}
+
+fn claims(held: &Held) -> &[HeldClaim] {
+    if let Held::Claims(_, claims) = held { claims } else { &[] }
 }
 
 fn kind_of(held: &Held) -> CollectionKind {

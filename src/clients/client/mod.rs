@@ -37,7 +37,7 @@ use self::outbox::Outbox;
 use self::refusals::Refusals;
 use self::renewal::Renewal;
 use super::ids::ConnectionId;
-use super::limits::{PINGS, duration};
+use super::limits::{PINGS, USER_WINDOW, duration};
 use super::pieces::Receiver;
 use crate::interface::{ClientEvent, Event, MAX_TOKEN_BYTES, NotExecuted, Request, Unknown};
 use crate::protocol::{Goodbye, Moment, Terms, ToClient, ToGateway, VERSIONS};
@@ -131,6 +131,12 @@ impl Client {
     /// again.
     pub fn locks_confirmed_until(&self) -> Duration {
         self.certainty.until
+    }
+
+    /// Returns false if the window of the client proves that it is trusted. Only for `hamok-app`.
+    #[doc(hidden)]
+    pub fn may_be_limited(&self) -> bool {
+        self.terms.as_ref().is_none_or(|terms| terms.window <= USER_WINDOW)
     }
 
     /// Like [`Node::guard_codecs`](crate::Node::guard_codecs). A client decodes the values that its calls compare.

@@ -158,7 +158,13 @@ impl Client {
         self.moment = moment;
 
         let replies = self.apply_messages();
-        self.mirror.complete(self.moment.lease, &mut self.certainty, &mut self.outbox);
+        let safe_deadline = self.certainty.safe_deadline(now, &self.moment, self.tick());
+        self.mirror.complete(
+            self.moment.lease,
+            safe_deadline,
+            &mut self.certainty,
+            &mut self.outbox,
+        );
 
         if is_first {
             self.was_ready = true;

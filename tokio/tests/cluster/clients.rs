@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 
 use crate::ports::reserve_address;
-use crate::support::{Places, wait_until, within};
+use crate::support::{Places, alone, wait_until, within};
 
 const SCORES: Map<String, i64> = Map::new("scores");
 const ONLINE: Map<String, ()> = Map::new("online").owned();
@@ -377,4 +377,19 @@ async fn a_lock_waits_while_its_user_exceeds_the_rate() {
     let client = connect(&[port]).await;
     while client.call(SCORES.read("ada")).await.is_ok() {}
     within("it locks", client.lock(&TURN, ())).await.expect("a denial for the rate is repeated");
+}
+
+#[tokio::test]
+async fn a_worker_that_may_have_one_claim_executes_all_jobs() {
+    let port = reserve_address();
+    let check = |_| std::future::ready(Some(Rights::user("ada").work(&JOBS, AtMost(1))));
+    let node = alone(|builder| builder.clients(ClientPort::with_check(&port, check))).await;
+    for number in 0..5 {
+        node.retry(JOBS.push(number)).await.expect("it runs");
+    }
+
+    let client = connect(&[port]).await;
+    let is_empty = || node.read(|view| view.jobs(&JOBS).counts().total()) == 0;
+    let stop = wait_until("all jobs are completed", is_empty);
+    assert_eq!(client.work_until(&JOBS, stop, async |_| Ok::<_, String>(())).await, Ok(()));
 }

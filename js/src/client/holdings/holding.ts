@@ -31,6 +31,8 @@ export class Holding {
   /** Whether the application must stop using it. */
   isRevoked = false;
   jobResult: JobResult | undefined;
+  /** Lets the worker claim its next job. Is set once this one has succeeded. */
+  claimNext: (() => void) | undefined;
 
   constructor(connection: Connection, kind: 'Lock' | 'Jobs', name: string, task: Task) {
     this.connection = connection;

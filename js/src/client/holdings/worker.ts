@@ -24,7 +24,11 @@ export async function runWorker(keeper: Keeper, holding: Holding): Promise<void>
     const job = holding.isEnded ? undefined : usableJob(holding, claim);
     let lastCommand: WireVariant | undefined;
     if (job) lastCommand = await new Attempt(holding, claim, job).run(keeper);
-    await holding.remove(lastCommand);
+
+    const removed = holding.remove(lastCommand);
+    // The rights of a limited client may permit no further claim until the last one has ended.
+    if (connection.machine.terms.window > LIMITED_WINDOW) holding.claimNext?.();
+    await removed;
   }
 }
 
@@ -143,6 +147,9 @@ class Attempt {
     return [this.#claim, BigInt(this.#job.id)];
   }
 }
+
+/** Only a trusted client has a larger window. */
+const LIMITED_WINDOW = 16;
 
 const ATTEMPT_TIME = 30_000;
 const LONG_ATTEMPT_TIME = 1_200_000;

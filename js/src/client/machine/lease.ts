@@ -52,6 +52,14 @@ export class Certainty {
     return this.#lastPing + 1;
   }
 
+  /** Returns the earliest deadline with which a new job in the update of `moment` needs no further pong. */
+  safeDeadline(now: number, moment: Moment, tickInMs: number): Ticks | undefined {
+    if (!this.#clock || this.leaseTime === undefined) return undefined;
+
+    const isRecent = now < this.#clock.sentAt + certainFor(this.leaseTime, tickInMs);
+    return isRecent ? moment.time + this.leaseTime * LONG_ATTEMPT : undefined;
+  }
+
   unansweredSince(): number | undefined {
     return this.#unanswered.find((ping) => ping.id > this.#answeredEarly)?.sentAt;
   }
@@ -103,8 +111,14 @@ export class Certainty {
 
   /** The early pong of a later ping may have arrived first. */
   #extend(ping: SentPing, leaseTime: Ticks, tickInMs: number): void {
-    const certain: Ticks = Math.floor((leaseTime * 7) / 13);
-    this.until = Math.max(this.until, ping.sentAt + certain * tickInMs);
+    this.until = Math.max(this.until, ping.sentAt + certainFor(leaseTime, tickInMs));
     this.leaseTime = leaseTime;
   }
 }
+
+function certainFor(leaseTime: Ticks, tickInMs: number): number {
+  return Math.floor((leaseTime * 7) / 13) * tickInMs;
+}
+
+/** The time that a long attempt has left, in times of the lease. */
+const LONG_ATTEMPT = 20;

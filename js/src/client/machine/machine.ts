@@ -343,7 +343,8 @@ export class Machine {
         this.mirror.apply(message);
       }
     }
-    this.mirror.complete(this.certainty);
+    const safeDeadline = this.certainty.safeDeadline(now, moment, this.terms.tickInMs);
+    this.mirror.complete(safeDeadline, this.certainty);
 
     if (isFirst) {
       this.#wasReady = true;

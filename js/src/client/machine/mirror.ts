@@ -4,7 +4,7 @@ import { type Change, eventOf } from '../protocol/changes.js';
 import type { Held, HeldJob } from '../protocol/held.js';
 import { ALL_KEYS, keyOf, nameOf } from '../protocol/keys.js';
 import type { DataMessage, Emission, Follow, PingId } from '../protocol/messages.js';
-import type { Index } from '../protocol/wire.js';
+import type { Index, Ticks } from '../protocol/wire.js';
 import type { Certainty } from './lease.js';
 import { type Loading, differences } from './loading.js';
 import type { Outbox } from './outbox.js';
@@ -108,16 +108,20 @@ export class Mirror {
     }
   }
 
-  /** Ends an update. */
-  complete(certainty: Certainty): void {
+  /** Ends an update. New jobs whose deadlines are before `safeDeadline` wait for a pong. */
+  complete(safeDeadline: Ticks | undefined, certainty: Certainty): void {
     this.#endContents();
 
     const ownRequests = new Map<Index, OwnRequest>();
     for (const [name, requests] of this.#holdings) {
       for (const held of requests) {
         let afterPong = this.ownRequests.get(held.index)?.afterPong;
-        if (!held.job) afterPong = undefined;
-        else if (afterPong === undefined) afterPong = certainty.pingAtOnce();
+        if (!held.job) {
+          afterPong = undefined;
+        } else if (afterPong === undefined) {
+          const isSafe = safeDeadline !== undefined && held.job.deadline >= safeDeadline;
+          afterPong = isSafe ? certainty.renewed : certainty.pingAtOnce();
+        }
 
         ownRequests.set(held.index, { ...held, name, afterPong });
       }

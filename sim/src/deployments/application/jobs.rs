@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hamok::NotExecuted::{Closed, Removed, TooLarge};
-use hamok::{Call, Collection, Input, JobFailure, Jobs, JobsEvent, Ticks};
+use hamok::{Call, Collection, Input, JobClaim, JobFailure, Jobs, JobsEvent, Ticks};
 use hamok_app::Job;
 
 use super::bench::{
@@ -18,6 +18,9 @@ pub(super) const DRILLS: &[Drill] = &[
     extensions,
     a_lost_attempt,
     a_worker_stops_between_jobs,
+    a_claim_follows_each_completion,
+    a_stopping_worker_claims_nothing,
+    a_late_stop_returns_the_next_job,
     workers_stop_together,
     a_job_waits_for_stopped_workers,
     a_blocked_worker,
@@ -151,6 +154,69 @@ fn a_worker_stops_between_jobs(rng: &mut Rng) {
     bench.assert_at_rest();
 }
 
+/// The claim does not wait for the reply to the completion. The next job does.
+fn a_claim_follows_each_completion(rng: &mut Rng) {
+    let mut bench = Bench::new(alone(rng));
+    let worker = Worker::busy(&mut bench);
+    let receipt = worker.job().receipt;
+    bench.execute(JOBS.push(6));
+
+    bench.is_holding = true;
+    worker.finish(&mut bench, || Ok(()));
+    let completion = bench.expect(queue().complete(receipt));
+    let next = bench.expect(claim(&bench));
+    bench.pass(next);
+    bench.run_for(ms(rng.between(0, 500)));
+    assert!(!worker.is_busy());
+
+    bench.pass(completion);
+    assert_eq!((worker.job().value, worker.job().attempt), (6, 1));
+    drop(worker);
+    bench.assert_at_rest();
+}
+
+fn a_stopping_worker_claims_nothing(rng: &mut Rng) {
+    let mut bench = Bench::new(alone(rng));
+    let is_winding_down = rng.chance(500_000);
+    let worker = Worker::stopping(&mut bench, (!is_winding_down).then_some(POLL));
+    bench.execute(JOBS.push(1));
+    bench.execute(JOBS.push(2));
+    let _ending = is_winding_down.then(|| bench.spawn(async |node| node.wind_down(SECOND).await));
+    bench.run_for(POLL);
+
+    bench.subject.events.clear();
+    worker.finish(&mut bench, || Ok(()));
+    bench.run_for(POLL);
+    let events = bench.job_events();
+    assert!(matches!(events[..], [JobsEvent::Completed { .. }]), "{events:?}");
+}
+
+/// A worker that is stopped during a completion returns once its next job is back, or after two seconds.
+fn a_late_stop_returns_the_next_job(rng: &mut Rng) {
+    let mut bench = Bench::new(alone(rng));
+    let worker = Worker::stopping(&mut bench, Some(POLL));
+    bench.execute(JOBS.push(1));
+    bench.execute(JOBS.push(2));
+
+    bench.is_holding = true;
+    worker.finish(&mut bench, || Ok(()));
+    let completion = bench.take();
+    let next = bench.take();
+    bench.run_for(POLL);
+    bench.pass(completion);
+    bench.pass(next);
+    assert_eq!(bench.claims(), 1);
+
+    if rng.chance(500_000) {
+        assert_eq!(bench.wait(&worker.future), 2 * SECOND);
+    }
+    bench.pass_all();
+    assert_eq!(worker.future.output(), Ok(()));
+
+    let job = Worker::start(&mut bench).job();
+    assert_eq!((job.value, job.attempt), (2, 1));
+}
+
 /// The jobs of dropped workers do not pass to a worker that is dropped a moment later.
 fn workers_stop_together(rng: &mut Rng) {
     let mut bench = Bench::new(alone(rng));
@@ -187,6 +253,7 @@ fn a_job_waits_for_stopped_workers(rng: &mut Rng) {
     let receipt = succeeding.job().receipt;
     succeeding.finish(&mut bench, || Ok(()));
     bench.expect(queue().complete(receipt));
+    bench.expect(claim(&bench));
     failing.finish(&mut bench, || Err("no luck".into()));
     assert!(bench.held.is_empty());
 
@@ -245,6 +312,10 @@ fn waiting_claims(rng: &mut Rng) {
 /// The handle with which the application layer makes its own calls.
 fn queue() -> Jobs<()> {
     Jobs::named(JOBS.name().to_owned()).expect("the name is short")
+}
+
+fn claim(bench: &Bench) -> Call<JobClaim> {
+    queue().claim(1, bench.node().ticks(bench.settings().attempt))
 }
 
 fn extension(bench: &Bench, job: &Job<u64>) -> Call<bool> {

@@ -203,6 +203,34 @@ pub(super) fn certainty(rng: &mut Rng) {
     assert_eq!(mock.now, end);
 }
 
+/// A job with 20 TTLs left needs no pong, as long as the last ordinary one gives certainty.
+pub(super) fn long_attempts(rng: &mut Rng) {
+    for (is_long, is_recent) in [(true, true), (false, true), (true, false)] {
+        let mut mock = Mock::new(1, rng);
+        mock.protocol = 2;
+        mock.lease = Some(1);
+        mock.lease_ticks = rng.between(50, 400);
+        mock.connect();
+        mock.serve();
+
+        let certain_until = mock.client.locks_confirmed_until();
+        let arrival = certain_until - Duration::from_millis(is_recent.into());
+        while mock.now < arrival {
+            mock.wait(arrival - mock.now);
+            mock.early_pong(mock.last_ping, mock.lease);
+        }
+
+        let deadline = mock.group_time() + 20 * mock.lease_ticks - u64::from(!is_long);
+        let jobs = format!("[[1 'v' 1 99999] [2 'v' 1 {deadline}]]");
+        let last_ping = mock.last_ping;
+        mock.update(&format!("[Holdings jobs [Claims null [[9 {jobs}]]]]"));
+
+        let is_shown = mock.outputs.contains(&ClientOutput::Granted(Index::new(9)));
+        assert_eq!(is_shown, is_long && is_recent);
+        assert_eq!(mock.last_ping == last_ping, is_shown);
+    }
+}
+
 /// Checks the methods that the last step has sent, and the outcomes that it has reported.
 #[track_caller]
 fn expect(mock: &Mock, methods: &[&str], outcomes: &[&str]) {

@@ -151,7 +151,12 @@ impl Mock {
     pub(super) fn update(&mut self, messages: &str) {
         let Self { index, version, .. } = *self;
         let lease = self.lease.map_or(Item::Null, Item::Number);
-        self.receive(&format!("{messages} [End [{index} {} {lease:?} 1 {version} 0]]", 9 * index));
+        let time = self.group_time();
+        self.receive(&format!("{messages} [End [{index} {time} {lease:?} 1 {version} 0]]"));
+    }
+
+    pub(super) fn group_time(&self) -> u64 {
+        9 * self.index
     }
 
     /// Answers the unanswered call at this position.

@@ -9,7 +9,7 @@ use super::bench::{
 };
 use crate::setup::Rng;
 
-/// Changes come in batches, every 20 ms. A reply or a grant comes at once.
+/// After a quiet time, 51 changes come at once, and then a batch every 0.2 ms. A reply or a grant never waits.
 pub(super) fn batches(rng: &mut Rng) {
     let mut bench = Bench::new();
     let peer = bench.connect_with_session(&trusted());
@@ -22,22 +22,52 @@ pub(super) fn batches(rng: &mut Rng) {
     assert_eq!(bench.peers[peer].take("Holdings").len(), 1, "a grant comes at once");
 
     bench.answer(peer, &follow(""));
-    bench.store("key", 1);
-    assert_eq!(bench.peers[peer].take("Change").len(), 1);
+    bench.pass(Duration::from_millis(rng.between(11, 30)));
+    for bytes in 10..=60 {
+        bench.store("key", bytes);
+        assert_eq!(bench.peers[peer].take("Change").len(), 1);
+    }
+
     bench.peers[peer].frames.clear();
     let count = rng.between(2, 9);
     for bytes in 0..count {
         bench.store("key", bytes);
     }
-    bench.pass(Duration::from_millis(19));
+    bench.pass(Duration::from_micros(199));
     assert_eq!(bench.peers[peer].frames.len(), 0);
-    bench.pass(Duration::from_millis(1));
+    bench.pass(Duration::from_micros(1));
     assert_eq!(bench.peers[peer].take("Change").len() as u64, count);
 
     bench.store("key", 100);
     bench.answer(peer, SYNC);
     bench.pass(SECOND);
     assert_eq!(bench.peers[peer].frames.len(), 2, "a reply takes the waiting changes along");
+    bench.finish();
+}
+
+/// Each follower beyond 50 delays the next batch by 0.2 ms, up to 20 ms.
+pub(super) fn many_followers(rng: &mut Rng) {
+    let count = rng.between(51, 200);
+    let mut bench = Bench::new();
+    let peers = Vec::from_iter((0..count).map(|_| bench.connect(&trusted())));
+    for &peer in &peers {
+        bench.answer(peer, &follow(""));
+    }
+    let expect_changes = |bench: &mut Bench, changes: usize| {
+        for &peer in &peers {
+            assert_eq!(bench.peers[peer].take("Change").len(), changes);
+        }
+    };
+
+    bench.pass(Duration::from_millis(10));
+    for bytes in 1..=3 {
+        bench.store("key", bytes);
+    }
+    expect_changes(&mut bench, 1);
+    bench.pass(Duration::from_micros((200 * (count - 50)).min(20_000) - 1));
+    expect_changes(&mut bench, 0);
+    bench.pass(Duration::from_micros(1));
+    expect_changes(&mut bench, 2);
     bench.finish();
 }
 
