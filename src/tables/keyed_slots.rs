@@ -20,7 +20,9 @@ use crate::types::{Bytes, Digest, Index, KeyValue, Lifetime, Owner, PagedMap};
 #[derive(Clone, Debug)]
 pub(super) struct KeyedSlots {
     slots: Pages<KeyedSlot>,
-    index: KeyIndex,
+    index: HashIndex,
+    /// All keys, for the kinds that need their order. Each shares the memory of its slot.
+    ordered: Option<PagedMap<Bytes, ()>>,
     first: Place,
     last: Place,
     lifetimes: Lifetimes,
@@ -42,14 +44,6 @@ pub(super) struct KeyedSlot {
     pub(super) next: Place,
 }
 
-/// Finds slots by key.
-#[derive(Clone, Debug)]
-enum KeyIndex {
-    Hashed(HashIndex),
-    /// Also finds the slots whose keys have a common prefix.
-    Ordered(PagedMap<Bytes, Place>),
-}
-
 /// Where a removed slot was, and which slots moved.
 #[derive(Debug)]
 pub(super) struct Removed {
@@ -61,13 +55,15 @@ pub(super) struct Removed {
 
 impl KeyedSlots {
     pub(super) fn new(seed: u64, is_ordered: bool) -> Self {
-        let index = if is_ordered {
-            KeyIndex::Ordered(PagedMap::default())
-        } else {
-            KeyIndex::Hashed(HashIndex::new(seed))
-        };
-        let lifetimes = Lifetimes::default();
-        Self { slots: Pages::new(), index, first: NONE, last: NONE, lifetimes, prefixes: None }
+        Self {
+            slots: Pages::new(),
+            index: HashIndex::new(seed),
+            ordered: is_ordered.then(PagedMap::default),
+            first: NONE,
+            last: NONE,
+            lifetimes: Lifetimes::default(),
+            prefixes: None,
+        }
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -137,34 +133,25 @@ impl KeyedSlots {
 
     #[inline(always)]
     pub(super) fn find(&self, key: &[u8]) -> Option<Place> {
-        match &self.index {
-            KeyIndex::Hashed(index) => index.find(key, |it| self.slots[at(it)].entry.key() == key),
-            KeyIndex::Ordered(places) => places.get(key).copied(),
-        }
+        self.index.find(key, |place| self.slots[at(place)].entry.key() == key)
     }
 
     /// Loads the entries of keys into the caches of the processor. The loads within each loop are independent.
     pub(super) fn prefetch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
-        let KeyIndex::Hashed(index) = &self.index else { return };
-        let places = index.probable_places(keys);
+        let places = self.index.probable_places(keys);
         let slots = || places.iter().filter_map(|place| self.get(*place));
         slots().for_each(|slot| _ = black_box((slot.entry.len_u64(), slot.next)));
         slots().for_each(|slot| slot.entry.prefetch());
     }
 
-    /// Returns the slots whose keys begin with `prefix`, ordered by key. Only for ordered indexes.
+    /// Returns the slots whose keys begin with `prefix`, ordered by key. Only for ordered kinds.
     pub(super) fn with_prefix(&self, prefix: Bytes) -> impl Iterator<Item = &KeyedSlot> {
-        let places = match &self.index {
-            KeyIndex::Ordered(places) => Some(places),
-            KeyIndex::Hashed(_) => None,
-        };
-        let found = places.into_iter().flat_map(move |places| {
+        let found = self.ordered.iter().flat_map(move |keys| {
             let prefix = prefix.clone();
-            places
-                .iter_from(Bound::Included(&prefix))
-                .take_while(move |(key, _)| key.starts_with(&prefix))
+            keys.iter_from(Bound::Included(&prefix))
+                .take_while(move |(key, ())| key.starts_with(&prefix))
         });
-        found.map(|(_, place)| &self.slots[at(*place)])
+        found.map(|(key, ())| &self.slots[at(self.find(key).expect("each listed key has a slot"))])
     }
 
     pub(super) fn prefixes(&self) -> Option<&PrefixIndex> {
@@ -229,9 +216,8 @@ impl KeyedSlots {
                 continue;
             }
             debug_assert_eq!(slot.entry, entry, "a position and a version determine an entry");
-            if let KeyIndex::Ordered(places) = &mut self.index {
-                // Its key shares the memory of the slot.
-                places.insert(entry.to_bytes().0, place);
+            if let Some(keys) = &mut self.ordered {
+                keys.insert(entry.to_bytes().0, ());
             }
             slot.entry = entry;
         }
@@ -242,9 +228,9 @@ impl KeyedSlots {
         let SnapshotSlot { position, entry, version, lifetime } = added;
         let place =
             Place::try_from(self.slots.len()).expect("a collection has fewer than 2^32 keys");
-        match &mut self.index {
-            KeyIndex::Ordered(places) => _ = places.insert(entry.to_bytes().0, place),
-            KeyIndex::Hashed(index) => index.insert(entry.key(), place),
+        self.index.insert(entry.key(), place);
+        if let Some(keys) = &mut self.ordered {
+            keys.insert(entry.to_bytes().0, ());
         }
         self.lifetimes.set(position, place, lifetime);
         if let Some(prefixes) = &mut self.prefixes {
@@ -265,7 +251,7 @@ impl KeyedSlots {
         *self.previous_of(next) = previous;
         let moved_from = Place::try_from(self.slots.len() - 1).expect("places fit");
         if moved_from != place {
-            self.move_in_index(moved_from, place);
+            self.index.on_moved(self.slots[at(moved_from)].entry.key(), moved_from, place);
             let KeyedSlot { previous, next, position, .. } = self.slots[at(moved_from)];
             self.lifetimes.on_moved(position, place);
             *self.next_of(previous) = place;
@@ -290,17 +276,9 @@ impl KeyedSlots {
 
     fn remove_from_index(&mut self, place: Place) {
         let key = self.slots[at(place)].entry.key();
-        match &mut self.index {
-            KeyIndex::Ordered(places) => drop(places.remove(key)),
-            KeyIndex::Hashed(index) => index.remove(key, place),
-        }
-    }
-
-    fn move_in_index(&mut self, from: Place, to: Place) {
-        let key = self.slots[at(from)].entry.key();
-        match &mut self.index {
-            KeyIndex::Ordered(places) => *places.get_mut(key).expect("every slot is listed") = to,
-            KeyIndex::Hashed(index) => index.on_moved(key, from, to),
+        self.index.remove(key, place);
+        if let Some(keys) = &mut self.ordered {
+            keys.remove(key);
         }
     }
 
@@ -309,12 +287,12 @@ impl KeyedSlots {
         if let Some(freed) = self.prefixes.as_mut().and_then(|it| it.free_some()) {
             return Some(freed);
         }
-        match &mut self.index {
-            KeyIndex::Ordered(places) if !places.is_empty() => return places.free_page(),
-            KeyIndex::Ordered(_) => {}
-            // It has at most one table more than the slots have pages.
-            KeyIndex::Hashed(index) => index.free_table(),
+        if let Some(freed) = self.ordered.as_mut().and_then(PagedMap::free_page) {
+            return Some(freed);
         }
+
+        // It has at most one table more than the slots have pages.
+        self.index.free_table();
         self.lifetimes.free_some().or_else(|| Some(self.slots.pop_page()?.len() as u64))
     }
 }
@@ -386,8 +364,8 @@ impl KeyedSlots {
         }
         assert_eq!((self.last, count), (previous, self.slots.len()));
         self.lifetimes.check(|place| self.get(place).map(|slot| slot.position));
-        if let KeyIndex::Ordered(places) = &self.index {
-            assert_eq!(places.iter().count(), count);
+        if let Some(keys) = &self.ordered {
+            assert_eq!(keys.iter().count(), count);
         }
     }
 }

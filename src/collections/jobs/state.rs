@@ -137,8 +137,8 @@ fn admit(jobs: &mut CollectionMut<'_>, id: JobId, mut job: Job, expiry: Expiry) 
 
 /// Gives the first jobs to the first claims, and removes those of processes that have ended.
 fn serve_claims(jobs: &mut CollectionMut<'_>) {
-    while first_ready(jobs.as_ref()).is_some()
-        && let Some(claim) = first_waiting(jobs.as_ref())
+    while let Some(claim) = first_waiting(jobs.as_ref())
+        && first_ready(jobs.as_ref()).is_some()
     {
         let key = Key::Waiting(claim).encode();
         let owner = jobs.as_ref().lifetime(&key).and_then(Lifetime::process);
