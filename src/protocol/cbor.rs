@@ -71,6 +71,10 @@ fn put_head(major: u8, number: u64, out: &mut Vec<u8>) {
 }
 
 fn put_string(major: u8, bytes: &[u8], out: &mut Vec<u8>) {
+    // Otherwise a large string fills the buffer exactly, and the next item causes a copy of it.
+    const ROOM_FOR_LATER_ITEMS: usize = 64;
+    out.reserve(bytes.len() + ROOM_FOR_LATER_ITEMS);
+
     put_head(major, bytes.len() as u64, out);
     out.extend_from_slice(bytes);
 }

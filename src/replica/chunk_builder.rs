@@ -44,12 +44,7 @@ impl ChunkBuilder {
         // Between these limits is always the end of a block, if the slots have similar sizes.
         let is_full = self.filled + cost > bytes + bytes / 2
             || self.filled > bytes - bytes / 4 && self.is_aligned(&item);
-        let full = (is_full && before > 1).then(|| {
-            let next = self.encoded.split_off(before);
-            let full = self.take(live);
-            self.encoded.extend(next);
-            full
-        });
+        let full = (is_full && before > 1).then(|| self.take(before, live));
         self.filled += cost;
         match item {
             Item::Collection { name, .. } => {
@@ -79,7 +74,7 @@ impl ChunkBuilder {
 
     /// Returns the last chunk, if there is one.
     pub(super) fn finish(&mut self, live: &mut Collections) -> Option<Bytes> {
-        (self.encoded.len() > 1).then(|| self.take(live))
+        (self.encoded.len() > 1).then(|| self.take(self.encoded.len(), live))
     }
 
     /// Whether the slots in the chunk are all of a block of positions, and `next` is not in it. The
@@ -92,17 +87,23 @@ impl ChunkBuilder {
         (first ^ next.position).leading_zeros() < (first ^ last).leading_zeros()
     }
 
-    /// Returns the chunk, whose memory the live state then shares, and begins the next one.
-    fn take(&mut self, live: &mut Collections) -> Bytes {
+    /// Returns the bytes before `end` as a chunk, whose memory the live state then shares. The rest begins the next one.
+    fn take(&mut self, end: usize, live: &mut Collections) -> Bytes {
         let last = self.collections.last().map(|(name, _)| (name.clone(), 1));
-        let next = Self { collections: last.into_iter().collect(), ..Self::new() };
-        let Self { encoded, collections, first, .. } = core::mem::replace(self, next);
-        self.encoded.reserve(encoded.len().min(1 << 16) + 1024);
-        let shared = first.and_then(|entry| entry.shared_memory());
-        if let Some(unchanged) = shared.filter(|memory| **memory == *encoded) {
-            return unchanged;
+        let collections = core::mem::replace(&mut self.collections, last.into_iter().collect());
+        self.filled = 0;
+        self.positions = None;
+
+        let shared = self.first.take().and_then(|entry| entry.shared_memory());
+        let unchanged = shared.filter(|memory| **memory == self.encoded[..end]);
+        let is_unchanged = unchanged.is_some();
+        let chunk = unchanged.unwrap_or_else(|| Bytes::copy_from(&self.encoded[..end]));
+        // The version remains.
+        self.encoded.drain(1..end);
+        if is_unchanged {
+            return chunk;
         }
-        let chunk = Bytes::from(encoded);
+
         for (name, start) in collections {
             let mut reader = Reader::sharing(&chunk, start);
             live.share(&name, core::iter::from_fn(|| Item::read_slot(&mut reader)));

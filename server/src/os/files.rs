@@ -63,7 +63,7 @@ impl Handles {
             }
             Operation::Write { file, offset, ref bytes } => self.write(file, offset, bytes)?,
             Operation::Truncate { file, length } => self.handle(file)?.set_len(length)?,
-            Operation::Sync(file) => self.handle(file)?.sync_data()?,
+            Operation::Sync(file) => self.sync(file)?,
             Operation::Close(file) => drop(self.files.remove(&file)),
             Operation::Rename { from, to } => self.rename(from, to)?,
             Operation::Remove(file) => {
@@ -104,6 +104,18 @@ impl Handles {
         #[cfg(target_os = "linux")]
         if file == File::Log && !self.files.contains_key(&File::NewLog) {
             release_cache(&self.files[&file], offset, bytes.len());
+        }
+        Ok(())
+    }
+
+    fn sync(&mut self, file: File) -> io::Result<()> {
+        let handle = self.handle(file)?;
+        handle.sync_data()?;
+
+        // As in `release_cache`, the next part of the file then reuses this memory.
+        #[cfg(target_os = "linux")]
+        if file == File::NewLog {
+            let _ = rustix::fs::fadvise(handle, 0, None, rustix::fs::Advice::DontNeed);
         }
         Ok(())
     }
