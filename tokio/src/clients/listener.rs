@@ -20,7 +20,7 @@ use hamok_server::http::Request;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::movable::Movable;
 use super::socket::{self, Outgoing, Progress, Socket, Transport};
@@ -37,6 +37,13 @@ pub(super) struct Listener {
     connections: Mutex<Connections>,
     node_runtime: Handle,
     places_beside_node: Arc<Semaphore>,
+    /// The frames for the thread of the port. To wake each of its tasks from the node would cost a system call each.
+    deliveries: UnboundedSender<Delivery>,
+}
+
+struct Delivery {
+    to: UnboundedSender<Outgoing>,
+    outgoing: Outgoing,
 }
 
 #[derive(Default)]
@@ -51,7 +58,8 @@ struct Connection {
     frames: UnboundedSender<Outgoing>,
     limit: ReadLimit,
     /// Lets its task move to the thread of the node. `None` once it is admitted.
-    on_trusted: Option<oneshot::Sender<()>>,
+    on_place: Option<oneshot::Sender<OwnedSemaphorePermit>>,
+    is_beside_node: bool,
     /// Set while a probe waits for the gateway.
     on_readiness: Option<oneshot::Sender<bool>>,
 }
@@ -61,30 +69,42 @@ const MAX_BESIDE_NODE: usize = 8;
 const MAX_ENDED: usize = 1024;
 
 impl Listener {
-    /// Call it in the runtime of the node.
-    pub(super) fn new(socket: TcpListener, tls: Option<PortTls>, inbox: Arc<Inbox>) -> Self {
-        Self {
+    /// Call it in the runtime of the node. `runtime` is that of the port.
+    pub(super) fn start(
+        socket: TcpListener,
+        tls: Option<PortTls>,
+        inbox: Arc<Inbox>,
+        runtime: &Handle,
+    ) -> Arc<Self> {
+        let (deliveries, undelivered) = unbounded_channel();
+        let listener = Arc::new(Self {
             tls,
             inbox,
             acceptor: Mutex::new(Some(accept(socket).boxed())),
             connections: Mutex::default(),
             node_runtime: Handle::current(),
             places_beside_node: Arc::new(Semaphore::new(MAX_BESIDE_NODE)),
-        }
+            deliveries,
+        });
+
+        runtime.spawn(deliver(undelivered));
+        runtime.spawn(Arc::clone(&listener).run());
+        listener
     }
 
-    pub(super) async fn run(self: Arc<Self>) {
+    async fn run(self: Arc<Self>) {
         for id in 0.. {
             let Some((stream, from)) = poll_fn(|context| self.poll_accept(context)).await else {
                 return;
             };
             let (sender, frames) = unbounded_channel();
-            let (on_trusted, trusted) = oneshot::channel();
+            let (on_place, place) = oneshot::channel();
             let connection = Connection {
                 from,
                 frames: sender,
                 limit: ReadLimit::ANONYMOUS,
-                on_trusted: Some(on_trusted),
+                on_place: Some(on_place),
+                is_beside_node: false,
                 on_readiness: None,
             };
             self.connections().open.insert(id, connection);
@@ -92,20 +112,28 @@ impl Listener {
             // So the limits of the gateway include the handshakes.
             self.pass(GatewayInput::Opened(id));
             let task = Arc::clone(&self).serve(id, stream, frames).boxed();
-            tokio::spawn(Arc::clone(&self).place(task, trusted));
+            tokio::spawn(Arc::clone(&self).run_connection(task, place));
         }
     }
 
     pub(super) fn send(&self, id: u64, frame: Bytes) {
         // The connection may have ended, which the next input of the gateway reports.
-        if let Some(connection) = self.connections().open.get(&id) {
-            drop(connection.frames.send(Outgoing { frame, limit: Some(connection.limit) }));
+        let connections = self.connections();
+        let Some(connection) = connections.open.get(&id) else { return };
+
+        let outgoing = Outgoing { frame, limit: Some(connection.limit) };
+        if connection.is_beside_node {
+            drop(connection.frames.send(outgoing));
+        } else {
+            let delivery = Delivery { to: connection.frames.clone(), outgoing };
+            drop(connections);
+            drop(self.deliveries.send(delivery));
         }
     }
 
     pub(super) fn admit(&self, id: u64, limit: ReadLimit) {
         if let Some(connection) = self.connections().open.get_mut(&id) {
-            connection.admit(limit);
+            connection.admit(limit, &self.places_beside_node);
         }
     }
 
@@ -152,13 +180,15 @@ impl Listener {
         Poll::Ready(Some((stream, from)))
     }
 
-    /// Runs the task of a connection. Once it is `trusted`, it moves to the thread of the node if that has a free place.
-    async fn place(self: Arc<Self>, task: BoxFuture<'static, ()>, trusted: oneshot::Receiver<()>) {
-        let Either::Left((trusted, task)) = select(trusted, task).await else { return };
+    /// Runs the task of a connection. If it gets a `place`, it moves to the thread of the node.
+    async fn run_connection(
+        self: Arc<Self>,
+        task: BoxFuture<'static, ()>,
+        place: oneshot::Receiver<OwnedSemaphorePermit>,
+    ) {
+        let Either::Left((place, task)) = select(place, task).await else { return };
 
-        if trusted.is_ok()
-            && let Ok(place) = Arc::clone(&self.places_beside_node).try_acquire_owned()
-        {
+        if let Ok(place) = place {
             self.node_runtime.spawn(task.map(|()| drop(place)));
         } else {
             task.await;
@@ -266,16 +296,23 @@ impl Listener {
 }
 
 impl Connection {
-    fn admit(&mut self, limit: ReadLimit) {
+    fn admit(&mut self, limit: ReadLimit, places: &Arc<Semaphore>) {
         self.limit = limit;
 
         let is_trusted = limit.unanswered_bytes.is_none();
-        if let Some(task) = self.on_trusted.take()
+        if let Some(task) = self.on_place.take()
             && is_trusted
+            && let Ok(place) = Arc::clone(places).try_acquire_owned()
         {
-            // The connection may have ended.
-            let _ = task.send(());
+            self.is_beside_node = task.send(place).is_ok();
         }
+    }
+}
+
+async fn deliver(mut deliveries: UnboundedReceiver<Delivery>) {
+    while let Some(Delivery { to, outgoing }) = deliveries.recv().await {
+        // The connection may have ended.
+        drop(to.send(outgoing));
     }
 }
 
@@ -285,21 +322,23 @@ mod tests {
 
     #[test]
     fn only_trusted_connections_move_to_the_node() {
-        for (unanswered_bytes, moves) in [(None, true), (Some(u64::MAX), false)] {
+        let cases = [(None, 1, true), (None, 0, false), (Some(u64::MAX), 1, false)];
+        for (unanswered_bytes, places, moves) in cases {
             let mut limit = ReadLimit::ANONYMOUS;
-            let (sender, mut trusted) = oneshot::channel();
+            let (sender, mut place) = oneshot::channel();
             let from = ([127, 0, 0, 1], 1).into();
             let mut connection = Connection {
                 from,
                 frames: unbounded_channel().0,
                 limit,
-                on_trusted: Some(sender),
+                on_place: Some(sender),
+                is_beside_node: false,
                 on_readiness: None,
             };
 
             limit.unanswered_bytes = unanswered_bytes;
-            connection.admit(limit);
-            assert_eq!(trusted.try_recv().is_ok(), moves);
+            connection.admit(limit, &Arc::new(Semaphore::new(places)));
+            assert_eq!([place.try_recv().is_ok(), connection.is_beside_node], [moves; 2]);
         }
     }
 }

@@ -160,8 +160,7 @@ impl Port {
             TcpListener::from_std(socket).map_err(failed)?
         };
 
-        let listener = Arc::new(Listener::new(socket, tls, Arc::clone(inbox)));
-        thread.runtime.spawn(Arc::clone(&listener).run());
+        let listener = Listener::start(socket, tls, Arc::clone(inbox), &thread.runtime);
         let checks =
             Checks::new(check, caller.unwrap_or(&thread.runtime).clone(), Arc::clone(inbox));
         Ok(Some(Self { listener, checks, _thread: thread }))
