@@ -13,7 +13,6 @@ mod followers;
 mod leases;
 #[path = "../../tests/support/ports.rs"]
 mod ports;
-#[path = "../servers/process.rs"]
 mod process;
 mod raw;
 mod stalled;

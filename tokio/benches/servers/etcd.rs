@@ -1,111 +1,99 @@
-//! Servers that run etcd, and a client for its gRPC interface.
+//! A client of etcd. The numbers of the fields are from its `rpc.proto`, `kv.proto` and `v3lock.proto`.
 
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::collections::VecDeque;
 
-use bytes::Bytes;
-use h2::client::SendRequest;
-use h2::{RecvStream, SendStream};
-use http::Request;
-use tokio::net::TcpStream;
-
-use super::ports::reserve_address;
-use super::{Result, Servers, System};
-
-/// Starts three servers with their default settings. Returns `None` if etcd is not installed.
-pub(super) fn start(folder: &Path) -> Result<Option<Servers>> {
-    if Command::new("etcd").arg("--version").stdout(Stdio::null()).status().is_err() {
-        return Ok(None);
-    }
-    let addresses = [(); 6].map(|()| reserve_address());
-    let (peers, clients) = addresses.split_at(3);
-    let members: Vec<String> = peers.iter().map(|peer| format!("{peer}=http://{peer}")).collect();
-    let mut servers = Servers::default();
-    for (peer, client) in peers.iter().zip(clients) {
-        let (peer_url, client_url) = (format!("http://{peer}"), format!("http://{client}"));
-        let mut command = Command::new("etcd");
-        command.args(["--name", peer, "--initial-cluster", &members.join(",")]);
-        command.args(["--listen-peer-urls", &peer_url, "--initial-advertise-peer-urls", &peer_url]);
-        command.args(["--listen-client-urls", &client_url, "--advertise-client-urls", &client_url]);
-        command.args(["--log-level", "panic", "--data-dir"]).arg(folder.join(peer));
-        command.stdout(Stdio::null()).stderr(Stdio::null());
-        servers.add(command, client.clone())?;
-    }
-    Ok(Some(servers))
-}
+use crate::Result;
+use crate::grpc::{Channel, Responses, all, bytes_field, number_field, one};
+use crate::system::{Coordinator, Store};
 
 #[derive(Clone)]
-pub(super) struct Connection(SendRequest<Bytes>);
+pub(crate) struct Connection {
+    channel: Channel,
+    lease: u64,
+}
 
-/// A key that no other write uses.
-const WATCHED: u64 = u64::MAX;
+pub(crate) struct Watcher {
+    responses: Responses,
+    arrived: VecDeque<u64>,
+}
+
+/// The entry in the response to a read, and in an event.
+const ENTRY: u64 = 2;
+const VALUE_OF_ENTRY: u64 = 5;
+const EVENTS: u64 = 11;
+const KEY_OF_LOCK: u64 = 2;
+
+const LEASE_SECONDS: u64 = 3600;
 
 impl Connection {
-    /// Sends the first message of a call. The stream of further ones remains open unless it `is_last`.
-    async fn call(
-        &self,
-        method: &str,
-        message: &[u8],
-        is_last: bool,
-    ) -> Result<(RecvStream, SendStream<Bytes>)> {
-        let request = Request::post(format!("http://localhost/etcdserverpb.{method}"))
-            .header("content-type", "application/grpc")
-            .header("te", "trailers")
-            .body(())?;
-        let (response, mut body) = self.0.clone().ready().await?.send_request(request, false)?;
-        let size = u32::try_from(message.len())?.to_be_bytes();
-        body.send_data([&[0], &size[..], message].concat().into(), is_last)?;
-        Ok((response.await?.into_body(), body))
+    async fn store(&self, key: &[u8], value: &[u8]) -> Result<()> {
+        let request = [bytes_field(1, key), bytes_field(2, value)];
+        self.channel.call("etcdserverpb.KV/Put", &request).await?;
+        Ok(())
     }
 }
 
-impl System for Connection {
-    type Follower = (RecvStream, SendStream<Bytes>);
-
-    async fn connect(address: String) -> Result<Self> {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        // By default, hundreds of small responses at once count as an attack.
-        let mut client = h2::client::Builder::new();
-        let (requests, connection) = client.data_frame_budget(1 << 20).handshake(stream).await?;
-        // Its errors are those of the requests.
-        tokio::spawn(connection);
-        Ok(Self(requests))
+impl Store for Connection {
+    async fn connect(address: &str) -> Result<Self> {
+        Ok(Self { channel: Channel::open(address).await?, lease: 0 })
     }
 
     async fn put(&self, key: u64, value: &str) -> Result<()> {
-        let request = [field(1, &key.to_be_bytes()), field(2, value.as_bytes())].concat();
-        let (mut body, _) = self.call("KV/Put", &request, true).await?;
-        while let Some(data) = body.data().await {
-            body.flow_control().release_capacity(data?.len())?;
-        }
-        let trailers = body.trailers().await?.ok_or("no status")?;
-        match trailers.get("grpc-status") {
-            Some(status) if status == "0" => Ok(()),
-            status => Err(format!("gRPC status {status:?}").into()),
-        }
-    }
-
-    async fn announce(&self, number: u64) -> Result<()> {
-        self.put(WATCHED, &number.to_string()).await
-    }
-
-    async fn follow(self) -> Result<Self::Follower> {
-        let mut watch =
-            self.call("Watch/Watch", &field(1, &field(1, &WATCHED.to_be_bytes())), false).await?;
-        // The first response confirms the watch.
-        Self::next(&mut watch).await.map(|()| watch)
-    }
-
-    async fn next((responses, _): &mut Self::Follower) -> Result<()> {
-        // Only one small response is under way at a time, so it is one piece of data.
-        let data = responses.data().await.ok_or("the watch has ended")??;
-        Ok(responses.flow_control().release_capacity(data.len())?)
+        self.store(&key.to_be_bytes(), value.as_bytes()).await
     }
 }
 
-/// Encodes bytes as a field of a protobuf message.
-fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
-    let [low, high] = [bytes.len() & 0x7f, bytes.len() >> 7].map(|part| part.to_le_bytes()[0]);
-    [&[number << 3 | 2, low | 0x80, high], bytes].concat()
+impl Coordinator for Connection {
+    type Watcher = Watcher;
+
+    async fn get(&self, key: u64) -> Result<usize> {
+        let request = [bytes_field(1, &key.to_be_bytes())];
+        let response = self.channel.call("etcdserverpb.KV/Range", &request).await?;
+        Ok(one(one(&response, ENTRY)?, VALUE_OF_ENTRY)?.len())
+    }
+
+    async fn with_lease(self) -> Result<Self> {
+        // Its ids are positive, signed numbers.
+        let lease = getrandom::u64()? >> 1;
+        let request = [number_field(1, LEASE_SECONDS), number_field(2, lease)];
+        self.channel.call("etcdserverpb.Lease/LeaseGrant", &request).await?;
+        Ok(Self { lease, ..self })
+    }
+
+    async fn lock_and_release(&self) -> Result<()> {
+        // A request reads all former keys of its lock until they are compacted, so each turn has a new lock.
+        let name = format!("lock-{}", std::process::id());
+        let request = [bytes_field(1, name.as_bytes()), number_field(2, self.lease)];
+        let response = self.channel.call("v3lockpb.Lock/Lock", &request).await?;
+
+        let request = [bytes_field(1, one(&response, KEY_OF_LOCK)?)];
+        self.channel.call("v3lockpb.Lock/Unlock", &request).await?;
+        Ok(())
+    }
+
+    async fn announce(&self, topic: &str, number: u64) -> Result<()> {
+        self.store(topic.as_bytes(), &number.to_be_bytes()).await
+    }
+
+    async fn watch(self, topic: &str) -> Result<Watcher> {
+        let request = [bytes_field(1, &bytes_field(1, topic.as_bytes()))];
+        let mut responses = self.channel.subscribe("etcdserverpb.Watch/Watch", &request).await?;
+
+        // The first response confirms the watch.
+        responses.next().await?;
+        Ok(Watcher { responses, arrived: VecDeque::new() })
+    }
+
+    async fn next(watcher: &mut Watcher) -> Result<u64> {
+        loop {
+            if let Some(number) = watcher.arrived.pop_front() {
+                return Ok(number);
+            }
+
+            for event in all(&watcher.responses.next().await?, EVENTS)? {
+                let value = one(one(event, ENTRY)?, VALUE_OF_ENTRY)?;
+                watcher.arrived.push_back(u64::from_be_bytes(value.try_into()?));
+            }
+        }
+    }
 }
