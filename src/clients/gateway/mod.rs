@@ -390,9 +390,7 @@ impl Gateway {
             && self.tokens.in_progress.values().all(|check| check.is_cancelled)
             && self.requests.pending.is_empty();
         let mut next = if is_idle { Duration::MAX } else { self.next_sweep };
-        if !self.batch.connections.is_empty() {
-            next = next.min(self.batch.due_at);
-        }
+        next = next.min(self.batch.next_release());
         if let Some(&(until, _)) = self.paused.first() {
             next = next.min(until);
         }

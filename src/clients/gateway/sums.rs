@@ -48,7 +48,8 @@ impl Gateway {
                     || connection.writing_since.is_some()
                     || connection.link.sender.has_waiting()
                     || self.due.contains(id)
-                    || self.batch.connections.contains(id),
+                    || self.batch.connections.contains(id)
+                    || self.batch.on_slow_links.contains(id),
                 "an update waits without a turn"
             );
 

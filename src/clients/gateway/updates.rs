@@ -95,7 +95,10 @@ impl Gateway {
     fn schedule(&mut self, id: ConnectionId, turn: Turn) {
         match turn {
             Turn::Never => {}
-            Turn::WithBatch => self.batch.connections.push(id),
+            Turn::WithBatch => {
+                let connection = self.connections.get(&id).expect("it has a turn");
+                self.batch.add(self.now, id, &connection.link.sender);
+            }
             Turn::AtOnce => self.due.push_back(id),
         }
     }

@@ -118,6 +118,7 @@ const DRILLS: &[Drill] = &[
     sizes::old_groups,
     updates::batches,
     updates::many_followers,
+    updates::slow_links,
     updates::silence,
     updates::slow_readers,
     updates::slow_acknowledgements,

@@ -36,12 +36,15 @@ pub(super) fn missed_changes(rng: &mut Rng) {
     assert_eq!(bench.peers[peer].take("Contents").len(), 3);
     assert_eq!(bench.gateway.status().reloads, 1);
 
-    // After imports without events, each follow of those collections gets its contents once.
+    // After imports without events, the next update has the contents of each follow of those collections once.
+    bench.stall(peer);
     bench.on_member(QUEUE.push(value(1)));
     for _ in 0..2 {
         let export = bench.node.map(&MAP).export().expect("it is a map");
         bench.on_member(MAP.import(&export, false).expect("it is of this map"));
     }
+    bench.peers[peer].is_stalled = false;
+    bench.confirm(peer);
     bench.pass(TICK);
     assert_eq!(bench.peers[peer].take("Contents").len(), 2);
     let peer = bench.resume(&trusted(), &resume);

@@ -45,6 +45,41 @@ pub(super) fn batches(rng: &mut Rng) {
     bench.finish();
 }
 
+/// While an acknowledgement takes more than 100 ms, the changes for that connection come every 20 ms.
+pub(super) fn slow_links(rng: &mut Rng) {
+    let mut bench = Bench::new();
+    bench.store("key", 3_000);
+    let fast = bench.connect(&trusted());
+    let slow = bench.open();
+    bench.send(slow, "[Hello [1 2] token]");
+    bench.authorize(slow, Some(trusted()));
+    bench.send(slow, "[Resume 0 [] null]");
+    for peer in [fast, slow] {
+        bench.answer(peer, &follow(""));
+    }
+
+    let count = rng.between(2, 9) as usize;
+    let changes_at_once = |bench: &mut Bench| {
+        for bytes in 0..count {
+            bench.store("key", bytes as u64);
+        }
+        [fast, slow].map(|peer| bench.peers[peer].take("Change").len())
+    };
+    bench.pass(Duration::from_millis(100));
+    assert_eq!(changes_at_once(&mut bench), [count, count]);
+
+    bench.pass(Duration::from_millis(1));
+    assert_eq!(changes_at_once(&mut bench), [count, 1]);
+    bench.pass(Duration::from_millis(19));
+    assert_eq!(bench.peers[slow].take("Change").len(), 0);
+    bench.pass(Duration::from_millis(1));
+    assert_eq!(bench.peers[slow].take("Change").len(), count - 1);
+
+    bench.send(slow, "[Ack 2]");
+    assert_eq!(changes_at_once(&mut bench), [count, count]);
+    bench.finish();
+}
+
 /// Each follower beyond 50 delays the next batch by 0.2 ms, up to 20 ms.
 pub(super) fn many_followers(rng: &mut Rng) {
     let count = rng.between(51, 200);
