@@ -6,6 +6,7 @@ import {
   requireObject,
 } from '../collections/arguments.js';
 import { Collection, nothing } from '../collections/collection.js';
+import { type DecodedItems, cached } from '../collections/decoding.js';
 import { HamokEmitter, type HamokEmitterConfig } from '../collections/emitter.js';
 import { HamokJobs, type HamokJobsConfig } from '../collections/jobs.js';
 import { HamokLeases, type HamokLeasesConfig } from '../collections/leases.js';
@@ -28,15 +29,19 @@ import { traceMethods } from '../traces.js';
 import { Call, type Transaction, type TransactionResult, callOf } from '../transaction.js';
 import { ClientDriver } from './driver.js';
 import type { Subject } from './follows.js';
+import { type Presence, createPresence } from './presence.js';
 import { ALL_KEYS, keyOf } from './protocol/keys.js';
-import { isAllowedUrl } from './protocol/urls.js';
+import { absoluteUrl, isAllowedUrl } from './protocol/urls.js';
 import type { ClientSocket } from './socket.js';
-import { type Store, createStore } from './store.js';
+import { type Store, type StoreSource, type Watched, createStore, createWatch } from './store.js';
 import type { Endpoints } from './transport.js';
 
 /** The options of a {@link HamokClient}. */
 export interface HamokClientConfig {
-  /** The ports for clients of the servers, such as `wss://a.example.com:7501`, or a proxy: `wss://example.com/hamok`. */
+  /**
+   * The ports for clients of the servers, such as `wss://a.example.com:7501`, or a proxy: `wss://example.com/hamok`.
+   * In a page, a path such as `/hamok` means the server of the page.
+   */
   urls: readonly string[];
   /** Accepts `ws:` beyond loopback. Everyone who can read the traffic then gets the token. */
   allowUnencrypted?: boolean | undefined;
@@ -49,6 +54,8 @@ export interface HamokClientConfig {
    * `Infinity`, a call is repeated until its outcome is known. Either way, it takes effect at most once.
    */
   requestTimeoutInMs?: number | undefined;
+  /** With `false`, the client has no socket and no timer until {@link HamokClient.start}. Use it to render on a server. */
+  autoStart?: boolean | undefined;
 }
 
 /** The events of a {@link HamokClient}. */
@@ -65,7 +72,7 @@ export interface HamokClientEvents {
   refused: [reason: HamokError];
   /** The token belongs to another user than the last one, so the waiting calls fail with `UserChanged`. */
   'user-changed': [];
-  /** A store cannot follow or read its data, or has left out an item that it cannot decode. */
+  /** A store cannot follow or read its data, or has left out an item that it cannot decode. Or a presence has failed. */
   error: [error: HamokError];
   close: [];
 }
@@ -99,6 +106,9 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   }
 
   readonly #driver: ClientDriver;
+  readonly #endpoints: Endpoints;
+  /** By the receivers of the collections, since a later object with the same id may have other codecs. */
+  readonly #decoded = new WeakMap<object, DecodedItems>();
   readonly #stores = new WeakMap<object, Store<unknown>>();
   #closing: Promise<void> | undefined;
 
@@ -106,7 +116,16 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     super();
     optionsOf('config', requireObject('config', config), OPTIONS);
 
-    this.#driver = new ClientDriver(endpointsOf(config), config.requestTimeoutInMs, this);
+    this.#endpoints = endpointsOf(config);
+    this.#driver = new ClientDriver(this.#endpoints, config.requestTimeoutInMs, this);
+    if (optionalFlag('autoStart', config.autoStart ?? true)) this.start();
+  }
+
+  /** Checks `urls` and `WebSocket`, and connects a client with `autoStart: false`. Further calls have no effect. */
+  start(): void {
+    this.#driver.requireOpen();
+    requireUsable(this.#endpoints);
+    this.#driver.connection.start();
   }
 
   /** Whether the client has a connection, and has caught up. Otherwise local reads may be outdated. */
@@ -134,8 +153,33 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   }
 
   /**
-   * Returns a store for React's `useSyncExternalStore` and its like. It follows the target while it has a
-   * listener. Its snapshot is `undefined` until the contents have arrived. The same target has the same store.
+   * Returns a new store with the status, the data and the error of a target. It follows the target while it has a
+   * listener, and retries after a failure. Snapshots share their unchanged items, so do not modify those.
+   *
+   * @example
+   * client.watch(scores).subscribe(({ data, error }) => show(error?.message ?? data));
+   */
+  watch<T extends Followable>(target: T): Store<Watched<SnapshotOf<T>>> {
+    const source = this.#sourceOf(target, snapshotOf) as StoreSource<SnapshotOf<T>>;
+    const receiver = this.#driver.receivers.get(source.subject.name) ?? target;
+    const decoded = cached(this.#decoded, receiver, () => new WeakMap());
+    return createWatch({ ...source, decoded });
+  }
+
+  /**
+   * Returns an object that keeps one owned entry in the map while this page is open.
+   *
+   * @example
+   * client.presence(online).set([room, user, crypto.randomUUID()], 'active');
+   */
+  presence<K, V>(map: HamokMap<K, V>): Presence<K, V> {
+    if (!(map instanceof HamokMap)) throw invalid('the target of a presence', 'a map', map);
+    return createPresence(this.#driver, map as HamokMap<unknown, unknown>, this.#onError);
+  }
+
+  /**
+   * Returns a store with only the data. Unlike {@link watch}, it decodes all items after each change.
+   * Its snapshot is `undefined` until the contents have arrived. The same target has the same store.
    *
    * @example
    * const { subscribe, getSnapshot } = client.store(scores);
@@ -145,11 +189,9 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
   /** Returns a new store, whose snapshot is the result of `read`. That may only read the target. */
   store<T extends Followable, R>(target: T, read: (target: T) => R): Store<R | undefined>;
   store(target: Followable, read?: (target: never) => unknown): Store<unknown> {
-    if (read) return this.#createStore(target, requireFunction('read', read));
+    if (read) return createStore(this.#sourceOf(target, requireFunction('read', read)));
 
-    const store = this.#stores.get(target) ?? this.#createStore(target, snapshotOf);
-    this.#stores.set(target, store);
-    return store;
+    return cached(this.#stores, target, () => createStore(this.#sourceOf(target, snapshotOf)));
   }
 
   /** Executes calls on maps, queues, records and job queues together, if all conditions hold. */
@@ -232,17 +274,19 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
     return new Kind(this.#driver, config);
   }
 
-  #createStore(target: Followable, read: (target: never) => unknown): Store<unknown> {
-    return createStore({
+  #sourceOf(target: Followable, read: (target: never) => unknown): StoreSource<unknown> {
+    return {
       connection: this.#driver.connection,
       follows: this.#driver.follows,
       subject: subjectOf(target),
       read: () => read(target as never),
-      onError: (error) => {
-        if (!this.closed) this.emit('error', error as HamokError);
-      },
-    });
+      onError: this.#onError,
+    };
   }
+
+  readonly #onError = (error: unknown): void => {
+    if (!this.closed) this.emit('error', error as HamokError);
+  };
 
   async #close(): Promise<void> {
     await this.#driver.close();
@@ -255,20 +299,27 @@ export class HamokClient extends EventEmitter<HamokClientEvents> {
 function endpointsOf(config: HamokClientConfig): Endpoints {
   const { token, WebSocket = globalThis.WebSocket } = config;
 
-  const urls = itemsOf('urls', config.urls);
+  const urls = itemsOf('urls', config.urls).map((url) =>
+    absoluteUrl(url, globalThis.location?.href),
+  );
   const allowUnencrypted = optionalFlag('allowUnencrypted', config.allowUnencrypted);
-  const servers = { urls, allowUnencrypted };
   if (urls.length === 0) throw invalidUrl(undefined);
-  for (const url of urls) {
-    if (!isAllowedUrl(url, servers)) throw invalidUrl(url);
-  }
 
   if (typeof token !== 'string') requireFunction('a token that is no string', token);
-  return { ...servers, token, Socket: requireFunction('the option WebSocket', WebSocket) };
+  return { urls, allowUnencrypted, token, Socket: WebSocket };
+}
+
+/** These checks would fail on a server that only renders a page. */
+function requireUsable(endpoints: Endpoints): void {
+  for (const url of endpoints.urls) {
+    if (!isAllowedUrl(url, endpoints)) throw invalidUrl(url);
+  }
+  requireFunction('the option WebSocket', endpoints.Socket);
 }
 
 function invalidUrl(url: string | undefined): HamokError {
-  return invalid('each URL', 'wss://, or ws:// on loopback or with allowUnencrypted', url);
+  const expected = 'wss://, or ws:// on loopback or with allowUnencrypted, or a path in a page';
+  return invalid('each URL', expected, url);
 }
 
 function subjectOf(target: Followable): Subject {
@@ -287,4 +338,11 @@ function snapshotOf(target: Iterable<unknown>): unknown {
   return [...target];
 }
 
-const OPTIONS = ['urls', 'token', 'WebSocket', 'requestTimeoutInMs', 'allowUnencrypted'];
+const OPTIONS = [
+  'urls',
+  'token',
+  'WebSocket',
+  'requestTimeoutInMs',
+  'allowUnencrypted',
+  'autoStart',
+];

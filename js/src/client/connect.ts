@@ -9,6 +9,8 @@ import { isRefusal } from './machine/refusals.js';
 export function connect(config: HamokClientConfig): Promise<HamokClient> {
   return new Promise((resolve, reject) => {
     const client = new HamokClient(config);
+    client.start();
+
     let lastReason = new HamokError('TimedOut', 'no server has responded');
     let refusal: HamokError | undefined;
     let attemptsLeft = [...config.urls].length;

@@ -5,7 +5,8 @@
 
 import { Clock } from '../engine/time.js';
 import type { Value } from '../engine/values.js';
-import { closed, errorOf } from './errors.js';
+import type { HamokError } from '../error.js';
+import { closed, disconnection, errorOf } from './errors.js';
 import type { ClientEvent, ClientInput, ClientOutput } from './machine/io.js';
 import { Machine } from './machine/machine.js';
 import type { Timeout } from './machine/request.js';
@@ -31,6 +32,10 @@ export type Watcher = () => void;
 
 export class Connection {
   readonly machine: Machine;
+  /** How often the client has become ready. */
+  admissions = 0;
+  /** Is set from the report `Refused` until the client is ready. */
+  refusal: HamokError | undefined;
   readonly #transport: Transport;
   readonly #onReport: (report: Report) => void;
   readonly #clock = new Clock((now) => this.#accept({ type: 'Resumed' }, now));
@@ -38,13 +43,23 @@ export class Connection {
   readonly #watchers = new Map<Watcher, number>();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #isStepQueued = false;
+  #isStarted = false;
   #isClosed = false;
 
   constructor(endpoints: Endpoints, onReport: (report: Report) => void) {
     this.machine = new Machine(endpoints, DEFAULT_TIMEOUT, drawBelow);
     this.#transport = new Transport(endpoints, (input) => this.#accept(input));
     this.#onReport = onReport;
+  }
+
+  /** Until this call, the connection has no socket and no timer. */
+  start(): void {
+    this.#isStarted = true;
     this.stepSoon();
+  }
+
+  get isStarted(): boolean {
+    return this.#isStarted;
   }
 
   /** Whether the client is connected, and has caught up. */
@@ -161,6 +176,8 @@ export class Connection {
   }
 
   #step(): void {
+    if (!this.#isStarted && !this.#isClosed) return;
+
     const now = this.now();
     let nextStep = this.#isClosed ? Infinity : this.machine.advance(now);
 
@@ -194,6 +211,8 @@ export class Connection {
         this.#onReport({ type: 'Disconnected', reason: output.reason });
         break;
       case 'Ready':
+        this.admissions += 1;
+        this.refusal = undefined;
         this.#transport.tokens.forget();
         this.#onReport({ type: 'Connected' });
         break;
@@ -204,6 +223,7 @@ export class Connection {
         output.onReply(output.outcome);
         break;
       case 'Event':
+        if (output.event.type === 'Refused') this.refusal = disconnection(output.event.reason);
         this.#onReport(output.event);
         break;
     }

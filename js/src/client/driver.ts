@@ -14,6 +14,7 @@ import { Keeper } from './holdings/keeper.js';
 import { type LockOptions, runLock } from './holdings/lock.js';
 import { runWorker } from './holdings/worker.js';
 import type { Timeout } from './machine/request.js';
+import type { PresenceState } from './presence.js';
 import { keyOf } from './protocol/keys.js';
 import type { WireVariant } from './protocol/wire.js';
 import { read } from './reads.js';
@@ -34,6 +35,7 @@ export class ClientDriver implements Host, Recipients {
   readonly receivers = new Map<string, Receiver>();
   readonly connection: Connection;
   readonly follows: Follows;
+  readonly presences = new Set<PresenceState>();
   nextTask = 1;
   readonly #keeper: Keeper;
   readonly #comparisons = new Comparisons();
@@ -159,7 +161,7 @@ export class ClientDriver implements Host, Recipients {
 
     this.#keeper.windDown();
     const isIdle = (): boolean => !this.#lastWaiting && calls.isIdle() && holdings.size === 0;
-    await this.connection.until(isIdle, PATIENCE);
+    if (this.connection.isStarted) await this.connection.until(isIdle, PATIENCE);
 
     if (mirror.ownsSomething()) {
       // A lock or a job that is still in use is left to the time of the lease.
@@ -178,6 +180,11 @@ export class ClientDriver implements Host, Recipients {
     if (report.type === 'Disconnected') this.#keeper.onDisconnected();
     if (report.type === 'UserChanged') this.#keeper.onUserChanged();
     if (report.type === 'Refused' && this.#timeout !== undefined) this.#keeper.onRefused();
+
+    for (const presence of this.presences) {
+      if (report.type === 'LeaseLost') presence.writeAgain();
+      if (report.type === 'OwnershipLost' && presence.handlesLossIn(report.name)) return;
+    }
     deliver(report, this);
   }
 

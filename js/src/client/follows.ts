@@ -1,8 +1,9 @@
 // What the application follows. A follow lasts while it has a user.
 
 import { nothing } from '../collections/collection.js';
-import { isHamokError } from '../error.js';
-import type { Connection, Watcher } from './connection.js';
+import { type HamokError, isHamokError } from '../error.js';
+import { Backoff } from './backoff.js';
+import type { Connection } from './connection.js';
 import { bytesOf } from './protocol/keys.js';
 import type { Follow } from './protocol/messages.js';
 import { deferred } from './protocol/wire.js';
@@ -17,7 +18,19 @@ export interface Subject extends Follow {
 export type Target = object;
 
 /** The listeners of an emitter are one user. Each target and each listener of a store is another one. */
-export type User = 'Subscription' | Target | Watcher;
+export type User = 'Subscription' | Target | StoreUser;
+
+/** A listener of a store. */
+export class StoreUser {
+  isEnded = false;
+
+  constructor(
+    /** Whether the snapshot shows a failure, so that no event needs to report it. */
+    readonly showsErrors: boolean,
+    /** Is called after each attempt to follow, with its error if it has failed. */
+    readonly onAttempt: (error: HamokError | undefined) => void,
+  ) {}
+}
 
 interface WantedFollow {
   readonly subject: Subject;
@@ -41,6 +54,27 @@ export class Follows {
     const follow = this.#wanted.get(idOf(subject)) ?? this.#start(subject);
     follow.users.add(user);
     return follow.started;
+  }
+
+  /** Follows again after each failure, until the user has ended. It fails once the client is closed. */
+  async keep(subject: Subject, user: StoreUser): Promise<void> {
+    const backoff = new Backoff(this.#connection);
+    const isEnded = (): boolean => user.isEnded;
+    const id = idOf(subject);
+
+    while (!isEnded()) {
+      try {
+        await this.add(subject, user);
+      } catch (error) {
+        user.onAttempt(error as HamokError);
+        await backoff.wait(isEnded);
+        continue;
+      }
+
+      user.onAttempt(undefined);
+      backoff.reset();
+      await this.#connection.until(() => !this.#wanted.get(id)?.users.has(user));
+    }
   }
 
   async delete(subject: Subject, user: User): Promise<void> {
@@ -70,13 +104,14 @@ export class Follows {
     await Promise.all(deletions);
   }
 
-  /** Returns whether the server has ended a follow that is in use. */
+  /** Returns whether the server has ended a follow whose users need an event about that. */
   onUnfollowed(follow: Follow): boolean {
     const id = idOf(follow);
-    if (!this.#wanted.get(id)?.isActive) return false;
+    const wanted = this.#wanted.get(id);
+    if (!wanted?.isActive) return false;
 
     this.#wanted.delete(id);
-    return true;
+    return ![...wanted.users].every((user) => user instanceof StoreUser && user.showsErrors);
   }
 
   #start(subject: Subject): WantedFollow {
@@ -113,7 +148,7 @@ export class Follows {
 }
 
 function isTarget(user: User): boolean {
-  return typeof user === 'object';
+  return typeof user === 'object' && !(user instanceof StoreUser);
 }
 
 /** The length shows where the name ends and the prefix begins. */

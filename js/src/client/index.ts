@@ -6,7 +6,7 @@
 // - `connection.ts` runs the state machine with a clock, `transport.ts` and `tokens.ts`.
 // - `machine/` is that state machine. Each rule that the Rust client has, too, belongs there.
 // - `protocol/` reads the messages of a gateway.
-// - `reports.ts` and `store.ts` inform the application.
+// - `reports.ts` and `store.ts` inform the application, and `presence.ts` keeps an owned entry for it.
 
 export * as cbor from '../cbor/types.js';
 export {
@@ -33,4 +33,5 @@ export type { Call, Condition, Transaction, TransactionResult } from '../transac
 export * from './client.js';
 export { connect } from './connect.js';
 export type { ClientSocket } from './socket.js';
-export type { Store } from './store.js';
+export type { Presence } from './presence.js';
+export type { Store, Watched } from './store.js';

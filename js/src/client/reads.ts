@@ -1,5 +1,6 @@
 // Local reads of the followed data. `js/engine/src/reads.rs` does the same for a member.
 
+import { cached } from '../collections/decoding.js';
 import type { Value } from '../engine/values.js';
 import { HamokError } from '../error.js';
 import { OTHER_SHAPE, notForClients } from './errors.js';
@@ -85,8 +86,8 @@ function readDetails(machine: Machine, { kind, name, method, args }: CollectionC
   }
 }
 
-function statusOf(id: string, { value, state, attempts, failure }: JobDetail): Value {
-  return [id, value, state, attempts, failure];
+function statusOf(id: string, job: JobDetail): Value {
+  return cached(encodedItems, job, () => [id, job.value, job.state, job.attempts, job.failure]);
 }
 
 function readRange(mirror: Mirror, call: CollectionCall): Value {
@@ -115,8 +116,11 @@ function followedTable(mirror: Mirror, name: string, prefix: Key): Table {
 }
 
 function entryOf(item: Item): Value {
-  return [item.label, item.value];
+  return cached(encodedItems, item, () => [item.label, item.value]);
 }
+
+/** Each read returns the same array for an unchanged item, so that a store can reuse what it has decoded. */
+const encodedItems = new WeakMap<object, Value>();
 
 /** A gateway sends only the changes and the details of these. */
 const KINDS_WITHOUT_ITEMS = ['jobs', 'schedule', 'emitter'];

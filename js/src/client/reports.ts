@@ -59,8 +59,8 @@ export function deliver(report: Report, to: Recipients): void {
         emitError(to, report.name, 'OwnershipLost', OWNERSHIP_LOST, 'executed');
       break;
     case 'Unfollowed': {
-      const wasInUse = to.follows.onUnfollowed(report.follow);
-      if (wasInUse) emitError(to, report.follow.name, 'NotFollowed', FOLLOW_ENDED);
+      const needsEvent = to.follows.onUnfollowed(report.follow);
+      if (needsEvent) emitError(to, report.follow.name, 'NotFollowed', FOLLOW_ENDED);
       break;
     }
   }

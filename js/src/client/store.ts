@@ -1,11 +1,11 @@
 // Followed data as a value for React and its like.
 
 import { nothing } from '../collections/collection.js';
-import { skippingUndecodable } from '../collections/undecodable.js';
+import { type DecodedItems, withDecoding } from '../collections/decoding.js';
 import type { HamokError } from '../error.js';
 import { callListener } from '../events.js';
 import type { Connection, Watcher } from './connection.js';
-import type { Follows, Subject } from './follows.js';
+import { type Follows, StoreUser, type Subject } from './follows.js';
 import type { Version } from './machine/table.js';
 
 /** A value that changes, in the form of React's `useSyncExternalStore`. Both functions work unbound. */
@@ -16,6 +16,12 @@ export interface Store<T> {
   readonly getSnapshot: () => T;
 }
 
+/** The snapshot of {@link HamokClient.watch}. It remains `ready` while the client is disconnected. */
+export type Watched<T> =
+  | { readonly status: 'loading'; readonly data?: undefined; readonly error?: undefined }
+  | { readonly status: 'ready'; readonly data: T; readonly error?: undefined }
+  | { readonly status: 'failed'; readonly data?: undefined; readonly error: HamokError };
+
 /** @internal */
 export interface StoreSource<T> {
   readonly connection: Connection;
@@ -23,87 +29,155 @@ export interface StoreSource<T> {
   readonly subject: Subject;
   /** Computes the snapshot from local reads of the subject. */
   readonly read: () => T;
+  readonly decoded?: DecodedItems;
   readonly onError: (error: unknown) => void;
 }
 
-/** @internal Returns a store that follows its subject while it has a listener. */
+/** @internal Returns a store with only the data. It reports its failures to `onError`. */
 export function createStore<T>(source: StoreSource<T>): Store<T | undefined> {
-  const state = new StoreState(source);
-  // Vue may wrap a store in a proxy, which could not reach private fields.
-  return {
-    subscribe: (listener) => state.subscribe(listener),
-    getSnapshot: () => state.snapshot(),
+  const contents = new Contents(source);
+
+  const subscribe = (listener: (snapshot: T | undefined) => void): (() => void) => {
+    let lastError: HamokError | undefined;
+    const user = new StoreUser(false, (error) => {
+      if (error && error.code !== lastError?.code) source.onError(error);
+      lastError = error;
+    });
+
+    const notify = (): void => {
+      try {
+        callListener(listener, undefined, [contents.read()]);
+      } catch (error) {
+        source.onError(error);
+      }
+    };
+    return follow(source, user, () => contents.version(), notify);
+  };
+
+  return { subscribe, getSnapshot: () => contents.read() };
+}
+
+/** @internal Returns a store whose snapshots show its failures. */
+export function createWatch<T>(source: StoreSource<T>): Store<Watched<T>> {
+  const contents = new Contents(source);
+  let snapshot: Watched<T> = { status: 'loading' };
+  let followError: HamokError | undefined;
+
+  const getSnapshot = (): Watched<T> => {
+    const next = watched(contents, source.connection.refusal ?? followError);
+    const isSame = next.data === snapshot.data && next.error?.message === snapshot.error?.message;
+    if (!isSame) snapshot = next;
+    return snapshot;
+  };
+
+  const subscribe = (listener: (snapshot: Watched<T>) => void): (() => void) => {
+    const user = new StoreUser(true, (error) => {
+      followError = error;
+      source.connection.stepSoon();
+    });
+    const notify = (): void => callListener(listener, undefined, [getSnapshot()]);
+    return follow(source, user, getSnapshot, notify);
+  };
+
+  return { subscribe, getSnapshot };
+}
+
+/** @internal Calls `notify` at once, and after each step that changes the state. Returns a function that ends that. */
+export function observe(
+  connection: Connection,
+  state: () => unknown,
+  notify: () => void,
+): () => void {
+  let notified = state();
+  const watcher: Watcher = () => {
+    const current = state();
+    if (current === notified) return;
+
+    notified = current;
+    notify();
+  };
+
+  connection.watch(watcher);
+  notify();
+  return () => connection.unwatch(watcher);
+}
+
+/** Like `observe`, and follows the subject meanwhile. */
+function follow(
+  source: StoreSource<unknown>,
+  user: StoreUser,
+  state: () => unknown,
+  notify: () => void,
+): () => void {
+  const { connection, follows, subject } = source;
+  follows.keep(subject, user).catch(nothing);
+  const stopObserving = observe(connection, state, notify);
+
+  return () => {
+    stopObserving();
+    user.isEnded = true;
+    // React may subscribe again at once. The data then need not be loaded again.
+    queueMicrotask(() => {
+      follows.delete(subject, user).catch(nothing);
+    });
   };
 }
 
-type Listener<T> = (snapshot: T | undefined) => void;
+function watched<T>(contents: Contents<T>, failure: HamokError | undefined): Watched<T> {
+  try {
+    const data = contents.read();
+    if (data !== undefined) return { status: 'ready', data };
+  } catch (error) {
+    return { status: 'failed', error: error as HamokError };
+  }
+  return failure ? { status: 'failed', error: failure } : { status: 'loading' };
+}
 
-class StoreState<T> {
+/** The decoded data of a subject. */
+class Contents<T> {
   readonly #source: StoreSource<T>;
-  #snapshot: T | undefined;
-  #snapshotVersion: Version | undefined;
+  #data: T | undefined;
+  #dataVersion: Version | undefined;
 
   constructor(source: StoreSource<T>) {
     this.#source = source;
   }
 
-  snapshot(): T | undefined {
-    const version = this.#version();
-    if (version !== this.#snapshotVersion) {
-      this.#snapshot = version === undefined ? undefined : this.#read();
-      this.#snapshotVersion = version;
-    }
-    return this.#snapshot;
-  }
+  read(): T | undefined {
+    const version = this.version();
+    if (version === this.#dataVersion) return this.#data;
 
-  subscribe(listener: Listener<T>): () => void {
-    const { connection, follows, subject, onError } = this.#source;
-
-    let notifiedVersion = this.#version();
-    const watcher: Watcher = () => {
-      const version = this.#version();
-      if (version === notifiedVersion) return;
-
-      notifiedVersion = version;
-      this.#notify(listener);
-    };
-
-    follows.add(subject, watcher).catch(onError);
-    connection.watch(watcher);
-    this.#notify(listener);
-
-    return () => {
-      connection.unwatch(watcher);
-      // React may subscribe again at once. The data then need not be loaded again.
-      queueMicrotask(() => {
-        follows.delete(subject, watcher).catch(nothing);
-      });
-    };
-  }
-
-  /** Leaves out the items that cannot be decoded, and reports the first one. */
-  #read(): T {
-    let firstError: HamokError | undefined;
-    const snapshot = skippingUndecodable(this.#source.read, (error) => {
-      firstError ??= error;
-    });
-
-    // React asks for a snapshot while it renders, and a listener must not change its state then.
-    if (firstError) queueMicrotask(() => this.#source.onError(firstError));
-    return snapshot;
-  }
-
-  #notify(listener: Listener<T>): void {
-    try {
-      callListener(listener, undefined, [this.snapshot()]);
-    } catch (error) {
-      this.#source.onError(error);
-    }
+    // The version also changes with the keys that are followed, but lie outside of a range.
+    const data = version === undefined ? undefined : this.#decode();
+    const isUnchanged = this.#source.decoded && hasSameItems(data, this.#data);
+    if (!isUnchanged) this.#data = data;
+    this.#dataVersion = version;
+    return this.#data;
   }
 
   /** Returns nothing while the client lacks the contents. */
-  #version(): Version | undefined {
+  version(): Version | undefined {
     const { connection, subject } = this.#source;
     return connection.machine.mirror.tables.get(subject.name)?.versionOf(subject.prefix);
   }
+
+  /** Leaves out the items that cannot be decoded, and reports the first one. */
+  #decode(): T {
+    const { read, decoded, onError } = this.#source;
+
+    let firstError: HamokError | undefined;
+    const onUndecodable = (error: HamokError): void => {
+      firstError ??= error;
+    };
+    const data = withDecoding({ onUndecodable, decoded }, read);
+
+    // React asks for a snapshot while it renders, and a listener must not change its state then.
+    if (firstError) queueMicrotask(() => onError(firstError));
+    return data;
+  }
+}
+
+function hasSameItems(left: unknown, right: unknown): boolean {
+  if (!Array.isArray(left) || !Array.isArray(right)) return false;
+  return left.length === right.length && left.every((item, at) => Object.is(item, right[at]));
 }

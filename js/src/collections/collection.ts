@@ -10,7 +10,7 @@ import { traceMethods } from '../traces.js';
 import { Call, Condition } from '../transaction.js';
 import { warnOnce } from './arguments.js';
 import { KINDS, type Kind, checkConfig } from './kinds.js';
-import { type OnUndecodable, decodeItems } from './undecodable.js';
+import { type OnUndecodable, decodeItems } from './decoding.js';
 
 /** The options of all collections. */
 export interface CollectionConfig {

@@ -93,6 +93,11 @@ export class MapRange<K, V> {
     return this.#selection[0];
   }
 
+  /** @internal Is equal for ranges that select the same entries in the same direction. */
+  get identity(): string {
+    return JSON.stringify([this.id, this.#selection]);
+  }
+
   /** The number of entries. */
   get size(): number {
     return this.from(0, 0).total;

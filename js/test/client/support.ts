@@ -1,8 +1,9 @@
 // Real servers with a port for clients.
 
+import assert from 'node:assert/strict';
 import { type HamokClient, type HamokClientConfig, connect } from 'hamok/client';
 import WebSocket from 'ws';
-import { PATIENCE, Program, type World } from '../servers/support.js';
+import { PATIENCE, Program, type World, until } from '../servers/support.js';
 import { program } from '../support/needs.js';
 
 /** That of `tokio/examples/clients.rs`. */
@@ -36,6 +37,14 @@ export async function startServers(world: World, count: number): Promise<Servers
   }
   await probe.close();
   return { urls, programs, client };
+}
+
+/** Waits until a function returns this value. If it never does, the error shows the difference. */
+export async function becomes<T>(read: () => T | Promise<T>, expected: T): Promise<void> {
+  await until('the values are equal', async () => {
+    assert.deepEqual(await read(), expected);
+    return true;
+  });
 }
 
 function retry(error: { code: string }): boolean {

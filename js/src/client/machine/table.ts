@@ -79,8 +79,11 @@ export class Table {
 
     for (const addition of contents) {
       if (addition.type !== 'Insert') continue;
+
+      // An unchanged item keeps its identity, so that no store decodes it again.
+      const item = this.items.get(addition.key) ?? addition.item;
       this.items.delete(addition.key);
-      this.items.set(addition.key, addition.item);
+      this.items.set(addition.key, item);
     }
   }
 

@@ -11,6 +11,12 @@ export function isAllowedUrl(url: string, { allowUnencrypted }: Servers): boolea
   return URL_WITH_TLS.test(url) || (allowUnencrypted ? URL_WITHOUT_TLS : LOOPBACK_URL).test(url);
 }
 
+/** Resolves a path such as `/hamok` against the URL of the page. Returns any other text unchanged. */
+export function absoluteUrl(url: string, pageUrl = ''): string {
+  if (!PATH.test(url) || !WEB_URL.test(pageUrl)) return url;
+  return new URL(pageUrl).origin.replace('http', 'ws') + url;
+}
+
 /** Returns the URL of an advertised address, if that is allowed. It has TLS if any configured URL has. */
 export function advertisedUrl(address: string, servers: Servers): string | undefined {
   if (!HOST_AND_PORT.test(address)) return undefined;
@@ -20,6 +26,8 @@ export function advertisedUrl(address: string, servers: Servers): string | undef
   return isAllowedUrl(url, servers) ? url : undefined;
 }
 
+const PATH = /^\/(?!\/)/;
+const WEB_URL = /^https?:/;
 const URL_WITH_TLS = /^wss:\/\/./;
 const URL_WITHOUT_TLS = /^ws:\/\/./;
 const LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\])(:\d+)?([/?]|$)/;

@@ -1,0 +1,80 @@
+// `test/react/provider.test.ts` has the events of a real page.
+
+import assert from 'node:assert/strict';
+import { scenario, until } from '../servers/support.js';
+import { notesOf, startLimited } from './limited.js';
+import { becomes } from './support.js';
+
+scenario(
+  'a presence sends only its latest entry, and removes the former one',
+  [],
+  async (world) => {
+    const { notes, access, open } = await startLimited(world);
+    await notes.buildIndex();
+    const changes: string[] = [];
+    notes.on('change', ({ key, value }) => changes.push(`${key?.[1]} ${value}`));
+    const client = open({ requestTimeoutInMs: 1 });
+    const presence = client.presence(notesOf(client));
+
+    for (let step = 0; step <= 100; step++) presence.set(['ada', 'hall'], `${step}`);
+    await becomes(() => changes, ['hall 100']);
+    assert.throws(() => presence.set(['ada', 'attic'], 1 as never), { code: 'Unencodable' });
+
+    // The outage lasts longer than the timeout of calls, but the lease continues.
+    access.isAvailable = false;
+    client.reconnect();
+    presence.set(['ada', 'attic'], 'passing');
+    presence.set(['ada', 'garden'], 'here');
+    await assert.rejects(client.waitUntilCommitHead(), { code: 'TimedOut' });
+    access.isAvailable = true;
+    await becomes(() => changes, ['hall 100', 'hall undefined', 'garden here']);
+
+    presence.leave();
+    await becomes(() => notes.size, 0);
+  },
+);
+
+scenario('a shared key remains until its last presence has left', [], async (world) => {
+  const { notes, open } = await startLimited(world);
+  await notes.buildIndex();
+  const key: [string, string] = ['ada', 'hall'];
+  const client = open();
+  const map = notesOf(client);
+  client.presence(map).set(key, 'first');
+  await becomes(() => notes.get(key), 'first');
+
+  const sibling = client.presence(map);
+  sibling.set(key, 'same client');
+  await becomes(() => notes.get(key), 'same client');
+  sibling.leave();
+  await becomes(() => notes.get(key), 'first');
+
+  await client.follow(map);
+  const other = open();
+  other.presence(notesOf(other)).set(key, 'other tab');
+  await becomes(() => notes.get(key), 'other tab');
+  await other.close();
+  await becomes(() => notes.get(key), 'first');
+
+  await client.close();
+  await becomes(() => notes.size, 0);
+});
+
+scenario('a presence recovers from a denial and from a lost lease', [], async (world) => {
+  const { notes, access, open } = await startLimited(world, 3000);
+  const client = open();
+  const presence = client.presence(notesOf(client));
+  const errors: unknown[] = [];
+  presence.subscribe((error) => errors.push(error?.code));
+
+  presence.set(['ada', 'hall'], 'here');
+  await until('it lacks the index', presence.getSnapshot);
+  await notes.buildIndex();
+  await becomes(() => errors, [undefined, 'Denied', undefined]);
+
+  access.isAvailable = false;
+  client.reconnect();
+  await becomes(() => notes.size, 0);
+  access.isAvailable = true;
+  await becomes(() => notes.size, 1);
+});
