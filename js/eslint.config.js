@@ -1,5 +1,6 @@
 import js from '@eslint/js';
 import { defineConfig, globalIgnores } from 'eslint/config';
+import hooks from 'eslint-plugin-react-hooks';
 import globals from 'globals';
 import typescript from 'typescript-eslint';
 
@@ -34,5 +35,6 @@ export default defineConfig(
   globalIgnores(['build/', 'dist/', 'playground/dist/', ...exempt]),
   js.configs.recommended,
   typescript.configs.recommended,
+  hooks.configs['recommended-latest'],
   { files: ['**/*.{js,mjs,cjs}'], languageOptions: { globals: globals.node } },
 );

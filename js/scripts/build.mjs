@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import zlib from 'node:zlib';
 import { compress } from 'lzma1';
 import { tsImport } from 'tsx/esm/api';
-import { writeClient } from './client.mjs';
+import { writeClient, writeReact } from './client.mjs';
 import { notices } from './notices.mjs';
 import { write, writeCode } from './parts.mjs';
 
@@ -34,10 +34,12 @@ await writeCode(engine, serverEngine);
 write('hamok.d.mts', `export * from './types/index.js';`);
 write('node.d.mts', `export * from './types/node/index.js';`);
 write('client.d.mts', `export * from './types/client/index.js';`);
+write('react.d.mts', `export * from './types/react/index.js';`);
 fs.rmSync('dist/types', { recursive: true, force: true });
 run(process.execPath, ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json']);
 removeUnusedTypes();
 await writeClient();
+await writeReact();
 for (const license of ['LICENSE-APACHE', 'LICENSE-MIT'])
   fs.copyFileSync(`../${license}`, `dist/${license}`);
 write('NOTICES', notices());
@@ -87,7 +89,7 @@ function run(program, args, env = {}) {
 /** Removes the declarations that no entry imports. */
 function removeUnusedTypes() {
   const used = new Set(
-    ['.', 'node', 'client'].map((it) => path.join('dist/types', it, 'index.d.ts')),
+    ['.', 'node', 'client', 'react'].map((it) => path.join('dist/types', it, 'index.d.ts')),
   );
   for (const file of used) {
     for (const [, name] of fs.readFileSync(file, 'utf8').matchAll(/['"](\.[^'"]*)\.js['"]/g)) {

@@ -1,0 +1,96 @@
+import { type ReactElement, createContext, createElement } from 'react';
+import { useContext, useEffect, useMemo, useSyncExternalStore } from 'react';
+import { HamokError } from '../client/index.js';
+import type { Followable, HamokClient, HamokMap, MapRange } from '../client/index.js';
+import type { SnapshotOf, Watched } from '../client/index.js';
+import { CONNECTING, useProvided } from './provider.js';
+import type { ConnectionState, HamokProviderProps, Provided } from './provider.js';
+
+/** A provider, and the hooks for the components inside it. */
+export interface HamokContext<Collections> {
+  /** Has one client while it is mounted. Give it the user as its `key`. On a server, it does not connect. */
+  readonly HamokProvider: (props: HamokProviderProps) => ReactElement;
+  /** Returns the collections. They are the same objects in each render. */
+  readonly useCollections: () => Collections;
+  /** Returns the client, for transactions and events. */
+  readonly useClient: () => HamokClient;
+  /** Returns the status of the connection. */
+  readonly useConnection: () => ConnectionState;
+  /** Follows a target with {@link HamokClient.watch}. A prefix or a range needs no `useMemo`. */
+  readonly useWatch: <T extends Followable>(target: T) => Watched<SnapshotOf<T>>;
+  /** Keeps an entry with {@link HamokClient.presence}. Returns the error of the last write. */
+  readonly usePresence: <K, V>(map: HamokMap<K, V>, key: K, value: V) => HamokError | undefined;
+}
+
+/**
+ * Returns a provider and its hooks. Call it at the top level of a module.
+ *
+ * `collectionsOf` runs for each client, while React renders. It must only create collections and add listeners.
+ *
+ * @example
+ * export const { HamokProvider, useCollections, useWatch } = createHamokContext((client) => ({
+ *   scores: client.createMap({ mapId: 'scores', keyCodec: cbor.string, valueCodec: cbor.u32 }),
+ * }));
+ */
+export function createHamokContext<Collections>(
+  collectionsOf: (client: HamokClient) => Collections,
+): HamokContext<Collections> {
+  if (typeof collectionsOf !== 'function') {
+    throw new HamokError(
+      'InvalidArgument',
+      'createHamokContext needs a function that creates the collections',
+    );
+  }
+  const Context = createContext<Provided<Collections> | undefined>(undefined);
+
+  function HamokProvider({ children, ...config }: HamokProviderProps): ReactElement {
+    const value = useProvided(config, collectionsOf);
+    return createElement(Context.Provider, { value }, children);
+  }
+
+  function useNearest(): Provided<Collections> {
+    const provided = useContext(Context);
+    if (provided) return provided;
+    throw new HamokError('InvalidArgument', 'this hook must be used inside its HamokProvider');
+  }
+
+  return {
+    HamokProvider,
+    useCollections: () => useNearest().collections,
+    useClient: () => useNearest().client,
+    useConnection: () => useConnection(useNearest()),
+    useWatch: (target) => useWatch(useNearest().client, target),
+    usePresence: (map, key, value) => usePresence(useNearest().client, map, key, value),
+  };
+}
+
+// The snapshots for a server are constants, since React may hydrate a part of the page after its data has arrived.
+
+function useConnection(provided: Provided<unknown>): ConnectionState {
+  const getSnapshot = (): ConnectionState => provided.connection;
+  return useSyncExternalStore(provided.subscribe, getSnapshot, () => CONNECTING);
+}
+
+function useWatch<T extends Followable>(client: HamokClient, target: T): Watched<SnapshotOf<T>> {
+  const identity = (target as Partial<MapRange<unknown, unknown>> | undefined)?.identity ?? target;
+  // eslint-disable-next-line react-hooks/exhaustive-deps -- Targets with the same identity are interchangeable.
+  const store = useMemo(() => client.watch(target), [client, identity]);
+  return useSyncExternalStore(store.subscribe, store.getSnapshot, () => LOADING);
+}
+
+function usePresence<K, V>(
+  client: HamokClient,
+  map: HamokMap<K, V>,
+  key: K,
+  value: V,
+): HamokError | undefined {
+  const presence = useMemo(() => client.presence(map), [client, map]);
+
+  useEffect(() => presence.leave, [presence]);
+  useEffect(() => {
+    if (!map.closed) presence.set(key, value);
+  }, [presence, map, key, value]);
+  return useSyncExternalStore(presence.subscribe, presence.getSnapshot, () => undefined);
+}
+
+const LOADING: Watched<never> = { status: 'loading' };

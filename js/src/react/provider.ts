@@ -1,0 +1,131 @@
+// The client of a provider. Rendering only creates it, since React may discard a render, or run it on a server.
+
+import { type ReactNode, useEffect, useInsertionEffect, useMemo } from 'react';
+import { HamokClient, type HamokClientConfig, HamokError } from '../client/index.js';
+
+/** The options of the client. A change of any option but `token` and `WebSocket` replaces the client. */
+export interface HamokProviderProps extends Omit<HamokClientConfig, 'autoStart'> {
+  children?: ReactNode;
+}
+
+/** The connection of a provider. The client keeps trying in each status. */
+export interface ConnectionState {
+  /** It is `refused` once the servers have only refused the client for 10 seconds. */
+  readonly status: 'connecting' | 'connected' | 'disconnected' | 'refused';
+  /** Why the client is `disconnected` or `refused`. */
+  readonly error?: HamokError;
+}
+
+/** @internal */
+export const CONNECTING: ConnectionState = { status: 'connecting' };
+
+/** @internal */
+export function useProvided<Collections>(
+  config: HamokClientConfig,
+  collectionsOf: (client: HamokClient) => Collections,
+): Provided<Collections> {
+  const { token, allowUnencrypted, requestTimeoutInMs } = config;
+  const urls = JSON.stringify(config.urls);
+  const provided = useMemo(
+    () => new Provided(config, collectionsOf),
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- An inline array or function must not replace the client.
+    [urls, allowUnencrypted, requestTimeoutInMs, collectionsOf],
+  );
+
+  // StrictMode and a hidden `Activity` end the other effects and run them again, but not this kind.
+  useInsertionEffect(() => provided.retain(), [provided]);
+  // This one ends together with the effects of the children, which may still make calls.
+  useEffect(() => provided.retain(), [provided]);
+
+  useInsertionEffect(() => provided.setToken(token), [provided, token]);
+  useEffect(() => start(provided.client), [provided]);
+  return provided;
+}
+
+/** @internal */
+export class Provided<Collections> {
+  readonly client: HamokClient;
+  readonly collections: Collections;
+  connection = CONNECTING;
+  readonly #listeners = new Set<() => void>();
+  #token: HamokClientConfig['token'];
+  #retainers = 0;
+
+  constructor(config: HamokClientConfig, collectionsOf: (client: HamokClient) => Collections) {
+    this.#token = requireToken(config.token);
+    this.client = new HamokClient({ ...config, token: () => this.#nextToken(), autoStart: false });
+    this.collections = collectionsOf(this.client);
+
+    this.client.on('connected', () => this.#setConnection({ status: 'connected' }));
+    this.client.on('refused', (error) => this.#setConnection({ status: 'refused', error }));
+    this.client.on('disconnected', (error) => {
+      if (this.connection.status !== 'refused')
+        this.#setConnection({ status: 'disconnected', error });
+    });
+  }
+
+  /** Calls the listener after each change of `connection`. */
+  readonly subscribe = (listener: () => void): (() => void) => {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  };
+
+  /** Keeps the client open until the returned function is called. */
+  retain(): () => void {
+    this.#retainers += 1;
+
+    return () => {
+      this.#retainers -= 1;
+      queueMicrotask(() => {
+        if (this.#retainers === 0) void this.client.close();
+      });
+    };
+  }
+
+  /** Another string may have other rights. An inline function differs in each render. */
+  setToken(token: HamokClientConfig['token']): void {
+    const isOtherString = typeof token === 'string' && token !== this.#token;
+    this.#token = requireToken(token);
+    if (isOtherString) this.client.reconnect();
+  }
+
+  async #nextToken(): Promise<string> {
+    const source = this.#token;
+    if (typeof source === 'string') return source;
+
+    // After an unmount, the function may return the token of the next user. Waiting calls must not run with that.
+    const token = await source();
+    if (this.client.closed) throw new HamokError('Closed', 'the provider is unmounted');
+    return token;
+  }
+
+  #setConnection(connection: ConnectionState): void {
+    this.connection = connection;
+    for (const listener of this.#listeners) listener();
+  }
+}
+
+/** Also reconnects at once when the network or the page returns. Returns a function that ends that. */
+function start(client: HamokClient): () => void {
+  if (!client.closed) client.start();
+
+  const onOnline = (): void => client.reconnect();
+  const onPageShow = (event: PageTransitionEvent): void => {
+    if (event.persisted) client.reconnect();
+  };
+  globalThis.addEventListener?.('online', onOnline);
+  globalThis.addEventListener?.('pageshow', onPageShow);
+
+  return () => {
+    globalThis.removeEventListener?.('online', onOnline);
+    globalThis.removeEventListener?.('pageshow', onPageShow);
+  };
+}
+
+function requireToken(token: HamokClientConfig['token']): HamokClientConfig['token'] {
+  if (typeof token === 'string' || typeof token === 'function') return token;
+  throw new HamokError(
+    'InvalidArgument',
+    'the token of HamokProvider must be a string or a function',
+  );
+}

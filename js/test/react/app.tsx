@@ -1,0 +1,59 @@
+// An application for the tests. Each tab keeps one entry, and lists those of its user.
+
+import { cbor } from 'hamok/client';
+import { createHamokContext } from 'hamok/react';
+import { memo, useEffect } from 'react';
+
+export interface AppProps {
+  url: string;
+  user: string;
+}
+
+/** The values of the rows that React has committed. */
+export const renders: string[] = [];
+const TAB = crypto.randomUUID();
+
+const Row = memo(function Row({ entry }: { entry: [unknown, string] }) {
+  useEffect(() => void renders.push(entry[1]));
+  return <li>{entry[1]}</li>;
+});
+
+/** Stands for a module, which a hot reload evaluates again. */
+export function evaluate(version: number) {
+  const { HamokProvider, useCollections, useConnection, usePresence, useWatch } =
+    createHamokContext((client) => ({
+      notes: client.createMap({
+        mapId: 'notes',
+        keyCodec: cbor.tuple(cbor.string, cbor.string),
+        valueCodec: cbor.string,
+      }),
+    }));
+
+  function Notes({ user }: { user: string }) {
+    const { notes } = useCollections();
+    const { status, data } = useWatch(notes.prefix(user));
+    const connection = useConnection();
+    usePresence(notes, [user, TAB], `${user} ${version}`);
+
+    return (
+      <>
+        <p>{`${connection.status} ${status}`}</p>
+        <ul>
+          {data?.map((entry) => (
+            <Row key={entry[0][1]} entry={entry} />
+          ))}
+        </ul>
+      </>
+    );
+  }
+
+  function App({ url, user }: AppProps) {
+    return (
+      <HamokProvider urls={[url]} token={user}>
+        <Notes user={user} />
+      </HamokProvider>
+    );
+  }
+
+  return { App, HamokProvider, Notes };
+}

@@ -1,0 +1,45 @@
+// Hydrates the application, and lets a test control it through the variable `page`.
+
+import { Activity, StrictMode } from 'react';
+import * as refresh from 'react-refresh/runtime';
+import { evaluate, renders } from './app.js';
+
+// React looks for this hook while it loads.
+refresh.injectIntoGlobalHook(globalThis);
+const { hydrateRoot } = await import('react-dom/client');
+
+const problems: string[] = [];
+console.error = console.warn = (...parts) => problems.push(parts.join(' '));
+addEventListener('error', (event) => problems.push(event.message));
+addEventListener('unhandledrejection', (event) => problems.push(String(event.reason)));
+
+const sockets: WebSocket[] = [];
+globalThis.WebSocket = class extends WebSocket {
+  constructor(url: string | URL) {
+    super(url);
+    sockets.push(this);
+  }
+};
+
+/** Some bundlers register the exports of a module, and others only the components that it declares. */
+function load(version: number, registersProvider = true) {
+  const { App, HamokProvider } = evaluate(version);
+  refresh.register(App, 'App');
+  if (registersProvider) refresh.register(HamokProvider, 'HamokProvider');
+  refresh.performReactRefresh();
+  return App;
+}
+
+const App = load(0);
+const container = document.querySelector('main')!;
+const tree = (user: string, mode: 'visible' | 'hidden' = 'visible') => (
+  <StrictMode>
+    <Activity mode={mode}>
+      <App url={container.dataset.url!} user={user} />
+    </Activity>
+  </StrictMode>
+);
+const root = hydrateRoot(container, tree('ada'));
+const render = (...args: Parameters<typeof tree>) => root.render(tree(...args));
+
+Object.assign(globalThis, { page: { problems, sockets, renders, root, load, render } });

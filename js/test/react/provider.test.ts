@@ -1,0 +1,136 @@
+// `hamok/react` on a server and in Chromium, with StrictMode and Fast Refresh.
+
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { build } from 'esbuild';
+import { Activity, createElement } from 'react';
+import { renderToString } from 'react-dom/server';
+import { type RealTab, startBrowser } from '../browser/devtools.js';
+import { startLimited } from '../client/limited.js';
+import { becomes } from '../client/support.js';
+import { PACKAGE, PATIENCE, type World, scenario } from '../servers/support.js';
+import { serve } from '../support/chromium.js';
+import { evaluate } from './app.js';
+
+/** The initial contents make a call while the server renders. */
+const RENDERING = `({ createHamokContext }) => {
+  const { createElement } = require('react');
+  const { HamokProvider, useCollections, useWatch } = createHamokContext(
+    (client) => client.createMap({ mapId: 'map', baseMap: [[1, 1]] }));
+  const Child = () => useWatch(useCollections()).status;
+  const page = createElement(HamokProvider, { urls: ['/hamok'], token: '' }, createElement(Child));
+  console.log(require('react-dom/server').renderToString(page));
+}`;
+
+test('a server renders a page and exits, in both formats', async () => {
+  const sockets = { require: 'undefined', import: 'function () { process.exit(1) }' };
+
+  for (const [load, socket] of Object.entries(sockets)) {
+    const program = `globalThis.WebSocket = ${socket}; Promise.resolve(${load}('hamok/react')).then(${RENDERING})`;
+    const options = { cwd: PACKAGE, timeout: PATIENCE };
+    const output = await promisify(execFile)(process.execPath, ['-e', program], options);
+    assert.deepEqual({ ...output }, { stdout: 'loading\n', stderr: '' });
+  }
+});
+
+test('a missing provider or token is an error', () => {
+  const { App, Notes } = evaluate(0);
+  const withoutToken = createElement(App, { url: '/hamok', user: undefined as never });
+
+  assert.throws(
+    () => renderToString(createElement(Notes, { user: 'ada' })),
+    /inside its HamokProvider/,
+  );
+  assert.throws(() => renderToString(withoutToken), { code: 'InvalidArgument', message: /token/ });
+});
+
+async function startSite(world: World) {
+  const open = startBrowser(world);
+  const { notes, urls } = await startLimited(world);
+  await notes.buildIndex();
+
+  const folder = world.folder();
+  const entryPoints = [join(PACKAGE, 'test/react/page.tsx')];
+  await build({ entryPoints, outdir: folder, bundle: true, format: 'esm' });
+  const children = createElement(evaluate(0).App, { url: urls[0]!, user: 'ada' });
+  const html = renderToString(createElement(Activity, { children }));
+  const script = '<script type="module" src="page.js"></script>';
+  writeFileSync(join(folder, 'index.html'), `<main data-url="${urls[0]}">${html}</main>${script}`);
+  writeFileSync(join(folder, 'other.html'), '<p>elsewhere</p>');
+
+  const { url, close } = await serve(folder);
+  world.defer(close);
+  return { notes, openTab: () => open(url) };
+}
+
+function shows(tab: RealTab, ...rows: string[]): Promise<void> {
+  const read = `[...document.querySelectorAll('p, li')].map((element) => element.textContent)`;
+  return becomes(() => tab.run(read), ['connected ready', ...rows]);
+}
+
+scenario('a provider has one client, whatever React does', ['chromium'], async (world) => {
+  const { notes, openTab } = await startSite(world);
+  const tab = await openTab();
+  const openSockets = () =>
+    tab.run('page.sockets.filter((socket) => socket.readyState < 2).length');
+  await shows(tab, 'ada 0');
+
+  await tab.run('page.renders.length = 0');
+  await notes.set(['ada', ''], 'further');
+  await becomes(() => tab.run('[...new Set(page.renders)]'), ['further']);
+  await notes.delete(['ada', '']);
+
+  await tab.run(`page.render('ada', 'hidden')`);
+  await becomes(() => notes.size, 0);
+  await tab.run(`page.render('ada')`);
+  await becomes(() => notes.size, 1);
+  assert.equal(await tab.run('page.sockets.length'), 1);
+
+  // A user has at most 16 connections.
+  for (let version = 1; version <= 17; version++) {
+    await tab.run(`void page.load(${version}, ${version < 9})`);
+    await shows(tab, `ada ${version}`);
+  }
+  await becomes(openSockets, 1);
+
+  await tab.run(`page.render('bob')`);
+  await shows(tab, 'bob 17');
+
+  await tab.run('page.root.unmount()');
+  await becomes(openSockets, 0);
+  assert.equal(notes.prefix('bob').size, 0);
+  assert.deepEqual(await tab.run('page.problems'), []);
+});
+
+scenario(
+  'presence follows tabs, reloads and the back-forward cache',
+  ['chromium'],
+  async (world) => {
+    const { notes, openTab } = await startSite(world);
+    const first = await openTab();
+    await shows(first, 'ada 0');
+    const [firstKey] = notes.keys();
+
+    const second = await openTab();
+    await shows(second, 'ada 0', 'ada 0');
+    await second.ask('Page.close');
+    await becomes(() => [...notes.keys()], [firstKey]);
+
+    await first.ask('Page.bringToFront');
+    await first.run(`location.href = 'other.html'`);
+    await becomes(() => notes.size, 0);
+    await becomes(() => first.run('document.body.textContent'), 'elsewhere');
+    await first.run('history.back()');
+    // A page that was loaded again would have another key.
+    await becomes(() => [...notes.keys()], [firstKey]);
+    await shows(first, 'ada 0');
+    assert.deepEqual(await first.run('page.problems'), []);
+
+    await first.ask('Page.reload');
+    await becomes(() => [notes.has(firstKey!), notes.size], [false, 1]);
+  },
+);
